@@ -131,7 +131,11 @@ async function cutUp(node: ClusterNode, repository: string, count: number): Prom
   await store.close({ flush: true });
 }
 
-async function timesMs(count: number, work: () => Promise<void>, prepare = async (): Promise<void> => {}): Promise<number[]> {
+async function timesMs(
+  count: number,
+  work: () => Promise<void>,
+  prepare = async (): Promise<void> => {},
+): Promise<number[]> {
   const times: number[] = [];
   while (times.length < count) {
     await prepare();
@@ -180,7 +184,8 @@ async function measure(cluster: ClusterProcesses, client: LogboomClient): Promis
   }
   return {
     'a snapshot after 64 appends: CPU of all nodes, ms': snapshotsMs / rounds.snapshots,
-    'its requests to the repository': sum(after.map(({ requests }, at) => requests - before[at]!.requests)) / rounds.snapshots,
+    'its requests to the repository':
+      sum(after.map(({ requests }, at) => requests - before[at]!.requests)) / rounds.snapshots,
     'the largest heap, with typed arrays, MB': Math.max(...after.map(({ heapBytes }) => heapBytes)) / 1e6,
     "a follower's start, ms": median(starts),
     'a query of the last day, ms': median(queries),

@@ -59,7 +59,9 @@ async function suspects({ replica }: ReplicaSealingParts, reconciler: FileReconc
   const { files, remote } = replica.segments;
   await files.noteMissing((ids) => replica.machine.segments.withIds(ids));
   const here = [...reconciler.missing, ...files.damaged].map(({ segment }) => segment.id);
-  return replica.machine.segments.withIds(new Set([...here, ...remote.lost.keys()])).sort((one, other) => one.id - other.id);
+  return replica.machine.segments
+    .withIds(new Set([...here, ...remote.lost.keys()]))
+    .sort((one, other) => one.id - other.id);
 }
 
 async function examine(

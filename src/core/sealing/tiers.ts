@@ -4,7 +4,14 @@
  */
 import { assert } from '../../lib/base/assert.js';
 import { isLogboomError } from '../../lib/base/errors.js';
-import { isTiered, someId, type SealedSegment, type SegmentList, type SegmentSummary, type StreamView } from '../streams/index.js';
+import {
+  isTiered,
+  someId,
+  type SealedSegment,
+  type SegmentList,
+  type SegmentSummary,
+  type StreamView,
+} from '../streams/index.js';
 import type { ReplicaSealingParts } from './types.js';
 
 /** The fields of a descriptor that decide where its file belongs. */
@@ -115,7 +122,8 @@ export class Tiers {
     const [{ runs }, { localSeq, known }] = [segments, tiers];
     if (known?.runs === runs && known.localSeq === localSeq) return known;
     let remoteBytes = segments.total?.fileBytes ?? 0;
-    for (const span of segments.spans((run) => run.fromSeq >= localSeq, { fromSeq: localSeq })) remoteBytes -= span.fileBytes;
+    for (const span of segments.spans((run) => run.fromSeq >= localSeq, { fromSeq: localSeq }))
+      remoteBytes -= span.fileBytes;
     const next = segments.summaryAt(segments.indexAbove(localSeq));
     return (tiers.known = { runs, localSeq, next: next && factsOf(next), remoteBytes });
   }
@@ -223,7 +231,8 @@ function sizeBoundaryOf(stream: StreamView, segments: SegmentList): { seq: numbe
   let bytesThroughMax = last.bytesThrough + localBytes;
   const fits = ({ fileBytes }: SegmentSummary): boolean => stream.bytesThrough + fileBytes <= bytesThroughMax;
   for (const span of segments.spans(fits, { isReverse: true })) {
-    if (!fits(span)) return { seq: span.toSeq, bytesThroughMax: span.toSeq === last.toSeq ? Infinity : bytesThroughMax };
+    if (!fits(span))
+      return { seq: span.toSeq, bytesThroughMax: span.toSeq === last.toSeq ? Infinity : bytesThroughMax };
     bytesThroughMax -= span.fileBytes;
   }
   return { seq: 0, bytesThroughMax };

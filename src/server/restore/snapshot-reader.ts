@@ -4,7 +4,13 @@ import type { Lsn } from '../../lib/base/ids.js';
 import type { IndexEntry, StateReader } from '../../lib/base/state-machine.js';
 import { readIndexEntries, readRecordsEntries } from '../../core/snapshot/index.js';
 import type { Manifest, PartitionArchive } from '../../core/snapshot/index.js';
-import { forEachDescriptor, readBatches, StreamsStateMachine, type SealedSegment, type StreamView } from '../../core/streams/index.js';
+import {
+  forEachDescriptor,
+  readBatches,
+  StreamsStateMachine,
+  type SealedSegment,
+  type StreamView,
+} from '../../core/streams/index.js';
 
 export interface SnapshotStreams {
   readonly streams: readonly StreamView[];

@@ -6,7 +6,7 @@ import { RetentionSchedule } from '../../../src/core/retention/retention-schedul
 import type { RetentionTask } from '../../../src/core/retention/retention-task.js';
 import { Sealer } from '../../../src/core/sealing/sealer.js';
 import { Sealing } from '../../../src/core/sealing/sealing.js';
-import { Tiers } from '../../../src/core/sealing/tiers.js';
+import { Tiers, type FileFacts } from '../../../src/core/sealing/tiers.js';
 import { isSystemStream, isUnlisted } from '../../../src/lib/base/shards.js';
 import type { OwnStreamsReplica } from '../../../src/server/cluster/common/replicas.js';
 import { patienceMs } from '../patience.js';
@@ -41,7 +41,7 @@ export class SealingControl {
     this.#wrap(
       Tiers.prototype,
       'isRemote',
-      (isRemote, segment) => this.#givenUp.has(segment.sha256) || isRemote(segment),
+      (isRemote, segment) => this.#givenUp.has(keyOf(segment)) || isRemote(segment),
     );
     this.#wrap(RemoteReads.prototype, 'readRange', (read, ...args) => ((this.remoteReads += 1), read(...args)));
     this.#wrap(RemoteReads.prototype, 'readWhole', (read, ...args) => ((this.remoteReads += 1), read(...args)));
@@ -105,7 +105,7 @@ export class SealingControl {
       });
     }
     for (const segment of released) {
-      this.#givenUp.add(segment.sha256);
+      this.#givenUp.add(keyOf(segment));
       await files.giveUp(segment);
     }
   }
@@ -123,3 +123,5 @@ export class SealingControl {
     this.#restores.push(() => (owner[key] = original));
   }
 }
+
+const keyOf = ({ id, streamId, toSeq, fileBytes }: FileFacts): string => [id, streamId, toSeq, fileBytes].join();

@@ -144,7 +144,8 @@ export interface ReadableSegments {
     /** Whether the file is here, and not known to be damaged. */
     has(segment: SegmentRef): boolean;
     pathOf(segment: SegmentRef): string;
-    problemOf(segment: SegmentRef): string | undefined;
+    /** Whether a file with the id is here, damaged or not. */
+    hasId(id: number): boolean;
     /** Marks the file as damaged, which schedules its repair. */
     noteDamage(segment: SegmentRef, problem: string): void;
     /** Returns undefined if the file is not here, or has another hash, which is noted as damage. */

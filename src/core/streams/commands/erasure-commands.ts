@@ -41,7 +41,8 @@ export function applyEraseRecords(command: EraseRecordsCommand, context: ApplyCo
   if (refusal !== undefined) return refusal;
   // No query finds records that retention has deleted, but a segment holds them until its last record expires. A
   // segment that is being built may hold them too.
-  const mayHoldExpired = segments.hasBegun || (segments.applying(stream.id).runs[0]?.fromSeq ?? Infinity) < stream.firstSeq;
+  const mayHoldExpired =
+    segments.hasBegun || (segments.applying(stream.id).runs[0]?.fromSeq ?? Infinity) < stream.firstSeq;
   const ranges = joined(
     mayHoldExpired && stream.firstSeq > 0 ? [0, stream.firstSeq, ...command.ranges] : command.ranges,
   );

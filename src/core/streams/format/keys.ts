@@ -70,7 +70,8 @@ export const erasureMarkKey = (streamId: number, lsn: number): Uint8Array =>
 export const lastErasureKey = (streamId: number): Uint8Array => integerKey(Keyspace.lastErasure, streamId);
 export const directoryStampKey: Uint8Array = new Uint8Array([Keyspace.directoryStamp]);
 export const runKey = (streamId: number, fromSeq: number): Uint8Array => integerKey(Keyspace.run, streamId, fromSeq);
-export const runPageKey = (streamId: number, fromSeq: number): Uint8Array => integerKey(Keyspace.runPage, streamId, fromSeq);
+export const runPageKey = (streamId: number, fromSeq: number): Uint8Array =>
+  integerKey(Keyspace.runPage, streamId, fromSeq);
 
 export function producerKey(streamId: number, producerId: string): Uint8Array {
   const id = encodeUtf8(producerId);

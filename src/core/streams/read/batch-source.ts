@@ -137,9 +137,11 @@ async function getSealed(
   let holder: SealedSegment | undefined;
   for (const { firstSeq } of places) {
     if (firstSeq >= storeSeq) continue;
-    if (holder === undefined || firstSeq < holder.fromSeq || firstSeq >= holder.toSeq) holder = segments.above(firstSeq);
+    if (holder === undefined || firstSeq < holder.fromSeq || firstSeq >= holder.toSeq)
+      holder = segments.above(firstSeq);
     if (holder === undefined || firstSeq < holder.fromSeq) continue;
-    if (byId.get(holder.id)?.seqs.push(firstSeq) === undefined) byId.set(holder.id, { segment: holder, seqs: [firstSeq] });
+    if (byId.get(holder.id)?.seqs.push(firstSeq) === undefined)
+      byId.set(holder.id, { segment: holder, seqs: [firstSeq] });
   }
   const { files, isCompact, signal, usage } = reader.sealed as SealedHistory;
   const found = new Map<number, StoredRecords>();
@@ -194,6 +196,8 @@ export function unreadableSegmentOf(
   error: unknown,
 ): SealedSegment | undefined {
   if (!isUnreadable(error) || reader.sealed === undefined) return undefined;
-  const [segment] = reader.sealed.segmentsOf(streamId).where((span) => someId(span, (id) => id === error.facts.segment));
+  const [segment] = reader.sealed
+    .segmentsOf(streamId)
+    .where((span) => someId(span, (id) => id === error.facts.segment));
   return segment;
 }

@@ -44,7 +44,8 @@ export async function* segmentsWith(
     else if (!files.isRemote(segment)) continue;
     else if (span === undefined) {
       const end = at + 1 + Math.min(prefetchMax, 2 ** (gaps += 1));
-      for (peekedTo = Math.max(peekedTo, at + 1); peekedTo < end; peekedTo += 1) void peek(behind(segment, peekedTo - at));
+      for (peekedTo = Math.max(peekedTo, at + 1); peekedTo < end; peekedTo += 1)
+        void peek(behind(segment, peekedTo - at));
     } else {
       for (let stride = 2; ; stride *= 2) {
         const further = behind(segment, stride);

@@ -81,7 +81,10 @@ export class SegmentDirectory {
       if (bytes >= writeBytesMax) return writes;
       const { streamId, fromSeq } = run;
       const page = this.#heldPages.get(run);
-      writes.push({ key: runKey(streamId, fromSeq), value }, { key: runPageKey(streamId, fromSeq), value: page?.bytes });
+      writes.push(
+        { key: runKey(streamId, fromSeq), value },
+        { key: runPageKey(streamId, fromSeq), value: page?.bytes },
+      );
       if (page !== undefined) this.#saving.push(page);
       bytes += keysBytes + (page?.bytes.length ?? 0);
       this.#unsaved.delete(name);

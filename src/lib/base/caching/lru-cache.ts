@@ -8,7 +8,10 @@ export class LruCache<Value> {
   readonly #items = new Map<string, { readonly value: Value; readonly bytes: number; readonly sinceMs: number }>();
   #bytes = 0;
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>, { bytesMax, ageMsMax }: { readonly bytesMax: number; readonly ageMsMax: number }) {
+  constructor(
+    clock: Pick<Clock, 'monotonicMs'>,
+    { bytesMax, ageMsMax }: { readonly bytesMax: number; readonly ageMsMax: number },
+  ) {
     this.#clock = clock;
     this.#bytesMax = bytesMax;
     this.#ageMsMax = ageMsMax;

@@ -20,7 +20,7 @@ export interface SearchSegment extends RecordSpan {
   readonly used?: SeqRange;
   /** Whether the file still contains erased records, or is lost. Then only its time bounds are used, and its batches are scanned. */
   readonly isMarked?: boolean;
-  readonly isSealed?: true;
+  readonly isSealed?: boolean;
   /**
    * A derived file is shared by many shards, and numbers its `records` from 0. Adding `shift` to a seq of this segment gives
    * that number. The times, the weight and the blocks are those of the whole file.

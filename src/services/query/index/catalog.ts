@@ -134,7 +134,9 @@ export class Catalog {
     return {
       files,
       streams: streams.map((stream, at) => ({
-        sealed: stream ? combined(stream, { range: (ranges[at] as JointRange).range, time }, none, streams.length) : none,
+        sealed: stream
+          ? combined(stream, { range: (ranges[at] as JointRange).range, time }, none, streams.length)
+          : none,
         derived: stream?.derived ?? none,
       })),
     };

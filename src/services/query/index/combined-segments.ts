@@ -76,7 +76,8 @@ function sealedIn({ replica, view }: ViewedStream, { range, time }: SearchScope,
   const groups: SegmentSummary[] = [];
   for (const span of replica.machine.segments.of(view.id).spans(isAlike, range)) {
     const [last, side] = [groups.at(-1), sideOf(span)];
-    const joins = last !== undefined && sideOf(last) === side && (side !== 'within' || last.count < bundleSegments.full);
+    const joins =
+      last !== undefined && sideOf(last) === side && (side !== 'within' || last.count < bundleSegments.full);
     if (joins) groups[groups.length - 1] = joinSummaries(last, span);
     else groups.push(span);
   }
@@ -87,7 +88,8 @@ function sealedIn({ replica, view }: ViewedStream, { range, time }: SearchScope,
 
 /** This time lies beyond that of any record. */
 const farNanos = 2n ** 128n;
-const nanosOf = (ms: number): bigint => (Number.isFinite(ms) ? BigInt(ms) * 1_000_000n : BigInt(Math.sign(ms)) * farNanos);
+const nanosOf = (ms: number): bigint =>
+  Number.isFinite(ms) ? BigInt(ms) * 1_000_000n : BigInt(Math.sign(ms)) * farNanos;
 
 function bundleOf(replica: ViewedReplica, span: SegmentSummary): SegmentBundle {
   const { fromSeq, toSeq, blockCount } = span;
@@ -99,7 +101,9 @@ function bundleOf(replica: ViewedReplica, span: SegmentSummary): SegmentBundle {
 function segmentsIn(replica: ViewedReplica, span: SegmentSummary): SearchSegment[] {
   const stream = replica.machine.streamById(span.streamId);
   if (stream === undefined) return [];
-  const found = replica.machine.segments.of(stream.id).where((each) => each.count > 1 || isSearchable(each, stream), span);
+  const found = replica.machine.segments
+    .of(stream.id)
+    .where((each) => each.count > 1 || isSearchable(each, stream), span);
   return Array.from(found, (sealed) => usedIn(searchSegmentOf(replica, stream, sealed), overlap(sealed, span)));
 }
 

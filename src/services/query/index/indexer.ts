@@ -16,7 +16,14 @@ import type { StreamView } from '../../../core/streams/index.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { TimeRange } from '../common/records.js';
-import type { JointRange, JointSegments, ListedSegment, SearchIndex, SearchScope, SearchSegment } from '../common/segments.js';
+import type {
+  JointRange,
+  JointSegments,
+  ListedSegment,
+  SearchIndex,
+  SearchScope,
+  SearchSegment,
+} from '../common/segments.js';
 import { blocks, fileWeightMaxOf, finalWeightOf, intervals, toBeMerged } from './build-choice.js';
 import { Catalog, unlessUnavailable, type IndexedReplica } from './catalog.js';
 import { FileBuilder } from './file-builder.js';

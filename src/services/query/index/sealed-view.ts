@@ -53,7 +53,8 @@ export function sealedViewOf(replica: ViewedReplica, stream: StreamView, known =
   const absent = absentOf(replica, stream, known);
   const edge = runs === known.runs && isEdge(replica, known.edge) ? known.edge : edgeOf(replica, stream, list);
   const localSeq = edge.below?.toSeq ?? 0;
-  const hasSameFiles = absent.length === known.absent.length && absent.every(({ id }, at) => id === known.absent[at]?.id);
+  const hasSameFiles =
+    absent.length === known.absent.length && absent.every(({ id }, at) => id === known.absent[at]?.id);
   if (runs === known.runs && hasSameFiles && localSeq === known.localSeq) return known;
   const holes = absent.map(summaryOf);
   for (const span of list.spans((run) => run.plainCount === run.count || isSearchable(run, stream)))
@@ -66,7 +67,11 @@ export function sealedViewOf(replica: ViewedReplica, stream: StreamView, known =
 }
 
 /** A file can be absent only if it was before, is damaged, or belongs to a segment that is newer than the view. */
-function absentOf({ machine, segments }: ViewedReplica, stream: StreamView, known: SealedView): readonly SealedSegment[] {
+function absentOf(
+  { machine, segments }: ViewedReplica,
+  stream: StreamView,
+  known: SealedView,
+): readonly SealedSegment[] {
   const { files, cold } = segments;
   const list = machine.segments.of(stream.id);
   const { damaged } = files;
@@ -97,7 +102,8 @@ const stays = ({ segments: { files, cold } }: ViewedReplica, { idMin, sealLsnMax
 
 /** A lost segment never gets a file, so it says nothing about the older ones. */
 const isEdge = (replica: ViewedReplica, { below, above }: SealedView['edge']): boolean =>
-  (below === undefined || (below.lostCount === 0 && !stays(replica, below))) && (above === undefined || stays(replica, above));
+  (below === undefined || (below.lostCount === 0 && !stays(replica, below))) &&
+  (above === undefined || stays(replica, above));
 
 /** The oldest files leave the disk first, and come back last. */
 function edgeOf(replica: ViewedReplica, { config }: StreamView, list: SegmentList): SealedView['edge'] {

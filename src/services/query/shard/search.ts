@@ -481,8 +481,7 @@ export class SearchPass {
   #scanInstead(part: SegmentPart, why: SegmentFailed['why']): void {
     if (part.blocks !== undefined) throw new SegmentFailed(part.segment, why);
     // The times of a sealed file are in its descriptor, and stay true whatever has happened to the file.
-    const known =
-      why === 'textless' ? part : part.segment.isSealed ? { ...part, blockCount: 0 } : undefined;
+    const known = why === 'textless' ? part : part.segment.isSealed ? { ...part, blockCount: 0 } : undefined;
     const parts = batchesInstead(part, known);
     const together = new Set(parts.length > 1 ? parts.filter(isShort) : []);
     this.#shortLoads.push(...inLoads([...together]));

@@ -16,7 +16,9 @@ function heapBytes(): number {
 }
 
 test('a segment takes less than 50 bytes, also after all descriptors were read', async () => {
-  const stored = await StoredTable.with(Array.from({ length: count }, (_, seq) => descriptorOf({ id: seq + 1, fromSeq: seq })));
+  const stored = await StoredTable.with(
+    Array.from({ length: count }, (_, seq) => descriptorOf({ id: seq + 1, fromSeq: seq })),
+  );
   for (let group = 0; group < 64; group += 1) stored.commit();
   const first = stored.table;
 

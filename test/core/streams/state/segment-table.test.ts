@@ -2,7 +2,13 @@ import { deepStrictEqual as same } from 'node:assert';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Keyspace, keyspaceRange } from '../../../../src/core/streams/format/keys.js';
-import { eventMsOf, joinSummaries, summaryOf, type SealedSegment, type SegmentList } from '../../../../src/core/streams/index.js';
+import {
+  eventMsOf,
+  joinSummaries,
+  summaryOf,
+  type SealedSegment,
+  type SegmentList,
+} from '../../../../src/core/streams/index.js';
 import { rounds } from '../../../support/rounds.js';
 import { descriptorOf, StoredTable } from '../support/stored-table.js';
 
@@ -40,20 +46,28 @@ class Model {
     const make = (fromSeq: number, toSeq: number) =>
       descriptorOf({ id, streamId, fromSeq, toSeq, ...(at % 5 === 0 && { search: undefined }) }, at - 9);
     if (type === 'add' || first === undefined) {
-      stored.table.add(this.#put(make(this.#nextSeqs[streamId]!, (this.#nextSeqs[streamId]! += size))), stored.transaction);
+      stored.table.add(
+        this.#put(make(this.#nextSeqs[streamId]!, (this.#nextSeqs[streamId]! += size))),
+        stored.transaction,
+      );
     } else if (type === 'retire') {
       const seq = first.toSeq - (size % 2);
       this.segments = this.segments.filter((each) => each.streamId !== streamId || each.toSeq > seq);
       stored.retire(streamId, seq);
     } else {
       const lost = { ...first, isLost: true, fileBytes: 0, sealLsn: id } as const;
-      stored.table.replace(this.#put(type === 'lose' ? lost : make(first.fromSeq, chosen.at(-1)!.toSeq)), stored.transaction);
+      stored.table.replace(
+        this.#put(type === 'lose' ? lost : make(first.fromSeq, chosen.at(-1)!.toSeq)),
+        stored.transaction,
+      );
     }
   }
 
   #put(segment: SealedSegment): SealedSegment {
     const { streamId, fromSeq, toSeq } = segment;
-    const kept = this.segments.filter((each) => each.streamId !== streamId || each.toSeq <= fromSeq || each.fromSeq >= toSeq);
+    const kept = this.segments.filter(
+      (each) => each.streamId !== streamId || each.toSeq <= fromSeq || each.fromSeq >= toSeq,
+    );
     this.segments = [...kept, segment].sort((a, b) => a.streamId - b.streamId || a.toSeq - b.toSeq);
     this.made.push(segment);
     return segment;
@@ -64,23 +78,36 @@ function checkList(list: SegmentList, expected: readonly SealedSegment[], seq: n
   const range = { fromSeq: seq, toSeq: seq + 7 };
   same([...list], expected);
   same([list.length, list.at(-1), list.at(seq - 9)], [expected.length, expected.at(-1), expected.at(seq - 9)]);
-  same(list.above(seq), expected.find(({ toSeq }) => toSeq > seq));
-  same(list.lost, expected.filter(({ isLost }) => isLost));
+  same(
+    list.above(seq),
+    expected.find(({ toSeq }) => toSeq > seq),
+  );
+  same(
+    list.lost,
+    expected.filter(({ isLost }) => isLost),
+  );
   same(list.neighbourOf(range, 2), expected.filter(({ toSeq }) => toSeq > range.toSeq)[1]);
   for (const distance of [-1, -2])
     same(list.neighbourOf(range, distance), expected.filter(({ fromSeq }) => fromSeq < seq).at(distance));
   const inside = expected.filter(({ fromSeq, toSeq }) => toSeq > seq && fromSeq < range.toSeq);
   same([...list.between(seq, range.toSeq)], inside);
   same([...list.summaries(() => true, { ...range, isReverse: true })], inside.map(summaryOf).reverse());
-  if (expected.length > 0) same({ ...list.total, idOffsets: 0 }, { ...expected.map(summaryOf).reduce(joinSummaries), idOffsets: 0 });
+  if (expected.length > 0)
+    same({ ...list.total, idOffsets: 0 }, { ...expected.map(summaryOf).reduce(joinSummaries), idOffsets: 0 });
 }
 
 function checkTable({ table }: StoredTable, { segments, made }: Model, seq: number): void {
   const live = segments.filter(({ isLost }) => !isLost);
   same([table.count, table.fileBytes], [live.length, live.reduce((sum, { fileBytes }) => sum + fileBytes, 0)]);
-  same([...table.ids()], live.map(({ id }) => id).sort((a, b) => a - b));
+  same(
+    [...table.ids()],
+    live.map(({ id }) => id).sort((a, b) => a - b),
+  );
   const lsn = made[seq]?.sealLsn ?? 0;
-  same([...table.sealedAfter(lsn)], segments.filter(({ sealLsn }) => sealLsn > lsn));
+  same(
+    [...table.sealedAfter(lsn)],
+    segments.filter(({ sealLsn }) => sealLsn > lsn),
+  );
   for (const segment of made) {
     const expected = live.find(({ id }) => id === segment.id);
     same([table.byId(segment.id), table.current(segment)], [expected, expected]);
@@ -88,7 +115,10 @@ function checkTable({ table }: StoredTable, { segments, made }: Model, seq: numb
 }
 
 test('the table is a plain list of segments, whatever its cache, and however it is saved and loaded', async () => {
-  const sizes = fc.record({ runSegmentsMax: fc.integer({ min: 1, max: 6 }), segmentCacheBytes: fc.constantFrom(0, 3000, 1e6) });
+  const sizes = fc.record({
+    runSegmentsMax: fc.integer({ min: 1, max: 6 }),
+    segmentCacheBytes: fc.constantFrom(0, 3000, 1e6),
+  });
   const property = fc.asyncProperty(sizes, fc.array(group, { maxLength: 25, size: 'max' }), async (drawn, groups) => {
     const [stored, model] = [new StoredTable(drawn), new Model()];
     let walk = { iterator: stored.table.of(1).between(0, Infinity), seq: 0 };
@@ -128,7 +158,9 @@ test('the table is a plain list of segments, whatever its cache, and however it 
 
 test('a load reads every descriptor until the whole directory is saved, and then only its runs', async () => {
   const count = 100 * 128;
-  const stored = await StoredTable.with(Array.from({ length: count }, (_, seq) => descriptorOf({ id: seq + 1, fromSeq: seq })));
+  const stored = await StoredTable.with(
+    Array.from({ length: count }, (_, seq) => descriptorOf({ id: seq + 1, fromSeq: seq })),
+  );
   stored.commit();
   await stored.load();
   expect(stored.store.scanned).toBeGreaterThan(count);

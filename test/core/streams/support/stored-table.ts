@@ -7,7 +7,10 @@ import { SegmentTable, type SegmentTableSizes } from '../../../../src/core/strea
 import { asLsn } from '../../../../src/lib/base/ids.js';
 import { MemoryStore, MemoryTransaction } from './memory-store.js';
 
-export function descriptorOf(fields: Partial<SealedSegment> & { id: number; fromSeq: number }, timeMs = 0): SealedSegment {
+export function descriptorOf(
+  fields: Partial<SealedSegment> & { id: number; fromSeq: number },
+  timeMs = 0,
+): SealedSegment {
   const nanos = BigInt(timeMs) * 1_000_000n;
   return {
     sealLsn: fields.id,
@@ -45,7 +48,9 @@ export class StoredTable {
   /** Opens a store that has descriptors and no directory, as that of release 0.3.0. */
   static async with(segments: readonly SealedSegment[]): Promise<StoredTable> {
     const stored = new StoredTable();
-    stored.store.write(segments.map((each) => ({ key: segmentKey(each.streamId, each.toSeq), value: encodeSegmentValue(each) })));
+    stored.store.write(
+      segments.map((each) => ({ key: segmentKey(each.streamId, each.toSeq), value: encodeSegmentValue(each) })),
+    );
     await stored.load();
     return stored;
   }
@@ -77,7 +82,10 @@ export class StoredTable {
   }
 
   async deletePhysically(): Promise<void> {
-    const [machine, budget] = [{ clearing: this.#clearing, segments: this.table }, { persistedLsn: this.store.appliedLsn }];
+    const [machine, budget] = [
+      { clearing: this.#clearing, segments: this.table },
+      { persistedLsn: this.store.appliedLsn },
+    ];
     for (let step; (step = await nextPhysicalDeletion(machine, this.store, budget)) !== undefined; step.done())
       this.store.deletePhysically(step.deletion);
   }

@@ -170,7 +170,10 @@ describe('of 20,000 segments', () => {
     const hasId = (id: number): boolean => ++state.looks > 0 && id > 19_000 && id !== state.lateId;
     const files = { hasId, has: ({ id }: { id: number }) => hasId(id), pathOf: () => 'a file', damaged: [] };
     const cold = { holds: ({ sealLsn }: { sealLsn: number }) => sealLsn < 19_900 };
-    const replica = { machine: { segments: stored.table, streamById: () => stream }, segments: { files, cold } } as never;
+    const replica = {
+      machine: { segments: stored.table, streamById: () => stream },
+      segments: { files, cold },
+    } as never;
     return { stored, state, replica, view: stream, sealed: sealedViewOf(replica, stream) };
   }
 
@@ -198,12 +201,17 @@ describe('of 20,000 segments', () => {
       'bundle 0, segment 700, bundle 701, segment 15000, segment 15001, segment 15002, bundle 15003',
     );
     expect(parts.reduce((sum, { blockCount }) => sum + blockCount, 0)).toBe(20_000);
-    const bundles = combined(viewed, { range, time: undefined }, []);
     expect(stored.reads.descriptors).toBe(4);
 
+    const bundles = combined(viewed, { range, time: undefined }, []);
     stored.table.replace(descriptorOf({ id: 20_001, fromSeq: 1, toSeq: 255 }), stored.transaction);
     stored.commit();
     const opened = bundles.slice(0, 2).flatMap((bundle) => ('open' in bundle ? bundle.open() : []));
-    expect(opened.map(usedRangeOf).map(({ fromSeq, toSeq }) => `${fromSeq}-${toSeq}`)).toEqual(['0-1', '1-128', '128-255', '255-256']);
+    expect(opened.map(usedRangeOf).map(({ fromSeq, toSeq }) => `${fromSeq}-${toSeq}`)).toEqual([
+      '0-1',
+      '1-128',
+      '128-255',
+      '255-256',
+    ]);
   });
 });

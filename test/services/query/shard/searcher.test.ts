@@ -422,7 +422,11 @@ test.each([[['whole']], [[...Array<SegmentState>(150).fill('whole'), 'absent', '
     const shard = new FakeShard(folder, lines, { batchRecords: 2, segmentBatches: 1, blockBytes: 1024, states });
     const bundles = Array.from({ length: Math.ceil(shard.segments.length / 50) }, (_, at) => {
       const segments = shard.segments.slice(50 * at, 50 * (at + 1));
-      return { ...segments.reduce<RecordSpan>(bothSpans, segments[0]!), blockCount: segments.length, open: () => segments };
+      return {
+        ...segments.reduce<RecordSpan>(bothSpans, segments[0]!),
+        blockCount: segments.length,
+        open: () => segments,
+      };
     });
     shard.segmentsOf = async () => bundles;
     const time = { startNanos: 590n * second, endNanos: 593n * second };
