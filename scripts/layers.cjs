@@ -237,6 +237,7 @@ const areas = {
       'pipelines',
       'client',
       'tailer',
+      'disk-space/rule.ts',
       'api/diagnosis',
       'alerts/rules',
       'query/common/records.ts',

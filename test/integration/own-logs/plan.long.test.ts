@@ -94,9 +94,9 @@ test('every volume stays below its plan, and uses more than half of it', { timeo
   const text = execFileSync(process.execPath, args, { encoding: 'utf8' });
   const plan = JSON.parse(text) as Record<'data' | 'shared_logs' | 'snapshots', PlannedVolume>;
   const { records = 0, deleted = 0, wal = 0, search_index: index = 0, install = 0 } = plan.data.parts;
-  // No replica installs a snapshot in this run.
+  // No replica installs a snapshot in this run, and free space is not measured.
   const planned = {
-    data: plan.data.needed_bytes - install,
+    data: plan.data.needed_bytes - install - (plan.data.parts['low_water_mark'] ?? 0),
     wal,
     partitions: records + deleted,
     snapshots: plan.snapshots.needed_bytes,

@@ -73,6 +73,11 @@ test('local limits bound the disks whatever the retention, and the repository ho
     expect((await run(`--rate 5MB/s --retention 1d ${limit}`)).text).toContain('all history on the disks');
 });
 
+test('a planned volume keeps the free space that the index and the cache need', async () => {
+  expect((await plan()).data.parts['low_water_mark']).toBe(960 * 2 ** 20);
+  expect((await plan('--local-age 2d')).data.parts['low_water_mark']).toBe(1280 * 2 ** 20);
+});
+
 test.each([
   ['--nodes 6', { records: kept / 2 }],
   ['--nodes 5', { records: (kept * 5) / 8 }],

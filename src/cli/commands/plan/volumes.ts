@@ -1,4 +1,5 @@
 /** Calculates how large the volumes of a cluster must be. docs/operate/plan.md explains each term. */
+import { floorsOf } from '../../../core/disk-space/rule.js';
 import { hoursKeptOf, type Configuration } from '../../../server/config/index.js';
 import { segmentWeightOf } from '../../../services/query/common/segments.js';
 
@@ -117,7 +118,7 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
       unarchived: nodeRate * Math.min(outageMs, keptMs - localMs) * searchIndexShare,
       cache: isTiered ? configuration.coldReads.cacheBytes : 0,
       install: nodes > 1 ? Math.min(records, partitionRate * localMs * snapshots.concurrent) : 0,
-      lowWaterMark: 1.25 * disk.lowWaterMarkBytes,
+      lowWaterMark: floorsOf(disk.lowWaterMarkBytes, wal.segmentBytes)[isTiered ? 'cache' : 'index'],
     }),
     logs: volumeOf({ files: log.totalBytes }),
     sharedLogs: volumeOf({ files: nodes * log.totalBytes }),
