@@ -2,6 +2,7 @@
  * Everything that a run is made of, decided beforehand from the seed and written down: so that a run can be repeated,
  * stored as JSON, and shrunk by leaving things out.
  */
+import type { Configuration } from '../src/server/config/index.js';
 import type { NetworkWeather } from './network/network.js';
 import type { Topology } from './network/topologies.js';
 import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
@@ -438,6 +439,7 @@ export interface Plan {
   readonly clocks: readonly ClockWeather[];
   readonly streams: readonly StreamPlan[];
   readonly clients: ClientPlan;
+  readonly newTopics?: Partial<Configuration['newTopics']>;
   readonly group?: GroupPlan;
   readonly export?: ExportPlan;
   readonly alerts?: AlertPlan;

@@ -250,6 +250,7 @@ export class MemberProgram implements ServerProgram {
       trim: { ...defaults.trim, mode: founders.length > 1 || plan.operator !== undefined ? 'auto' : 'persisted' },
       snapshots: { ...defaults.snapshots, repository: plan.snapshots === undefined ? '' : 'file:///simulated' },
       ...sealingSettings(plan.sealing),
+      newTopics: { ...defaults.newTopics, ...plan.newTopics },
       shutdown: { drainMs },
       export: { allowedLocations: [exportsLocation], concurrentFiles: 4 },
       retention: { ...defaults.retention, checkIntervalMs: plan.maintenanceMs },

@@ -22,6 +22,7 @@ import { EncodedApi } from '../server/api/encoded-api.js';
 import { IngestApi } from '../server/api/ingest-api.js';
 import { LocalApi } from '../server/api/local-api.js';
 import { makeServices, type Services, type ServicesParts } from '../server/api/services.js';
+import { EmptyTopics } from '../server/api/topics/empty-topics.js';
 import { grpcHandlers, type GrpcHandler } from '../services/protocols/grpc/handlers.js';
 import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
@@ -229,6 +230,9 @@ export class NodeServer {
     this.#stops.push(() => freeSpace.stop());
     const shared = { environment, configuration, services, dataDirectory, space, drain: this.#drain.signal };
     this.#nodeServices = this.#startNodeServices({ ...shared, cluster: cluster.access, api: this.#api });
+    const { consumedTopics } = this.groups;
+    const { partitions } = member;
+    this.#run(new EmptyTopics({ ...shared, ...services, ...cluster.access, partitions, consumedTopics }));
     return encodedApi;
   }
 

@@ -63,6 +63,8 @@ function isKeyOf(streamId: number, key: Uint8Array): boolean {
 }
 
 function isCommandOf(streamId: number, command: StreamsCommand): boolean {
+  // The stream still exists, so this command was refused, perhaps because of a creation that is not replayed.
+  if (command.type === 'delete-empty-topic') return false;
   if (command.type === 'seal-segment') return command.segment.streamId === streamId;
   return command.type === 'abort-segments' || ('streamId' in command && command.streamId === streamId);
 }

@@ -18,6 +18,7 @@ import type { StreamsCommand } from './commands/commands.js';
 import { applyCreateStream } from './commands/create-stream.js';
 import { applyDeleteStream } from './commands/delete-stream.js';
 import { applyDropProducers } from './commands/drop-producers.js';
+import { applyCloseEmptyShard, applyDeleteEmptyTopic } from './commands/empty-topic-commands.js';
 import { applyEraseRecords, applyForgetErased } from './commands/erasure-commands.js';
 import { applyResetTime } from './commands/reset-time.js';
 import {
@@ -198,6 +199,10 @@ function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsRe
       return applyUpdateShard(command, context);
     case 'delete-shard':
       return applyDeleteShard(command, context);
+    case 'close-empty-shard':
+      return applyCloseEmptyShard(command, context);
+    case 'delete-empty-topic':
+      return applyDeleteEmptyTopic(command, context);
     case 'append':
       return applyAppend(command, context);
     case 'update-producer':

@@ -28,6 +28,13 @@ export const newTopicSettings = {
       max: 2 ** 50,
       description: 'Retention by size, per shard, for a topic that is created automatically; 0 means no limit.',
     }),
+    deleteEmptyAfterMs: durationMs({
+      default: 0,
+      min: 0,
+      max: 36_500 * dayMs,
+      description:
+        'A topic that was created automatically is deleted when it has been empty for this long; 0 means never (docs/overview/topics.md).',
+    }),
     localAgeMs: durationMs({
       default: 0,
       min: 0,

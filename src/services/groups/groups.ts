@@ -11,6 +11,7 @@ import type { PartitionId } from '../../lib/base/ids.js';
 import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import { requireOnTopics, requireToRead } from './access.js';
+import { serveConsumedTopics } from './consumed-topics.js';
 import { ConsumerMethods } from './consumer-methods.js';
 import { Coordination } from './coordination.js';
 import { Expiry } from './expiry.js';
@@ -37,6 +38,7 @@ export class GroupService implements NodeService<'GroupService'> {
   readonly methods: ServiceMethods<'GroupService'>;
   readonly external: ExternalGroups;
   readonly holds: Holds;
+  readonly consumedTopics: (signal: AbortSignal) => Promise<readonly string[]>;
   readonly shared: SharedGroupParts;
   readonly #parts: NodeServiceParts;
   readonly #stopping = new AbortController();
@@ -63,6 +65,7 @@ export class GroupService implements NodeService<'GroupService'> {
     const lag = new LagMetrics(coordination, probe, environment.metrics);
     this.#coordination = coordination;
     this.holds = new Holds({ ...parts, ...cluster, table, partitionId, hasReplica, signal });
+    this.consumedTopics = serveConsumedTopics(cluster, table, partitionId);
     this.shared = { table, probe };
     this.methods = methodsOf(consumers, operators);
     this.external = this.#externalGroups(consumers, operators, table, partitionId);

@@ -84,6 +84,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'newTopics.right': ['append', 'append'],
   'newTopics.shards': ['4', 4],
   'newTopics.retentionAgeMs': ['1h', 3_600_000],
+  'newTopics.deleteEmptyAfterMs': ['1h', 3_600_000],
   'newTopics.localAgeMs': ['2d', 172_800_000],
   'newTopics.localBytes': ['2GiB', 2 ** 31],
   'newTopics.retentionBytes': ['1GiB', 2 ** 30],

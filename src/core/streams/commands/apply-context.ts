@@ -55,11 +55,18 @@ export function fencingMismatch(stream: StreamState): RefusedResult {
   });
 }
 
-/** Checks the expected epoch, then the fencing token. The tokens must be equal; no token matches only no token. */
+export function shardClosed({ name }: StreamState): RefusedResult {
+  const topic = topicOfStream(name);
+  const message = `Topic ${JSON.stringify(topic)} was empty, and is about to be deleted. Nothing was stored; try again.`;
+  return refused('TOPIC_CHANGE_INTERRUPTED', message, { stream: name, topic });
+}
+
+/** Checks that the stream is open, then the expected epoch, then the fencing token. The tokens must be equal; no token matches only no token. */
 export function unmetCondition(
   stream: StreamState,
   { expectedEpoch, fencingToken = '' }: Pick<AppendCommand, 'expectedEpoch' | 'fencingToken'>,
 ): RefusedResult | undefined {
+  if (stream.isClosed) return shardClosed(stream);
   if (expectedEpoch !== undefined && expectedEpoch !== stream.epoch) return epochMismatch(stream, expectedEpoch);
   return fencingToken === stream.fencingToken ? undefined : fencingMismatch(stream);
 }

@@ -18,6 +18,7 @@ import type { HistoryCommand, StreamsCommand } from './commands.js';
 import { createStreamType, createStreamVersion, decodeCreateStream, encodeCreateStream } from './create-stream.js';
 import { decodeDeleteStream, deleteStreamType, deleteStreamVersion, encodeDeleteStream } from './delete-stream.js';
 import { decodeDropProducers, dropProducersType, dropProducersVersion, encodeDropProducers } from './drop-producers.js';
+import { decodeEmptyTopic, emptyTopicTypes, emptyTopicVersion, encodeEmptyTopic } from './empty-topic-commands.js';
 import * as erasure from './erasure-commands.js';
 import { decodeResetTime, encodeResetTime, resetTimeType, resetTimeVersion } from './reset-time.js';
 import { decodeSetFirstSeq, encodeSetFirstSeq, setFirstSeqType, setFirstSeqVersion } from './set-first-seq.js';
@@ -101,6 +102,8 @@ const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   'create-shard': secondFeatureLevel,
   'update-shard': secondFeatureLevel,
   'delete-shard': secondFeatureLevel,
+  'close-empty-shard': fourthFeatureLevel,
+  'delete-empty-topic': fourthFeatureLevel,
   'begin-segment': thirdFeatureLevel,
   'seal-segment': thirdFeatureLevel,
   'abort-segments': thirdFeatureLevel,
@@ -141,6 +144,9 @@ function headerOf(command: StreamsCommand): Header {
         version: shard.shardCommandVersion,
         fields: shard.encodeDeleteShard(command),
       };
+    case 'close-empty-shard':
+    case 'delete-empty-topic':
+      return { type: emptyTopicTypes[command.type], version: emptyTopicVersion, fields: encodeEmptyTopic(command) };
     case 'append':
       return { type: appendType, version: appendVersion, fields: encodeAppend(command) };
     case 'update-producer':
@@ -217,6 +223,10 @@ const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDec
   [shard.createShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeCreateShard }],
   [shard.updateShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeUpdateShard }],
   [shard.deleteShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeDeleteShard }],
+  ...(['close-empty-shard', 'delete-empty-topic'] as const).map((type): [number, CommandDecoder] => [
+    emptyTopicTypes[type],
+    { version: emptyTopicVersion, hasPayload: false, decode: (header) => decodeEmptyTopic(type, header) },
+  ]),
   [appendType, { version: appendVersion, hasPayload: true, decode: decodeAppend }],
   [updateProducerType, { version: updateProducerVersion, hasPayload: false, decode: decodeUpdateProducer }],
   [resetTimeType, { version: resetTimeVersion, hasPayload: false, decode: decodeResetTime }],

@@ -14,6 +14,8 @@ export interface CreateStreamCommand {
   readonly ifNotExists: boolean;
   /** The leader's limit of streams in the partition. */
   readonly streamsMax: number;
+  /** A sender has named a missing topic. The field needs feature level 4. */
+  readonly isAutomatic?: true;
 }
 
 /** An undefined field keeps its value, and 0, false or an empty text removes the setting. */
@@ -53,6 +55,15 @@ export interface UpdateShardCommand extends ConfigChange {
 export interface DeleteShardCommand {
   readonly type: 'delete-shard';
   readonly streamId: number;
+}
+
+/** Closes a further shard, or deletes a topic by its first shard, if the stream has been empty for `emptyMs` of entry time. */
+export interface EmptyTopicCommand {
+  readonly type: 'close-empty-shard' | 'delete-empty-topic';
+  readonly streamId: number;
+  /** The revision of the topic's first shard when the attempt began; 0 for a topic of one shard. */
+  readonly revision: number;
+  readonly emptyMs: number;
 }
 
 export interface AppendCommand {
@@ -210,6 +221,7 @@ export type StreamsCommand =
   | CreateShardCommand
   | UpdateShardCommand
   | DeleteShardCommand
+  | EmptyTopicCommand
   | AppendCommand
   | UpdateProducerCommand
   | ResetTimeCommand

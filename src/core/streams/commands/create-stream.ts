@@ -44,9 +44,7 @@ export function decodeCreateStream(header: HeaderReader): CreateStreamCommand {
 export function applyCreateStream(command: CreateStreamCommand, context: ApplyContext): StreamsResult {
   const existing = context.streams.applyingByName(command.name);
   if (existing !== undefined) {
-    if (command.ifNotExists || isSame(existing, command)) {
-      return { type: 'stream-created', stream: viewOf(existing), created: false };
-    }
+    if (command.ifNotExists || isSame(existing, command)) return keepExisting(existing, command, context);
     return refused(
       'STREAM_ALREADY_EXISTS',
       `Stream ${JSON.stringify(command.name)} exists with another configuration or fencing token.`,
@@ -54,6 +52,15 @@ export function applyCreateStream(command: CreateStreamCommand, context: ApplyCo
     );
   }
   return addStream(command, undefined, context);
+}
+
+/** Whoever creates a stream on purpose wants it to stay, even if a sender has created it first. */
+export function keepExisting(existing: StreamState, command: Creation, context: ApplyContext): StreamsResult {
+  if (existing.isAutomatic && !command.isAutomatic) {
+    existing.isAutomatic = undefined;
+    context.streams.store(existing, context.transaction);
+  }
+  return { type: 'stream-created', stream: viewOf(existing), created: false };
 }
 
 /** The name must be free. */
@@ -88,6 +95,7 @@ function newStream(command: Creation, sharding: Sharding | undefined, { lsn, tim
     producerCount: 0,
     forks: [],
     sharding,
+    isAutomatic: command.isAutomatic,
   };
 }
 

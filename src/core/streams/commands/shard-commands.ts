@@ -3,10 +3,11 @@
  * so a late command changes nothing. api/topics decides which commands are sent, and in which order.
  */
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import { hasAnySetting } from '../../../lib/base/topic-settings.js';
 import { refused, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { CreateShardCommand, DeleteShardCommand, UpdateShardCommand } from './commands.js';
-import { addStream, decodeCreateStream, encodeCreateStream } from './create-stream.js';
+import { addStream, decodeCreateStream, encodeCreateStream, keepExisting } from './create-stream.js';
 import { removeStream } from './delete-stream.js';
 import { changedConfig } from './stream-config.js';
 import { viewOf } from '../state/stream-table.js';
@@ -45,10 +46,10 @@ export function decodeCreateShard(header: HeaderReader): CreateShardCommand {
   return { ...decodeCreateStream(header), type: 'create-shard', sharding: decodeSharding(header) };
 }
 
-/** If a stream of this name exists, returns it unchanged, whichever topic it belongs to. */
+/** If a stream of this name exists, returns it, whichever topic it belongs to. */
 export function applyCreateShard(command: CreateShardCommand, context: ApplyContext): StreamsResult {
   const existing = context.streams.applyingByName(command.name);
-  if (existing !== undefined) return { type: 'stream-created', stream: viewOf(existing), created: false };
+  if (existing !== undefined) return keepExisting(existing, command, context);
   return addStream(command, command.sharding, context);
 }
 
@@ -82,6 +83,10 @@ export function applyUpdateShard(command: UpdateShardCommand, context: ApplyCont
       `${JSON.stringify(stream.name)} was changed concurrently by another request.`,
     );
   }
+  const { revision, plannedShards } = command.sharding;
+  // Counting the shards of a new topic, and calling off its deletion, are nobody's choice.
+  if (hasAnySetting(command) || plannedShards !== stream.sharding?.plannedShards) stream.isAutomatic = undefined;
+  if (revision !== command.expectedRevision) stream.isClosed = undefined;
   stream.config = changedConfig(stream.config, command);
   stream.sharding = command.sharding;
   context.streams.store(stream, context.transaction);

@@ -1,4 +1,5 @@
 /** Helpers for the stream configuration in the commands that create and update streams and shards. */
+import { fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import {
   mapSettings,
@@ -26,7 +27,7 @@ export function isSameConfig(left: StreamConfig, right: StreamConfig): boolean {
 
 /**
  * The optional fields of a header, in their stored order, each with the first setting of its group. A group is written whole, and
- * needs the feature level of that setting. A new field goes at the end, in a new group.
+ * needs the feature level of that setting. The mark of an automatic creation follows them, and a new field goes behind that.
  */
 const groupOfField: Readonly<Record<keyof LaterConfigFields, TopicSettingName>> = {
   indexDisabled: 'indexDisabled',
@@ -48,6 +49,10 @@ const optionalFields = Object.keys(groupOfField) as readonly (keyof LaterConfigF
 export function encodeOptionalConfig(command: StreamsCommand, level: number): readonly HeaderField[] {
   if (!('config' in command) && command.type !== 'update-stream' && command.type !== 'update-shard') return [];
   const change = 'config' in command ? changedConfig(command.config, {}) : command;
+  if ('config' in command && command.isAutomatic) {
+    requireFeatureLevel('the mark of an automatic creation', fourthFeatureLevel, level);
+    return [...optionalFields.map((field) => change[field] ?? null), true];
+  }
   // The shares are written only together with a rate limit.
   const lastUsed = optionalFields.findLast((field) => field !== 'rateShares' && change[field] !== undefined);
   if (lastUsed === undefined) return [];
@@ -66,7 +71,7 @@ export function withOptionalConfig(command: StreamsCommand, header: HeaderReader
   const [localAgeMs, localBytes] = header.isAtEnd ? [] : [header.optionalInteger(), header.optionalInteger()];
   const [rateLimit, rateShares] = header.isAtEnd ? [] : [header.optionalInteger(), header.optionalInteger()];
   const change: LaterConfigFields = { indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit, rateShares };
-  return 'config' in command
-    ? { ...command, config: changedConfig(command.config, change) }
-    : { ...command, ...change };
+  if (!('config' in command)) return { ...command, ...change };
+  const isAutomatic = !header.isAtEnd && header.boolean();
+  return { ...command, config: changedConfig(command.config, change), ...(isAutomatic && { isAutomatic }) };
 }

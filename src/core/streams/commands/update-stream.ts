@@ -1,6 +1,6 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { hasAnySetting } from '../../../lib/base/topic-settings.js';
-import { fencingMismatch, isShard, streamGone } from './apply-context.js';
+import { fencingMismatch, isShard, shardClosed, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { UpdateStreamCommand } from './commands.js';
 import { changedConfig } from './stream-config.js';
@@ -38,6 +38,8 @@ export function applyUpdateStream(command: UpdateStreamCommand, context: ApplyCo
     return fencingMismatch(stream);
   }
   if (hasAnySetting(command) && stream.sharding !== undefined) return isShard(stream, 'update');
+  if (stream.isClosed) return shardClosed(stream);
+  stream.isAutomatic = undefined;
   stream.config = changedConfig(stream.config, command);
   stream.fencingToken = command.fencingToken ?? stream.fencingToken;
   context.streams.store(stream, context.transaction);

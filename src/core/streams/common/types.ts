@@ -67,6 +67,10 @@ export interface StreamView extends StreamWithResets {
   readonly erasures: StreamErasures;
   /** A topic of one shard has no sharding. */
   readonly sharding?: Sharding | undefined;
+  /** A sender has created the topic, and nobody has created or configured it since. Only a first shard has this flag. */
+  readonly isAutomatic?: true | undefined;
+  /** The shard refuses writes, because its empty topic is about to be deleted. */
+  readonly isClosed?: true | undefined;
 }
 
 /** The descriptor of a file that holds a range of a stream's batches in place of the store. */

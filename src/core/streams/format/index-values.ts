@@ -22,6 +22,8 @@ const timedVersion = 5;
 const tieredVersion = 6;
 /** The layout for a stream with a rate limit; since feature level 3. It is version 6, then the limit and its shares. */
 const limitedVersion = 7;
+/** The layout for a stream that is automatic or closed; since feature level 4. It is version 7, then these two flags. */
+const flaggedVersion = 8;
 /** The layout for a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
 const checkpointedVersion = 2;
 const withProducer = 1;
@@ -203,6 +205,8 @@ export interface StreamValue {
   readonly producerCount: number;
   readonly forks: readonly StreamFork[];
   readonly sharding?: Sharding | undefined;
+  readonly isAutomatic?: true | undefined;
+  readonly isClosed?: true | undefined;
 }
 
 /** The first version of the layout that stores each setting. */
@@ -218,7 +222,8 @@ const versionOfSetting: Readonly<Record<TopicSettingName, number>> = {
 };
 
 /** Returns the oldest version that can hold the value. */
-function layoutOf({ config, sharding, forks }: StreamValue): number {
+function layoutOf({ config, sharding, forks, isAutomatic, isClosed }: StreamValue): number {
+  if (isAutomatic || isClosed) return flaggedVersion;
   let layout = sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
   for (const name of topicSettingNames) if (config[name]) layout = Math.max(layout, versionOfSetting[name]);
   return layout;
@@ -236,7 +241,8 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   const timeBytes = layout >= timedVersion ? 1 + textBytes(time) + textBytes(timeZone) : 0;
   const limits = limitsOf(value.config, layout);
   const length = 77 + textBytes(name) + textBytes(token) + forkBytes + shardingBytes + timeBytes + 8 * limits.length;
-  const writer = new LayoutWriter(layout, length)
+  const flags = layout >= flaggedVersion ? [value.isAutomatic, value.isClosed] : [];
+  const writer = new LayoutWriter(layout, length + flags.length)
     .uint64(value.epoch)
     .uint64(value.createdMs)
     .uint64(value.config.retentionAgeMs)
@@ -259,6 +265,7 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   const { indexDisabled = false } = value.config;
   if (layout >= timedVersion) writer.uint8(Number(indexDisabled)).text(time).text(timeZone);
   for (const limit of limits) writer.uint64(limit);
+  for (const flag of flags) writer.uint8(Number(flag === true));
   return writer.finish();
 }
 
@@ -270,7 +277,7 @@ function limitsOf(config: StreamConfig, layout: number): number[] {
 
 export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const layout =
-    [forkedVersion, shardedVersion, unindexedVersion, timedVersion, tieredVersion, limitedVersion].find(
+    [forkedVersion, shardedVersion, unindexedVersion, timedVersion, tieredVersion, limitedVersion, flaggedVersion].find(
       (known) => known === bytes[0],
     ) ?? version;
   const reader = new LayoutReader('stream', bytes, layout);
@@ -296,8 +303,9 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const isSharded = layout >= unindexedVersion ? decodeFlag(reader) : layout === shardedVersion;
   const sharded = isSharded ? { sharding: decodeSharding(reader) } : {};
   const config = layout >= timedVersion ? { ...value.config, ...decodeOptionalConfig(reader, layout) } : value.config;
+  const flags = layout >= flaggedVersion && { isAutomatic: decodeFlag(reader) || undefined, isClosed: decodeFlag(reader) || undefined };
   reader.end();
-  return { ...value, config, forks, ...sharded };
+  return { ...value, config, forks, ...sharded, ...flags };
 }
 
 function decodeOptionalConfig(reader: LayoutReader, layout: number): Partial<LaterConfigFields> {

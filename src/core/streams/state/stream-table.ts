@@ -156,6 +156,8 @@ export function viewOf(state: StreamState): StreamView {
     erasures: state.erasures,
     producerCount: state.producerCount,
     sharding: state.sharding,
+    isAutomatic: state.isAutomatic,
+    isClosed: state.isClosed,
   };
 }
 

@@ -1,6 +1,6 @@
 /** The cold methods of StreamService: streams and producers. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
+import { fourthFeatureLevel, requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { auditTopic, isSystemStream, isUnlisted, topicOfStream } from '../../../lib/base/shards.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import {
@@ -189,7 +189,7 @@ export class StreamMethods {
   }
 
   /**
-   * Returns an existing stream of this name unchanged.
+   * Returns an existing stream of this name with the configuration that it has.
    *
    * @param shardingOf takes the new stream's epoch, and returns undefined for a topic of one shard
    */
@@ -197,12 +197,14 @@ export class StreamMethods {
     name: string,
     config: StreamConfig,
     shardingOf: (epoch: number) => Sharding | undefined,
+    { isAutomatic = false }: { readonly isAutomatic?: boolean } = {},
   ): Promise<Created> {
     const { admission, limits, environment } = this.#parts;
     admission.requireDiskSpace();
     const epoch = nextIdentity(environment.random);
     const request = { name: topicOfStream(name), config, fencingToken: '', ifNotExists: true };
-    const command = createStreamCommand(request, epoch, limits);
+    const isMarked = isAutomatic && this.#parts.featureLevel() >= fourthFeatureLevel;
+    const command = { ...createStreamCommand(request, epoch, limits), ...(isMarked && { isAutomatic: isMarked }) };
     const sharding = shardingOf(epoch);
     return this.#create(name, sharding === undefined ? command : { ...command, type: 'create-shard', name, sharding });
   }

@@ -58,9 +58,10 @@ export class Audit {
   }
 
   /** Runs `work`, which deletes a topic or a stream. */
-  async deletion<Result>(name: string, context: CallContext, work: () => Promise<Result>): Promise<Result> {
+  async deletion<Result>(name: string, context: Pick<CallContext, 'caller'>, work: () => Promise<Result>, details: { readonly cause?: 'empty' } = {}): Promise<Result> {
     requireUnprotected(name, this.#streamOf(name), this.#parts.featureLevel(), 'deleted');
-    return this.#recording(name, [{ action: 'delete', topics: [topicOfStream(name)], stream: name }], context, work);
+    const event: AuditEvent = { action: 'delete', topics: [topicOfStream(name)], stream: name, ...details };
+    return this.#recording(name, [event], context, work);
   }
 
   /** Runs `work`, which carries out the request. */
@@ -114,7 +115,7 @@ export class Audit {
   async #recording<Result>(
     name: string,
     events: readonly AuditEvent[],
-    context: CallContext,
+    context: Pick<CallContext, 'caller'>,
     work: () => Promise<Result>,
   ): Promise<Result> {
     const before = this.#streamOf(name);

@@ -40,9 +40,10 @@ export class NewTopics {
       throw mayNotCreate(name, 'newTopics.right');
     const { shards, retentionAgeMs, retentionBytes } = systemTopics.get(name) ?? this.#settings;
     const config = configMessage({ retentionAgeMs, retentionBytes });
+    const origin = { isAutomatic: !systemTopics.has(name) };
     const create = async (count: number): Promise<messages.EnsureTopicResponse> => {
       try {
-        return await topics.create({ name, shards: count, config, ifNotExists: true }, context);
+        return await topics.create({ name, shards: count, config, ifNotExists: true }, context, origin);
       } catch (error) {
         // During an upgrade, one shard is better than a refusal: the topic can grow later, whereas senders discard
         // refused records.

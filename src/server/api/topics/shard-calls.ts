@@ -33,7 +33,7 @@ const shardsAtOnce = 32;
 /** Calls `visit` for shards 1 to `count` - 1. After a failure no call is in progress any more. */
 export function eachFurtherShard<Result>(
   count: number,
-  { signal }: CallContext,
+  { signal }: Pick<CallContext, 'signal'>,
   visit: (index: number) => Promise<Result>,
 ): Promise<Result[]> {
   // Node warns of a leak above ten listeners.

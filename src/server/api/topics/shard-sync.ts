@@ -69,7 +69,7 @@ export class ShardSync {
   }
 
   /** Runs where the first shard is led. */
-  async plan(topic: string, { signal }: CallContext): Promise<GetShardPlanResponse> {
+  async plan(topic: string, { signal }: Pick<CallContext, 'signal'>): Promise<GetShardPlanResponse> {
     const first = await this.#streams.newest(topic, signal);
     if (first?.sharding === undefined) return noPlan;
     const { topicId, revision, plannedShards, isDeleting } = first.sharding;
@@ -77,6 +77,10 @@ export class ShardSync {
     // The mark has the epoch in which the deletion began. A restore since then may have brought shards of a later topic.
     if (topicId === first.epoch) return { ...noPlan, sparesRestoredShards: false };
     return { ...noPlan, deletedTopicIds: topicIdsOf(first) };
+  }
+
+  sync(name: string, context: CallContext): Promise<void> {
+    return this.syncWith(name, context.signal, () => this.#planOf(name, context));
   }
 
   /**
@@ -89,15 +93,15 @@ export class ShardSync {
    * records is never replaced: the topic that plans a shard of its name adopts it. It is deleted only with its own
    * topic, or with one whose deletion began after the restore.
    */
-  async sync(name: string, context: CallContext): Promise<void> {
+  async syncWith(name: string, signal: AbortSignal, fetchPlan: (shard: StreamView | undefined) => Promise<GetShardPlanResponse>): Promise<void> {
     if (shardIndexOf(name) === 0) {
       throw new LogboomError('INVALID_ARGUMENT', `${JSON.stringify(name)} is not the name of a further shard.`, {
         facts: { field: 'name' },
       });
     }
     for (;;) {
-      const shard = await this.#streams.newest(name, context.signal);
-      const plan = await this.#planOf(name, context);
+      const shard = await this.#streams.newest(name, signal);
+      const plan = await fetchPlan(shard);
       try {
         if (!(await this.#step(name, shard, plan))) return;
       } catch (error) {

@@ -36,7 +36,7 @@ export class TopicChanges {
     this.#parts = parts;
   }
 
-  async create(request: messages.CreateTopicRequest, context: CallContext): Promise<messages.CreateTopicResponse> {
+  async create(request: messages.CreateTopicRequest, context: CallContext, origin: { readonly isAutomatic?: boolean } = {}): Promise<messages.CreateTopicResponse> {
     const { name, config = defaultConfig, ifNotExists } = request;
     const shards = request.shards === 0 ? 1 : request.shards;
     requireShards(name, shards);
@@ -44,7 +44,7 @@ export class TopicChanges {
       shards === 1 ? undefined : { ...shardingOfOne(epoch), revision: 1, plannedShards: shards };
     const withDefault = withLimitsOf(config, this.#parts.localLimits.defaultOf(name));
     for (;;) {
-      const { stream: first, created } = await this.#parts.streams.createShard(name, withDefault, shardingOf);
+      const { stream: first, created } = await this.#parts.streams.createShard(name, withDefault, shardingOf, origin);
       if (first.sharding?.isDeleting === true) {
         await this.#finishDeletion(first, context);
         continue;

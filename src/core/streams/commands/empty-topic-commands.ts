@@ -1,0 +1,64 @@
+/**
+ * The commands that delete a topic which a sender has created and which has stayed empty. Apply decides what is empty, so an
+ * append is either before the command and defeats it, or after it and refused. api/topics/empty-topics.ts sends them.
+ */
+import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import type { RefusedResult, StreamsResult, StreamView } from '../common/types.js';
+import { viewOf, type StreamState } from '../state/stream-table.js';
+import { refused, streamGone, type ApplyContext } from './apply-context.js';
+import type { EmptyTopicCommand } from './commands.js';
+import { removeStream } from './delete-stream.js';
+
+export const emptyTopicTypes = { 'close-empty-shard': 30, 'delete-empty-topic': 31 } as const;
+export const emptyTopicVersion = 1;
+
+export function encodeEmptyTopic({ streamId, revision, emptyMs }: EmptyTopicCommand): readonly HeaderField[] {
+  return [streamId, revision, emptyMs];
+}
+
+export function decodeEmptyTopic(type: EmptyTopicCommand['type'], header: HeaderReader): EmptyTopicCommand {
+  return { type, streamId: header.integer(), revision: header.integer(), emptyMs: header.integer() };
+}
+
+/**
+ * A known producer counts as content, because its record numbers and its checkpoint prevent duplicates. So does a fencing
+ * token. A stream's last record is taken to have left when its retention ended.
+ */
+export function isEmptySince(stream: StreamView, sinceMs: number): boolean {
+  const { firstSeq, nextSeq, producerCount, fencingToken, createdMs, lastAppendMs, config } = stream;
+  if (firstSeq < nextSeq || producerCount > 0 || fencingToken !== '') return false;
+  return (nextSeq === 0 ? createdMs : lastAppendMs + config.retentionAgeMs) <= sinceMs;
+}
+
+/** The shard takes the plan's revision, and stays closed until it is synced with another one. */
+export function applyCloseEmptyShard(command: EmptyTopicCommand, context: ApplyContext): StreamsResult {
+  const { streamId, revision, emptyMs } = command;
+  const stream = context.streams.applyingById(streamId);
+  if (stream === undefined) return streamGone(streamId);
+  const { sharding } = stream;
+  if (sharding === undefined || sharding.revision > revision) return inUse(stream);
+  if (!isEmptySince(viewOf(stream), context.timeMs - emptyMs)) return inUse(stream);
+  stream.sharding = { ...sharding, revision };
+  stream.isClosed = true;
+  context.streams.store(stream, context.transaction);
+  return { type: 'stream-updated', stream: viewOf(stream) };
+}
+
+/** Deletes a topic of one shard. Any other is marked as DeleteTopic marks it, and its first shard is closed. */
+export function applyDeleteEmptyTopic(command: EmptyTopicCommand, context: ApplyContext): StreamsResult {
+  const { streamId, revision, emptyMs } = command;
+  const stream = context.streams.applyingById(streamId);
+  if (stream === undefined) return streamGone(streamId);
+  const { sharding } = stream;
+  if (!stream.isAutomatic || (sharding?.revision ?? 0) !== revision) return inUse(stream);
+  if (!isEmptySince(viewOf(stream), context.timeMs - emptyMs)) return inUse(stream);
+  if (sharding === undefined) return removeStream(stream, context);
+  stream.sharding = { ...sharding, topicId: stream.epoch, revision: revision + 1, isDeleting: true };
+  stream.isClosed = true;
+  context.streams.store(stream, context.transaction);
+  return { type: 'stream-updated', stream: viewOf(stream) };
+}
+
+function inUse({ name }: StreamState): RefusedResult {
+  return refused('TOPIC_CHANGE_INTERRUPTED', `${JSON.stringify(name)} was used or changed meanwhile, and stays.`);
+}
