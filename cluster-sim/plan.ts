@@ -17,6 +17,7 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * `sealing` is `swarm` with tiny segments and the faults that are aimed at them, and `tiering` is `sealing` with streams whose files leave the disks.
  * `erasure` is either of these with an operator who erases records, in place of most other clients.
  * `operator` is a short run of `tiering`, after which an operator makes mistakes with disks and the repository, and restores the cluster.
+ * `large` has as many nodes as a cluster may have, a few faults, and a restore.
  */
 export const profiles = [
   'swarm',
@@ -35,6 +36,7 @@ export const profiles = [
   'tiering',
   'erasure',
   'operator',
+  'large',
 ] as const;
 export type Profile = (typeof profiles)[number];
 

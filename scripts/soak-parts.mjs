@@ -47,6 +47,7 @@ export const parts = {
       range('tiering', 100, '1m'),
       range('erasure', 100, '1m'),
       range('operator', 100, '10s'),
+      range('large', 2, '30s'),
       range('bootstrap', 60, '1m'),
       range('single', 30, '1m'),
       range('lease', 30, '1m'),

@@ -256,6 +256,7 @@ const ofSnapshots: ReadonlySet<ActionKind> = new Set<ActionKind>([
 const alwaysIn: Readonly<Record<Plan['profile'], readonly ActionKind[]>> = {
   quiet: [],
   calm: [],
+  large: [],
   swarm: ['flush'],
   groups: ['flush', 'transfer-leader'],
   exports: ['flush', 'transfer-leader', 'crash'],

@@ -59,6 +59,7 @@ const oddsOf: Readonly<Record<Profile, number>> = {
   tiering: 1,
   erasure: 1,
   operator: 1,
+  large: 1,
 };
 
 /** Drawn from a stream of its own: seeds from before there were snapshots keep the rest of their course. */

@@ -67,8 +67,17 @@ export class Ending {
       this.#alerts() ??
       this.#converge() ??
       this.#equalStates() ??
+      this.#fullSize() ??
       (cluster.plan.operator === undefined ? this.#comeToRest() : this.#mistakes(cluster.plan.operator))
     );
+  }
+
+  /** In the profile `large`, every machine must have become a member, and hold streams. */
+  #fullSize(): string | undefined {
+    const { plan, nodes } = this.#parts.cluster;
+    if (plan.profile !== 'large') return undefined;
+    const isSpread = (): boolean => nodes.every(({ manager }) => (manager?.replicas.length ?? 0) > 1);
+    return this.#until(placementMsMax, 'a partition of streams on every node', isSpread) ?? this.#placement();
   }
 
   #mistakes(plan: OperatorPlan): string | undefined {

@@ -4,6 +4,7 @@ import { RandomStream } from '../engine/random.js';
 import { withErasure } from '../erasure/draw-erasure.js';
 import { fairWeather } from '../network/network.js';
 import { withOperator } from '../operator/draw-operator.js';
+import { largePlan } from '../operator/large-plan.js';
 import { isAboutSegments, type ClientPlan, type DiskWeather, type Plan, type Profile } from '../plan.js';
 import { noStoreFaults } from '../simulated-ordered-store.js';
 import { placedByName } from '../stream-places.js';
@@ -46,6 +47,8 @@ export function makePlan(seed: number, profile: Profile, durationMs: number): Pl
       return withSealing(clusterPlan(seed, durationMs));
     case 'calm':
       return calmPlan(seed, durationMs);
+    case 'large':
+      return largePlan(calmPlan(seed, durationMs));
     case 'quiet':
       return quietPlan(seed, durationMs);
     case 'groups':

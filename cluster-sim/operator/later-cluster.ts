@@ -59,7 +59,7 @@ export class LaterCluster extends Cluster {
         seed: (plan.seed % 2 ** 32) + number * 2 ** 32,
         nodes,
         initialVoters: Array.from({ length: nodes }, (_, index) => index + 1),
-        ...(plan.membership && { membership: { ...plan.membership, replicationFactor: nodes } }),
+        ...(plan.membership && { membership: { ...plan.membership, replicationFactor: Math.min(3, nodes) } }),
       },
       inherited: { verdict, bucket },
     });

@@ -338,6 +338,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'records read after a restore',
     'files given up by later clusters',
   ],
+  large: ['nodes that joined', 'nodes replaced', 'runs ended with placement at rest', 'records read after a restore'],
   lease: [
     'appends acknowledged',
     'elections',

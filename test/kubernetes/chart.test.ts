@@ -107,7 +107,7 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     const certificate = new X509Certificate(secretOf(chart, 'logboom-tls', 'tls.crt'));
     expect(certificate.verify(new X509Certificate(secretOf(chart, 'logboom-ca', 'ca.crt')).publicKey)).toBe(true);
     const { linkServerName } = configurationOf(chart, 1).cluster;
-    const hosts = ['logboom.logs.svc.cluster.local', 'logboom', `logboom-16.${peers}`, linkServerName, 'localhost'];
+    const hosts = ['logboom.logs.svc.cluster.local', 'logboom', `logboom-64.${peers}`, linkServerName, 'localhost'];
     expect(hosts.filter((host) => certificate.checkHost(host) === undefined)).toEqual([]);
     expect(certificate.checkHost('other.logs.svc.cluster.local')).toBeUndefined();
   });
@@ -190,12 +190,12 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
 
   test('the number of replicas changes the list of nodes and restarts no pod; a setting restarts them', async () => {
     const render = (server: object): Promise<Chart> => renderChart({ ...ownTls, server });
-    const [one, many] = [await render({ replicas: 1 }), await render({ replicas: 16 })];
+    const [one, many] = [await render({ replicas: 1 }), await render({ replicas: 64 })];
     expect(serversOf(one).spec.template).toEqual(serversOf(many).spec.template);
     expect(trimModeOf(configurationOf(one, 1))).toBe('persisted');
     // A second pod must never take itself for a cluster, also if it reads the old list.
     expect(configurationOf(one, 2).cluster).toMatchObject({ autoJoin: true, nodes: [{ id: 1 }] });
-    expect(configurationOf(many, 16).cluster.nodes).toHaveLength(7);
+    expect(configurationOf(many, 64).cluster.nodes).toHaveLength(7);
 
     const changed = await render({ config: { kafka: { enabled: false }, limits: { streams: 1_000_000 } } });
     expect(configurationOf(changed, 1)).toMatchObject({ kafka: { enabled: false }, limits: { streams: 1_000_000 } });
@@ -207,14 +207,14 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
       const chart = await renderChart({ ...ownTls, server: { replicas } });
       return objectOf<{ rules: { resourceNames: string[] }[] }>(chart, 'Role', 'logboom-scale-down').rules;
     };
-    expect((await rulesOf(14)).flatMap(({ resourceNames }) => resourceNames)).toEqual([
+    expect((await rulesOf(62)).flatMap(({ resourceNames }) => resourceNames)).toEqual([
       'logboom',
-      'data-logboom-15',
-      'data-logboom-16',
-      'logboom-15',
-      'logboom-16',
+      'data-logboom-63',
+      'data-logboom-64',
+      'logboom-63',
+      'logboom-64',
     ]);
-    expect(await rulesOf(16)).toMatchObject([{ verbs: ['get'] }]);
+    expect(await rulesOf(64)).toMatchObject([{ verbs: ['get'] }]);
   });
 
   test('claims: classes and sizes, one shared claim for logs, and one for snapshots', async () => {
@@ -356,6 +356,7 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
 
   test.each([
     [{ server: { replicas: 2 } }, '/server/replicas'],
+    [{ server: { replicas: 65 } }, '/server/replicas'],
     [{ agent: { pipelines: [{ name: 'web', containers: 'all' }] } }, "missing property 'topic'"],
     [{ server: null }, "missing property 'server'"],
     [{ server: { replica: 3 } }, "'replica' not allowed"],

@@ -55,7 +55,7 @@ tiering:
   localBytes: ''
 
 server:
-  # 1, or 3 to 16. Change it with `helm upgrade`, which drains the nodes that leave. `kubectl scale` does not.
+  # 1, or 3 to 64. Change it with `helm upgrade`, which drains the nodes that leave. `kubectl scale` does not.
   replicas: 3
   # Settings of docs/reference/configuration.md. They win over the chart's own.
   config:

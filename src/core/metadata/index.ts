@@ -24,7 +24,7 @@
  * state as `encodePartitionTable(state)`.
  */
 export type * from './common/types.js';
-export { metadataLimits, metadataPartitionId } from './common/limits.js';
+export { metadataLimits, metadataPartitionId, sizeLimitsOf } from './common/limits.js';
 export { supportedFeatureLevel } from './feature-level.js';
 
 export { encodeCommand } from './commands/codec.js';

@@ -4,6 +4,7 @@ export {
   hoursKeptOf,
   isListed,
   linkListenAddress,
+  nodesMax,
   replicationFactorOf,
   trimModeOf,
 } from './validation.js';

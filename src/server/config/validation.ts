@@ -359,7 +359,7 @@ function linkViolations(configuration: Configuration): Violation[] {
 }
 
 /** A restore needs the list to hold every node that a cluster may have. */
-const { nodesMax } = metadataLimits;
+export const nodesMax: number = metadataLimits.nodesMax;
 /** With fewer heartbeats per election timeout, one late heartbeat would start an election. */
 const heartbeatsPerElectionMin = 3;
 

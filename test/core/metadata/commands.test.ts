@@ -116,6 +116,26 @@ describe('nodes', () => {
     cluster.accept(register(16, { softwareVersion: '1.1.0' }));
   });
 
+  test('are up to 64 from feature level 4, and one of those can still be replaced', () => {
+    const nodes = Array.from({ length: 65 }, (_, at) => describeNode(at + 1, { featureLevel: 4 }));
+    const formation = (count: number, featureLevel: number): MetadataCommand => {
+      const command = initialize(nodes.slice(0, count));
+      const replicas = command.nodes.map(({ id }) => ({ replicaId: id, nodeId: id }));
+      return { ...command, featureLevel, partitions: command.partitions.with(0, { id: 0, replicas }) };
+    };
+    const cluster = new Cluster();
+    for (const refused of [formation(17, 3), formation(65, 4)])
+      expect(cluster.reasonOf(refused)).toBe('NODE_LIMIT_REACHED');
+    cluster.accept(formation(64, 4));
+    expect(cluster.apply(register(65, { featureLevel: 4 }))).toMatchObject({
+      reason: 'NODE_LIMIT_REACHED',
+      facts: { nodes: 64, nodes_max: 64 },
+    });
+    const node = describeNode(64, { featureLevel: 4, incarnation: 'new' });
+    cluster.accept({ type: 'replace-node', oldIncarnation: 'incarnation-64', node });
+    expect(cluster.partition(0).replicas).toHaveLength(65);
+  });
+
   test('update-node is conditional', () => {
     const cluster = Cluster.of(3);
     const nothing = { name: undefined, zone: undefined, advertisedAddresses: undefined, linkAddress: undefined };

@@ -95,6 +95,7 @@ test.each([
   ['--rate 5MB/s --retention 0', 'above 0'],
   ['--rate 5MB/s --retention 14', 'has no unit'],
   ['--rate 5MB/s --retention 1d --nodes 2 --replication-factor 3', 'needs as many nodes'],
+  ['--rate 5MB/s --retention 1d --nodes 65', 'at most 64 nodes'],
   ['--rate 5MB/s --retention 1d --local-age 1h --trim-mode persisted', 'need a snapshot repository'],
   ['--rate 5MB/s --retention 1d --trim-mode none', 'grows for ever'],
   ['--rate 5MB/s --retention 1d --log-total-bytes 20MiB', 'three files'],

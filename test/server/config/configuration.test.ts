@@ -436,8 +436,8 @@ describe('contradictions name both settings and where they come from', () => {
     [['--cluster-nodes=1@a:1,2@a:1'], ['cluster.nodes has address a:1 twice']],
     [['--cluster-nodes=2@a:1,3@b:1'], ['nodeId is 1', 'cluster.nodes has only 2, 3']],
     [
-      [`--cluster-nodes=${Array.from({ length: 17 }, (_, at) => `${at + 1}@a:${at + 1}`).join(',')}`],
-      ['the maximum is 16'],
+      [`--cluster-nodes=${Array.from({ length: 65 }, (_, at) => `${at + 1}@a:${at + 1}`).join(',')}`],
+      ['the maximum is 64'],
     ],
     [
       [threeNodes, '--cluster-replication-factor=4'],

@@ -1,4 +1,4 @@
-/** A restore onto as many nodes as a cluster may have. */
+/** A restore onto more nodes than feature level 3 allows. The simulator's profile `large` restores the largest cluster. */
 import { readFile } from 'node:fs/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../../src/client/index.js';
@@ -10,11 +10,12 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
 
 const { nodesMax } = metadataLimits;
+const nodeCount = 17;
 const partitions = 6;
 const streams = Array.from({ length: 24 }, (_, at) => `s${at}`);
 const idsUpTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1);
 
-test('a restore takes the largest cluster, which then serves every record', { timeout: 4 * patienceMs }, async () => {
+test('a restore takes 17 nodes, which then serve every record', { timeout: 4 * patienceMs }, async () => {
   const directory = await temporaryDirectory();
   const common = [`--partitions=${partitions}`, `--snapshots-repository=${directory}/repository`];
   const old = await startTestNode({ flags: common });
@@ -26,10 +27,10 @@ test('a restore takes the largest cluster, which then serves every record', { ti
   expect(await runHere(['snapshot', 'create', '--all'], { env })).toMatchObject({ code: 0 });
   await old.stop();
 
-  const firstPort = await freePorts(3 * (nodesMax + 1));
+  const firstPort = await freePorts(3 * nodeCount);
   const portOf = (id: number): number => firstPort + 3 * (id - 1);
   const listOf = (count: number): string[] => idsUpTo(count).map((id) => `${id}@127.0.0.1:${portOf(id) + 2}`);
-  const flagsOf = (id: number, count: number = nodesMax): string[] => [
+  const flagsOf = (id: number, count: number = nodeCount): string[] => [
     ...common,
     `--node-id=${id}`,
     `--port=${portOf(id)}`,
@@ -41,12 +42,12 @@ test('a restore takes the largest cluster, which then serves every record', { ti
     runHere(['snapshot', 'restore', ...flagsOf(id, count), `--data-dir=${directory}/${id}`, '-o', 'json', ...more]);
   expect((await restore(1, nodesMax + 1)).errors).toContain(`the maximum is ${nodesMax}`);
 
-  const first = await restore(1, nodesMax);
+  const first = await restore(1, nodeCount);
   expect(first.code, first.errors).toBe(0);
   const { cluster_id: clusterId } = JSON.parse(first.text.split('\n')[0]!) as { cluster_id: string };
-  const ids = idsUpTo(nodesMax);
+  const ids = idsUpTo(nodeCount);
   const members = ids.map((id) => ({ id }));
-  for (const id of ids.slice(1)) expect(await restore(id, nodesMax, '--join', clusterId)).toMatchObject({ code: 0 });
+  for (const id of ids.slice(1)) expect(await restore(id, nodeCount, '--join', clusterId)).toMatchObject({ code: 0 });
   const jsonIn = async (file: string): Promise<unknown> => JSON.parse(await readFile(`${directory}/${file}`, 'utf8'));
   expect(await jsonIn(`repository/${clusterId}/restore.json`)).toMatchObject({ nodes: members });
   for (const id of ids) expect(await jsonIn(`${id}/cluster.json`)).toMatchObject({ clusterId, members });

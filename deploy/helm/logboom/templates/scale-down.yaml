@@ -25,7 +25,7 @@ rules:
     resourceNames: [{{ $name }}]
     verbs: [get]
   {{- /* A rule without names would be one for all claims. */}}
-  {{- with untilStep (add1 .Values.server.replicas | int) 17 1 }}
+  {{- with untilStep (add1 .Values.server.replicas | int) 65 1 }}
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     resourceNames:

@@ -69,6 +69,8 @@ async function plan(io: CommandIo, options: PlanOptions, flags: readonly string[
   const configuration = await readServerConfiguration(io, options.config ?? io.env['LOGBOOM_CONFIG'], flags);
   const { cluster, trim } = configuration;
   const nodes = options.nodes ?? (trim.mode === 'persisted' ? 1 : cluster.nodes.length || 3);
+  const { nodesMax } = await import('../../../server/config/index.js');
+  if (nodes > nodesMax) throw new UsageError(`--nodes is ${nodes}: a cluster has at most ${nodesMax} nodes`);
   const replicationFactor = options.replicationFactor ?? cluster.replicationFactor ?? Math.min(3, nodes);
   if (replicationFactor > nodes)
     throw new UsageError(`a replication factor of ${replicationFactor} needs as many nodes, and there are ${nodes}`);

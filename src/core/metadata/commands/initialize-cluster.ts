@@ -1,6 +1,6 @@
 import { asNodeId, asPartitionId, asReplicaId } from '../../../lib/base/ids.js';
 import type { HeaderReader } from '../../../lib/base/header-reader.js';
-import { metadataLimits, metadataPartitionId, slotCount } from '../common/limits.js';
+import { metadataLimits, metadataPartitionId, sizeLimitsOf, slotCount } from '../common/limits.js';
 import { settingProblem } from '../common/settings.js';
 import { slotsOfPattern } from '../common/slots.js';
 import type { RefusedResult } from '../common/types.js';
@@ -119,8 +119,9 @@ function clusterRefusal(command: InitializeClusterCommand): RefusedResult | unde
 }
 
 function nodesRefusal({ nodes, featureLevel }: InitializeClusterCommand): RefusedResult | undefined {
-  if (nodes.length > metadataLimits.nodesMax) {
-    return refused('NODE_LIMIT_REACHED', `A cluster has at most ${metadataLimits.nodesMax} nodes.`);
+  const { nodesMax } = sizeLimitsOf({ featureLevel });
+  if (nodes.length > nodesMax) {
+    return refused('NODE_LIMIT_REACHED', `A cluster has at most ${nodesMax} nodes.`);
   }
   if (new Set(nodes.map((node) => node.id)).size < nodes.length) return invalidField('nodes', 'two have the same id');
   for (const node of nodes) {

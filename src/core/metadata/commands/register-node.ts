@@ -1,4 +1,4 @@
-import { metadataLimits } from '../common/limits.js';
+import { metadataLimits, sizeLimitsOf } from '../common/limits.js';
 import type { NodeView, RefusedResult } from '../common/types.js';
 import { acceptedNode, refused } from './apply-context.js';
 import type { ApplyContext, CommandDefinition, CommandVerdict } from './apply-context.js';
@@ -64,10 +64,11 @@ function join(
 ): CommandVerdict {
   const nodes = context.draft.nodes();
   const present = nodes.filter((one) => one.state !== 'removed').length;
-  if (present >= metadataLimits.nodesMax || nodes.length >= metadataLimits.nodeRecordsMax) {
+  const { nodesMax } = sizeLimitsOf(context.draft.cluster);
+  if (present >= nodesMax || nodes.length >= metadataLimits.nodeRecordsMax) {
     return refused('NODE_LIMIT_REACHED', `The cluster has ${present} nodes and cannot take another one.`, {
       nodes: present,
-      nodes_max: metadataLimits.nodesMax,
+      nodes_max: nodesMax,
     });
   }
   const joined = newNode(node, retiredIncarnations, context);

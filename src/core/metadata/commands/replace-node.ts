@@ -43,7 +43,7 @@ export const replaceNode: CommandDefinition<ReplaceNodeCommand> = {
     const held = draft.partitions().filter(({ replicas }) => replicas.some((replica) => replica.nodeId === node.id));
     for (const partition of held) {
       const heldRefusal =
-        quorumRefusal(partition, (replica) => replica.nodeId === node.id) ?? countRefusal(partition, 1);
+        quorumRefusal(partition, (replica) => replica.nodeId === node.id) ?? countRefusal(partition, 1, draft);
       if (heldRefusal !== undefined) return heldRefusal;
     }
     for (const partition of held) draft.putPartition(withoutOld(partition, node.id));

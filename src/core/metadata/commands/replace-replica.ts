@@ -20,7 +20,7 @@ export const replaceReplica: CommandDefinition<ReplaceReplicaCommand> = {
     if (replica === 'never') return replicaNotFound(partition, command.replicaId);
     if (replica === 'gone' || replica.state === 'lost') return acceptedPartition(partition);
     if (draft.node(replica.nodeId) === undefined) return nodeNotFound(replica.nodeId);
-    const refusal = quorumRefusal(partition, (one) => one === replica) ?? countRefusal(partition, 1);
+    const refusal = quorumRefusal(partition, (one) => one === replica) ?? countRefusal(partition, 1, draft);
     if (refusal !== undefined) return refusal;
     draft.putPartition(withRebuiltReplica(partition, replica));
     return acceptedPartition(partition);

@@ -1,8 +1,8 @@
 /** Helpers for the commands that change a partition's replicas. */
 import { asReplicaId } from '../../../lib/base/ids.js';
-import { metadataLimits } from '../common/limits.js';
+import { sizeLimitsOf } from '../common/limits.js';
 import type { PartitionView, RefusedResult, ReplicaState, ReplicaView } from '../common/types.js';
-import { refused } from './apply-context.js';
+import { refused, type ApplyContext } from './apply-context.js';
 
 /** Whether the replica is part of the target placement. */
 export const isDesired = (replica: ReplicaView): boolean => replica.state === 'joining' || replica.state === 'settled';
@@ -38,13 +38,18 @@ export function quorumRefusal(
 }
 
 /** Returns a rejection if `added` more replicas would exceed the limit. Leaving and lost replicas count too. */
-export function countRefusal(partition: PartitionView, added: number): RefusedResult | undefined {
+export function countRefusal(
+  partition: PartitionView,
+  added: number,
+  draft: ApplyContext['draft'],
+): RefusedResult | undefined {
+  const { replicasPerPartitionMax } = sizeLimitsOf(draft.cluster);
   const count = partition.replicas.length + added;
-  if (count <= metadataLimits.replicasPerPartitionMax) return undefined;
+  if (count <= replicasPerPartitionMax) return undefined;
   return refused(
     'PLACEMENT_IN_PROGRESS',
     `Partition ${partition.id} would have ${count} replicas, including those being removed: wait until they are gone.`,
-    { partition: partition.id, replicas_max: metadataLimits.replicasPerPartitionMax },
+    { partition: partition.id, replicas_max: replicasPerPartitionMax },
   );
 }
 

@@ -1,5 +1,5 @@
 import { asNodeId, asReplicaId } from '../../../lib/base/ids.js';
-import { metadataLimits } from '../common/limits.js';
+import { sizeLimitsOf } from '../common/limits.js';
 import { clusterSettings } from '../common/settings.js';
 import type { PartitionView, RefusedResult, ReplicaRole, ReplicaView } from '../common/types.js';
 import { acceptedPartition, partitionNotFound, refused, versionRefusal } from './apply-context.js';
@@ -41,7 +41,7 @@ export const setPlacement: CommandDefinition<SetPlacementCommand> = {
       versionRefusal(`Partition ${partition.id}`, partition.version, command.expectedVersion) ??
       listRefusal(partition, command, edit, context) ??
       nodesRefusal(partition, edit, context) ??
-      progressRefusal(partition, edit);
+      progressRefusal(partition, edit, context);
     if (refusal !== undefined) return refusal;
     if (edit.isSame) return acceptedPartition(partition);
     draft.putPartition(placed(partition, command, edit));
@@ -119,7 +119,7 @@ function listRefusal(
   const invalid = (problem: string): RefusedResult =>
     refused('PLACEMENT_INVALID', `Partition ${partition.id}: ${problem}.`, { partition: partition.id });
   if (requestId === 0) return refused('INVALID_ARGUMENT', 'request_id: must not be 0.', { field: 'request_id' });
-  if (desired.length > metadataLimits.replicasPerPartitionMax)
+  if (desired.length > sizeLimitsOf(draft.cluster).replicasPerPartitionMax)
     return invalid(`${desired.length} replicas are too many`);
   if (new Set(desired.map(({ nodeId }) => nodeId)).size < desired.length) {
     return invalid('two replicas of one partition cannot be on the same node');
@@ -160,7 +160,11 @@ function nodesRefusal(
  * count toward the quorum, so they may be added and removed meanwhile. A single voter may get two more at once, because
  * a group of two voters stops when either fails.
  */
-function progressRefusal(partition: PartitionView, { added, removed, promoted }: Edit): RefusedResult | undefined {
+function progressRefusal(
+  partition: PartitionView,
+  { added, removed, promoted }: Edit,
+  { draft }: ApplyContext,
+): RefusedResult | undefined {
   const coming = added.length + promoted.length;
   if (coming === 0 && removed.length === 0) return undefined;
   const facts = { partition: partition.id };
@@ -176,5 +180,5 @@ function progressRefusal(partition: PartitionView, { added, removed, promoted }:
     const which = moving.map(({ replicaId, nodeId, state }) => `replica ${replicaId} on node ${nodeId} is ${state}`);
     return refused('PLACEMENT_IN_PROGRESS', `Partition ${partition.id}: ${which.join(', ')}.`, facts);
   }
-  return countRefusal(partition, added.length);
+  return countRefusal(partition, added.length, draft);
 }

@@ -6,7 +6,7 @@
  */
 import type { NodeId } from '../../../lib/base/ids.js';
 import { isNeededForQuorum } from '../commands/replica-edits.js';
-import { metadataLimits, metadataPartitionId } from '../common/limits.js';
+import { metadataPartitionId, sizeLimitsOf } from '../common/limits.js';
 import { clusterSettings } from '../common/settings.js';
 import type { ClusterSettings } from '../common/settings.js';
 import type { ClusterState, NodeView, PartitionView, ReplicaView } from '../common/types.js';
@@ -53,7 +53,7 @@ class MetadataPlanner {
   /** Adds a learner on a node that has no metadata replica. */
   #newNode(): Move | undefined {
     const { replicas } = this.#partition;
-    if (replicas.length >= metadataLimits.replicasPerPartitionMax) return undefined;
+    if (replicas.length >= sizeLimitsOf(this.#state).replicasPerPartitionMax) return undefined;
     const held = new Set(replicas.map(({ nodeId }) => nodeId));
     const newcomer = [...this.#state.nodes.values()].find(
       (node) => node.state === 'active' && !held.has(node.id) && isAlive(node.id, this.#liveness, this.#settings),
@@ -90,7 +90,7 @@ class MetadataPlanner {
    */
   #dropDeadLearner(): Move | undefined {
     const { replicas } = this.#partition;
-    if (replicas.length < metadataLimits.replicasPerPartitionMax) return undefined;
+    if (replicas.length < sizeLimitsOf(this.#state).replicasPerPartitionMax) return undefined;
     // This includes a learner that is still joining: its node may have lost its disk a second time.
     const dead = replicas.find((one) => !isVoter(one) && isDesired(one) && this.#isDead(one));
     return dead && this.#move('dead-node', { removed: dead });

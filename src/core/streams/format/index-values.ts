@@ -303,7 +303,10 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const isSharded = layout >= unindexedVersion ? decodeFlag(reader) : layout === shardedVersion;
   const sharded = isSharded ? { sharding: decodeSharding(reader) } : {};
   const config = layout >= timedVersion ? { ...value.config, ...decodeOptionalConfig(reader, layout) } : value.config;
-  const flags = layout >= flaggedVersion && { isAutomatic: decodeFlag(reader) || undefined, isClosed: decodeFlag(reader) || undefined };
+  const flags = layout >= flaggedVersion && {
+    isAutomatic: decodeFlag(reader) || undefined,
+    isClosed: decodeFlag(reader) || undefined,
+  };
   reader.end();
   return { ...value, config, forks, ...sharded, ...flags };
 }

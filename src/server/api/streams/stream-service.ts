@@ -1,6 +1,11 @@
 /** The cold methods of StreamService: streams and producers. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { fourthFeatureLevel, requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
+import {
+  fourthFeatureLevel,
+  requireFeatureLevel,
+  secondFeatureLevel,
+  thirdFeatureLevel,
+} from '../../../lib/base/feature-level.js';
 import { auditTopic, isSystemStream, isUnlisted, topicOfStream } from '../../../lib/base/shards.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import {

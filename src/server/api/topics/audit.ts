@@ -58,7 +58,12 @@ export class Audit {
   }
 
   /** Runs `work`, which deletes a topic or a stream. */
-  async deletion<Result>(name: string, context: Pick<CallContext, 'caller'>, work: () => Promise<Result>, details: { readonly cause?: 'empty' } = {}): Promise<Result> {
+  async deletion<Result>(
+    name: string,
+    context: Pick<CallContext, 'caller'>,
+    work: () => Promise<Result>,
+    details: { readonly cause?: 'empty' } = {},
+  ): Promise<Result> {
     requireUnprotected(name, this.#streamOf(name), this.#parts.featureLevel(), 'deleted');
     const event: AuditEvent = { action: 'delete', topics: [topicOfStream(name)], stream: name, ...details };
     return this.#recording(name, [event], context, work);

@@ -93,7 +93,11 @@ export class ShardSync {
    * records is never replaced: the topic that plans a shard of its name adopts it. It is deleted only with its own
    * topic, or with one whose deletion began after the restore.
    */
-  async syncWith(name: string, signal: AbortSignal, fetchPlan: (shard: StreamView | undefined) => Promise<GetShardPlanResponse>): Promise<void> {
+  async syncWith(
+    name: string,
+    signal: AbortSignal,
+    fetchPlan: (shard: StreamView | undefined) => Promise<GetShardPlanResponse>,
+  ): Promise<void> {
     if (shardIndexOf(name) === 0) {
       throw new LogboomError('INVALID_ARGUMENT', `${JSON.stringify(name)} is not the name of a further shard.`, {
         facts: { field: 'name' },

@@ -36,7 +36,11 @@ export class TopicChanges {
     this.#parts = parts;
   }
 
-  async create(request: messages.CreateTopicRequest, context: CallContext, origin: { readonly isAutomatic?: boolean } = {}): Promise<messages.CreateTopicResponse> {
+  async create(
+    request: messages.CreateTopicRequest,
+    context: CallContext,
+    origin: { readonly isAutomatic?: boolean } = {},
+  ): Promise<messages.CreateTopicResponse> {
     const { name, config = defaultConfig, ifNotExists } = request;
     const shards = request.shards === 0 ? 1 : request.shards;
     requireShards(name, shards);

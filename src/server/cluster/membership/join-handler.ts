@@ -17,7 +17,7 @@ import {
 } from './join-call.js';
 import { notMetadataLeader } from '../common/metadata-proposals.js';
 import { metadataPartition } from '../common/replicas.js';
-import { metadataLimits, presentNodes } from '../../../core/metadata/index.js';
+import { metadataLimits, presentNodes, sizeLimitsOf } from '../../../core/metadata/index.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
@@ -124,7 +124,7 @@ export class JoinHandler {
   async approve(nodeId: NodeId): Promise<void> {
     const clusterId = this.#parts.enrollment.record?.clusterId ?? '';
     const node = await this.#asked(nodeId, 'add');
-    if (this.#isFull) throw new LogboomError('NODE_LIMIT_REACHED', fullText, { facts: { node: nodeId } });
+    if (this.#isFull) throw new LogboomError('NODE_LIMIT_REACHED', this.#fullText, { facts: { node: nodeId } });
     const because = this.#parts.scaleOut.prepare();
     if (because !== undefined) {
       throw new LogboomError('SNAPSHOT_PENDING', `node ${nodeId} cannot join yet: ${because}`, {
@@ -259,7 +259,14 @@ export class JoinHandler {
   /** A node that was registered in a full cluster would wait forever for its metadata replica. */
   get #isFull(): boolean {
     const state = this.#parts.view.leaderState;
-    return state !== undefined && presentNodes(state).length >= metadataLimits.nodesMax;
+    return state !== undefined && presentNodes(state).length >= sizeLimitsOf(state).nodesMax;
+  }
+
+  get #fullText(): string {
+    const { nodesMax } = sizeLimitsOf(this.#parts.view.leaderState);
+    const text = `a cluster has at most ${nodesMax} nodes: remove one before adding another`;
+    if (nodesMax === metadataLimits.nodesMax) return text;
+    return `${text}, or upgrade all nodes: feature level 4 allows ${metadataLimits.nodesMax}`;
   }
 
   /**
@@ -274,7 +281,7 @@ export class JoinHandler {
   async #newNode(node: NodeDescription, trust: JoinTrust, clusterId: string): Promise<JoinResponse> {
     const before = this.#otherNodeOf(node);
     if (before !== undefined) throw renumbered(node, before);
-    if (this.#isFull) return this.#await(node, 'none', fullText);
+    if (this.#isFull) return this.#await(node, 'none', this.#fullText);
     if (this.#holdsMetadata(node.id)) return this.#await(node, 'none', formerText);
     if (trust === 'certificate') {
       return this.#await(node, 'add', `an operator has to approve the node: run "logboom cluster add ${node.id}"`);
@@ -285,7 +292,7 @@ export class JoinHandler {
       await this.#parts.proposals.propose({ type: 'register-node', clusterId, node });
     } catch (error) {
       // Another node took the last place meanwhile.
-      if (isLogboomError(error, 'NODE_LIMIT_REACHED') && this.#isFull) return this.#await(node, 'none', fullText);
+      if (isLogboomError(error, 'NODE_LIMIT_REACHED') && this.#isFull) return this.#await(node, 'none', this.#fullText);
       throw error;
     }
     return { type: 'wait', because: 'the node is registered, and is waiting for its metadata replica' };
@@ -324,8 +331,6 @@ function renumbered({ id, incarnation }: NodeDescription, before: NodeView): Log
     { facts: { node: id, incarnation, registered_node: before.id } },
   );
 }
-
-const fullText = `a cluster has at most ${metadataLimits.nodesMax} nodes: remove one before adding another`;
 
 const formerText = 'the removed node with the same id has not left the metadata group yet';
 

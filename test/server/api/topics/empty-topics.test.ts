@@ -4,6 +4,7 @@ import type { StreamsCommand } from '../../../../src/core/streams/index.js';
 import type { LogboomError } from '../../../../src/lib/base/errors.js';
 import { StreamMethods } from '../../../../src/server/api/streams/stream-service.js';
 import { search } from '../../../services/alerts/support.js';
+import { definitionIn } from '../../../services/export/support.js';
 import { append, callsOf, commitAlone, simulate, TestMember, type Call } from '../../../services/groups/support.js';
 import { eventually } from '../../../support/patience.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
@@ -36,7 +37,7 @@ test('a topic whose records have expired is deleted and audited, and its sender 
     expect(await response.json()).toMatchObject({ accepted: 1 });
   };
   await call('EnsureTopic', { name: 'exported' });
-  await call('CreateExport', { name: 'e', topic: 'exported', location });
+  await call('CreateExport', { definition: definitionIn(location, { topic: 'exported' }) });
   await push();
   await running.stop();
 

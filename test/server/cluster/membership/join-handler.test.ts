@@ -94,7 +94,8 @@ test('a node that there is no room for is not registered, and told so', async ()
   for (const certificate of [undefined, ['n17']]) {
     expect(await ask(joins, 17, certificate)).toMatchObject({
       type: 'wait',
-      because: 'a cluster has at most 16 nodes: remove one before adding another',
+      because:
+        'a cluster has at most 16 nodes: remove one before adding another, or upgrade all nodes: feature level 4 allows 64',
     });
   }
   expect(joins.pending).toMatchObject([{ node: { id: 17 }, kind: 'none', because: expect.any(String) as string }]);
