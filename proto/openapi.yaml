@@ -389,6 +389,70 @@ paths:
         '429': { $ref: '#/components/responses/Retry' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/query/compile:
+    get:
+      operationId: compileSearch
+      summary: Compile a search to LogQL
+      parameters: &compileSearchParameters
+        - { name: search, in: query, description: 'A search such as `timeout status>=500`, or LogQL.', schema: { type: string } }
+      responses:
+        '200': { $ref: '#/components/responses/CompiledSearch' }
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: postCompileSearch
+      summary: The same for a search that is too long for a URL
+      parameters: *compileSearchParameters
+      requestBody:
+        description: Any of the parameters, in place of the URL. At most 256 KiB.
+        content:
+          application/json:
+            schema: { type: object }
+          application/x-www-form-urlencoded:
+            schema: { type: object }
+      responses:
+        '200': { $ref: '#/components/responses/CompiledSearch' }
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/query/why-empty:
+    get:
+      operationId: explainEmptySearch
+      summary: Find out why a search has no hits
+      parameters: &explainEmptySearchParameters
+        - { name: search, in: query, description: 'A search such as `timeout status>=500`, or LogQL.', schema: { type: string } }
+        - name: filter
+          in: query
+          description: Stages of LogQL that were added to the search, such as `| host="web-1"`.
+          schema: { type: array, items: { type: string } }
+        - $ref: '#/components/parameters/topics'
+        - $ref: '#/components/parameters/since'
+        - $ref: '#/components/parameters/sinceUnixNanos'
+        - $ref: '#/components/parameters/until'
+        - $ref: '#/components/parameters/untilUnixNanos'
+        - $ref: '#/components/parameters/allowPartial'
+      responses:
+        '200': { $ref: '#/components/responses/EmptySearch' }
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: postExplainEmptySearch
+      summary: The same for a search that is too long for a URL
+      parameters: *explainEmptySearchParameters
+      requestBody:
+        description: Any of the parameters, in place of the URL. At most 256 KiB.
+        content:
+          application/json:
+            schema: { type: object }
+          application/x-www-form-urlencoded:
+            schema: { type: object }
+      responses:
+        '200': { $ref: '#/components/responses/EmptySearch' }
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/query/context:
     get:
       operationId: getSourceContext
@@ -1147,6 +1211,35 @@ components:
                     seq: { type: integer }
                     time_unix_nanos: { type: string }
                     value: { type: string }
+    CompiledSearch:
+      description: The LogQL for /v1/query. The fields after `query` are filled only in the mode `search`.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [mode, query, words, fields, parses_lines]
+            properties:
+              mode: { type: string, enum: [search, logql, metric] }
+              query: { type: string }
+              words: { type: array, items: { type: string }, description: The texts to highlight. }
+              fields: { type: array, items: { type: string } }
+              parses_lines: { type: boolean }
+    EmptySearch:
+      description: The message ExplainEmptySearchResponse of query.proto describes the fields.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [cause, message, term, term_start, term_end, filter_index, suggestion, nearest_time]
+            properties:
+              cause: { type: string, enum: [term, filter, time_range, no_records, unknown] }
+              message: { type: string }
+              term: { type: string }
+              term_start: { type: integer }
+              term_end: { type: integer }
+              filter_index: { type: integer }
+              suggestion: { type: string }
+              nearest_time: { type: string }
     Patterns:
       description: The most frequent first; in a comparison, the likeliest cause.
       content:

@@ -109,6 +109,7 @@ export type { Consumer } from './consume/consumer.js';
 export type { ConsumedPage, ConsumeOptions, OwnedShard, RecordLoss } from './consume/options.js';
 export type { TailOptions, TailPage } from './read/tail.js';
 export type {
+  CompileOptions,
   HitOptions,
   HitPageOptions,
   MetricOptions,
@@ -120,6 +121,8 @@ export type {
   SourceOptions,
 } from './search/search.js';
 export type {
+  CompiledSearch,
+  EmptySearchCause,
   Gap,
   GapOptions,
   Hit,

@@ -55,6 +55,7 @@ test('the table of rights in docs/operate/security.md has every call, with the r
 function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'ListStreams' || name === 'ListTopics') return ['any of them', 'any valid token'];
   if (['Query', 'TailQuery', 'ListSources', 'FindPatterns'].includes(name)) return ['read'];
+  if (name === 'CompileSearch' || name === 'ExplainEmptySearch') return ['read'];
   if (name === 'GroupHeartbeat' || name === 'LeaveGroup' || name === 'CommitCheckpoints') return ['read'];
   if (name === 'GetCheckpoints' || name === 'ListGroups' || name === 'DescribeGroup') return ['read', 'admin'];
   if (name === 'UpdateGroup' || name === 'ResetGroup' || name === 'DeleteGroup') return ['admin'];

@@ -50,6 +50,12 @@ export type Gap = wire.Gap;
 /** The work of a query; of a paged one, that of one page. */
 export type QueryStats = wire.QueryStats;
 
+/** `query` is the LogQL of a search. */
+export type CompiledSearch = wire.CompileSearchResponse;
+
+/** `message` says why a search has no hits, and `suggestion` may be a similar search that has some. */
+export type EmptySearchCause = wire.ExplainEmptySearchResponse;
+
 interface Answer {
   readonly stats: QueryStats;
   /** The result is complete if there are no gaps. */

@@ -11,6 +11,8 @@ import type { CallOptions, Connection } from '../routing/connection.js';
 import { responses, collectResponses } from './calls.js';
 import { fieldsOf, hitsOf, reportGaps } from './results.js';
 import type {
+  CompiledSearch,
+  EmptySearchCause,
   GapOptions,
   Hit,
   HitPage,
@@ -32,6 +34,11 @@ interface ScopeOptions extends CallOptions, GapOptions {
   readonly endNanos?: bigint | undefined;
   /** Reports a shard that cannot be searched as a gap in the result, instead of failing. */
   readonly allowPartial?: boolean | undefined;
+}
+
+export interface CompileOptions extends CallOptions {
+  /** Takes all valid LogQL as LogQL. Otherwise mere arithmetic, such as `502`, is text to search for. */
+  readonly preferLogql?: boolean | undefined;
 }
 
 export interface QueryOptions extends ScopeOptions {
@@ -108,6 +115,22 @@ export class Search {
 
   constructor(connection: Connection) {
     this.#connection = connection;
+  }
+
+  /**
+   * Compiles a search, such as `timeout status>=500`, to the LogQL that the other methods take. LogQL stays as it is.
+   *
+   * @throws LogboomError QUERY_INVALID, with the `line` and `column` of the mistake
+   */
+  compile(search: string, options: CompileOptions = {}): Promise<CompiledSearch> {
+    const request = { search, preferLogql: options.preferLogql };
+    return collectResponses(this.#connection, methods.CompileSearch, request, options, onlyResponse);
+  }
+
+  /** Finds the term that removed the last hits of a search or a log query, or that its time range did. */
+  whyEmpty(search: string, options: Omit<ScopeOptions, 'onGap'> = {}): Promise<EmptySearchCause> {
+    const request = { search, ...scopeOf(options) };
+    return collectResponses(this.#connection, methods.ExplainEmptySearch, request, options, onlyResponse);
   }
 
   /** Returns one page of a log query, ordered by time, topic, shard and seq. */
@@ -289,18 +312,20 @@ export class Search {
     options: SourceOptions,
   ): Promise<wire.ListSourcesResponse> {
     const whole = { ...request, selector: options.selector, limit: options.limit, ...scopeOf(options) };
-    const answer = await collectResponses(this.#connection, methods.ListSources, whole, options, async (answers) => {
-      let only: wire.ListSourcesResponse | undefined;
-      for await (const response of answers) only = response;
-      if (!only) throw endedEarly();
-      return only;
-    });
+    const answer = await collectResponses(this.#connection, methods.ListSources, whole, options, onlyResponse);
     reportGaps(answer.gaps, options);
     return answer;
   }
 }
 
 const endedEarly = (): Error => new ClientError('CONNECTION_LOST', 'the server ended the query without its answer');
+
+async function onlyResponse<Response>(answers: AsyncIterable<Response>): Promise<Response> {
+  let only: Response | undefined;
+  for await (const response of answers) only = response;
+  if (only === undefined) throw endedEarly();
+  return only;
+}
 
 /** Collects all messages of a response, of which the last has `done` set. */
 async function untilDone<Part extends Pick<wire.QueryResponse, 'stats' | 'done'>>(

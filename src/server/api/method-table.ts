@@ -297,6 +297,14 @@ export const methodTable: MethodTable = {
     requires: anyToken,
     route: routes.thisNode,
   },
+  CompileSearch: {
+    requires: anyToken,
+    route: routes.thisNode,
+  },
+  ExplainEmptySearch: {
+    requires: anyToken,
+    route: routes.thisNode,
+  },
   GetSourceContext: {
     requires: onStream('read'),
   },

@@ -9,6 +9,7 @@ import { fanOutMethods } from './fan-out/fan-out.js';
 import { filteredTails } from './follow/filtered-tail.js';
 import { sourceContexts } from './follow/source-context.js';
 import { Indexer } from './index/indexer.js';
+import { languageMethods } from './language/methods.js';
 import { findPatterns } from './patterns/find-patterns.js';
 import { Searcher } from './shard/searcher.js';
 
@@ -31,6 +32,7 @@ export function startSearch(parts: QueryParts, indexWorkers: Workers): SearchSer
   return {
     methods: {
       ...fanOut,
+      ...languageMethods(parts, runs),
       findPatterns: findPatterns(parts, runs),
       tailQuery: filteredTails(parts),
       getSourceContext: sourceContexts(parts),

@@ -81,6 +81,8 @@ const expected: Readonly<
   FindPatterns: 'any token',
   TailQuery: 'any token',
   ListSources: 'any token',
+  CompileSearch: 'any token',
+  ExplainEmptySearch: 'any token',
   GetSourceContext: { stream: ['read'] },
   SearchShard: { stream: ['read'] },
   ExecuteSql: 'any token',
@@ -171,6 +173,8 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   FindPatterns: () => ({ query: '{}' }),
   TailQuery: () => ({ query: '{}' }),
   ListSources: () => ({}),
+  CompileSearch: () => ({}),
+  ExplainEmptySearch: () => ({}),
   GetSourceContext: (topic) => ({ topic, seqs: [0] }),
   SearchShard: (stream) => ({ stream, query: '{}', hits: {} }),
   // Refused before a process is started for each token. Rights on tables are tested in test/services/sql/guard.test.ts.

@@ -52,6 +52,8 @@ export class ColumnPipeline {
   readonly #steps: BlockStep[] = [];
   /** The filters of the stored line. A record must pass all filters, so these can wait until few rows are left. */
   readonly #lineTests: BlockLineFilter[] = [];
+  /** The tests of the stored line within label filters. */
+  readonly #lineConditions: BlockLineFilter[] = [];
   readonly #templates: ColumnTemplates;
   /** The labels and lines after the stages that have been added. */
   #names: Names;
@@ -90,7 +92,12 @@ export class ColumnPipeline {
 
   /** Compiles a filter that follows `unwrap`. */
   conditionOf(stage: Stage & { readonly type: 'label-filter' }): ColumnStep {
-    return compileCondition(stage.filter, this.#placeOf(stage), resolverOf(this.#names));
+    return compileCondition(stage.filter, this.#placeOf(stage), resolverOf(this.#names), (line, open, failed) => {
+      if (this.#lines !== storedLines) return (rows, run) => rows.change(run, open, unsure);
+      const test = new BlockLineFilter(line, this.#placeOf(line));
+      this.#lineConditions.push(test);
+      return test.asCondition(open, failed);
+    });
   }
 
   /** Returns every name that a row of the run may have after the last stage, or undefined if they cannot be listed. */
@@ -112,6 +119,7 @@ export class ColumnPipeline {
   filterLines(rows: BlockRows, values: readonly RequiredValue[]): void {
     if (rows.runs.length === 0) return;
     for (const test of this.#lineTests) test.prepare(rows);
+    for (const test of this.#lineConditions) if (rows.runs.some((run) => rows.hasUnsureIn(run))) test.prepare(rows);
     for (const test of this.#lineTests) {
       test.apply(rows);
       dropEmptyRuns(rows);

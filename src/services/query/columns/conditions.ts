@@ -1,5 +1,5 @@
 /** Label filters on columns. A comparison is made once for each entry of a dictionary, by the code that makes it for a record. */
-import type { LabelFilter } from '../common/syntax.js';
+import type { LabelFilter, LineCondition } from '../common/syntax.js';
 import { comparisons, compileLabelFilter } from '../pipeline/label-filter.js';
 import { hasBytes, type LineBytes } from '../pipeline/needle.js';
 import type { MutableLine } from '../pipeline/parser.js';
@@ -13,16 +13,17 @@ import type { ColumnResolver } from './names.js';
 /** Changes the states of a run's rows. */
 export type ColumnStep = (rows: BlockRows, run: Run) => void;
 
-type Comparison = Exclude<LabelFilter, { readonly type: 'and' | 'or' }>;
+type Comparison = Exclude<LabelFilter, { readonly type: 'and' | 'or' | 'line' }>;
 
 /** A value that cannot be converted gives its record an error, which only the stages themselves can carry on. */
 const verdicts = { open: 0, holds: 1, fails: 2, unsure: 3 } as const;
 type Verdict = (typeof verdicts)[keyof typeof verdicts];
 
-export function compileCondition(filter: LabelFilter, place: StagePosition, resolver: ColumnResolver): ColumnStep {
+export function compileCondition(filter: LabelFilter, place: StagePosition, resolver: ColumnResolver, compileLine: (stage: LineCondition['stage'], open: number, failed: number) => ColumnStep): ColumnStep {
   let spareState = unsure;
   /** The step moves rows that fail the filter from state `open` to state `failed`. */
   const compile = (part: LabelFilter, open: number, failed: number): ColumnStep => {
+    if (part.type === 'line') return compileLine(part.stage, open, failed);
     if (!('left' in part)) return compileComparison(part, compileVerdict(part, place), resolver, open, failed);
     const leftFailed = part.type === 'and' ? failed : ++spareState;
     const left = compile(part.left, open, leftFailed);

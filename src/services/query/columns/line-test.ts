@@ -10,7 +10,9 @@ import { StoredView } from '../pipeline/plain-entry.js';
 import { conditionOfLiterals } from '../pipeline/requirements.js';
 import type { CompiledStage, StagePosition } from '../pipeline/stage.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
-import { rejected, type BlockRows } from './block-rows.js';
+import { rejected, unsure, type BlockRows } from './block-rows.js';
+import type { ColumnStep } from './conditions.js';
+import { perBlock } from './derived.js';
 import { rowsContaining } from './outline-search.js';
 
 /** The runs and shapes of a block whose labels or attributes may contain a literal. */
@@ -30,8 +32,8 @@ export class BlockLineFilter {
   readonly #finders: readonly LiteralFinder[];
   /** A line matches exactly if this finder has a candidate in it. */
   readonly #exact: LiteralFinder | undefined;
-  /** A block that fails this condition has no line that a negated filter rejects. */
-  readonly #excluded: IndexCondition | undefined;
+  /** A block that fails this condition has no line that matches. */
+  readonly #needed: IndexCondition | undefined;
   readonly #shapeMarks = new WeakMap<GroupReader, Uint8Array>();
   #marks: FieldMarks | undefined;
   /** A flag for each row whose line matches, of the groups whose columns could tell. */
@@ -47,7 +49,7 @@ export class BlockLineFilter {
     this.#finders = filter.scope === undefined ? finders : finders.slice(0, 1);
     const whole = equivalent && new LiteralFinder(equivalent);
     this.#exact = whole?.isExact === true ? whole : undefined;
-    this.#excluded = filter.isNegated && literals.length > 0 ? conditionOfLiterals(literals) : undefined;
+    this.#needed = literals.length > 0 ? conditionOfLiterals(literals) : undefined;
   }
 
   /** Whether every line passes, as with the `|= ""` that Grafana adds to its queries. */
@@ -74,9 +76,27 @@ export class BlockLineFilter {
     if (rows.runs.length === 0) return;
     const matching = this.#matching.get(rows.group);
     if (matching !== undefined) return this.#applyFlags(rows, matching);
-    if (this.#excluded !== undefined && !rows.isTextRead && rows.mayMeet?.(this.#excluded) === false) return;
+    if (this.#isNegated && this.#isRuledOut(rows)) return;
     if (this.#exact?.open(rows.text) === true) this.#applyExact(rows, this.#exact);
     else this.#applyToCandidates(rows);
+  }
+
+  /** Returns the filter as a part of a label filter, which moves the rows that fail from state `open` to `failed`. */
+  asCondition(open: number, failed: number): ColumnStep {
+    const factsOf = perBlock((rows) => ({ isRuledOut: this.#isRuledOut(rows) }));
+    const testOf = perBlock((rows) => this.#rowTest(rows));
+    return (rows, run) => {
+      const { states } = rows;
+      if (factsOf(rows).isRuledOut) return rows.change(run, open, this.#isNegated ? open : failed);
+      if (!rows.readsLines) return rows.change(run, open, unsure);
+      const matches = testOf(rows)(run);
+      for (let row = run.from; row < run.to; row += 1)
+        if (states[row] === open && matches(row) === this.#isNegated) states[row] = failed;
+    };
+  }
+
+  #isRuledOut(rows: BlockRows): boolean {
+    return this.#needed !== undefined && !rows.isTextRead && rows.mayMeet?.(this.#needed) === false;
   }
 
   #applyFlags({ states, runs }: BlockRows, matching: Uint8Array): void {
@@ -97,7 +117,18 @@ export class BlockLineFilter {
   }
 
   #applyToCandidates(rows: BlockRows): void {
-    const { states, group, text, textStart } = rows;
+    const { states } = rows;
+    const testOf = this.#rowTest(rows);
+    for (const run of rows.runs) {
+      const matches = testOf(run);
+      for (let row = run.from; row < run.to; row += 1)
+        if (states[row] !== rejected && matches(row) === this.#isNegated) states[row] = rejected;
+    }
+  }
+
+  /** Rows must be tested in ascending order. */
+  #rowTest(rows: BlockRows): (run: Run) => (row: number) => boolean {
+    const { group, text, textStart } = rows;
     const { bounds } = group;
     const marks = this.#marks;
     const shapeCodes = marks && group.shapes.codes;
@@ -106,17 +137,16 @@ export class BlockLineFilter {
       for (const test of tests) if (!test(start, end)) return false;
       return true;
     };
-    for (const run of rows.runs) {
+    return (run) => {
       const isInLabels = marks?.runs.has(run) === true;
-      for (let row = run.from; row < run.to; row += 1) {
-        if (states[row] === rejected) continue;
+      return (row) => {
         const mayMatch =
           isFound((bounds[row] as number) - textStart, (bounds[row + 1] as number) - textStart) ||
           isInLabels ||
           (shapeCodes !== undefined && marks?.shapes[shapeCodes[row] as number] === 1);
-        if ((mayMatch && this.#matches(rows, run, row)) === this.#isNegated) states[row] = rejected;
-      }
-    }
+        return mayMatch && this.#matches(rows, run, row);
+      };
+    };
   }
 
   #matches(rows: BlockRows, run: Run, row: number): boolean {

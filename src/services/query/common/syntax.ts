@@ -20,9 +20,19 @@ export interface QuantityFilter {
   readonly exact?: string;
 }
 
+export const lineName = '__line__';
+
+/** `__line__ =~ anywhere "regexp"` is the line filter `|~ anywhere "regexp"` as an operand of `and` and `or`. */
+export interface LineCondition {
+  readonly type: 'line';
+  readonly name: typeof lineName;
+  readonly stage: Stage & { readonly type: 'line-filter' };
+}
+
 export type LabelFilter =
   | ({ readonly type: 'text' } & Matcher)
   | QuantityFilter
+  | LineCondition
   /** This filter is written `name = ip("10.0.0.0/8")`. */
   | { readonly type: 'ip'; readonly name: string; readonly isNegated: boolean; readonly network: string }
   | { readonly type: 'and' | 'or'; readonly left: LabelFilter; readonly right: LabelFilter };

@@ -45,7 +45,7 @@ function call(head: string, parts: readonly Layout[], tail = ''): Layout {
 }
 
 /** Prefers backticks for a text with quotes or backslashes, so that regular expressions and templates need no escapes. */
-function quoted(text: string): string {
+export function quoted(text: string): string {
   return /["\\]/.test(text) && !/[`\p{Cc}]/u.test(text) ? `\`${text}\`` : JSON.stringify(text);
 }
 
@@ -87,6 +87,8 @@ function filterText(filter: LabelFilter): string {
   switch (filter.type) {
     case 'text':
       return matcherText(filter);
+    case 'line':
+      return `${filter.name} ${stageText(filter.stage).replace(/^\|/, '=')}`;
     case 'ip':
       return `${filter.name} ${filter.isNegated ? '!=' : '='} ip(${quoted(filter.network)})`;
     case 'number':

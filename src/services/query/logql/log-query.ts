@@ -7,18 +7,23 @@ import type {
   FilterScope,
   LabelAssignment,
   LabelFilter,
+  LineCondition,
   LogQuery,
   MatchOperator,
   Matcher,
   StageKind,
   Stage,
 } from '../common/syntax.js';
+import { lineName } from '../common/syntax.js';
 import { type GrammarNode, all, child, childAt, decimalOf, durationNanosOf, stringOf } from './grammar.js';
 
 /** @param node has the Selector and the PipelineExpr as its children */
 export function logQuery(query: string, node: GrammarNode): LogQuery {
-  for (const { token } of all(node, 'Matcher').flatMap((each) => all(each, 'String'))) {
+  const inFilters = all(child(node, 'PipelineExpr'), 'LabelFilter').flatMap((each) => all(each, 'Matcher'));
+  for (const each of all(node, 'Matcher')) {
+    const { token } = childAt(each, 2);
     if (token.kind !== 'string' || token.scope === undefined) continue;
+    if (inFilters.includes(each) && lineCondition(each) !== undefined) continue;
     const problem = `${token.scope} belongs to a line filter, and this compares a label. Remove the word.`;
     throw invalidQuery(query, token.position, problem);
   }
@@ -45,6 +50,15 @@ function matcher(node: GrammarNode): Matcher {
     operator: childAt(node, 1).token.text as MatchOperator,
     value: stringOf(childAt(node, 2)),
   };
+}
+
+function lineCondition(node: GrammarNode): LineCondition | undefined {
+  const { name, operator, value } = matcher(node);
+  const { token } = childAt(node, 2);
+  if (name !== lineName || !operator.endsWith('~') || token.kind !== 'string' || !token.scope) return undefined;
+  const { scope, position } = token;
+  const isNegated = operator === '!~';
+  return { type: 'line', name, stage: { type: 'line-filter', kind: 'regexp', isNegated, scope, values: [value], position } };
 }
 
 function lineFilters(query: string, node: GrammarNode): Stage[] {
@@ -135,7 +149,7 @@ export function labelFilter(node: GrammarNode): LabelFilter {
   if (first.name === 'LabelFilter' || first.name === 'UnitFilter') return labelFilter(first);
   const last = childAt(first, -1);
   const isIp = first.name === 'IpLabelFilter' || (last.token.kind === 'string' && last.token.isIp === true);
-  if (first.name === 'Matcher' && !isIp) return { type: 'text', ...matcher(first) };
+  if (first.name === 'Matcher' && !isIp) return lineCondition(first) ?? { type: 'text', ...matcher(first) };
   const name = first.token.text;
   const { text } = childAt(first, 1).token;
   if (isIp) return { type: 'ip', name, isNegated: text === '!=', network: stringOf(last) };

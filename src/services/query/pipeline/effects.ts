@@ -1,6 +1,6 @@
 /** What each stage reads and writes. A list may name too much, which costs only speed, but never too little. */
 import { labelName } from '../common/records.js';
-import type { LabelAssignment, LabelFilter, Stage } from '../common/syntax.js';
+import type { LabelAssignment, LabelFilter, LineCondition, Stage } from '../common/syntax.js';
 import { errorDetailsLabel, errorLabel, extractedSuffix, isErrorLabel } from './stage.js';
 import { tokensOf, type TemplateToken } from './templates/tokens.js';
 import { TemplateError } from './templates/values.js';
@@ -52,10 +52,18 @@ export function effectsOf(stage: Stage, isSet: (name: string) => boolean = never
 }
 
 export const namesInFilter = (filter: LabelFilter): string[] =>
-  'left' in filter ? [...namesInFilter(filter.left), ...namesInFilter(filter.right)] : [filter.name];
+  'left' in filter ? [...namesInFilter(filter.left), ...namesInFilter(filter.right)] : [filter.type === 'line' ? theLine : filter.name];
+
+/** Returns the stage if it is a line filter, or the line filters among the conditions of a label filter. */
+export function lineFiltersIn(part: Stage | LabelFilter): LineCondition['stage'][] {
+  if ('left' in part) return [...lineFiltersIn(part.left), ...lineFiltersIn(part.right)];
+  if (part.type === 'label-filter') return lineFiltersIn(part.filter);
+  if (part.type === 'line') return [part.stage];
+  return part.type === 'line-filter' ? [part] : [];
+}
 
 const converts = (filter: LabelFilter): boolean =>
-  'left' in filter ? converts(filter.left) || converts(filter.right) : filter.type !== 'text' && filter.type !== 'ip';
+  'left' in filter ? converts(filter.left) || converts(filter.right) : !['text', 'ip', 'line'].includes(filter.type);
 
 /** The details come and go with their error, so whoever reads one depends on both. */
 export const withErrorPair = (names: readonly string[]): readonly string[] =>

@@ -1,4 +1,5 @@
 /** Implements label filters, such as `| status >= 500 and method = "GET"`. */
+import { assert } from '../../../lib/base/assert.js';
 import { isErasureMode } from '../common/erasure-mode.js';
 import { textOfField } from '../common/searched-text.js';
 import type { Comparison, LabelFilter, QuantityFilter, Stage } from '../common/syntax.js';
@@ -50,8 +51,10 @@ class FilterLayer extends Layer implements Subject {
   }
 }
 
-export function compileLabelFilterStage(filter: LabelFilter, place: StagePosition, input: View): CompiledStage {
-  const condition = compileCondition(filter, place);
+type CompileLine = (stage: Stage) => CompiledStage;
+
+export function compileLabelFilterStage(filter: LabelFilter, place: StagePosition, input: View, compileLine: CompileLine): CompiledStage {
+  const condition = compileCondition(filter, place, compileLine);
   const layer = new FilterLayer(input);
   const knownAfter = (known: Known): Known =>
     condition.canFail && condition.judge(known) !== 'all' ? withUnknownFailure(known) : known;
@@ -82,15 +85,20 @@ function withUnknownFailure(known: Known): Known {
   return (name) => (isErrorLabel(name) ? undefined : known(name));
 }
 
-function compileCondition(filter: LabelFilter, place: StagePosition): Condition {
-  if ('left' in filter)
-    return combine(filter.type, compileCondition(filter.left, place), compileCondition(filter.right, place));
+function compileCondition(filter: LabelFilter, place: StagePosition, compileLine?: CompileLine): Condition {
+  const compile = (part: LabelFilter): Condition => compileCondition(part, place, compileLine);
+  if ('left' in filter) return combine(filter.type, compile(filter.left), compile(filter.right));
+  if (filter.type === 'line') {
+    assert(compileLine !== undefined, () => 'a condition on the line follows unwrap');
+    const line = compileLine(filter.stage);
+    return { holds: () => line.enter(), judge: (known) => line.judge(known), canFail: false };
+  }
   const test = compileTest(filter, place);
   if (!isErasureMode(place.text)) return test;
   return { ...test, holds: (subject) => !subject.doubts(filter.name) && test.holds(subject) };
 }
 
-function compileTest(filter: Exclude<LabelFilter, { readonly type: 'and' | 'or' }>, place: StagePosition): Condition {
+function compileTest(filter: Exclude<LabelFilter, { readonly type: 'and' | 'or' | 'line' }>, place: StagePosition): Condition {
   switch (filter.type) {
     case 'text': {
       const matcher = compileMatcher(filter, place);

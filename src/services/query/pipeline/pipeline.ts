@@ -64,13 +64,21 @@ class CompiledPipeline implements QueryPipeline {
     // stage reads only labels that the stage's view passes through.
     const planned = [...this.#stages];
     const literals = new Map<Stage, CompiledStage['literals']>();
+    const compile = (stage: Stage): CompiledStage => {
+      const place = { ...query, position: stage.position };
+      const compiled =
+        stage.type === 'label-filter'
+          ? compileLabelFilterStage(stage.filter, place, view, compile)
+          : compileStage(stage, place, view, this.#implied);
+      literals.set(stage, compiled.literals);
+      return compiled;
+    };
     for (const stage of stages) {
       // A stage that the plan leaves out is still compiled, which checks it.
-      const compiled = compileStage(stage, { ...query, position: stage.position }, view, this.#implied);
+      const compiled = compile(stage);
       if (!plan.stages.includes(stage)) continue;
       planned[1 + plan.stages.indexOf(stage)] = compiled;
       this.#stages.push(compiled);
-      literals.set(stage, compiled.literals);
       view = compiled.output ?? view;
     }
     this.#deciding = planned.slice(0, 1 + plan.decidingCount);
@@ -115,7 +123,7 @@ class CompiledPipeline implements QueryPipeline {
 }
 
 function compileStage(
-  stage: Stage,
+  stage: Exclude<Stage, { readonly type: 'label-filter' }>,
   place: StagePosition,
   input: View,
   implied: ImpliedNames | undefined,
@@ -123,8 +131,6 @@ function compileStage(
   switch (stage.type) {
     case 'line-filter':
       return compileLineFilter(stage, place, input);
-    case 'label-filter':
-      return compileLabelFilterStage(stage.filter, place, input);
     case 'decolorize':
       return compileDecolorize(input);
     case 'drop':

@@ -38,6 +38,11 @@ interface Required {
   readonly values: readonly RequiredValue[];
 }
 
+interface FilterInputs {
+  readonly originOf: (name: string) => LabelOrigin | undefined;
+  readonly conditionOfLine: (filter: Stage) => IndexCondition;
+}
+
 const nothing: Required = { condition: always, values: [] };
 
 /**
@@ -67,8 +72,12 @@ export function requirementsOf(
       needles.push(line === undefined ? always : inLine(line, groups));
     }
     hasOnlyJsonErrors &&= stage.type === 'json' ? line?.form === 'stored' : effectsOf(stage).fails === 'never';
-    if (stage.type === 'label-filter')
-      filters.push(requiredBy(stage.filter, (name) => origins.labelAt(index, name), query, hasOnlyJsonErrors));
+    if (stage.type !== 'label-filter') continue;
+    const inputs: FilterInputs = {
+      originOf: (name) => origins.labelAt(index, name),
+      conditionOfLine: (filter) => (line === undefined ? always : inLine(line, literalsOf(filter) ?? [])),
+    };
+    filters.push(requiredBy(stage.filter, inputs, query, hasOnlyJsonErrors));
   }
   return {
     literals,
@@ -105,13 +114,15 @@ const isVerbatim = (text: string): boolean => !/[\\\ufffd\p{Surrogate}]/u.test(t
 
 function requiredBy(
   filter: LabelFilter,
-  originOf: (name: string) => LabelOrigin | undefined,
+  inputs: FilterInputs,
   query: Compilation,
   hasOnlyJsonErrors: boolean,
 ): Required {
+  const { originOf, conditionOfLine } = inputs;
+  if (filter.type === 'line') return { condition: conditionOfLine(filter.stage), values: [] };
   if ('left' in filter) {
-    const left = requiredBy(filter.left, originOf, query, hasOnlyJsonErrors);
-    const right = requiredBy(filter.right, originOf, query, hasOnlyJsonErrors);
+    const left = requiredBy(filter.left, inputs, query, hasOnlyJsonErrors);
+    const right = requiredBy(filter.right, inputs, query, hasOnlyJsonErrors);
     const conditions = [left.condition, right.condition];
     if (filter.type === 'and') return { condition: allOf(conditions), values: [...left.values, ...right.values] };
     const [[one], [other]] = [left.values, right.values];

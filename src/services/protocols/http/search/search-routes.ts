@@ -1,4 +1,4 @@
-/** `/v1/query`, `/v1/query/sources`, `/v1/query/patterns` and `/v1/query/context`: the methods of QueryService. */
+/** `/v1/query` and the routes below it: the methods of QueryService. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { topicShardsMax } from '../../../../lib/base/shards.js';
 import { ResultType } from '../../../../lib/proto/generated/logboom/v1/query.js';
@@ -20,6 +20,8 @@ const searchParameters = {
   sources: ['selector', 'topic', ...timeParameters, 'by', 'names_only', 'limit', 'allow_partial'],
   patterns: ['query', 'topic', ...timeParameters, 'step', 'compare', 'by_level', 'each', 'allow_partial'],
   context: ['topic', 'shard', 'seq', 'before', 'after', 'format'],
+  compile: ['search'],
+  whyEmpty: ['search', 'filter', 'topic', ...timeParameters, 'allow_partial'],
 } as const;
 
 type QueryParameters = UrlParameters<(typeof searchParameters.query)[number]>;
@@ -46,6 +48,10 @@ export function searchRoutes(parts: ListenerParts): HttpRoute[] {
     route('GET', '/v1/query/patterns', patterns),
     route('POST', '/v1/query/patterns', patterns),
     route('GET', '/v1/query/context', context),
+    route('GET', '/v1/query/compile', compile),
+    route('POST', '/v1/query/compile', compile),
+    route('GET', '/v1/query/why-empty', whyEmpty),
+    route('POST', '/v1/query/why-empty', whyEmpty),
   ];
 }
 
@@ -165,6 +171,23 @@ async function context(searches: Searches, exchange: Exchange, parameters: URLSe
   });
   const facts = { truncated: rest.truncated };
   await respond(searches, exchange, { job: { messages, of: 'context', format }, name: 'hits', facts });
+}
+
+async function compile({ parts }: Searches, exchange: Exchange, parameters: URLSearchParams): Promise<void> {
+  const search = new UrlParameters(parameters, searchParameters.compile).text('search');
+  exchange.json(200, withProtoNames(await parts.api.call('CompileSearch', { search }, exchange.context)));
+}
+
+async function whyEmpty({ parts }: Searches, exchange: Exchange, parameters: URLSearchParams): Promise<void> {
+  const query = new UrlParameters(parameters, searchParameters.whyEmpty);
+  const request = {
+    search: query.text('search'),
+    filters: query.all('filter'),
+    topics: query.list('topic'),
+    ...requestedTimeOf(query, parts.environment.clock.wallMs()).fields,
+    allowPartial: isSet(query, 'allow_partial'),
+  };
+  exchange.json(200, withProtoNames(await parts.api.call('ExplainEmptySearch', request, exchange.context)));
 }
 
 interface Page {

@@ -419,6 +419,57 @@ export interface ShardSeqRange {
   readonly toSeq: number;
 }
 
+export interface CompileSearchRequest {
+  /** A search, such as `timeout status>=500`, or LogQL. An empty search finds all records. */
+  readonly search: string;
+  /** Takes all valid LogQL as LogQL. Otherwise mere arithmetic, such as 502 or 2026-01-31, is text to search for. */
+  readonly preferLogql: boolean;
+}
+
+export interface CompileSearchResponse {
+  /** What the text is: "search", "logql" for a log query, or "metric". */
+  readonly mode: string;
+  /** LogQL. The other fields are set only for a search. */
+  readonly query: string;
+  /** The words and phrases to highlight, in any case. */
+  readonly words: readonly string[];
+  /** The names that the query filters on. */
+  readonly fields: readonly string[];
+  /** Whether the query extracts the fields of JSON and logfmt lines. */
+  readonly parsesLines: boolean;
+}
+
+export interface ExplainEmptySearchRequest {
+  /** A search or a log query. The next four fields are those of QueryRequest. */
+  readonly search: string;
+  readonly topics: readonly string[];
+  readonly startUnixNanos?: string | undefined;
+  readonly endUnixNanos?: string | undefined;
+  readonly allowPartial: boolean;
+  /** Stages of LogQL that the caller has added to the search, such as `| host="web-1"`. */
+  readonly filters: readonly string[];
+}
+
+export interface ExplainEmptySearchResponse {
+  /**
+   * "term", "filter", "time_range" or "no_records". It is "unknown" if the search has hits by now, is a metric query, or
+   * takes too long.
+   */
+  readonly cause: string;
+  /** The explanation in sentences. */
+  readonly message: string;
+  /** The first term or filter after which no hit is left. */
+  readonly term: string;
+  /** The place of a term in the search, in UTF-16 units from 0. The end is exclusive. */
+  readonly termStart: number;
+  readonly termEnd: number;
+  readonly filterIndex: number;
+  /** A similar search that has hits, if one was found. */
+  readonly suggestion: string;
+  /** For "time_range", the time of the last hit before the range, or else of the first after it, in RFC 3339. */
+  readonly nearestTime: string;
+}
+
 function createBaseHit(): Hit {
   return {
     topic: "",
@@ -3868,6 +3919,446 @@ export const ShardSeqRange: MessageFns<ShardSeqRange> = {
   },
 };
 
+function createBaseCompileSearchRequest(): CompileSearchRequest {
+  return { search: "", preferLogql: false };
+}
+
+export const CompileSearchRequest: MessageFns<CompileSearchRequest> = {
+  encode(message: CompileSearchRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.search !== "") {
+      writer.uint32(10).string(message.search);
+    }
+    if (message.preferLogql !== false) {
+      writer.uint32(16).bool(message.preferLogql);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CompileSearchRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCompileSearchRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.search = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.preferLogql = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CompileSearchRequest>): CompileSearchRequest {
+    return CompileSearchRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CompileSearchRequest>): CompileSearchRequest {
+    const message = createBaseCompileSearchRequest() as any;
+    message.search = object.search ?? "";
+    message.preferLogql = object.preferLogql ?? false;
+    return message;
+  },
+};
+
+function createBaseCompileSearchResponse(): CompileSearchResponse {
+  return { mode: "", query: "", words: [], fields: [], parsesLines: false };
+}
+
+export const CompileSearchResponse: MessageFns<CompileSearchResponse> = {
+  encode(message: CompileSearchResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.mode !== "") {
+      writer.uint32(10).string(message.mode);
+    }
+    if (message.query !== "") {
+      writer.uint32(18).string(message.query);
+    }
+    for (const v of message.words) {
+      writer.uint32(26).string(v!);
+    }
+    for (const v of message.fields) {
+      writer.uint32(34).string(v!);
+    }
+    if (message.parsesLines !== false) {
+      writer.uint32(40).bool(message.parsesLines);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CompileSearchResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCompileSearchResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.mode = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.query = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.words.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.fields.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.parsesLines = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CompileSearchResponse>): CompileSearchResponse {
+    return CompileSearchResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CompileSearchResponse>): CompileSearchResponse {
+    const message = createBaseCompileSearchResponse() as any;
+    message.mode = object.mode ?? "";
+    message.query = object.query ?? "";
+    message.words = object.words?.map((e) => e) || [];
+    message.fields = object.fields?.map((e) => e) || [];
+    message.parsesLines = object.parsesLines ?? false;
+    return message;
+  },
+};
+
+function createBaseExplainEmptySearchRequest(): ExplainEmptySearchRequest {
+  return {
+    search: "",
+    topics: [],
+    startUnixNanos: undefined,
+    endUnixNanos: undefined,
+    allowPartial: false,
+    filters: [],
+  };
+}
+
+export const ExplainEmptySearchRequest: MessageFns<ExplainEmptySearchRequest> = {
+  encode(message: ExplainEmptySearchRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.search !== "") {
+      writer.uint32(10).string(message.search);
+    }
+    for (const v of message.topics) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.startUnixNanos !== undefined) {
+      writer.uint32(25).sfixed64(message.startUnixNanos);
+    }
+    if (message.endUnixNanos !== undefined) {
+      writer.uint32(33).sfixed64(message.endUnixNanos);
+    }
+    if (message.allowPartial !== false) {
+      writer.uint32(40).bool(message.allowPartial);
+    }
+    for (const v of message.filters) {
+      writer.uint32(50).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExplainEmptySearchRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExplainEmptySearchRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.search = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.topics.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.startUnixNanos = reader.sfixed64().toString();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.endUnixNanos = reader.sfixed64().toString();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.allowPartial = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.filters.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ExplainEmptySearchRequest>): ExplainEmptySearchRequest {
+    return ExplainEmptySearchRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExplainEmptySearchRequest>): ExplainEmptySearchRequest {
+    const message = createBaseExplainEmptySearchRequest() as any;
+    message.search = object.search ?? "";
+    message.topics = object.topics?.map((e) => e) || [];
+    message.startUnixNanos = object.startUnixNanos ?? undefined;
+    message.endUnixNanos = object.endUnixNanos ?? undefined;
+    message.allowPartial = object.allowPartial ?? false;
+    message.filters = object.filters?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseExplainEmptySearchResponse(): ExplainEmptySearchResponse {
+  return {
+    cause: "",
+    message: "",
+    term: "",
+    termStart: 0,
+    termEnd: 0,
+    filterIndex: 0,
+    suggestion: "",
+    nearestTime: "",
+  };
+}
+
+export const ExplainEmptySearchResponse: MessageFns<ExplainEmptySearchResponse> = {
+  encode(message: ExplainEmptySearchResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.cause !== "") {
+      writer.uint32(10).string(message.cause);
+    }
+    if (message.message !== "") {
+      writer.uint32(18).string(message.message);
+    }
+    if (message.term !== "") {
+      writer.uint32(26).string(message.term);
+    }
+    if (message.termStart !== 0) {
+      writer.uint32(32).uint32(message.termStart);
+    }
+    if (message.termEnd !== 0) {
+      writer.uint32(40).uint32(message.termEnd);
+    }
+    if (message.filterIndex !== 0) {
+      writer.uint32(48).uint32(message.filterIndex);
+    }
+    if (message.suggestion !== "") {
+      writer.uint32(58).string(message.suggestion);
+    }
+    if (message.nearestTime !== "") {
+      writer.uint32(66).string(message.nearestTime);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExplainEmptySearchResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExplainEmptySearchResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.cause = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.message = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.term = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.termStart = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.termEnd = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.filterIndex = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.suggestion = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.nearestTime = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ExplainEmptySearchResponse>): ExplainEmptySearchResponse {
+    return ExplainEmptySearchResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExplainEmptySearchResponse>): ExplainEmptySearchResponse {
+    const message = createBaseExplainEmptySearchResponse() as any;
+    message.cause = object.cause ?? "";
+    message.message = object.message ?? "";
+    message.term = object.term ?? "";
+    message.termStart = object.termStart ?? 0;
+    message.termEnd = object.termEnd ?? 0;
+    message.filterIndex = object.filterIndex ?? 0;
+    message.suggestion = object.suggestion ?? "";
+    message.nearestTime = object.nearestTime ?? "";
+    return message;
+  },
+};
+
 /**
  * Searches topics with LogQL. A caller sees only the topics that it may read.
  *
@@ -3921,6 +4412,24 @@ export const QueryServiceDefinition = {
       requestStream: false,
       responseType: GetSourceContextResponse as typeof GetSourceContextResponse,
       responseStream: true,
+      options: {},
+    },
+    /** Compiles a search, such as `timeout status>=500`, to the LogQL that the methods above take. */
+    compileSearch: {
+      name: "CompileSearch",
+      requestType: CompileSearchRequest as typeof CompileSearchRequest,
+      requestStream: false,
+      responseType: CompileSearchResponse as typeof CompileSearchResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Finds out why a search has no hits. */
+    explainEmptySearch: {
+      name: "ExplainEmptySearch",
+      requestType: ExplainEmptySearchRequest as typeof ExplainEmptySearchRequest,
+      requestStream: false,
+      responseType: ExplainEmptySearchResponse as typeof ExplainEmptySearchResponse,
+      responseStream: false,
       options: {},
     },
     /** Nodes call this on each other to search one shard where a replica of it is. Programs do not need it. */

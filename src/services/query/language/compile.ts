@@ -1,0 +1,68 @@
+/** Tells LogQL from a search, and compiles the latter. */
+import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
+import { invalidQuery } from '../common/errors.js';
+import { rangeFunctions } from '../logql/words.js';
+import { queryOf } from '../pipeline/query-cache.js';
+import { pipelineOf } from '../scan/compiled.js';
+import { parseSearch, type Term } from './parse.js';
+import { joined, type SearchTree } from './terms.js';
+import { toLogql, type Translation } from './to-logql.js';
+
+export interface CompiledText extends Translation {
+  readonly mode: 'search' | 'logql' | 'metric';
+}
+
+/** `{"a": 1}` and `{pid=5}` are not selectors: people paste such parts of lines. */
+const selector = String.raw`\{\s*(\}|[\w.-]+\s*(=~|!~|!?=\s*["'“\x60]))`;
+const bareStage = /^\|([=~>]?\s*((anywhere|decoded)\s*)?["`]|\s*(json|logfmt)\b)/;
+/** A text that begins in one of these ways is meant as LogQL, so its mistakes are reported. */
+const logqlStarts = [
+  bareStage,
+  new RegExp(String.raw`^[\s(]*${selector}`),
+  /^\{\s*[\w.-]+\s*!?=[^}]*\}\s*(\||![=~])/,
+  /^\{\s*[\w.-]+\s*!=/,
+  new RegExp(String.raw`^(?=[-+*/\d.\s(]*[a-z_]+(\s+(by|without))?\s*\()[^]*\(\s*${selector}`),
+  new RegExp(String.raw`^[^"]*\b(${[...rangeFunctions].join('|')})\s*\(\s*\{`),
+];
+
+export const treeOf = (terms: readonly Term[]): SearchTree =>
+  joined(
+    'and',
+    terms.map(({ tree }) => tree),
+  );
+
+/**
+ * @param prefersLogql whether arithmetic such as `502` or `2026-01-31` is LogQL, and not text
+ * @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED
+ */
+export function compileText(text: string, prefersLogql = false): CompiledText {
+  const start = text.replace(/^(\s*#.*\n)*\s*/, '').slice(0, 2000);
+  const prefix = bareStage.test(start) ? '{}' : '';
+  const isMeant = logqlStarts.some((form) => form.test(start)) || (prefersLogql && start === '');
+  if (isMeant || prefersLogql || /\{|vector\s*\(/i.test(text)) {
+    try {
+      const query = prefix + text;
+      const mode = queryOf(query).type === 'log' ? 'logql' : 'metric';
+      return { mode, query, words: [], fields: [], parsesLines: false };
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      if (isMeant) throw prefix === '' ? error : withoutPrefix(error, text, prefix);
+    }
+  }
+  const translation = toLogql(treeOf(parseSearch(text)));
+  try {
+    pipelineOf(translation.query);
+  } catch (error) {
+    if (!isLogboomError(error)) throw error;
+    throw invalidQuery(text, 0, `The search exceeds a limit of LogQL, in which it runs. ${problemOf(error)}`);
+  }
+  return { mode: 'search', ...translation };
+}
+
+const problemOf = ({ message }: LogboomError): string => message.slice(message.indexOf(': ') + 2);
+
+function withoutPrefix(error: LogboomError, text: string, prefix: string): LogboomError {
+  if (Number(error.facts['line']) !== 1) return error;
+  const before = [...text].slice(0, Math.max(0, Number(error.facts['column']) - 1 - prefix.length));
+  return invalidQuery(text, before.join('').length, problemOf(error));
+}

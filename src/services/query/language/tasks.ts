@@ -1,0 +1,148 @@
+/** The tasks that the query pool runs for the search language. */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { nearestName } from '../../../lib/base/suggest.js';
+import type { Task } from '../../../lib/platform/worker-pool.js';
+import { Hit } from '../../../lib/proto/generated/logboom/v1/query.js';
+import { detectedLevelLabel, labelName } from '../common/records.js';
+import type { LogQuery } from '../common/syntax.js';
+import { formatQuery } from '../logql/format.js';
+import { logQueryOf } from '../pipeline/query-cache.js';
+import { compileText, treeOf, type CompiledText } from './compile.js';
+import { parseSearch, type Term } from './parse.js';
+import { isLevelName, type WrittenField } from './terms.js';
+import { parserStages, toLogql } from './to-logql.js';
+import type { Span } from './tokens.js';
+
+export const compileTask: Task<{ readonly search: string; readonly preferLogql: boolean }, CompiledText> = {
+  name: 'compile-search',
+  run: ({ search, preferLogql }) => compileText(search, preferLogql),
+};
+
+/** A term of a search, or a matcher or a filter of LogQL. */
+export interface Step extends Span {
+  /** The query of this term and those before it. */
+  readonly query: string;
+  /** For a test of a field, these find the hits of the earlier terms with their fields: those that have it, and all. */
+  readonly sampleQueries: readonly string[];
+}
+
+/** A metric query has no steps, and the result is undefined. */
+export const stepsTask: Task<string, { readonly query: string; readonly steps: Step[] } | undefined> = {
+  name: 'search-steps',
+  run(search) {
+    const { mode, query } = compileText(search);
+    if (mode === 'metric') return undefined;
+    return { query, steps: mode === 'search' ? stepsOfSearch(search) : stepsOfLogql(query, query.length - search.length) };
+  },
+};
+
+const nameOf = ({ name }: WrittenField): string => (isLevelName(name) ? detectedLevelLabel : labelName(name));
+
+function stepsOfSearch(search: string): Step[] {
+  const terms = parseSearch(search);
+  const queryOfFirst = (count: number): string => toLogql(treeOf(terms.slice(0, count))).query;
+  return terms.map(({ start, end, field }, at) => {
+    const before = `${queryOfFirst(at)} ${parserStages}`;
+    const sampleQueries = field === undefined ? [] : [`${before} | (${nameOf(field)}!="")`, before];
+    return { start, end, query: queryOfFirst(at + 1), sampleQueries };
+  });
+}
+
+/** @param shift the length of what the compiler has put before the user's text */
+function stepsOfLogql(text: string, shift: number): Step[] {
+  const { selector, stages } = logQueryOf(text);
+  const parts = [...selector, ...stages];
+  return parts.map(({ position }, at) => {
+    let end = parts[at + 1]?.position ?? text.length;
+    while (/[\s,|}]/.test(text[end - 1] ?? '')) end -= 1;
+    const first: LogQuery = {
+      type: 'log',
+      selector: selector.slice(0, at + 1),
+      stages: stages.slice(0, Math.max(0, at + 1 - selector.length)),
+    };
+    return { start: position - shift, end: end - shift, query: formatQuery(first), sampleQueries: [] };
+  });
+}
+
+export interface Advice {
+  /** This is a sentence on the term's field, or empty. */
+  readonly remark: string;
+  /** Searches that the user may have meant, the likeliest first. */
+  readonly guesses: readonly { readonly search: string; readonly query: string }[];
+}
+
+const valuesShownMax = 6;
+
+/** `sample` has the encoded hits of the step's first sample query that found any. */
+export const adviceTask: Task<
+  { readonly search: string; readonly step: number; readonly sample: readonly Uint8Array[] },
+  Advice
+> = {
+  name: 'search-advice',
+  run({ search, step, sample }) {
+    if (compileText(search).mode !== 'search') return { remark: '', guesses: [] };
+    const { start, end, field } = parseSearch(search)[step] as Term;
+    const written = search.slice(start, end);
+    const { remark, terms } =
+      field === undefined
+        ? { remark: '', terms: [written.replaceAll('*', ' ').trim()] }
+        : adviceOnField(field, written, sample);
+    const searches = [
+      inOurSyntax(search),
+      ...terms.map((term) => search.slice(0, start) + term + search.slice(end)),
+      `"${search.trim()}"`,
+    ];
+    return { remark, guesses: [...new Set(searches)].filter((each) => each !== search).flatMap(guessOf) };
+  },
+};
+
+/** Rewrites the habits that people bring from other tools. */
+const inOurSyntax = (search: string): string =>
+  search
+    .replaceAll(/(?<=^|\s)(?:or|and|not)(?=\s)/g, (word) => word.toUpperCase())
+    .replaceAll(/ ?\|\|? ?/g, ' OR ')
+    .replaceAll(' && ', ' ')
+    .replaceAll(/(?<=^|\s)!(?=\w)/g, '-')
+    .replaceAll(/(?<=^|\s)'([^']+)'(?=\s|$)/g, '"$1"')
+    .replaceAll(/(?<=\w): (?=\S)/g, ':')
+    .replaceAll(/(?<=[:=]\d)xx\b/gi, '*');
+
+function guessOf(search: string): Advice['guesses'] {
+  try {
+    const { mode, query } = compileText(search);
+    return mode === 'search' ? [{ search, query }] : [];
+  } catch (error) {
+    if (isLogboomError(error)) return [];
+    throw error;
+  }
+}
+
+const valueText = (value: string): string => (/^[\w./@-]+$/.test(value) ? value : JSON.stringify(value));
+
+function adviceOnField(
+  field: WrittenField,
+  written: string,
+  sample: readonly Uint8Array[],
+): { remark: string; terms: string[] } {
+  const { name, operator, value } = field;
+  const fields = sample.map((bytes) => Hit.decode(bytes)).flatMap((hit) => [...hit.labels, ...hit.attributes, ...hit.parsed]);
+  const wanted = nameOf(field);
+  const values = [...new Set(fields.filter(({ key }) => key === wanted).map((each) => each.value))];
+  const asText = `"${written}"`;
+  if (values.length === 0) {
+    const names = [...new Set(fields.map(({ key }) => key))].filter((key) => key.length <= 100);
+    const near = names.find((key) => key.startsWith(`${wanted}_`)) ?? nearestName(name, names);
+    const renamed = near === undefined ? [] : [near + written.slice(name.length)];
+    return { remark: `None has a field ${name}.`, terms: [asText, ...renamed] };
+  }
+  const short = values.filter(({ length }) => length <= 80);
+  const shown = short.slice(0, valuesShownMax).map(valueText).join(', ');
+  const remark = shown === '' ? '' : `Values of ${name} include ${shown}.`;
+  // A number that is one digit away is another number, and no typing mistake.
+  if (!/^[:=]+$/.test(operator) || !/\p{L}/u.test(value)) return { remark, terms: [asText] };
+  const near = nearestName(value, short.filter(({ length }) => length <= value.length + 2));
+  const others = [...(near === undefined ? [] : [valueText(near)]), `*${value.replaceAll(/\s+/g, '*')}*`];
+  return { remark, terms: [...others.map((other) => name + operator + other), asText] };
+}
+
+export const languageTasks = [compileTask, stepsTask, adviceTask];

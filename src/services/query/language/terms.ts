@@ -1,0 +1,85 @@
+/** The tree of a search, and the meaning of a single term such as `status>=500`. */
+import { spellings } from '../../../lib/parsers/level.js';
+import { detectedLevelLabel } from '../common/records.js';
+import type { QuantityFilter } from '../common/syntax.js';
+
+export type Unit = QuantityFilter['type'];
+export type Ordering = '>' | '>=' | '<' | '<=';
+
+export type FieldTest = { readonly type: 'field'; readonly name: string; readonly value: string } & (
+  { readonly operator: '=' | '=~' } | { readonly operator: Ordering; readonly unit: Unit }
+);
+
+export type SearchTree =
+  | { readonly type: 'text'; readonly value: string }
+  | FieldTest
+  | { readonly type: 'not'; readonly parts: readonly [SearchTree] }
+  | { readonly type: 'and' | 'or'; readonly parts: readonly SearchTree[] };
+
+export const textOf = (value: string): SearchTree => ({ type: 'text', value });
+
+export const not = (part: SearchTree): SearchTree =>
+  part.type === 'not' ? part.parts[0] : { type: 'not', parts: [part] };
+
+export function joined(type: 'and' | 'or', given: readonly SearchTree[]): SearchTree {
+  const parts = given.flatMap((part) => (part.type === type ? part.parts : [part]));
+  return parts.length === 1 ? (parts[0] as SearchTree) : { type, parts };
+}
+
+export const literalPattern = (text: string): string => text.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+
+/** A term on a field as it was typed. The value is without its quotes. */
+export interface WrittenField {
+  readonly name: string;
+  readonly operator: string;
+  readonly value: string;
+  readonly isQuoted: boolean;
+}
+
+/** The levels ascend in severity. */
+export const levels: readonly string[] = Object.keys(spellings);
+
+const levelAliases: ReadonlyMap<string, string> = new Map(
+  Object.entries({ information: 'info', warning: 'warn', err: 'error', crit: 'critical' }),
+);
+
+export const isLevelName = (name: string): boolean => name.toLowerCase() === 'level' || name === detectedLevelLabel;
+
+const quantities: readonly (readonly [Unit, RegExp])[] = [
+  ['number', /^-?(?:\d{1,40}(?:\.\d{1,40})?|\.\d{1,40})(?:e[-+]?\d\d?)?$/],
+  ['duration', /^(?:\d{1,12}(?:\.\d{1,9})?(?:[nuµm]?s|[mhd])){1,6}$/],
+  ['bytes', /^\d{1,20}(?:\.\d{1,9})?(?:[kmgtp]i?)?b$/i],
+];
+
+/** Returns undefined if the operator orders, and the value has no order. */
+export function fieldTreeOf(field: WrittenField): SearchTree | undefined {
+  const { name, operator, value } = field;
+  const isLevel = isLevelName(name);
+  const signed = (tree: SearchTree): SearchTree => (operator.startsWith('!') ? not(tree) : tree);
+  if (operator.endsWith('~')) return signed(matching(isLevel ? detectedLevelLabel : name, value));
+  const ordering = /[<>]=?/.exec(operator)?.[0] as Ordering | undefined;
+  if (ordering === undefined) return signed(isLevel ? levelEquality(field) : equality(field));
+  const unit = quantities.find(([, form]) => form.test(value))?.[0];
+  if (unit !== undefined) return { type: 'field', name, operator: ordering, value, unit };
+  const rank = isLevel ? levels.indexOf(levelOf(value)) : -1;
+  if (rank < 0) return undefined;
+  const wanted = levels.filter((_, at) => ordering.includes(at === rank ? '=' : at > rank ? '>' : '<'));
+  return matching(detectedLevelLabel, wanted.join('|'));
+}
+
+const matching = (name: string, value: string): SearchTree => ({ type: 'field', name, operator: '=~', value });
+const equal = (name: string, value: string): SearchTree => ({ type: 'field', name, operator: '=', value });
+const levelOf = (value: string): string => levelAliases.get(value.toLowerCase()) ?? value.toLowerCase();
+
+function equality({ name, value, isQuoted }: WrittenField): SearchTree {
+  if (isQuoted || !value.includes('*')) return equal(name, value);
+  return /^\*+$/.test(value) ? not(equal(name, '')) : matching(name, value.split(/\*+/).map(literalPattern).join('.*'));
+}
+
+/** A value that is none of Logboom's levels, such as `notice` or `30`, is compared with the record's own field. */
+function levelEquality(field: WrittenField): SearchTree {
+  const value = levelOf(field.value);
+  if (value === '*') return not(equal(detectedLevelLabel, 'unknown'));
+  const isDetected = levels.includes(value) || value === 'unknown' || value.includes('*');
+  return equality(isDetected ? { ...field, name: detectedLevelLabel, value } : field);
+}

@@ -1,0 +1,205 @@
+/**
+ * Cuts a search into terms, operators and parentheses. People paste parts of lines, so whatever is not clearly syntax is
+ * text, and a term that may be either a field or text finds both.
+ */
+import { invalidQuery } from '../common/errors.js';
+import { compileRegexp } from '../pipeline/regexp/regexp.js';
+import { compilationOf } from '../pipeline/stage.js';
+import { fieldTreeOf, isLevelName, joined, levels, textOf, type SearchTree, type WrittenField } from './terms.js';
+
+/** The offsets are in UTF-16 units, and the end is exclusive. */
+export interface Span {
+  readonly start: number;
+  readonly end: number;
+}
+
+export type SearchToken = Span &
+  (
+    | { readonly kind: '(' | ')' | 'AND' | 'OR' | 'NOT' }
+    | { readonly kind: 'term'; readonly tree: SearchTree; readonly field?: WrittenField }
+  );
+
+const name = String.raw`[a-zA-Z_@][\w.@-]{0,200}`;
+const patterns = {
+  space: /\s*/y,
+  keyword: /(?:AND|OR|NOT)(?=[\s()]|$)/y,
+  // `-1`, `--flag` and `->` are text.
+  minus: /-(?=[\p{L}"“„/(_@])/uy,
+  phrase: /"([^"]+)"|[“„”]([^“”]+)[”“]/y,
+  head: new RegExp(String.raw`(${name})(:?[<>]=?|[=!]~(?=["“])|!=|==?|:)`, 'y'),
+  spacedHead: new RegExp(String.raw`(${name}) *([<>]=?|!=|==?(?= )) *`, 'y'),
+  listHead: new RegExp(String.raw`(${name})(?::|!?=)(?=\()`, 'y'),
+  quotedValue: /"((?:[^"\\]|\\[^])*)"|[“„”]([^“”]*)[”“]|'([^']*)'/y,
+  range: /\[\S+ TO \S+\]/y,
+};
+const beforeGroup = new RegExp(String.raw`(?:^|\s|\)(?=AND|OR))(?:[-(]|AND|OR|NOT)*(?:${name}(?::|!?=)\(*)?$`);
+const parenthesesAndQuotes = /[()]|(?<=^|[\s(:=~-])(?:"[^"]*"|[“„][^“”]*[”“])(?=[\s)]|$)/g;
+
+/** @throws LogboomError QUERY_INVALID */
+export const searchTokensOf = (text: string): SearchToken[] => new Scanner(text).tokens();
+
+class Scanner {
+  readonly #text: string;
+  /** The offsets of the parentheses that group. Those of `foo(bar)` and `(*Server).Serve` do not. */
+  readonly #grouping = new Set<number>();
+  /** The offsets of the parentheses that would group if they had a partner. */
+  readonly #unpaired: number[] = [];
+  /** Each open group has an entry, which within `name:(a OR b)` is that name. */
+  readonly #listNames: (string | undefined)[] = [];
+
+  constructor(text: string) {
+    this.#text = text;
+    const opens = (at: number): boolean => beforeGroup.test(text.slice(Math.max(0, at - 256), at));
+    const closes = (at: number): boolean => /^\)+(?:\s|$|(?:AND|OR)\b)/.test(text.slice(at, at + 256));
+    const open: number[] = [];
+    for (const { 0: found, index } of text.matchAll(parenthesesAndQuotes)) {
+      if (found === '(') open.push(index);
+      if (found !== ')') continue;
+      const start = open.pop();
+      if (!closes(index)) continue;
+      if (start === undefined) this.#unpaired.push(index);
+      else if (opens(start) && text.slice(start + 1, index).trim() !== '') this.#grouping.add(start).add(index);
+    }
+    this.#unpaired.push(...open.filter(opens));
+  }
+
+  tokens(): SearchToken[] {
+    const tokens: SearchToken[] = [];
+    const next = (at = tokens.at(-1)?.end ?? 0): number => at + (this.#match('space', at)?.[0].length ?? 0);
+    for (let at = next(); at < this.#text.length; at = next()) tokens.push(...this.#tokensAt(at));
+    const [unpaired] = this.#unpaired;
+    // Among mere words, half a pair is part of a line that was pasted.
+    if (unpaired === undefined || tokens.every((token) => token.kind === 'term' && this.#isWord(token))) return tokens;
+    throw unpairedParenthesis(this.#text, unpaired);
+  }
+
+  #isWord({ start, end }: Span): boolean {
+    return !/^\(*[a-z_][\w.]*(?:[:=<>]|[!<>]=)[\w"*]/i.test(this.#text.slice(start, end));
+  }
+
+  #tokensAt(start: number): SearchToken[] {
+    if (this.#grouping.has(start)) {
+      const kind = this.#text[start] as '(' | ')';
+      if (kind === '(') this.#listNames.push(this.#listNames.at(-1));
+      else this.#listNames.pop();
+      return [{ kind, start, end: start + 1 }];
+    }
+    const keyword = this.#match('keyword', start)?.[0] as 'AND' | 'OR' | 'NOT' | undefined;
+    if (keyword !== undefined) return [{ kind: keyword, start, end: start + keyword.length }];
+    if (this.#match('minus', start)) return [{ kind: 'NOT', start, end: start + 1 }];
+    const [head, listName] = this.#match('listHead', start) ?? [];
+    if (head !== undefined && this.#grouping.has(start + head.length)) {
+      this.#listNames.push(listName);
+      const open = { kind: '(', start, end: start + head.length + 1 } as const;
+      return head.includes('!') ? [{ ...open, kind: 'NOT' }, open] : [open];
+    }
+    return [
+      this.#listedAt(start) ??
+        this.#fieldAt(start, 'head') ??
+        this.#fieldAt(start, 'spacedHead') ??
+        this.#textAt(start),
+    ];
+  }
+
+  #textAt(start: number): SearchToken {
+    const { value, end } = this.#valueAt(start, 'phrase');
+    return { kind: 'term', start, end, tree: textOf(value) };
+  }
+
+  #listedAt(start: number): SearchToken | undefined {
+    const listName = this.#listNames.at(-1);
+    if (listName === undefined) return undefined;
+    const [ordering = ''] = /^[<>]=?/.exec(this.#text.slice(start, start + 2)) ?? [];
+    const { end, ...value } = this.#valueAt(start + ordering.length, 'quotedValue');
+    const field = { name: listName, operator: `:${ordering}`, ...value };
+    const tree = fieldTreeOf(field);
+    if (tree === undefined) throw this.#notOrdered(field, start);
+    return { kind: 'term', start, end, tree };
+  }
+
+  #fieldAt(start: number, form: 'head' | 'spacedHead'): SearchToken | undefined {
+    const [head, fieldName = '', operator = ''] = this.#match(form, start) ?? [];
+    // In `user= host=a` the first value is empty.
+    if (head === undefined || /^[^ <>!]+= +$/.test(head)) return undefined;
+    const [text, at] = [this.#text, start + head.length];
+    if (this.#match('range', at))
+      throw invalidQuery(text, at, `A range is two comparisons, such as ${fieldName}>=500 ${fieldName}<600.`);
+    const { end, value, isQuoted } = this.#valueAt(at, 'quotedValue');
+    const field = { name: fieldName, operator, value, isQuoted };
+    const written = text.slice(start, end);
+    if (end === at && /[<>!]/.test(operator) && end >= text.trimEnd().length)
+      throw invalidQuery(text, at, `A value must follow ${operator}. To search for the text, put it in quotes.`);
+    // These are `error: x`, `std::vector`, `https://host`, `C:\logs`, `a=>b` and `a->b`.
+    if (end === at || fieldName.endsWith('-') || /^(?:[:=>\\]|\/\/)/.test(text.slice(at, end))) return undefined;
+    if (operator.endsWith('~')) compileRegexp(value, { ...compilationOf(text), position: at });
+    const tree = fieldTreeOf(field);
+    if (tree === undefined) {
+      // `List<String>` and `from <a@example.com>` are text.
+      const isMeant = operator.endsWith('=') || isLevelName(fieldName) || /^\d[^>]*$/.test(value);
+      if (form === 'head' && isMeant) throw this.#notOrdered(field, at);
+      return undefined;
+    }
+    return { kind: 'term', start, end, field, tree: mayBeText(field, written) ? joined('or', [tree, textOf(written)]) : tree };
+  }
+
+  #notOrdered({ name: fieldName, operator }: WrittenField, at: number): Error {
+    const wanted = isLevelName(fieldName)
+      ? `one of ${levels.join(', ')}`
+      : 'a number, a duration (250ms) or a size (2MB)';
+    return invalidQuery(this.#text, at, `${operator} takes ${wanted}. To search for the text, put it in quotes.`);
+  }
+
+  /** Quotes count only around a whole word, so `"status":502` keeps them. */
+  #valueAt(start: number, form: 'phrase' | 'quotedValue'): { value: string; end: number; isQuoted: boolean } {
+    const text = this.#text;
+    const [whole, plain, curly, single] = this.#match(form, start) ?? [];
+    if (whole !== undefined && this.#endsWord(start + whole.length)) {
+      const value = form === 'quotedValue' && plain !== undefined ? unescaped(plain) : (plain ?? curly ?? single ?? '');
+      return { value, end: start + whole.length, isQuoted: true };
+    }
+    if (/^["“„][^"“”]+$/.test(text.slice(start)))
+      throw invalidQuery(text, start, 'This quote is not closed. Add a " after the text.');
+    let end = start;
+    while (!this.#endsWord(end)) end += 1;
+    // A parenthesis within a word is text, and so is its partner.
+    for (let depth = 0, at = start; at < end || (depth > 0 && text[at] === ')'); at += 1) {
+      if (this.#grouping.has(at)) depth += text[at] === '(' ? 1 : -1;
+      end = Math.max(end, at + 1);
+    }
+    return { value: text.slice(start, end), end, isQuoted: false };
+  }
+
+  #endsWord(at: number): boolean {
+    const character = this.#text[at] ?? ' ';
+    return /\s/.test(character) || (character === ')' && this.#grouping.has(at));
+  }
+
+  #match(pattern: keyof typeof patterns, at: number): RegExpExecArray | null {
+    patterns[pattern].lastIndex = at;
+    return patterns[pattern].exec(this.#text);
+  }
+}
+
+export function unpairedParenthesis(text: string, at: number): Error {
+  const problem = text[at] === ')' ? 'This ")" closes nothing. Remove it' : 'This "(" is not closed. Add a ")"';
+  return invalidQuery(text, at, `${problem}, or put text that has it in quotes.`);
+}
+
+/** A value has the escapes of JSON, unless it has other backslashes, as a regular expression does. */
+function unescaped(body: string): string {
+  try {
+    return JSON.parse(`"${body}"`) as string;
+  } catch {
+    return body.replaceAll('\\"', '"');
+  }
+}
+
+/** These are `code = Unavailable`, `q=a&page=2`, `user='root'`, `Stock.java:88`, `localhost:8080` and `fd00:1::2`. */
+function mayBeText({ name: fieldName, operator, value, isQuoted }: WrittenField, written: string): boolean {
+  if (!/^(?::|==?)$/.test(operator)) return false;
+  if (written[fieldName.length] === ' ' || written.endsWith("'")) return true;
+  if (isQuoted) return false;
+  if (/[=&,;"<\]})]/.test(value)) return true;
+  const isPlace = /[.@-]|\d$|^localhost$/.test(fieldName) && /^\d|\//.test(value);
+  return operator === ':' && (isPlace || value.includes(':'));
+}

@@ -1,0 +1,131 @@
+/** Random searches find what a naive evaluator finds, on records and on a segment's index and columns. */
+import { expect, test } from 'vitest';
+import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
+import type { SearchStats } from '../../../../src/services/query/common/shard-search.js';
+import { compileText } from '../../../../src/services/query/language/compile.js';
+import { pipelineOf } from '../../../../src/services/query/scan/compiled.js';
+import { searchSegments } from '../../../../src/services/query/scan/segment-search.js';
+import { SeededRandom, testSeed } from '../../../integration/support/random.js';
+import { rounds } from '../../../support/rounds.js';
+import { temporaryDirectory } from '../../../support/temporary-directory.js';
+import { limits, seriesOf, stepsOf } from '../metrics/support.js';
+import { times } from '../naive/random-records.js';
+import { writeLines } from '../segment/support.js';
+
+type Fields = Record<string, string>;
+
+interface Entry {
+  readonly value: string;
+  readonly timeNanos: bigint;
+  readonly labels: Fields;
+  readonly attributes: Fields;
+  /** The fields that were put into the record, in whichever form. */
+  readonly fields: Fields;
+}
+
+const random = new SeededRandom(testSeed());
+const words = ['Timeout', 'deadlock', 'timed out', 'std::vector', 'https://a.example/b', 'foo(bar)', '--flag', 'Müller'];
+const values: Record<string, string[]> = {
+  status: ['200', '500', '502', '5020', '4.5e2', 'ok'],
+  service: ['payments', 'pay', 'checkout'],
+  'http.method': ['GET', 'POST'],
+  took: ['20ms', '900ms', 'long'],
+};
+
+function entryOf(n: number): Entry {
+  const names = Object.keys(values).filter(() => random.below(4) > 0);
+  const fields: Fields = { level: random.pick(['info', 'warn', 'error']) };
+  for (const name of names) fields[name] = random.pick(values[name]!);
+  const msg = random.pick(words);
+  const { 'http.method': method, ...flat } = fields;
+  const pairs = Object.entries(fields).map((pair) => pair.join('='));
+  const form = random.pick<Partial<Entry>>([
+    { value: JSON.stringify({ ...flat, msg, http: { method } }) },
+    { value: `${pairs.join(' ')} msg="${msg}"` },
+    { labels: fields },
+    { attributes: fields },
+    { value: 'plain', labels: { note: msg }, fields: {} },
+  ]);
+  const attributes = { ...form.attributes, n: String(n) };
+  return { value: `said ${msg}`, labels: {}, fields, ...form, attributes, timeNanos: BigInt(n + 1) };
+}
+
+type Search = readonly [text: string, holds: (entry: Entry) => boolean];
+
+function termOf(): Search {
+  const name = random.pick(Object.keys(values));
+  const value = random.pick(values[name]!);
+  const word = random.pick([...words, 'payments', 'absent']).toLowerCase();
+  const hasWord: Search = [
+    word.includes(' ') ? `"${word}"` : word,
+    (entry) => Object.values({ ...entry.labels, ...entry.attributes, line: entry.value }).some((text) => text.toLowerCase().includes(word)),
+  ];
+  return random.pick<Search>([
+    ...times(4, () => hasWord),
+    [`${name}${random.pick([':', '='])}${value}`, ({ fields }) => fields[name] === value],
+    [`${name}!=${value}`, ({ fields }) => fields[name] !== value],
+    [`${name}:*`, ({ fields }) => name in fields],
+    [`${name}:${value[0]}*`, ({ fields }) => fields[name]?.[0] === value[0]],
+    ['status>=500', ({ fields }) => Number(fields['status']) >= 500],
+    ['status<502', ({ fields }) => Number(fields['status']) < 502],
+    ['took>0.5s', ({ fields }) => fields['took'] === '900ms'],
+    ['level:ERROR', ({ fields }) => fields['level'] === 'error'],
+    ['level>=warn', ({ fields }) => ['warn', 'error'].includes(fields['level']!)],
+  ]);
+}
+
+function searchOf(depth: number): Search {
+  if (depth === 0) return termOf();
+  const [[left, a], [right, b]] = [searchOf(depth - 1), searchOf(random.below(depth))];
+  return random.pick<Search>([
+    [`(${left} OR ${right})`, (entry) => a(entry) || b(entry)],
+    [`${left} ${random.pick(['', 'AND '])}${right}`, (entry) => a(entry) && b(entry)],
+    [`${random.pick(['-', 'NOT '])}(${left})`, (entry) => !a(entry)],
+  ]);
+}
+
+async function inSegment(segment: SearchSegment, text: string): Promise<{ found: number[]; work: SearchStats }> {
+  const steps = stepsOf(10);
+  const query = `sum by (n) (count_over_time(${compileText(text).query} [10s]))`;
+  const search = { type: 'samples', query, leaf: 0, steps } as const;
+  const input = { search, topic: 'web', shard: 0, limits, range: segment, budgetMs: Infinity };
+  const output = searchSegments({ ...input, works: [{ segment }] });
+  if (output.type !== 'searched') throw new Error(output.type);
+  const series = await seriesOf(query, [output.partial], steps);
+  return { found: series.map(({ labels }) => Number(labels[0]?.value)).sort((a, b) => a - b), work: output.work };
+}
+
+function passes(query: string, { value, labels, attributes }: Entry): boolean {
+  const mapOf = (fields: Fields): Map<string, string> =>
+    new Map(Object.entries(fields).map(([name, text]) => [name.replace('.', '_'), text]));
+  const bytes = Buffer.from(value);
+  const line = { seq: 0, bytes, start: 0, end: bytes.length, timeNanos: () => 0n };
+  return pipelineOf(query).run({ ...line, labels: mapOf(labels), attributes: () => mapOf(attributes) }) !== undefined;
+}
+
+test.each([256, 2 ** 20])('JSON, logfmt and text in blocks of %i bytes', { timeout: 120_000 }, async (blockBytes) => {
+  const entries = Array.from({ length: 100 }, (_, n) => entryOf(n));
+  const { segment } = writeLines(await temporaryDirectory(), entries, { blockBytes });
+  const where = (holds: Search[1]): number[] => entries.flatMap((entry, n) => (holds(entry) ? [n] : []));
+  for (let round = 0; round < rounds(40, 1000); round += 1) {
+    const [text, holds] = searchOf(random.below(5));
+    const { query } = compileText(text);
+    expect(where((entry) => passes(query, entry)), text).toEqual(where(holds));
+    expect((await inSegment(segment, text)).found, text).toEqual(where(holds));
+  }
+});
+
+test('a word OR a field reads only the text of blocks that have the word', async () => {
+  const lines = Array.from({ length: 400 }, (_, n) => ({
+    value: JSON.stringify({ msg: n === 7 ? 'Deadlock' : 'served', status: n === 300 ? 502 : 200 }),
+    timeNanos: BigInt(n + 1),
+    attributes: { n: String(n % 200) },
+  }));
+  const { segment } = writeLines(await temporaryDirectory(), lines, { blockBytes: 1024 });
+  for (const text of ['deadlock OR status:502', 'deadlock OR status>=500']) {
+    const { found, work } = await inSegment(segment, text);
+    expect(found).toEqual([7, 100]);
+    expect(work.blocksScanned).toBeLessThanOrEqual(2);
+    expect(work.blocksSkipped).toBeGreaterThan(8);
+  }
+});

@@ -1,0 +1,126 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { compileText, treeOf } from '../../../../src/services/query/language/compile.js';
+import { parseSearch } from '../../../../src/services/query/language/parse.js';
+import type { SearchTree } from '../../../../src/services/query/language/terms.js';
+import { formatQuery } from '../../../../src/services/query/logql/format.js';
+import { parseQuery } from '../../../../src/services/query/logql/parse.js';
+import { keywords } from '../../../../src/services/query/logql/words.js';
+import { rounds } from '../../../support/rounds.js';
+
+function shown(tree: SearchTree): string {
+  if ('parts' in tree) return `${tree.type}(${tree.parts.map(shown).join(', ')})`;
+  return tree.type === 'text' ? `«${tree.value}»` : `${tree.name} ${tree.operator} ${tree.value}`;
+}
+
+function parsed(search: string): SearchTree {
+  expect(compileText(search).mode).toBe('search');
+  return treeOf(parseSearch(search));
+}
+
+const meaningOf = (search: string): string => shown(parsed(search));
+
+test.each([
+  ...String.raw`https://example.com/a?b=1&c=(2) 12:30:05 2026-01-31T12:00:00Z 2026-01-31 502 ::1 fe80::1 2001:db8::1 [::1]:80
+    10.0.0.1:5432 /var/log/app.log C:\logs\a.txt std::vector --flag --port=80 -1 foo(bar) foo() (*Server).Serve () error:
+    List<String> a->b a=>b YWJj== "status":502 {"a":1} ann@example.com or NOTICE time* - #42 $5 :) (half 急須`.split(/\s+/),
+])('%s is text', (text) => {
+  expect(meaningOf(text)).toBe(`«${text}»`);
+  if (!['(half', ':)'].includes(text)) expect(meaningOf(`(x OR ${text})`)).toBe(`or(«x», «${text}»)`);
+});
+
+test.each([
+  ...['Stock.java:88', 'localhost:8080', 'db-1:5432', 'fd00:1::2', 'aa:bb:cc:dd:ee:ff', 'arn:aws:s3:::logs'],
+  ...['git@example.com:a/b.git', 'q=lamp&page=2', 'code = Unavailable', "user='root'", '{pid=5}'],
+])('%s is a field or text', (text) => {
+  expect(parsed(text)).toMatchObject({ type: 'or', parts: [{ type: 'field' }, { value: text }] });
+});
+
+test.each([
+  ['', 'and()'],
+  ['*', 'and()'],
+  ['error: x', 'and(«error:», «x»)'],
+  ['ruser= rhost=a', 'and(«ruser=», rhost = a)'],
+  ['foo(a, b)', 'and(«foo(a,», «b)»)'],
+  ['failed (111: refused), again', 'and(«failed», «(111:», «refused),», «again»)'],
+  ['“timed out” -„a b“', 'and(«timed out», not(«a b»))'],
+  ['"status=502" "OR" "a (b"', 'and(«status=502», «OR», «a (b»)'],
+  ['a b OR c AND NOT d', 'or(and(«a», «b»), and(«c», not(«d»)))'],
+  ['-(a OR b) NOT(c) ((d))', 'and(not(or(«a», «b»)), not(«c»), «d»)'],
+  ['(a)OR(b)', 'or(«a», «b»)'],
+  ['a:1 b=2 c==3 d!=4 e != 5', 'and(a = 1, b = 2, c = 3, not(d = 4), not(e = 5))'],
+  ['a>=1 b:<2.5 c > 1s d<=2MB', 'and(a >= 1, b < 2.5, c > 1s, d <= 2MB)'],
+  ['a:* b:x.* c:"*" -d:*', 'and(not(a = ), b =~ x\\..*, c = *, d = )'],
+  [String.raw`msg:"a \"b\"" p=~"\d+"`, String.raw`and(msg = a "b", p =~ \d+)`],
+  ['status:(404 OR >=500) x', 'and(or(status = 404, status >= 500), «x»)'],
+  ['Level:WARNING level:notice', 'and(detected_level = warn, level = notice)'],
+  ['level>warn', 'detected_level =~ error|critical|fatal'],
+  ['{service=checkout} x', 'and(or(service = checkout, «{service=checkout}»), «x»)'],
+])('%s means %s', (search, meaning) => expect(meaningOf(search)).toBe(meaning));
+
+test.each([
+  ['timeout OR', 9, 'needs a term after'],
+  ['AND a', 1, 'needs a term before'],
+  ['😀 (a OR b', 3, 'not closed'],
+  ['(status>=500', 1, 'not closed'],
+  ['a OR b)', 7, 'closes nothing'],
+  ['a "timed out', 3, 'quote is not closed'],
+  ['status>=', 9, 'must follow'],
+  ['status>=abc', 9, 'takes a number'],
+  ['level>loud', 7, 'one of trace'],
+  ['status:[500 TO 599]', 8, 'two comparisons'],
+  ['a=~"("', 4, 'regular expression'],
+  ['{a="b"} |= c', 12, 'Write a string'],
+  ['| json | a=b', 12, 'Write a string'],
+  ['sum(rate({a=b}[5m]))', 13, 'A selector is written'],
+  [`${'NOT '.repeat(20)}a`, 65, 'nested'],
+  ['a '.repeat(400), 1, 'exceeds a limit'],
+])('mistake %#: %s', (search, column, problem) => {
+  expect(() => compileText(search)).toThrow(new RegExp(`^Line 1, column ${column} .*${problem}`));
+});
+
+test('LogQL stays as it is', () => {
+  for (const query of ['{}', '# all\n({a="b"} |= "c")', '{ # x\n a="b"}'])
+    expect(compileText(query)).toMatchObject({ mode: 'logql', query });
+  for (const query of ['vector(1)', '2 * SUM(rate({} [5m]))'])
+    expect(compileText(query)).toMatchObject({ mode: 'metric', query });
+  expect(compileText('1 + 1', true).mode).toBe('metric');
+  expect(compileText('|= "a"').query).toBe('{}|= "a"');
+});
+
+test('each condition takes its cheapest form', () => {
+  expect(compileText('http.status>=500 (a OR b) -c topic:web level:error')).toMatchObject({
+    query:
+      '{topic="web", detected_level="error"} |~ anywhere "(?i)a" or "(?i)b" !~ anywhere "(?i)c"' +
+      ' | json | logfmt | drop __error__ | http_status >= 500 | __error__=""',
+    words: ['a', 'b'],
+    fields: ['http_status', 'topic', 'detected_level'],
+  });
+});
+
+test("a field may have the name of one of LogQL's words", () => {
+  for (const name of [...keywords, 'anywhere']) {
+    const { query } = compileText(`${name}!=a ${name}>1 (x OR ${name}:b OR -${name}<1)`);
+    expect(JSON.stringify(parseQuery(query)).split(`"name":"${name}"`), query).toHaveLength(6);
+  }
+});
+
+test('a condition on the line belongs only in a label filter', () => {
+  const query = '{} | a="b" or __line__ =~ anywhere "c" and __line__ !~ decoded "d"';
+  expect(formatQuery(parseQuery(query))).toBe(query);
+  const line = '__line__ =~ anywhere "c"';
+  for (const wrong of [`{${line}}`, `{} | drop ${line}`, `sum_over_time({} | unwrap a | ${line} [1m])`])
+    expect(() => parseQuery(wrong)).toThrow('belongs to a line filter');
+});
+
+test('any text compiles, or its mistake has a place', () => {
+  const piece = fc.constantFrom(...'a level 1 1s OR NOT AND ( ) ( ) " “ \' ` \\ - : = != > =~ * { } # \0 é'.split(' '), ' ', ' ', '\n');
+  const property = fc.property(fc.array(piece, { maxLength: 12 }), (pieces) => {
+    try {
+      parseQuery(compileText(pieces.join('')).query);
+    } catch (error) {
+      expect((error as Error).message).toMatch(/^Line \d+, column \d+ of the query: (?!The search exceeds)/);
+    }
+  });
+  fc.assert(property, { numRuns: rounds(300, 10_000) });
+});
