@@ -109,10 +109,13 @@ module.exports = {
     },
     {
       name: 'no-dev-package',
-      comment: 'What ships may import only "dependencies" of package.json.',
+      comment: 'What ships may import only "dependencies" of package.json. The MCP server ships only within a bundle.',
       severity: 'error',
       from: { path: '^src/' },
-      to: { dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'], pathNot: 'node_modules/@types/' },
+      to: {
+        dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'],
+        pathNot: 'node_modules/(@types|@modelcontextprotocol/server)/',
+      },
     },
     {
       name: 'no-unresolvable',

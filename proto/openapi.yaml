@@ -394,7 +394,12 @@ paths:
       operationId: compileSearch
       summary: Compile a search to LogQL
       parameters: &compileSearchParameters
-        - { name: search, in: query, description: 'A search such as `timeout status>=500`, or LogQL.', schema: { type: string } }
+        - {
+            name: search,
+            in: query,
+            description: 'A search such as `timeout status>=500`, or LogQL.',
+            schema: { type: string },
+          }
       responses:
         '200': { $ref: '#/components/responses/CompiledSearch' }
         '429': { $ref: '#/components/responses/Retry' }
@@ -421,7 +426,12 @@ paths:
       operationId: explainEmptySearch
       summary: Find out why a search has no hits
       parameters: &explainEmptySearchParameters
-        - { name: search, in: query, description: 'A search such as `timeout status>=500`, or LogQL.', schema: { type: string } }
+        - {
+            name: search,
+            in: query,
+            description: 'A search such as `timeout status>=500`, or LogQL.',
+            schema: { type: string },
+          }
         - name: filter
           in: query
           description: Stages of LogQL that were added to the search, such as `| host="web-1"`.

@@ -23,10 +23,10 @@ Examples:
   logboom append web access.log          append a file, one record per line
   logboom agent --topic web '*.log'      follow files, and store each line once
   logboom read web --last 20             print the newest records
-  logboom tail web                       follow a stream
+  logboom tail web                       follow a topic
   logboom search web timeout             print matching lines, as grep does
-  logboom ls                             list streams
-  logboom status                         show the state of the node
+  logboom query 'level:error db'         search all topics by fields and words
+  logboom status                         show health, topics and disk space
 
 Exit codes: 0 success, 1 failure, 2 usage error; search uses those of grep.
 \`logboom COMMAND --help\` shows examples of each command.

@@ -120,8 +120,8 @@ describe('commands', () => {
   });
 
   test('status and partitions', async () => {
-    const { text } = await run(['status']);
-    expect(text).toMatch(/^node 1 \(node-1\) ok\n/);
+    const { text } = await run(['status', '--verbose']);
+    expect(text).toMatch(/^node 1 \(node-1\) ok\n/m);
     expect(text).toMatch(/PERSISTED +APPLIED +COMMIT +DURABLE +LAG/);
     const json = JSON.parse((await run(['status', '--output', 'json'])).text) as {
       partitions: object[];
@@ -171,7 +171,7 @@ describe('commands', () => {
     [['logs', 's'], 'unknown command logs; did you mean read?\n'],
     [
       ['describe', 's'],
-      'unknown command describe; did you mean stream describe or topic describe or group describe or export describe?\n',
+      'unknown command describe; did you mean topic describe or stream describe or group describe or export describe?\n',
     ],
     [['read', 's', '-o', 'json', '-f', '-r'], '"reason":"USAGE"'],
     [['reed', 's'], 'unknown command reed; did you mean read?\nSee `logboom --help`.\n'],
@@ -279,7 +279,7 @@ describe('commands', () => {
   });
 
   test.each([
-    ['st', ['stream', 'status']],
+    ['st', ['status', 'stream']],
     ['stream de', ['describe', 'delete']],
     ['stream ls --out', ['--output']],
     ['read s -o ', ['text', 'json', 'raw']],

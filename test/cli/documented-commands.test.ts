@@ -9,7 +9,7 @@ const page = readFileSync(path.resolve(import.meta.dirname, '../../docs/referenc
 /** Every command that help texts lead to and that has none below it, as `cluster local kill`. */
 async function commandsInHelp(above: readonly string[] = []): Promise<string[]> {
   const { text } = await runHere([...above, '--help']);
-  const list = /^Commands:\n((?: .*\n)+)/m.exec(text)?.[1] ?? '';
+  const list = [...text.matchAll(/^Commands.*:\n((?: .*\n)+)/gm)].map(([, group]) => group).join('');
   const names = [...list.matchAll(/^ {2}([a-z][a-z-]*)/gm)]
     .map(([, name = '']) => name)
     .filter((name) => name !== 'help');

@@ -141,7 +141,7 @@ describe('the command line', () => {
       const { code, text, errors } = await run(args.split(' '));
       expect({ code, text }).toEqual({ code: 2, text: '' });
       expect(errors).toContain(
-        'applies to a single shard, and topic db has 2\nChoose one with --shard N, from 0 to 1.',
+        'is ambiguous: topic db has 2 shards, and each numbers its own records\nChoose one with --shard N, from 0 to 1.',
       );
     }
   });

@@ -156,7 +156,8 @@ describe('trim', () => {
     const dry = await run(['trim', '2', '--dry-run']);
     expect([dry.code, dry.text]).toEqual([
       0,
-      'partition 2: the log could begin at LSN 1,201; archived LSN 1,500; mode archived\n' +
+      'partition 2: the Raft log could drop its entries up to 1,200; this deletes no records\n' +
+        '  snapshots cover entries up to 1,500 (trim.mode archived)\n' +
         '  held: replica 3 is fetching a snapshot\n' +
         '    Wait: the replica needs the entries that follow its snapshot. Trimming resumes after trim.bootstrapHoldMs at the latest. ' +
         'That limit doubles each time the replica needs another snapshot because the log was trimmed meanwhile.\n' +

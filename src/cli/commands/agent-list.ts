@@ -28,7 +28,7 @@ export function addAgentListCommand(agent: Command, io: CommandIo): void {
           agents.push(info);
         if (agents.length === 0)
           context.note(
-            'no agent has sent a heartbeat since the last change of leader; start one with `logboom agent --group NAME`',
+            'no agent has reported lately. Only those started with --group NAME do; for another, run `logboom agent status` on its machine',
           );
         else
           await context.output.write(context.format === 'json' ? agents.map(jsonOf).join('') : textOf(agents, context));

@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { stat } from 'node:fs/promises';
 import { devNull } from 'node:os';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
@@ -103,7 +105,7 @@ export function addAppendCommand(program: Command, io: CommandIo): void {
     .addOption(
       new Option('--long-lines <action>', 'for lines over the record limit').choices(longLinePolicies).default('fail'),
     )
-    .option('--fencing-token <token>', 'the fencing token of the stream')
+    .option('--fencing-token <token>', 'needed if `stream update --fencing-token` has locked out other writers')
     .addOption(new Option('--codec <name>', 'compression of batches').choices(['zstd', 'none']).default('zstd'))
     .option('--no-create', 'fail when the stream is missing')
     .option('--no-progress', 'do not show a progress bar')
@@ -156,7 +158,11 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
   let failed = false;
   try {
     await withClient(options, async (client) => {
-      const describe = (): Promise<StreamInfo> => describeOrCreate(client, stream, options.create, signal);
+      const mayCreate = async (): Promise<boolean> => {
+        if (files.length === 0 && options.create) await refuseForgottenTopic(io, stream);
+        return options.create;
+      };
+      const describe = (): Promise<StreamInfo> => describeOrCreate(client, stream, mayCreate, signal);
       const topic = await withRetries(describe, { ...retryPolicy, giveUpAfterMs: follow ? Infinity : 0 }, signal);
       const times = lineTimesOf(options, topic);
       const hinter = options.time === undefined && !binary ? timeHinter(onHint) : undefined;
@@ -223,17 +229,29 @@ function withDocumentHint(next: LineObserver | undefined, onHint: (hint: string)
   };
 }
 
+/** `append app.log` must not create a topic of that name, unless lines are piped in. @throws UsageError */
+async function refuseForgottenTopic({ stdin, interrupted: signal }: CommandIo, name: string): Promise<void> {
+  if ((await stat(name).catch(() => undefined))?.isFile() !== true) return;
+  if (stdin.isTTY !== true && stdin.readable && stdin.readableLength === 0)
+    await Promise.race(['readable', 'end'].map((event) => once(stdin, event, { signal })));
+  if (stdin.readableLength > 0) return;
+  throw new UsageError(
+    `${name} is a file, and the topic comes first: logboom append TOPIC ${name}`,
+    'To append standard input to a new topic of that name, add - as the file.',
+  );
+}
+
 /** Looks the stream up first, because a token that may append may lack the permission to create. */
 async function describeOrCreate(
   client: LogboomClient,
   stream: string,
-  mayCreate: boolean,
+  mayCreate: () => Promise<boolean>,
   signal: AbortSignal,
 ): Promise<StreamInfo> {
   try {
     return await client.streams.get(stream, { signal });
   } catch (error) {
-    if (!mayCreate || !isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+    if (!isLogboomError(error, 'STREAM_NOT_FOUND') || !(await mayCreate())) throw error;
     return client.streams.create(stream, { ifNotExists: true, signal }).catch((refusal: unknown) => {
       const hint = `${stream} does not exist yet. Run \`logboom topic create ${stream}\` with a token that has the admin right.`;
       if (isLogboomError(refusal, 'PERMISSION_DENIED')) setHint(refusal, hint);

@@ -1,9 +1,15 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import { countArgument, makeContext, toJsonLine, withCommonOptions } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
-import { needsOneShard, readSourceOf, shardOption, type ShardOptions } from '../common/read-source.js';
+import {
+  needsOneShard,
+  readSourceOf,
+  shardOption,
+  withReadingClient,
+  type ShardOptions,
+} from '../common/read-source.js';
 import { NameArgument } from '../common/name-arguments.js';
 import { attributesOption, RecordPrinter, type PrintOptions } from '../output/record-output.js';
 import { addBoundOptions } from './read.js';
@@ -12,6 +18,7 @@ import type { BoundOptions } from './read.js';
 interface ContextCommandOptions extends CommonOptions, BoundOptions, PrintOptions, ShardOptions {
   readonly before: number;
   readonly after: number;
+  readonly context?: number;
   readonly sameProducer?: boolean;
 }
 
@@ -28,18 +35,23 @@ Examples:
 `;
 
 export function addContextCommand(program: Command, io: CommandIo): void {
-  const command = program
+  const command: Command = program
     .command('context')
     .description('print the records around one record')
-    .addArgument(new NameArgument('<stream>', 'name of the stream', 'stream'))
+    .addArgument(new NameArgument('<stream>', 'name of the topic, or of a shard such as web#2', 'stream'))
     .argument('<seq>', 'position of the record', countArgument)
     .addOption(new Option('-B, --before <n>', 'records before it').argParser(countArgument).default(5))
     .addOption(new Option('-A, --after <n>', 'records after it').argParser(countArgument).default(5))
+    .addOption(new Option('-C, --context <n>', 'both').argParser(countArgument))
     .option('--same-producer', 'only records of the same producer')
     .addOption(shardOption())
     .addOption(attributesOption())
     .addHelpText('after', examples)
-    .action((stream: string, seq: number, options: ContextCommandOptions) => context(io, stream, seq, options));
+    .action((stream: string, seq: number, options: ContextCommandOptions) => {
+      const side = (name: 'before' | 'after'): number =>
+        command.getOptionValueSource(name) === 'default' ? (options.context ?? options[name]) : options[name];
+      return context(io, stream, seq, { ...options, before: side('before'), after: side('after') });
+    });
   withCommonOptions(addBoundOptions(command), io, ['text', 'json', 'raw']);
 }
 
@@ -47,12 +59,12 @@ async function context(io: CommandIo, stream: string, seq: number, options: Cont
   const commandContext = makeContext(io, options.output);
   const { before, after, sameProducer, minLsn, stale } = options;
   const { name, isTopic } = readSourceOf(stream, options);
-  await withClient(options, async (client) => {
+  await withReadingClient(options, async (client) => {
     const { signal, output } = commandContext;
     if (isTopic) {
       const isStale = stale === true || minLsn !== undefined;
       const { shardCount } = await client.readTopicPage(name, { last: 0, stale: isStale, signal });
-      if (shardCount > 1) throw needsOneShard('a seq', name, shardCount);
+      if (shardCount > 1) throw needsOneShard(`position ${seq}`, name, shardCount);
     }
     const found = await client.context(name, seq, { before, after, sameProducer, minLsn, stale, signal });
     await new RecordPrinter(commandContext, options).print(found.records, { marked: seq });

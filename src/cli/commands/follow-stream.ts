@@ -1,9 +1,9 @@
 /** Implements `tail` and `read --follow`. */
 import type { TailPage } from '../../client/index.js';
-import { makeContext, withClient } from '../common/context.js';
+import { makeContext } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
-import { inTermsOfFlags, readSourceOf, type ShardOptions } from '../common/read-source.js';
+import { inTermsOfFlags, readSourceOf, withReadingClient, type ShardOptions } from '../common/read-source.js';
 import { noRecordsText, RecordPrinter, type PrintOptions } from '../output/record-output.js';
 
 export interface FollowOptions extends CommonOptions, PrintOptions, ShardOptions {
@@ -40,7 +40,7 @@ export async function followStream(
   const named = fromSeq !== undefined || sinceMs !== undefined || pageToken !== undefined;
   const start = named ? { fromSeq, sinceMs, pageToken } : defaultStart;
   const { name, isTopic } = readSourceOf(stream, options);
-  await withClient(options, async (client) => {
+  await withReadingClient(options, async (client) => {
     const printer = new RecordPrinter(context, options);
     let left = options.limit ?? Number.POSITIVE_INFINITY;
     let goOn: string | undefined;

@@ -7,14 +7,20 @@ import {
   positiveArgument,
   timeArgument,
   toJsonLine,
-  withClient,
   withCommonOptions,
 } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import { escapeControls, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
-import { inTermsOfFlags, needsOneShard, readSourceOf, shardOption, type ShardOptions } from '../common/read-source.js';
+import {
+  inTermsOfFlags,
+  needsOneShard,
+  readSourceOf,
+  shardOption,
+  withReadingClient,
+  type ShardOptions,
+} from '../common/read-source.js';
 import { NameArgument, NameOption } from '../common/name-arguments.js';
 import { attributesOption, noRecordsText, RecordPrinter, type PrintOptions } from '../output/record-output.js';
 import { followStream } from './follow-stream.js';
@@ -72,6 +78,9 @@ Examples:
   logboom read web -o json |
     jq -r 'select(.seq) | .value // (.value_base64 | @base64d)'
 `;
+
+const aboutOtherTimes = `read goes by the time of the append. These records state another time, which
+-a shows, and which search, query and the console go by.`;
 
 /** The options that decide how stale a read may be. */
 export interface BoundOptions {
@@ -176,7 +185,7 @@ async function read(io: CommandIo, stream: string | undefined, options: ReadComm
   const start = { fromSeq, sinceMs, last, pageToken };
   const wanted: ReadOptions = { ...start, reverse, limit, minLsn, stale, archive, signal: context.signal };
   const printer = new RecordPrinter(context, options);
-  await withClient(options, async (client) => {
+  await withReadingClient(options, async (client) => {
     const named = stream ?? (await client.exports.describe(archive ?? '', { signal: context.signal })).topic;
     const { name, isTopic } = readSourceOf(named, options);
     let end: Page | undefined;
@@ -207,6 +216,7 @@ async function read(io: CommandIo, stream: string | undefined, options: ReadComm
       return;
     }
     if (isEmpty && (sinceMs !== undefined || options.until !== undefined)) context.note(noRecordsText(options));
+    if (printer.hasOtherTimes && !options.attributes) context.note(context.messagePalette.dim(aboutOtherTimes));
     if (!end) return;
     // The page token would skip the page's records after the bound, so it is not printed.
     if (beyond) {

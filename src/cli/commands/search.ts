@@ -47,13 +47,18 @@ Examples:
 `;
 
 const queryExamples = `
-A log query prints all its hits, oldest first. A metric query prints a table: of
-its values now or at --until, or with --since at every --step from then on.
-Every record has the label topic.
+A search has words, "phrases" and fields: level:error, status>=500, path:/api/*,
+user:*, topic:web. Combine them with OR, NOT, - and parentheses. Before a search
+that begins with -, put --. Valid LogQL is run as it is.
+
+Hits are printed oldest first. A metric query prints a table: of its values now
+or at --until, or with --since at every --step from then on.
 
 ${aboutTimes}
 
 Examples:
+  logboom query 'timeout OR deadlock' --since 1h
+  logboom query 'topic:web status>=500 -path:/health' -r --limit 20
   logboom query '{topic="web"} |= "error"' --since 1h
   logboom query '{topic="web"} | json | status >= 500' -r --limit 20 -a
   logboom query '{host="web-1"} != "health"' -f --since now
@@ -114,8 +119,8 @@ export function addSearchCommands(program: Command, io: CommandIo): void {
 
   const query = program
     .command('query')
-    .description('run a log query or a metric query in LogQL')
-    .argument('<logql>', 'the query')
+    .description('search all topics by words and fields, or run LogQL')
+    .argument('<query>', "a search such as 'timeout status>=500', or LogQL")
     .addOption(new Option('--limit <n>', 'maximum number of hits').argParser(positiveArgument))
     .addOption(new Option('--step <duration>', 'time between the values of a metric query').argParser(durationArgument))
     .addOption(new Option('--forward', 'oldest first, which is the default').conflicts('reverse'))

@@ -1,40 +1,57 @@
 import type { Command } from 'commander';
 import type { ClusterInfo, Diagnosis, Growth, LogboomClient, StreamInfo } from '../../client/index.js';
-import { diagnoseCluster, findingsText, requireNoLoss } from '../output/cluster-status.js';
+import { diagnoseCluster, findingsText, requireNoLoss, verdictText } from '../output/cluster-status.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
-import { formatBytes, formatDuration, formatFields, formatTime, plural } from '../common/format.js';
+import {
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatFields,
+  formatTable,
+  formatTime,
+  plural,
+} from '../common/format.js';
 import type { Palette } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { growthOf, growthSections } from '../output/growth-view.js';
 import { partitionTable } from '../output/partition-view.js';
 import { unarchivedAgeOf } from '../../server/api/diagnosis/reports.js';
-import { streamTable } from './topics/stream.js';
+import { topicOfStream } from '../../lib/base/shards.js';
+import { lastAppendText, streamTable } from './topics/stream.js';
 
 const examples = `
-Shows the nodes, the LSNs of their partitions (trim point <= persisted <=
-applied <= commit <= durable), each replica's lag in entries, the positions of
-the streams, the topics and sources that grow fastest, and when a disk that is
-filling will be full. Problems are listed with their cause and what to do. The
-exit code is 1 if no sound copy of some records is found.
+Shows whether all is well, the free disk space, and the recovery point: how much
+a restore from snapshots would lose. Problems are listed with their cause and
+what to do. Then come the topics, what grows fastest, and the nodes. The exit
+code is 1 if some records are damaged or missing in every copy.
+
+--verbose adds each replica's positions in its Raft log (LSNs), which
+docs/operate/snapshots.md explains. JSON always has them.
 
 Examples:
   logboom status
+  logboom status --verbose
   logboom status --output json | jq '.partitions[].replicas[].persisted_lsn'
 `;
 
-const streamsShown = 20;
+interface StatusOptions extends CommonOptions {
+  readonly verbose?: boolean;
+}
+
+const rowsShown = 20;
 
 export function addStatusCommand(program: Command, io: CommandIo): void {
   const command = program
     .command('status')
-    .description('show nodes, partitions and streams')
+    .description('show health, topics, disk space and the recovery point')
+    .option('-v, --verbose', 'also show partitions with their LSNs, and each shard')
     .addHelpText('after', examples)
-    .action((options: CommonOptions) => status(io, options));
+    .action((options: StatusOptions) => status(io, options));
   withCommonOptions(command, io, ['text', 'json']);
 }
 
-async function status(io: CommandIo, options: CommonOptions): Promise<void> {
+async function status(io: CommandIo, options: StatusOptions): Promise<void> {
   const context = makeContext(io, options.output);
   await withClient(options, async (client) => {
     const { signal } = context;
@@ -47,7 +64,7 @@ async function status(io: CommandIo, options: CommonOptions): Promise<void> {
       const { cluster, partitions, findings } = diagnosis;
       const ofStreams = typeof streams === 'string' ? { streamsProblem: streams } : { streams };
       await context.output.write(toJsonLine({ ...cluster, partitions, findings, ...ofStreams, growth }));
-    } else await context.output.write(statusText(context, diagnosis, streams, growth));
+    } else await context.output.write(statusText(context, diagnosis, streams, growth, options));
     requireNoLoss(diagnosis.findings);
   });
 }
@@ -73,30 +90,100 @@ function statusText(
   { cluster, partitions, findings }: Diagnosis,
   streams: readonly StreamInfo[] | string,
   growth: Growth | undefined,
+  { verbose }: StatusOptions,
 ): string {
-  const parts = cluster.nodes.map((node) => nodeText(node, palette));
-  const table = `${partitionTable(partitions, columns)}${recoveryPointText(partitions)}`;
-  parts.push(`${palette.bold('partitions')}\n${table}${findingsText(findings, palette)}`);
-  if (growth !== undefined) parts.push(...growthSections(growth, palette, columns));
-  if (typeof streams === 'string') parts.push(`${palette.bold('streams')}\nnot known: ${streams}\n`);
-  else if (streams.length === 0) parts.push(`${palette.bold('streams')}\nnone yet\n`);
-  else {
-    const shown = [...streams].sort((a, b) => (b.lastAppendMs ?? 0) - (a.lastAppendMs ?? 0)).slice(0, streamsShown);
-    const rest = streams.length - shown.length;
-    const more = rest > 0 ? palette.dim(`and ${rest} more with older appends: see \`logboom stream list\`\n`) : '';
-    parts.push(`${palette.bold('streams')}\n${streamTable(shown, columns)}${more}`);
-  }
-  return parts.join('\n');
+  const topics = typeof streams === 'string' ? streams : topicTotalsOf(streams);
+  const summary = formatFields([
+    ['health', verdictText(findings, palette)],
+    ['topics', typeof topics === 'string' ? `not known: ${topics}` : topicsText(topics)],
+    ['disk', diskText(cluster.nodes)],
+    ['recovery point', recoveryPointText(cluster.nodes, partitions)],
+  ]);
+  const newest = <Row extends Pick<StreamInfo, 'lastAppendMs'>>(
+    noun: string,
+    rows: readonly Row[] | string,
+    tableOf: (shown: readonly Row[], width: number | undefined) => string,
+  ): string => {
+    if (typeof rows === 'string' || rows.length === 0) return '';
+    const shown = rows.toSorted((a, b) => (b.lastAppendMs ?? 0) - (a.lastAppendMs ?? 0)).slice(0, rowsShown);
+    const rest = rows.length - shown.length;
+    const more = rest > 0 ? palette.dim(`and ${rest} more with older appends: see \`logboom ${noun} list\`\n`) : '';
+    return `${palette.bold(`${noun}s`)}\n${tableOf(shown, columns)}${more}`;
+  };
+  const parts = [
+    `${summary.join('\n')}\n`,
+    findingsText(findings, palette),
+    newest('topic', topics, topicTable),
+    ...(growth === undefined ? [] : growthSections(growth, palette, columns)),
+    ...cluster.nodes.map((node) => nodeText(node, palette)),
+  ];
+  if (verbose)
+    parts.push(
+      `${palette.bold('partitions')}\n${partitionTable(partitions, columns)}`,
+      newest('stream', streams, streamTable),
+    );
+  return parts.filter((part) => part !== '').join('\n');
 }
 
-/** Returns an empty string if there is no repository. */
-function recoveryPointText(partitions: Diagnosis['partitions']): string {
-  const ages = partitions.map((partition) => ({ id: partition.id, ageMs: unarchivedAgeOf(partition) }));
-  const [oldest] = ages.toSorted((left, right) => (right.ageMs ?? -1) - (left.ageMs ?? -1));
-  if (oldest?.ageMs === undefined) return '';
-  const unknown = ages.filter(({ ageMs }) => ageMs === undefined).length;
-  const known = oldest.ageMs === 0 ? 'none' : `${formatDuration(oldest.ageMs)} old, in partition ${oldest.id}`;
-  return `oldest unarchived record: ${known}${unknown > 0 ? `; not known of ${plural(unknown, 'partition')}` : ''}\n`;
+interface TopicTotals {
+  readonly name: string;
+  readonly shards: number;
+  readonly records: number;
+  readonly bytes: number;
+  readonly lastAppendMs: number | undefined;
+}
+
+function topicTotalsOf(streams: readonly StreamInfo[]): TopicTotals[] {
+  const topics = new Map<string, TopicTotals>();
+  for (const stream of streams) {
+    const name = topicOfStream(stream.name);
+    const { shards = 0, records = 0, bytes = 0, lastAppendMs = 0 } = topics.get(name) ?? {};
+    topics.set(name, {
+      name,
+      shards: shards + 1,
+      records: records + stream.nextSeq - stream.firstSeq,
+      bytes: bytes + stream.storedBytes,
+      lastAppendMs: Math.max(lastAppendMs, stream.lastAppendMs ?? 0) || undefined,
+    });
+  }
+  return [...topics.values()];
+}
+
+function topicsText(topics: readonly TopicTotals[]): string {
+  if (topics.length === 0) return 'none yet';
+  const sum = (name: 'records' | 'bytes'): number => topics.reduce((total, topic) => total + topic[name], 0);
+  return `${formatCount(topics.length)}, with ${plural(sum('records'), 'record')} in ${formatBytes(sum('bytes'))}`;
+}
+
+function topicTable(topics: readonly TopicTotals[], columns: number | undefined): string {
+  const rows = topics.map(({ name, shards, records, bytes, lastAppendMs }) => [
+    name,
+    shards,
+    formatCount(records),
+    formatBytes(bytes),
+    lastAppendText(lastAppendMs, columns),
+  ]);
+  return formatTable(['NAME', 'SHARDS', 'RECORDS', 'STORED', 'LAST APPEND'], rows, columns);
+}
+
+function diskText(nodes: ClusterInfo['nodes']): string {
+  const [least] = nodes.filter((node) => node.startedUnixMs !== 0).sort((a, b) => a.diskFreeBytes - b.diskFreeBytes);
+  if (least === undefined) return 'not known';
+  const free = `${formatBytes(least.diskFreeBytes)} free${nodes.length > 1 ? ` on ${least.name}, which has the least` : ''}`;
+  const fullInMs = Math.min(...nodes.map(({ diskForecast }) => diskForecast?.fullInMs || Infinity));
+  return fullInMs === Infinity ? free : `${free}; a disk is full in ${formatDuration(fullInMs)} at the present rate`;
+}
+
+function recoveryPointText(nodes: ClusterInfo['nodes'], partitions: Diagnosis['partitions']): string {
+  const ages = partitions.flatMap((partition) => unarchivedAgeOf(partition) ?? []);
+  if (ages.length === 0)
+    return nodes.some((node) => node.lacksRepository)
+      ? 'none: there is no backup until snapshots.repository is set'
+      : 'not known';
+  const [oldestMs, unknown] = [Math.max(...ages), partitions.length - ages.length];
+  const loss = oldestMs === 0 ? 'nothing' : `the last ${formatDuration(oldestMs)}`;
+  const rest = unknown > 0 ? `; not known for ${plural(unknown, 'partition')}` : '';
+  return `if all disks failed, a restore would lose ${loss}${rest}`;
 }
 
 function forecastRows({ diskForecast: forecast }: ClusterInfo['nodes'][number]): string[][] {

@@ -70,9 +70,14 @@ async function runTrim(
       const answer = { partition, dryRun, trimPoint, archivedLsn, mode, heldBecause, held, behind };
       return context.output.write(toJsonLine(answer));
     }
-    const begins = `${dryRun ? 'could begin' : 'begins'} at LSN ${formatCount(trimPoint + 1)}`;
-    const archived = archivedLsn > 0 ? `archived LSN ${formatCount(archivedLsn)}` : 'nothing is archived';
-    await context.output.write(`partition ${partition}: the log ${begins}; ${archived}; mode ${mode}\n`);
+    const dropped = trimPoint === 0 ? 'no entries' : `its entries up to ${formatCount(trimPoint)}`;
+    const archived =
+      archivedLsn > 0 ? `snapshots cover entries up to ${formatCount(archivedLsn)}` : 'there is no snapshot';
+    const rule = mode === 'persisted' ? "entries are dropped once this node's store has them on disk" : archived;
+    await context.output.write(
+      `partition ${partition}: the Raft log ${dryRun ? 'could drop' : 'has dropped'} ${dropped}; this deletes no records\n` +
+        `  ${rule} (trim.mode ${mode})\n`,
+    );
     await context.output.write(`${heldText(held, context)}${behindText(behind, nodes, info)}`);
   });
 }

@@ -1,9 +1,20 @@
 /** Asks the person at the terminal before something costly or final. */
 import { createInterface } from 'node:readline';
 import type { CommandContext } from './context.js';
+import { CommandError } from './failure.js';
 import type { CommandIo } from './io.js';
 
 export const canAsk = ({ stdin, stderr }: CommandIo): boolean => stdin.isTTY === true && stderr.isTTY === true;
+
+/** Scripts are not asked: those without a terminal, and those that read JSON. */
+export const asksBeforeDeleting = ({ io, format }: CommandContext, { yes }: { readonly yes?: boolean }): boolean =>
+  !yes && format === 'text' && canAsk(io);
+
+/** @throws CommandError unless the answer is yes */
+export async function confirmDeletion(context: CommandContext, what: string): Promise<void> {
+  if (!(await ask(context, `Delete ${what}? This cannot be undone.`)))
+    throw new CommandError('NOT_CONFIRMED', 'nothing was deleted');
+}
 
 /** Returns whether the answer is yes. An interrupt and the end of the input count as no. */
 export async function ask({ io, signal }: CommandContext, question: string): Promise<boolean> {

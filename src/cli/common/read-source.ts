@@ -1,9 +1,11 @@
 /** `read`, `tail` and `context` take either a whole topic or one of its shards. */
 import { Option } from 'commander';
-import { isLogboomError } from '../../lib/base/errors.js';
+import type { LogboomClient } from '../../client/index.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { shardIndexOf, shardName, topicShardsMax } from '../../lib/base/shards.js';
-import { countArgument } from './context.js';
-import { UsageError } from './failure.js';
+import { countArgument, withClient, type CommonOptions } from './context.js';
+import { setHint, UsageError } from './failure.js';
+import { suggestName } from './stream-names.js';
 
 export interface ShardOptions {
   readonly shard?: number;
@@ -27,10 +29,28 @@ export function readSourceOf(name: string, { shard }: ShardOptions): TopicOrShar
   return { name: shardName(name, shard), isTopic: false };
 }
 
+/** Works like `withClient`, but reports a missing first shard as a missing topic, as `search` does. */
+export function withReadingClient(
+  options: CommonOptions,
+  action: (client: LogboomClient) => Promise<void>,
+): Promise<void> {
+  return withClient(options, async (client) => {
+    try {
+      await action(client);
+    } catch (error) {
+      if (!isLogboomError(error, 'STREAM_NOT_FOUND') || shardIndexOf(String(error.facts['stream'])) > 0) throw error;
+      const { reason, message, facts } = error;
+      const told = new LogboomError(reason, message.replace('is no stream', 'is no topic'), { facts, cause: error });
+      setHint(told, (await suggestName(client, error, 'topic')) ?? 'See `logboom topic list`.');
+      throw told;
+    }
+  });
+}
+
 export function needsOneShard(what: string, topic: string, shardCount: number): UsageError {
   return new UsageError(
-    `${what} applies to a single shard, and topic ${topic} has ${shardCount}`,
-    `Choose one with --shard N, from 0 to ${shardCount - 1}.`,
+    `${what} is ambiguous: topic ${topic} has ${shardCount} shards, and each numbers its own records`,
+    `Choose one with --shard N, from 0 to ${shardCount - 1}. In the output of read and search, it follows the #.`,
   );
 }
 

@@ -42,10 +42,15 @@ const flagSynonyms: Readonly<Record<string, Readonly<Record<string, string>>>> =
   query: { '--from': '--since', '--to': '--until', '--tail': '--follow', '--stats': '--explain' },
 };
 
+const dashHints: Readonly<Record<string, string>> = {
+  search: 'Before a pattern that begins with -, put -e. ',
+  query: 'Before a search that begins with -, put --. ',
+};
+
 const excessHints: Readonly<Record<string, string>> = {
   search: 'Put quotes around a pattern with spaces and around a glob, and commas between topics. ',
   sql: 'Put the whole statement in quotes. ',
-  query: `Put the whole query in single quotes. It names its topic: '{topic="web"}'. `,
+  query: `Put the whole query in single quotes. It names its topic: 'topic:web timeout'. `,
 };
 
 /** Rewrites an error of commander in the style of the other usage errors. */
@@ -65,8 +70,8 @@ export function usageErrorOf(error: CommanderError, command: Command): UsageErro
   const meant =
     (isUnknown ? commandMeant(command.args[0] ?? '', command) : flagMeant) ??
     /Did you mean (.*)\?/.exec(suggestion ?? '')?.[1];
-  const mayBePattern = error.code === 'commander.unknownOption' && command.name() === 'search' && !flagMeant;
+  const dashHint = error.code === 'commander.unknownOption' && !flagMeant ? dashHints[command.name()] : undefined;
   const excessHint = error.code === 'commander.excessArguments' ? excessHints[command.name()] : undefined;
-  const hint = `${mayBePattern ? 'Before a pattern that begins with -, put -e. ' : (excessHint ?? '')}${helpHint(command)}`;
+  const hint = `${dashHint ?? excessHint ?? ''}${helpHint(command)}`;
   return new UsageError(meant === undefined ? message : `${message}; did you mean ${meant}?`, hint);
 }

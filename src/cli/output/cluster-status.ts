@@ -39,7 +39,8 @@ export function requireNoLoss(findings: readonly Finding[]): void {
     ({ code, severity }) =>
       code === 'SEGMENT_LOST' || code === 'SEGMENT_MISSING' || (code === 'REPLICA_CORRUPT' && severity === 'blocked'),
   );
-  if (loss !== undefined) throw new CommandError(loss.code, 'no sound copy of some records is found; see the findings');
+  if (loss !== undefined)
+    throw new CommandError(loss.code, 'some records are damaged or missing in every copy; see the findings');
 }
 
 export function findingsText(findings: readonly Finding[], palette: Palette): string {

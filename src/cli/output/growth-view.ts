@@ -44,6 +44,6 @@ export function growthSections(growth: Growth, palette: Palette, columns: number
   const topicsProblem = topics.length > 0 || growth.windowMs === 0 ? growth.topicsProblem : '';
   return [
     ...section('fastest topics', ['TOPIC', 'GROWTH', 'APPENDED', 'ON DISK'], topics, topicsProblem),
-    ...section('fastest sources', ['TOPIC', 'LINES', 'LABELS'], sources, growth.sourcesProblem),
+    ...section('fastest sources', ['TOPIC', 'RATE', 'LABELS'], sources, growth.sourcesProblem),
   ];
 }

@@ -6,6 +6,8 @@ import type { CommandContext, OutputFormat } from '../common/context.js';
 import { escapeControls, formatTime } from '../common/format.js';
 
 const lineFeed = Buffer.from('\n');
+/** A record that is appended this soon after its own time is not worth a remark. */
+const usualDelayMs = 5 * 60_000;
 
 interface RecordStyle {
   /** The seq of the record to point at. */
@@ -40,6 +42,8 @@ class LostRuns {
 export class RecordPrinter {
   /** The number of records that were left out because they are lost. */
   lostRecords = 0;
+  /** Whether a record was printed whose own time is far from that of its append. */
+  hasOtherTimes = false;
   readonly #context: CommandContext;
   readonly #forTerminal: boolean;
   readonly #withAttributes: boolean;
@@ -88,6 +92,8 @@ export class RecordPrinter {
     const topic = style.withTopic ? record.topic : undefined;
     if (format === 'json') return [Buffer.from(toJsonLine({ topic, shard, ...recordJson(record) }))];
     const { palette } = this.#context;
+    if (this.#forTerminal && record.timestampNanos !== undefined)
+      this.hasOtherTimes ||= Math.abs(Number(record.timestampNanos / 1_000_000n) - record.appendTimeMs) > usualDelayMs;
     const mark = marked === undefined ? '' : record.seq === marked ? palette.bold('> ') : '  ';
     const place = shard === undefined ? record.seq : `${topic ?? ''}#${shard} ${record.seq}`;
     const head = Buffer.from(`${mark}${palette.dim(`${place} ${formatTime(record.appendTimeMs)}`)} `);

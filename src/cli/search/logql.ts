@@ -73,18 +73,19 @@ export function logQueryOf(topics: readonly string[], labels: LabelChoices, patt
 const timeMsMax = 9_223_372_036_854;
 
 /**
- * Returns the metric query that counts a log query's hits by topic from `sinceMs` up to `untilMs`, with the time to
+ * Returns the metric query that counts a log query's hits from `sinceMs` up to `untilMs`, with the time to
  * evaluate it at. Returns undefined when no record can have such a time.
  */
 export function countQueryOf(
   logQuery: string,
   sinceMs = -timeMsMax,
   untilMs = timeMsMax,
+  by: readonly string[] = ['topic'],
 ): { readonly query: string; readonly endNanos: bigint } | undefined {
   const [startMs, endMs] = [Math.max(sinceMs, -timeMsMax), Math.min(untilMs, timeMsMax)];
   if (startMs >= endMs) return undefined;
   return {
-    query: `sum by (topic) (count_over_time(${logQuery} [${endMs - startMs}ms]))`,
+    query: `sum by (${by.join(', ')}) (count_over_time(${logQuery} [${endMs - startMs}ms]))`,
     // A LogQL range includes its end and excludes its start; --since and --until are the other way round.
     endNanos: BigInt(endMs) * 1_000_000n - 1n,
   };

@@ -2,7 +2,7 @@
 import { gapText } from '../../lib/base/shards.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { LogboomError } from '../../lib/base/errors.js';
-import type { Gap, LogboomClient, QueryOptions, QueryStats } from '../../client/index.js';
+import type { EmptySearchCause, Gap, LogboomClient, QueryOptions, QueryStats } from '../../client/index.js';
 import { makeContext, withClient } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, hasOwnHint, setHint, UsageError } from '../common/failure.js';
@@ -127,6 +127,14 @@ export class QueryCommandRun {
       clearTimeout(timer);
       progress.stop();
     }
+  }
+
+  /** Returns undefined if the cause would not be shown, or is not found. The result stands without it, so errors are ignored. */
+  async whyEmpty(search: string): Promise<EmptySearchCause | undefined> {
+    const { follow, pageToken } = this.options;
+    if (this.context.format !== 'text' || follow || pageToken !== undefined || this.isIncomplete) return undefined;
+    const why = await this.client.search.whyEmpty(search, this.request).catch(() => undefined);
+    return why?.cause === 'unknown' ? undefined : why;
   }
 
   /** Prints a note only with text output. */

@@ -1,13 +1,15 @@
 /** Implements `logboom query`. */
-import type { MetricResult } from '../../client/index.js';
+import type { CompiledSearch, MetricResult } from '../../client/index.js';
+import { isLogboomError } from '../../lib/base/errors.js';
 import { asData } from '../common/context.js';
-import { UsageError } from '../common/failure.js';
+import { setHint, UsageError } from '../common/failure.js';
 import { escapeControls, formatTable, formatTime } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { roundStepMs, stepText } from './histogram.js';
 import { jsonLine } from './hit-output.js';
 import { printLogQuery } from './log-query.js';
-import { withQueryRun } from './query-run.js';
+import { loadMatcher } from './matcher.js';
+import { pointAt, withQueryRun } from './query-run.js';
 import type { QueryCommandOptions, QueryCommandRun } from './query-run.js';
 
 export interface LogqlOptions extends QueryCommandOptions {
@@ -20,21 +22,57 @@ const defaultStepsMax = 60;
 /** In a metric query, a function stands before the first selector. */
 const isLogQuery = (query: string): boolean => /^[\s(]*\{/.test(query.replaceAll(/#.*/g, ''));
 
-export async function runQuery(io: CommandIo, query: string, options: LogqlOptions): Promise<void> {
-  if (isLogQuery(query)) {
+export function runQuery(io: CommandIo, text: string, options: LogqlOptions): Promise<void> {
+  return withQueryRun(io, options, async (run) => {
+    const { mode, query, words } = await compile(run, text);
+    if (mode === 'metric') {
+      checkMetricFlags(options);
+      await printMetrics(run, query, options.step);
+      if (/^[-\d./]+$/.test(text)) run.remark(`that is arithmetic in LogQL; to search for the text, write '"${text}"'`);
+      return;
+    }
     if (options.step !== undefined)
       throw new UsageError('--step is for metric queries', 'To count hits: sum(count_over_time({...} [1m]))');
-    return withQueryRun(io, options, async (run) => void (await printLogQuery(run, { query, style: options })));
+    const highlights = run.context.palette.isOn && run.context.format === 'text' && words.length > 0;
+    const highlight = highlights
+      ? await loadMatcher({ texts: words, ignoresCase: true, scope: 'anywhere' })
+      : undefined;
+    const count = await printLogQuery(run, { query, style: { ...options, highlight } });
+    // A script that polls with LogQL should not pay for the further searches.
+    const isWanted = mode === 'search' || (io.stderr.isTTY === true && !run.searchedNothing);
+    const why = count === 0 && isWanted ? await run.whyEmpty(text) : undefined;
+    if (why === undefined) return;
+    run.remark(escapeControls(why.message));
+    if (why.suggestion !== '') run.remark(`This search has matches: ${escapeControls(why.suggestion)}`);
+  });
+}
+
+async function compile(run: QueryCommandRun, text: string): Promise<Pick<CompiledSearch, 'mode' | 'query' | 'words'>> {
+  try {
+    return await run.client.search.compile(text, { ...run.request, preferLogql: true });
+  } catch (error) {
+    if (!isLogboomError(error)) throw error;
+    // A server of an earlier release knows only LogQL.
+    if (error.reason === 'UNIMPLEMENTED')
+      return { mode: isLogQuery(text) ? 'logql' : 'metric', query: text, words: [] };
+    const { line, column } = error.facts;
+    if (column !== undefined) setHint(error, pointAt(text, Number(line), Number(column)));
+    throw error;
   }
+}
+
+function checkMetricFlags(options: LogqlOptions): void {
   const { follow, limit, pageToken, reverse, step, since } = options;
   const ofLogs = { '--follow': follow, '--limit': limit, '--page-token': pageToken, '--reverse': reverse };
   const [flag] = Object.entries(ofLogs).find(([, value]) => value !== undefined) ?? [];
   if (flag !== undefined)
-    throw new UsageError(`${flag} is for log queries, which begin with a selector such as {topic="web"}`);
+    throw new UsageError(
+      `${flag} is for log queries and searches, and this is a metric query`,
+      `To search for a number, put it in double quotes too: '"502"'.`,
+    );
   if (step !== undefined && since === undefined)
     throw new UsageError('--step needs --since, the time of the first step');
   if (step !== undefined && step < 1) throw new UsageError('--step must be at least 1ms');
-  return withQueryRun(io, options, (run) => printMetrics(run, query, step));
 }
 
 async function printMetrics(run: QueryCommandRun, query: string, givenStepMs: number | undefined): Promise<void> {

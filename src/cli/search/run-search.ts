@@ -84,6 +84,11 @@ export async function runSearch(
     const mayBeRegexp = !options.extendedRegexp && !options.fixedStrings && patterns.texts.some(looksLikeRegexp);
     if (found === 0 && mayBeRegexp && !options.quiet && io.stderr.isTTY === true)
       run.remark('the pattern was taken as plain text; for a regular expression, add -E');
+    if (found === 0 && run.timeFlags !== '' && !options.quiet && io.stderr.isTTY === true) {
+      const why = await run.whyEmpty(preferred.query);
+      if (why?.cause === 'time_range')
+        run.remark(`${why.message}\nsearch goes by the time that a record states, and read by the time of its append`);
+    }
     // A script must not take this for the exit code that says that there is no such line.
     if (found === 0 && run.isIncomplete && !options.follow)
       throw new CommandError('INCOMPLETE', 'nothing was found, but not all records could be searched');

@@ -151,7 +151,7 @@ async function withoutMajority(cluster: RunningCluster, addresses: string): Prom
   const statusOf = async (...format: string[]): Promise<string> =>
     (await run(['status', ...format], addresses)).toString();
   // The leader that is left takes a moment to find itself alone.
-  const notKnown = /streams\nnot known: partition \d has no leader now\n$/;
+  const notKnown = /^topics +not known: partition \d has no leader now$/m;
   await expect.poll(statusOf).toMatch(notKnown);
   const status = await statusOf();
   expect(status).toMatch(blocked);

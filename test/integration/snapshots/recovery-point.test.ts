@@ -36,13 +36,13 @@ test('the age of the oldest unarchived record survives a kill, and ends with the
   const [replica] = partitions.find(({ id }) => id === 1)!.replicas;
   expect(replica!.unarchived_age_ms).toBeGreaterThanOrEqual(askedMs - appendedMs);
   expect(replica!.snapshot_max_age_ms).toBe(300_000);
-  expect(await statusOf(host)).toMatch(/^oldest unarchived record: .+ old, in partition [01]$/m);
+  expect(await statusOf(host)).toMatch(/^recovery point .* would lose the last [^;\n]+$/m);
   await eventually(async () => expect((await host.metrics()).sum(ageMetric)).toBeGreaterThan(waitedMs / 1000));
   await host.process.stop();
 
   await host.start({ snapshots: { repository, maxAgeMs: '1s' } });
   await eventually(async () => {
-    expect(await statusOf(host)).toMatch(/^oldest unarchived record: none$/m);
+    expect(await statusOf(host)).toMatch(/^recovery point .* would lose nothing$/m);
     expect((await host.metrics()).sum(ageMetric)).toBe(0);
   });
 });

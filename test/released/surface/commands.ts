@@ -33,7 +33,10 @@ export async function commandFacts(build: Build, command: readonly string[] = []
 
 /** Term and description of each item under a heading. */
 function itemsOf(help: string, heading: string): [string, string][] {
-  const section = help.split('\n\n').find((text) => text.startsWith(`${heading}:\n`)) ?? '';
+  const section = help
+    .split('\n\n')
+    .filter((text) => new RegExp(`^${heading}( to .*)?:\n`).test(text))
+    .join('\n');
   return section
     .split(/\n {2}(?=\S)/)
     .slice(1)

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { hasAnySetting, streamSettingNames } from '../../../lib/base/topic-settings.js';
 import type { LogboomClient, StreamInfo } from '../../../client/index.js';
+import { asksBeforeDeleting, confirmDeletion } from '../../common/ask.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
 import type { CommandContext, CommonOptions } from '../../common/context.js';
 import {
@@ -273,6 +274,7 @@ function addDelete(stream: Command, io: CommandIo): void {
   const command = stream
     .command('delete')
     .description('delete a stream with all its records')
+    .option('-y, --yes', 'do not ask in a terminal')
     .addArgument(new NameArgument('<name>', 'name of the stream', 'stream'))
     .addHelpText(
       'after',
@@ -283,9 +285,10 @@ Examples:
   logboom stream delete web
 `,
     )
-    .action((name: string, options: CommonOptions) =>
+    .action((name: string, options: CommonOptions & { readonly yes?: boolean }) =>
       withClient(options, async (client) => {
         const context = makeContext(io, options.output);
+        if (asksBeforeDeleting(context, options)) await confirmDeletion(context, `stream ${name} with all its records`);
         const { firstSeq, nextSeq } = await client.streams.delete(name, { signal: context.signal });
         const text = `deleted stream ${name} with ${plural(nextSeq - firstSeq, 'record')}`;
         await printResult(context, { name, firstSeq, nextSeq }, text);

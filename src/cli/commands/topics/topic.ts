@@ -3,6 +3,7 @@ import { isLogboomError, type Reason } from '../../../lib/base/errors.js';
 import { topicShardsMax } from '../../../lib/base/shards.js';
 import { hasAnySetting } from '../../../lib/base/topic-settings.js';
 import type { LogboomClient, StreamInfo, TopicInfo } from '../../../client/index.js';
+import { asksBeforeDeleting, confirmDeletion } from '../../common/ask.js';
 import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
 import type { CommandContext, CommonOptions } from '../../common/context.js';
 import { setHint } from '../../common/failure.js';
@@ -27,6 +28,7 @@ interface TopicOptions extends CommonOptions {
   readonly shards?: number;
   readonly ifNotExists?: boolean;
   readonly dryRun?: boolean;
+  readonly yes?: boolean;
 }
 
 type Action<Name> = (
@@ -90,7 +92,8 @@ Examples:
     .addOption(settingOption('rateLimit'))
     .option('--dry-run', 'only report what retention would delete, and what would return to the disks');
   finish(withSettingFlags(updating, shownSettingNames), update, updateHelp);
-  finish(named('delete', 'delete a topic with all its shards and records'), remove, deleteHelp);
+  const deleting = named('delete', 'delete a topic with all its shards and records');
+  finish(deleting.option('-y, --yes', 'do not ask in a terminal'), remove, deleteHelp);
 }
 
 function run<Name>(io: CommandIo, action: Action<Name>, name: Name, options: TopicOptions): Promise<void> {
@@ -248,15 +251,16 @@ Examples:
   logboom topic delete web
 `;
 
-const remove: Action<string> = async (client, context, name) => {
+const remove: Action<string> = async (client, context, name, options) => {
   const { signal } = context;
   // A topic that is half deleted, or lacks a shard, cannot be described, but can be deleted.
   const info = await client.topics.get(name, { signal }).catch((error: unknown) => {
     if (isLogboomError(error, 'STREAM_NOT_FOUND') || isLogboomError(error, 'TOPIC_SHARD_MISSING')) return undefined;
     throw error;
   });
-  await client.topics.delete(name, { signal });
   const records = info && recordsOf(info);
   const contents = info && ` with ${plural(info.shardCount, 'shard')} and ${plural(recordsOf(info), 'record')}`;
+  if (asksBeforeDeleting(context, options)) await confirmDeletion(context, `topic ${name}${contents ?? ''}`);
+  await client.topics.delete(name, { signal });
   await printResult(context, { name, shardCount: info?.shardCount, records }, `deleted topic ${name}${contents ?? ''}`);
 };

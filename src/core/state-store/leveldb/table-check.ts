@@ -85,9 +85,7 @@ export class TableCheck {
   async #readAtStart(directory: string): Promise<string[]> {
     const { disk, clock, logger } = this.#environment;
     if (!this.#hasWarned) {
-      logger.warn(
-        `unclean shutdown; checking the LevelDB tables. If it ended with SIGBUS (exit code 135), the disk could not read one. ${advice}`,
-      );
+      logger.warn('unclean shutdown; checking the stored files. Nothing needs to be done unless an error follows');
     }
     this.#hasWarned = true;
     const names = (await disk.list(directory)).filter((name) => name.endsWith('.ldb'));

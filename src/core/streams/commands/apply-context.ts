@@ -36,7 +36,7 @@ export function isShard({ name }: StreamState, command: 'update' | 'delete'): Re
     command === 'update' ? ['have one configuration', 'UpdateTopic'] : ['are deleted together', 'DeleteTopic'];
   return refused(
     'STREAM_IS_SHARD',
-    `Stream ${JSON.stringify(name)} is a shard of topic ${JSON.stringify(topic)}, whose shards ${what}: ` +
+    `Topic ${JSON.stringify(topic)} has several shards, which ${what}: ` +
       `use \`logboom topic ${command} ${topic}\` (${method}).`,
     { stream: name, topic },
   );

@@ -7,7 +7,13 @@ import type { Caller } from '../../auth/authenticator.js';
  * These methods use other methods for their work on other nodes, so a query counts once. A tail does not count: it does
  * little and lasts long.
  */
-const queryMethods: ReadonlySet<string> = new Set(['Query', 'Erase', 'FindPatterns', 'ExplainEmptySearch', 'ExecuteSql']);
+const queryMethods: ReadonlySet<string> = new Set([
+  'Query',
+  'Erase',
+  'FindPatterns',
+  'ExplainEmptySearch',
+  'ExecuteSql',
+]);
 
 export class QueryLimits {
   /** The number of running queries of each token. Tokens without a limit count too, because they may get one meanwhile. */

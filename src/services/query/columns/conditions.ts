@@ -19,7 +19,12 @@ type Comparison = Exclude<LabelFilter, { readonly type: 'and' | 'or' | 'line' }>
 const verdicts = { open: 0, holds: 1, fails: 2, unsure: 3 } as const;
 type Verdict = (typeof verdicts)[keyof typeof verdicts];
 
-export function compileCondition(filter: LabelFilter, place: StagePosition, resolver: ColumnResolver, compileLine: (stage: LineCondition['stage'], open: number, failed: number) => ColumnStep): ColumnStep {
+export function compileCondition(
+  filter: LabelFilter,
+  place: StagePosition,
+  resolver: ColumnResolver,
+  compileLine: (stage: LineCondition['stage'], open: number, failed: number) => ColumnStep,
+): ColumnStep {
   let spareState = unsure;
   /** The step moves rows that fail the filter from state `open` to state `failed`. */
   const compile = (part: LabelFilter, open: number, failed: number): ColumnStep => {

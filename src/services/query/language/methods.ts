@@ -66,7 +66,11 @@ class EmptySearch {
     const plan = await this.#parts.workers.run(stepsTask, search, [], this.#context.signal);
     if (plan === undefined) return unknown;
     const { query, steps } = plan;
-    const queries = ['{}', ...steps.map((step) => step.query), ...filters.map((_, at) => this.#filtered(query, at + 1))];
+    const queries = [
+      '{}',
+      ...steps.map((step) => step.query),
+      ...filters.map((_, at) => this.#filtered(query, at + 1)),
+    ];
     const firstEmpty = (): Promise<number | undefined> => this.#within('cause', () => this.#firstEmpty(queries));
     let emptyAt = await firstEmpty();
     if (emptyAt === undefined || emptyAt === queries.length) return unknown;
@@ -122,7 +126,8 @@ class EmptySearch {
     const suggestion = await this.#within('advice', async () => {
       const limit = Math.min(sampleHits, this.#parts.configuration.query.hits);
       let hits: readonly EncodedHit[] = [];
-      for (const query of sampleQueries) if (hits.length === 0) hits = await this.#hits(query, { ...this.#period, limit });
+      for (const query of sampleQueries)
+        if (hits.length === 0) hits = await this.#hits(query, { ...this.#period, limit });
       // A view is copied, because it would send its whole buffer to the worker.
       const job = { search, step, sample: hits.map(({ bytes }) => new Uint8Array(bytes)) };
       const { remark, guesses } = await this.#parts.workers.run(adviceTask, job, [], this.#context.signal);
@@ -159,10 +164,14 @@ class EmptySearch {
       return work();
     };
     try {
-      return await withTimeLimit(this.#parts, outer, limited, { timeoutMs: budgetsMs[budget], exceeded: () => exceeded });
+      return await withTimeLimit(this.#parts, outer, limited, {
+        timeoutMs: budgetsMs[budget],
+        exceeded: () => exceeded,
+      });
     } catch (error) {
       // The cause is known by the time of the other searches, so their failure, as of a repository, only costs a hint.
-      if (error === exceeded || (budget !== 'cause' && isLogboomError(error) && !outer.signal.aborted)) return undefined;
+      if (error === exceeded || (budget !== 'cause' && isLogboomError(error) && !outer.signal.aborted))
+        return undefined;
       throw error;
     } finally {
       this.#context = outer;

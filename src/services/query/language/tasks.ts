@@ -32,7 +32,10 @@ export const stepsTask: Task<string, { readonly query: string; readonly steps: S
   run(search) {
     const { mode, query } = compileText(search);
     if (mode === 'metric') return undefined;
-    return { query, steps: mode === 'search' ? stepsOfSearch(search) : stepsOfLogql(query, query.length - search.length) };
+    return {
+      query,
+      steps: mode === 'search' ? stepsOfSearch(search) : stepsOfLogql(query, query.length - search.length),
+    };
   },
 };
 
@@ -125,7 +128,9 @@ function adviceOnField(
   sample: readonly Uint8Array[],
 ): { remark: string; terms: string[] } {
   const { name, operator, value } = field;
-  const fields = sample.map((bytes) => Hit.decode(bytes)).flatMap((hit) => [...hit.labels, ...hit.attributes, ...hit.parsed]);
+  const fields = sample
+    .map((bytes) => Hit.decode(bytes))
+    .flatMap((hit) => [...hit.labels, ...hit.attributes, ...hit.parsed]);
   const wanted = nameOf(field);
   const values = [...new Set(fields.filter(({ key }) => key === wanted).map((each) => each.value))];
   const asText = `"${written}"`;
@@ -140,7 +145,10 @@ function adviceOnField(
   const remark = shown === '' ? '' : `Values of ${name} include ${shown}.`;
   // A number that is one digit away is another number, and no typing mistake.
   if (!/^[:=]+$/.test(operator) || !/\p{L}/u.test(value)) return { remark, terms: [asText] };
-  const near = nearestName(value, short.filter(({ length }) => length <= value.length + 2));
+  const near = nearestName(
+    value,
+    short.filter(({ length }) => length <= value.length + 2),
+  );
   const others = [...(near === undefined ? [] : [valueText(near)]), `*${value.replaceAll(/\s+/g, '*')}*`];
   return { remark, terms: [...others.map((other) => name + operator + other), asText] };
 }

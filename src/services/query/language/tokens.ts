@@ -139,7 +139,13 @@ class Scanner {
       if (form === 'head' && isMeant) throw this.#notOrdered(field, at);
       return undefined;
     }
-    return { kind: 'term', start, end, field, tree: mayBeText(field, written) ? joined('or', [tree, textOf(written)]) : tree };
+    return {
+      kind: 'term',
+      start,
+      end,
+      field,
+      tree: mayBeText(field, written) ? joined('or', [tree, textOf(written)]) : tree,
+    };
   }
 
   #notOrdered({ name: fieldName, operator }: WrittenField, at: number): Error {

@@ -58,7 +58,11 @@ function lineCondition(node: GrammarNode): LineCondition | undefined {
   if (name !== lineName || !operator.endsWith('~') || token.kind !== 'string' || !token.scope) return undefined;
   const { scope, position } = token;
   const isNegated = operator === '!~';
-  return { type: 'line', name, stage: { type: 'line-filter', kind: 'regexp', isNegated, scope, values: [value], position } };
+  return {
+    type: 'line',
+    name,
+    stage: { type: 'line-filter', kind: 'regexp', isNegated, scope, values: [value], position },
+  };
 }
 
 function lineFilters(query: string, node: GrammarNode): Stage[] {

@@ -67,7 +67,8 @@ export function tokenize(query: string): LogqlToken[] {
 /** Loki's grammar lacks the word in `|= anywhere "text"`, so it becomes a part of the string's token. */
 function takeScope(tokens: LogqlToken[]): FilterScope | undefined {
   const word = tokens.at(-1)?.text.toLowerCase();
-  if ((word !== 'anywhere' && word !== 'decoded') || !/^(?:[|!][=~>]|=~)$/.test(tokens.at(-2)?.text ?? '')) return undefined;
+  if ((word !== 'anywhere' && word !== 'decoded') || !/^(?:[|!][=~>]|=~)$/.test(tokens.at(-2)?.text ?? ''))
+    return undefined;
   tokens.pop();
   return word;
 }

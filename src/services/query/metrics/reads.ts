@@ -2,7 +2,15 @@
 import { isLokiMode } from '../common/loki-mode.js';
 import { serviceLabel, serviceSources } from '../common/service-name.js';
 import type { RangeAggregation, Stage } from '../common/syntax.js';
-import { allLabels, effectsOf, errorLabels, lineFiltersIn, namesInFilter, theLine, withErrorPair } from '../pipeline/effects.js';
+import {
+  allLabels,
+  effectsOf,
+  errorLabels,
+  lineFiltersIn,
+  namesInFilter,
+  theLine,
+  withErrorPair,
+} from '../pipeline/effects.js';
 import { extractedSuffix } from '../pipeline/stage.js';
 import type { PushedDownLeaf } from './push-down.js';
 
@@ -41,8 +49,7 @@ export function sourceLabelsOf(text: string, leaf: Leaf): ReadonlySet<string> | 
     ...stages.flatMap((stage) => effectsOf(stage).reads),
     ...readsOf(text, leaf),
   ]);
-  if (names.has(allLabels) || stages.flatMap(lineFiltersIn).some(({ scope }) => scope === 'anywhere'))
-    return undefined;
+  if (names.has(allLabels) || stages.flatMap(lineFiltersIn).some(({ scope }) => scope === 'anywhere')) return undefined;
   // A field gets the suffix if a label has its name. The loop also visits the names that it adds.
   for (const name of names) if (name.endsWith(extractedSuffix)) names.add(name.slice(0, -extractedSuffix.length));
   if (names.has(serviceLabel)) for (const name of serviceSources) names.add(name);

@@ -52,7 +52,9 @@ export function effectsOf(stage: Stage, isSet: (name: string) => boolean = never
 }
 
 export const namesInFilter = (filter: LabelFilter): string[] =>
-  'left' in filter ? [...namesInFilter(filter.left), ...namesInFilter(filter.right)] : [filter.type === 'line' ? theLine : filter.name];
+  'left' in filter
+    ? [...namesInFilter(filter.left), ...namesInFilter(filter.right)]
+    : [filter.type === 'line' ? theLine : filter.name];
 
 /** Returns the stage if it is a line filter, or the line filters among the conditions of a label filter. */
 export function lineFiltersIn(part: Stage | LabelFilter): LineCondition['stage'][] {

@@ -53,7 +53,12 @@ class FilterLayer extends Layer implements Subject {
 
 type CompileLine = (stage: Stage) => CompiledStage;
 
-export function compileLabelFilterStage(filter: LabelFilter, place: StagePosition, input: View, compileLine: CompileLine): CompiledStage {
+export function compileLabelFilterStage(
+  filter: LabelFilter,
+  place: StagePosition,
+  input: View,
+  compileLine: CompileLine,
+): CompiledStage {
   const condition = compileCondition(filter, place, compileLine);
   const layer = new FilterLayer(input);
   const knownAfter = (known: Known): Known =>
@@ -98,7 +103,10 @@ function compileCondition(filter: LabelFilter, place: StagePosition, compileLine
   return { ...test, holds: (subject) => !subject.doubts(filter.name) && test.holds(subject) };
 }
 
-function compileTest(filter: Exclude<LabelFilter, { readonly type: 'and' | 'or' | 'line' }>, place: StagePosition): Condition {
+function compileTest(
+  filter: Exclude<LabelFilter, { readonly type: 'and' | 'or' | 'line' }>,
+  place: StagePosition,
+): Condition {
   switch (filter.type) {
     case 'text': {
       const matcher = compileMatcher(filter, place);

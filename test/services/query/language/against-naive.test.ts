@@ -24,7 +24,16 @@ interface Entry {
 }
 
 const random = new SeededRandom(testSeed());
-const words = ['Timeout', 'deadlock', 'timed out', 'std::vector', 'https://a.example/b', 'foo(bar)', '--flag', 'Müller'];
+const words = [
+  'Timeout',
+  'deadlock',
+  'timed out',
+  'std::vector',
+  'https://a.example/b',
+  'foo(bar)',
+  '--flag',
+  'Müller',
+];
 const values: Record<string, string[]> = {
   status: ['200', '500', '502', '5020', '4.5e2', 'ok'],
   service: ['payments', 'pay', 'checkout'],
@@ -58,7 +67,10 @@ function termOf(): Search {
   const word = random.pick([...words, 'payments', 'absent']).toLowerCase();
   const hasWord: Search = [
     word.includes(' ') ? `"${word}"` : word,
-    (entry) => Object.values({ ...entry.labels, ...entry.attributes, line: entry.value }).some((text) => text.toLowerCase().includes(word)),
+    (entry) =>
+      Object.values({ ...entry.labels, ...entry.attributes, line: entry.value }).some((text) =>
+        text.toLowerCase().includes(word),
+      ),
   ];
   return random.pick<Search>([
     ...times(4, () => hasWord),
@@ -110,7 +122,10 @@ test.each([256, 2 ** 20])('JSON, logfmt and text in blocks of %i bytes', { timeo
   for (let round = 0; round < rounds(40, 1000); round += 1) {
     const [text, holds] = searchOf(random.below(5));
     const { query } = compileText(text);
-    expect(where((entry) => passes(query, entry)), text).toEqual(where(holds));
+    expect(
+      where((entry) => passes(query, entry)),
+      text,
+    ).toEqual(where(holds));
     expect((await inSegment(segment, text)).found, text).toEqual(where(holds));
   }
 });

@@ -23,7 +23,9 @@ const meaningOf = (search: string): string => shown(parsed(search));
 test.each([
   ...String.raw`https://example.com/a?b=1&c=(2) 12:30:05 2026-01-31T12:00:00Z 2026-01-31 502 ::1 fe80::1 2001:db8::1 [::1]:80
     10.0.0.1:5432 /var/log/app.log C:\logs\a.txt std::vector --flag --port=80 -1 foo(bar) foo() (*Server).Serve () error:
-    List<String> a->b a=>b YWJj== "status":502 {"a":1} ann@example.com or NOTICE time* - #42 $5 :) (half 急須`.split(/\s+/),
+    List<String> a->b a=>b YWJj== "status":502 {"a":1} ann@example.com or NOTICE time* - #42 $5 :) (half 急須`.split(
+    /\s+/,
+  ),
 ])('%s is text', (text) => {
   expect(meaningOf(text)).toBe(`«${text}»`);
   if (!['(half', ':)'].includes(text)) expect(meaningOf(`(x OR ${text})`)).toBe(`or(«x», «${text}»)`);
@@ -114,7 +116,12 @@ test('a condition on the line belongs only in a label filter', () => {
 });
 
 test('any text compiles, or its mistake has a place', () => {
-  const piece = fc.constantFrom(...'a level 1 1s OR NOT AND ( ) ( ) " “ \' ` \\ - : = != > =~ * { } # \0 é'.split(' '), ' ', ' ', '\n');
+  const piece = fc.constantFrom(
+    ...'a level 1 1s OR NOT AND ( ) ( ) " “ \' ` \\ - : = != > =~ * { } # \0 é'.split(' '),
+    ' ',
+    ' ',
+    '\n',
+  );
   const property = fc.property(fc.array(piece, { maxLength: 12 }), (pieces) => {
     try {
       parseQuery(compileText(pieces.join('')).query);

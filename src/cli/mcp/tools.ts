@@ -1,0 +1,255 @@
+/** The tools of `logboom mcp`. All only read, because a log line may try to give the assistant orders. */
+import * as z from 'zod';
+import type { Hit, Series, SqlValue } from '../../client/index.js';
+import { detectedLevelLabel, labelName } from '../../services/query/common/records.js';
+import { UsageError } from '../common/failure.js';
+import { formatTime, plural } from '../common/format.js';
+import { timeMsOf } from '../search/hit-output.js';
+import { countQueryOf } from '../search/logql.js';
+import { msToNanos } from '../search/query-run.js';
+import { answerCharactersMax, clipped, pairsText, type Answer } from './answer.js';
+import { lengthMsOf, scopeInput, scopeOf, type Scope, type ToolCall } from './scope.js';
+
+export interface Tool {
+  readonly description: string;
+  readonly inputSchema: z.ZodObject;
+  /** @param input has passed the schema */
+  readonly run: (input: unknown, call: ToolCall) => Promise<void>;
+}
+
+/** The schema is strict, because a misspelt argument would silently widen a search. */
+function tool<Shape extends z.ZodRawShape>(
+  description: string,
+  shape: Shape,
+  run: (input: z.output<z.ZodObject<Shape>>, call: ToolCall) => Promise<void>,
+): Tool {
+  return { description, inputSchema: z.strictObject(shape), run: run as Tool['run'] };
+}
+
+const limitInput = (usual: number): z.ZodDefault<z.ZodInt> => z.int().min(1).max(500).default(usual);
+
+const lineCharactersMax = 600;
+const stepsMax = 300;
+const sampleRecords = 500;
+const valuesShown = 5;
+
+function noteLimit(answer: Answer, what: string): void {
+  answer.note(`Cut: there are more ${what}. Narrow the query, or raise limit.`);
+}
+
+async function hitsOf(
+  { client }: ToolCall,
+  query: string,
+  { request }: Scope,
+  limit: number,
+  reverse = true,
+): Promise<Hit[]> {
+  const hits: Hit[] = [];
+  for await (const hit of client.search.hits(query, { ...request, limit, reverse })) hits.push(hit);
+  return hits;
+}
+
+const search = tool(
+  'Finds log records, newest first. A row has: id, time, level, source, {attributes}, line. ' +
+    'The labels of a source such as s1 are given once.',
+  { ...scopeInput, limit: limitInput(30), oldest_first: z.boolean().default(false) },
+  async (input, call) => {
+    const scope = await scopeOf(input, call);
+    const hits = await hitsOf(call, scope.logql, scope, input.limit + 1, !input.oldest_first);
+    if (hits.length === 0) return scope.explainEmpty();
+    const next = hits.find((hit, at) => at === input.limit || !call.answer.addHit(hit, lineCharactersMax));
+    if (next === undefined) return;
+    const bound = input.oldest_first
+      ? `since=${formatTime(timeMsOf(next))}`
+      : `until=${formatTime(timeMsOf(next) + 1)}`;
+    call.answer.note(`Cut: more records match. Use count or patterns, or go on with ${bound}, which may repeat some.`);
+  },
+);
+
+const shownName = (name: string): string => (name === detectedLevelLabel ? 'level' : name);
+const totalOf = ({ values }: Series): number => values.reduce((sum, value) => sum + value, 0);
+
+const count = tool(
+  'Counts matching records exactly: in all, by the values of fields (largest first), or over time. ' +
+    'by=["topic"] lists the topics. It also evaluates a metric query of LogQL.',
+  {
+    ...scopeInput,
+    by: z.array(z.string().min(1)).max(8).default([]).describe('Names of fields, such as service or level.'),
+    step: z.string().optional().describe('Gives a value for each interval of this length, such as 5m.'),
+    limit: limitInput(20),
+  },
+  async (input, call) => {
+    const { answer } = call;
+    const scope = await scopeOf(input, call, true);
+    const stepMs = lengthMsOf('step', input.step);
+    const { sinceMs = -Infinity, untilMs = Date.now(), isMetric } = scope;
+    if (stepMs !== undefined && (untilMs - sinceMs) / stepMs > stepsMax)
+      throw new UsageError(`the time range has more than ${stepsMax} steps; give a longer step or a later since`);
+    if (isMetric && input.by.length > 0) throw new UsageError('a metric query has its own grouping; leave by out');
+    const by = input.by.map((name) => (name === 'level' ? detectedLevelLabel : labelName(name)));
+    const series = isMetric
+      ? (await call.client.search.metrics(scope.logql, { ...scope.request, stepMs })).series
+      : await countsOf(call, scope, by, stepMs, untilMs);
+    if (series.length === 0) return isMetric ? answer.note('No series.') : scope.explainEmpty();
+    for (const { labels, values, timesMs } of series.slice(0, input.limit)) {
+      const name = `{${pairsText(Object.entries(labels).map(([key, value]) => [shownName(key), value]))}}`;
+      const steps = stepMs === undefined ? 1 : Math.ceil((untilMs - sinceMs) / stepMs);
+      const cells = Array.from({ length: steps }, (): number | string => (isMetric ? '-' : 0));
+      for (const [at, timeMs] of timesMs.entries())
+        cells[stepMs === undefined ? 0 : Math.floor((timeMs - sinceMs) / stepMs)] = values[at] ?? 0;
+      answer.add(`${name === '{}' && by.length === 0 ? '' : `${name} `}${cells.join(' ')}`);
+    }
+    if (stepMs !== undefined) answer.note(`One value for each ${input.step} from ${formatTime(sinceMs)}.`);
+    if (series.length > input.limit) noteLimit(answer, `groups, ${series.length} in all`);
+  },
+);
+
+/** With a step, the last interval may be shorter, and is counted by itself so that it ends at `endMs`. */
+async function countsOf(
+  { client }: ToolCall,
+  scope: Scope,
+  by: readonly string[],
+  stepMs: number | undefined,
+  endMs: number,
+): Promise<Series[]> {
+  const groups = new Map<string, Series>();
+  const add = async (fromMs: number | undefined, toMs: number | undefined, lastMs?: number): Promise<void> => {
+    const first = countQueryOf(scope.withFields, fromMs, toMs, by);
+    if (first === undefined) return;
+    const range = lastMs === undefined ? {} : { stepMs, endNanos: msToNanos(lastMs) };
+    const request = { ...scope.request, startNanos: first.endNanos, endNanos: first.endNanos, ...range };
+    for (const { labels, timesMs, values } of (await client.search.metrics(first.query, request)).series) {
+      const key = JSON.stringify(labels);
+      const known = groups.get(key) ?? { timesMs: [], values: [] };
+      groups.set(key, { labels, timesMs: [...known.timesMs, ...timesMs], values: [...known.values, ...values] });
+    }
+  };
+  const { sinceMs, untilMs } = scope;
+  if (stepMs === undefined || sinceMs === undefined) await add(sinceMs, untilMs);
+  else {
+    const wholeEndMs = endMs - ((endMs - sinceMs) % stepMs);
+    if (wholeEndMs > sinceMs) await add(sinceMs, sinceMs + stepMs, wholeEndMs);
+    await add(wholeEndMs, endMs);
+  }
+  return [...groups.values()].sort((a, b) => totalOf(b) - totalOf(a));
+}
+
+const fields = tool(
+  'Lists the fields of the newest matching records, with the number of records that have each and its commonest values.',
+  { ...scopeInput, limit: limitInput(60) },
+  async (input, call) => {
+    const scope = await scopeOf(input, call);
+    const hits = await hitsOf(call, scope.withFields, scope, sampleRecords);
+    if (hits.length === 0) return scope.explainEmpty();
+    const found = new Map<string, { records: number; readonly values: Map<string, number> }>();
+    for (const { labels, attributes, parsed } of hits) {
+      for (const [name, value] of Object.entries({ ...labels, ...attributes, ...parsed })) {
+        // In a search, `level` is the detected level.
+        if (name === 'level') continue;
+        const field = found.get(name) ?? { records: 0, values: new Map<string, number>() };
+        field.records += 1;
+        field.values.set(value, (field.values.get(value) ?? 0) + 1);
+        found.set(name, field);
+      }
+    }
+    for (const [name, { records, values }] of [...found]
+      .sort((a, b) => b[1].records - a[1].records)
+      .slice(0, input.limit)) {
+      const top = [...values].sort((a, b) => b[1] - a[1]).slice(0, valuesShown);
+      const shown = top.map(([value]) => clipped(JSON.stringify(value), 60)).join(' ');
+      const more = values.size > valuesShown ? ` and ${values.size - valuesShown} more` : '';
+      call.answer.add(`${clipped(shownName(name), 200)} (${records}): ${shown}${more}`);
+    }
+    if (found.size > input.limit) noteLimit(call.answer, `fields, ${found.size} in all`);
+    if (hits.length === sampleRecords)
+      call.answer.note(`Sampled: the newest ${sampleRecords} records. For all values of a field, use count with by.`);
+  },
+);
+
+const patterns = tool(
+  'Folds matching lines into templates, with count and level; <_> stands for what varies. ' +
+    'With compare it gives only what is new, gone or surging, which is the quickest way into an incident.',
+  {
+    ...scopeInput,
+    compare: z.string().optional().describe('Compares with this much time before since, such as 1h.'),
+    limit: limitInput(30),
+  },
+  async (input, call) => {
+    const { answer } = call;
+    const scope = await scopeOf(input, call);
+    const compareMs = lengthMsOf('compare', input.compare);
+    const { patterns: all, summary } = await call.client.search.patterns(scope.logql, { ...scope.request, compareMs });
+    if (all.length === 0 && summary.records === 0) return scope.explainEmpty();
+    for (const each of all.slice(0, input.limit)) {
+      const change = each.change && `${each.change} (expected ${Math.round(each.expected)})`;
+      const labels = pairsText(each.labels.map(({ name, value }) => [name, value]));
+      const cells = [
+        each.count,
+        change,
+        clipped(each.level, 20),
+        labels && `{${labels}}`,
+        clipped(each.pattern, lineCharactersMax),
+      ];
+      answer.add(cells.filter((cell) => cell !== '').join(' '));
+    }
+    if (compareMs !== undefined && summary.comparedMs === 0)
+      answer.note('There are no earlier records to compare with.');
+    else if (all.length === 0) answer.note('Nothing has changed.');
+    if (all.length > input.limit) noteLimit(answer, `patterns, ${all.length} in all`);
+    if (summary.sampled) answer.note('Sampled: the counts are estimates, and a rare pattern may be missing.');
+  },
+);
+
+const recordId = /^(.+)#(\d{1,3}):(\d{1,15})$/;
+const neighboursInput = z.int().min(0).max(50).default(5);
+
+const context = tool(
+  'Shows one record at length, marked with >, between its neighbours from the same source.',
+  {
+    id: z.string().regex(recordId).describe('The id from search, such as web#0:4711.'),
+    before: neighboursInput,
+    after: neighboursInput,
+  },
+  async ({ id, before, after }, { client, answer, options }) => {
+    const [, topic = '', shard, seq] = recordId.exec(id) ?? [];
+    const record = { topic, shard: Number(shard), seqs: [Number(seq)] };
+    for await (const { hits, truncated } of client.search.context(record, { ...options, before, after })) {
+      const ownMax = answerCharactersMax / (hits.length === 1 ? 1.2 : 3);
+      const othersMax = Math.min(lineCharactersMax, Math.floor(ownMax / hits.length));
+      for (const hit of hits) {
+        if (hit.seq === Number(seq)) answer.addHit(hit, ownMax, '> ');
+        else answer.addHit(hit, othersMax);
+      }
+      if (hits.length === 0) answer.note('The record was erased.');
+      if (truncated) answer.note('Cut: the source may have more neighbours, which lie too far away.');
+    }
+  },
+);
+
+function cellText(value: SqlValue): string {
+  if (typeof value === 'bigint' || typeof value === 'number') return String(value);
+  return clipped(
+    JSON.stringify(value instanceof Uint8Array ? Buffer.from(value).toString('hex') : value),
+    lineCharactersMax,
+  );
+}
+
+const sql = tool(
+  "Runs one SELECT in DuckDB's SQL. Each topic is a table with time, shard, seq, line and attributes (JSON, with the labels). " +
+    "SHOW TABLES lists them. Filter on time. try(line->>'status') reads a field of JSON lines. The first row has the column names.",
+  { statement: z.string(), limit: limitInput(100) },
+  async ({ statement, limit }, { client, answer, options }) => {
+    let rowCount: number | undefined;
+    for await (const { columns, rows } of client.sql.pages(statement, { ...options, keepJson: true })) {
+      if (rowCount === undefined) answer.add(columns.map(({ name }) => cellText(name)).join(','));
+      rowCount ??= 0;
+      for (const row of rows) {
+        if (rowCount++ === limit) return noteLimit(answer, 'rows');
+        if (!answer.add(row.map(cellText).join(','))) return;
+      }
+    }
+    answer.note(plural(rowCount ?? 0, 'row'));
+  },
+);
+
+export const tools: Readonly<Record<string, Tool>> = { search, count, fields, patterns, context, sql };

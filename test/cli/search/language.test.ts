@@ -1,0 +1,95 @@
+/** The search language on a real node: the command, the client and HTTP. */
+import { beforeAll, expect, test } from 'vitest';
+import type { DemoLine } from '../../../src/cli/demo/shop.js';
+import { checkedFetch } from '../../services/protocols/http/openapi.js';
+import { ServedCommands } from '../served-commands.js';
+import { appendShop, shopLines, shopTime } from './shop.js';
+
+const served = new ServedCommands(['--partitions=1', '--api-enabled', '--api-port=0']);
+const { run } = served;
+beforeAll(() => appendShop(served.client));
+
+async function get(route: string, parameters: Record<string, string>): Promise<unknown> {
+  const url = `${served.node.addresses.api}/v1/query/${route}?${new URLSearchParams(parameters).toString()}`;
+  return (await checkedFetch(url)).body;
+}
+
+const fieldOf = ({ value, attributes }: DemoLine, name: string): string | undefined =>
+  attributes?.[name] ?? new RegExp(`${name}(?:=|":"?)(\\w+)`).exec(value)?.[1];
+
+test.each<[string, (line: DemoLine) => boolean]>([
+  ['status>=500', (line) => Number(fieldOf(line, 'status')) >= 500],
+  ['status=502', (line) => fieldOf(line, 'status') === '502'],
+  ['duration_ms>1000', (line) => Number(fieldOf(line, 'duration_ms')) > 1000],
+  ['level:error', (line) => fieldOf(line, 'level') === 'error' || line.value.startsWith('ERROR')],
+  ['level=error', (line) => fieldOf(line, 'level') === 'error' || line.value.startsWith('ERROR')],
+  ['service:payments', ({ labels }) => labels['service'] === 'payments'],
+  ['{service=checkout}', ({ labels }) => labels['service'] === 'checkout'],
+  ['timeout OR deadlock', ({ value }) => value.includes('timeout')],
+  ['timeout OR topic:*_db', ({ value, topic }) => value.includes('timeout') || topic === 'demo_db'],
+  ['Stock.java:88', ({ value }) => value.includes('Stock.java:88')],
+])('query %s', async (search, holds) => {
+  const { text, errors } = await run(['query', search, '-o', 'json']);
+  const found = text.split('\n').slice(0, -2);
+  expect(found.length, errors).toBeGreaterThan(0);
+  const expected = shopLines.filter(holds).map(({ value }) => value);
+  expect(found.map((line) => (JSON.parse(line) as DemoLine).value).sort()).toEqual(expected.sort());
+});
+
+test.each([
+  ['timeout deadlock charge', 'deadlock', ''],
+  ['timeout or deadlock', 'deadlock', 'timeout OR deadlock'],
+  ['level:error service:payment', 'service:payment', 'level:error service:payments'],
+  ['method:get', 'method:get', 'method:GET'],
+  ['stauts>=500', 'stauts>=500', 'status>=500'],
+  ['status:5xx', 'status:5xx', 'status:5*'],
+  ['msg:failed', 'msg:failed', 'msg:*failed*'],
+  ['rv:140.0', 'rv:140.0', '"rv:140.0"'],
+  ['timeo*', 'timeo*', 'timeo'],
+  ['{topic="demo_web", host="x"} |= "GET"', 'host="x"', ''],
+  ['| json | status="7" |= "a"', 'status="7"', ''],
+])('%s is empty because of %s', async (search, term, suggestion) => {
+  const why = await served.client.search.whyEmpty(search);
+  expect(why).toMatchObject({ cause: 'term', term, suggestion, termStart: search.indexOf(term) });
+});
+
+test('the time range is blamed only if another one helps', async () => {
+  const times = shopLines.filter(({ value }) => value.includes('timeout')).map(({ timeMs }) => timeMs);
+  const nearest = (timeMs: number): object => ({ cause: 'time_range', nearest_time: new Date(timeMs).toISOString() });
+  const [since, until] = [shopTime(5), shopTime(-5)];
+  expect(await get('why-empty', { search: 'timeout', since })).toMatchObject(nearest(Math.max(...times)));
+  expect(await get('why-empty', { search: 'timeout', until })).toMatchObject(nearest(Math.min(...times)));
+  expect(await get('why-empty', { search: 'deadlock', since })).toMatchObject({ cause: 'term' });
+  const { errors, code } = await run(['search', 'demo_shop', 'timeout', '-c', '--since', since], {
+    errorTerminal: true,
+  });
+  expect([code, errors]).toEqual([1, expect.stringContaining('The last match before it')]);
+});
+
+test('other causes', async () => {
+  await served.client.topics.create('empty');
+  expect(await get('why-empty', { search: 'a', topic: 'empty' })).toMatchObject({ cause: 'no_records' });
+  expect(await get('why-empty', { search: 'timeout' })).toMatchObject({ cause: 'unknown' });
+  const filter = '| json | logfmt | drop __error__ | status="7"';
+  expect(await get('why-empty', { search: 'timeout', filter })).toMatchObject({ cause: 'filter', term: 'status="7"' });
+});
+
+test('HTTP compiles a search, and places a mistake', async () => {
+  expect(await get('compile', {})).toMatchObject({ mode: 'search', query: '{}' });
+  expect(await get('compile', { search: '502 a:b' })).toMatchObject({ words: ['502'], parses_lines: true });
+  expect(await get('compile', { search: 'a OR' })).toMatchObject({ error: { reason: 'QUERY_INVALID' } });
+});
+
+test('the command points at a mistake, explains an empty result, and leaves arithmetic to LogQL', async () => {
+  const wrong = await run(['query', 'a OR']);
+  expect([wrong.code, wrong.errors]).toEqual([2, expect.stringContaining('\n  a OR\n    ^\n')]);
+  const { code, errors } = await run(['query', 'timeout service:payment']);
+  expect([code, ...errors.trimEnd().split('\n')]).toEqual([
+    0,
+    'no matches',
+    'Records match the earlier terms, but none of them matches service:payment. Values of service include payments.',
+    'This search has matches: timeout service:payments',
+  ]);
+  expect((await run(['query', '7-2', '-o', 'raw'])).text).toBe('5\n');
+  expect((await run(['query', ''])).code).toBe(2);
+});
