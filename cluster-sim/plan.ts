@@ -116,6 +116,8 @@ export interface SnapshotPlan {
   readonly checkEveryMs: number;
   readonly recordsChunkBytes: number;
   readonly indexChunkBytes: number;
+  /** Without it, no partition of a run has enough segments for a manifest with pages. */
+  readonly pageSegments?: number;
   /** Content between two points from which an interrupted restore goes on. */
   readonly checkpointBytes: number;
   readonly objects: ObjectWeather;

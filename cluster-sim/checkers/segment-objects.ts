@@ -1,6 +1,7 @@
 /** The segments in the shared repository, compared with the manifests that name them and with what the log has sealed. */
 import type { Surroundings } from '../nodes/surroundings.js';
 import type { HistoryBook, KnownSegment } from './history-book.js';
+import { segmentsOf, type Entry, type ManifestJson } from './manifest-segments.js';
 import { isSegment } from './segment-places.js';
 
 interface Archived {
@@ -8,11 +9,6 @@ interface Archived {
   readonly manifest: string;
   /** The names of objects, by segment id. */
   readonly segments: ReadonlyMap<number, string>;
-}
-
-interface Entry {
-  readonly name: string;
-  readonly place?: string;
 }
 
 interface StoredManifest {
@@ -80,19 +76,21 @@ export class SegmentObjects {
       }
       require(isExcused || this.#isSound(name, segment), `segment ${segment.id} (${name}) is missing or damaged`);
     }
+    if (sealed.length > (this.#cluster.plan.snapshots?.pageSegments ?? Infinity))
+      this.#cluster.count('snapshots archived with pages');
     if (sealed.length > 0) this.#cluster.count('snapshots archived with segments');
   }
 
   /** A node asks to store an object. It need not know of snapshots that its replica has not heard of, or cannot read. */
   uploads(name: string, knownLsn: (partitionId: number) => number): void {
-    const { objects, verdict, plan } = this.#cluster;
+    const { verdict, plan } = this.#cluster;
     const place = placeOf(name);
     if (place === undefined || plan.snapshots?.objects.misreadPerMillion !== 0) return;
     const known = this.#archived.get(place.partitionId)?.find(({ lsn }) => lsn === knownLsn(place.partitionId));
     const earlier = known?.segments.get(place.id);
     if (known === undefined || earlier === undefined) return;
     verdict.require(
-      this.#excusedLsn.has(earlier) || objects.damaged.has(known.manifest),
+      this.#excusedLsn.has(earlier) || this.#read(known.manifest) === undefined,
       'archived-segments-are-whole',
       () => `partition ${place.partitionId}: ${name} is uploaded, although ${known.manifest} has it as ${earlier}`,
     );
@@ -154,8 +152,8 @@ export class SegmentObjects {
   /** Whether the newest archived snapshot names an object for the segment that is not sound. */
   isDamaged(segment: KnownSegment): boolean {
     const newest = this.#archived.get(segment.partitionId)?.at(-1);
-    if (newest === undefined || this.#cluster.objects.damaged.has(newest.manifest)) return false;
-    return newest.segments.has(segment.id) && this.soundObjectOf(segment) === undefined;
+    if (newest === undefined || !newest.segments.has(segment.id)) return false;
+    return this.soundObjectOf(segment) === undefined && this.#read(newest.manifest) !== undefined;
   }
 
   objectsOf({ partitionId, id }: KnownSegment): string[] {
@@ -164,8 +162,10 @@ export class SegmentObjects {
 
   /** Replaces what is stored; undefined removes it. No snapshot notices a change that keeps the size, since none reads it again. */
   damage(name: string, bytes: Uint8Array | undefined): void {
-    const { objects, checker } = this.#cluster;
-    const isUnseen = bytes !== undefined && bytes.length === objects.objects.get(name)?.bytes.length;
+    const { objects, checker, plan } = this.#cluster;
+    const isSameSize = bytes !== undefined && bytes.length === objects.objects.get(name)?.bytes.length;
+    // With pages, other damage stays unseen until the audit comes round. The run's ending still demands the repair.
+    const isUnseen = isSameSize || plan.snapshots?.pageSegments !== undefined;
     const committedLsn = checker.truth(placeOf(name)?.partitionId ?? 0)?.committedLsn ?? 0;
     this.#excusedLsn.set(name, isUnseen ? Infinity : committedLsn);
     this.#damagedAtMs.set(name, this.#cluster.world.nowMs);
@@ -248,7 +248,12 @@ export class SegmentObjects {
 
   #read(manifest: string): StoredManifest | undefined {
     const { objects } = this.#cluster;
-    const bytes = objects.damaged.has(manifest) ? undefined : objects.objects.get(manifest)?.bytes;
-    return bytes && (JSON.parse(new TextDecoder().decode(bytes)) as StoredManifest);
+    const bytesOf = (name: string): Uint8Array | undefined =>
+      objects.damaged.has(name) ? undefined : objects.objects.get(name)?.bytes;
+    const bytes = bytesOf(manifest);
+    if (bytes === undefined) return undefined;
+    const json = JSON.parse(new TextDecoder().decode(bytes)) as ManifestJson;
+    const segments = segmentsOf(manifest, json, bytesOf);
+    return segments && { lsn: json.lsn, segments };
   }
 }

@@ -22,6 +22,15 @@ export function withSealing(plan: Plan): Plan {
   return { ...plan, sealing: isOutdated ? { ...sealing, firstSearchVersion: 1 } : sealing };
 }
 
+/** In every third new seed about segments, a handful of them fill a manifest's page. */
+export function withPages(plan: Plan): Plan {
+  const { seed, profile, snapshots } = plan;
+  const isStored = storedSeeds.some((stored) => stored.seed === seed && stored.profile === profile);
+  const random = new RandomStream(seed, 'pages');
+  if (snapshots === undefined || isStored || !isAboutSegments(profile) || !random.chance(1 / 3)) return plan;
+  return { ...plan, snapshots: { ...snapshots, pageSegments: random.pick([3, 5, 8]) } };
+}
+
 /**
  * Retention seldom passes into a segment between its beginning and its seal. In every tenth seed it follows the appends closely and in
  * small steps, records expire at about the age at which they are sealed, and the copies are slow. It has fewer faults, so that appends flow.

@@ -12,6 +12,7 @@ import { clusterPlan, ofWholeServer } from './cluster-plan.js';
 import { drawActions } from './draw-actions.js';
 import {
   withCloseRetention,
+  withPages,
   withRareStrikes,
   withRepairsFromRepository,
   withSealing,
@@ -42,6 +43,10 @@ export const calmDisk: DiskWeather = {
 };
 
 export function makePlan(seed: number, profile: Profile, durationMs: number): Plan {
+  return withPages(planOfProfile(seed, profile, durationMs));
+}
+
+function planOfProfile(seed: number, profile: Profile, durationMs: number): Plan {
   switch (profile) {
     case 'cluster':
       return withSealing(clusterPlan(seed, durationMs));

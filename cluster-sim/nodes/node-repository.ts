@@ -63,7 +63,9 @@ export const sizesOf = ({
   recordsChunkBytes,
   indexChunkBytes,
   checkpointBytes,
-}: SnapshotPlan): Pick<SnapshotSizes, 'recordsChunkBytes' | 'indexChunkBytes' | 'checkpointBytes'> => ({
+  pageSegments = 1_000_000,
+}: SnapshotPlan): Partial<SnapshotSizes> => ({
+  pageSegments,
   recordsChunkBytes,
   indexChunkBytes,
   checkpointBytes,

@@ -1,5 +1,6 @@
 /** Reads a repository's objects as docs/formats/snapshots.md describes them. */
 import type { KnownSegment } from '../checkers/history-book.js';
+import { segmentsOf, type ManifestJson } from '../checkers/manifest-segments.js';
 import { isSegment } from '../checkers/segment-places.js';
 import type { StoredObject } from '../memory-object-store.js';
 
@@ -15,12 +16,6 @@ export interface StoredSnapshot {
   readonly segments: readonly string[];
 }
 
-interface Manifest {
-  readonly lsn: number;
-  readonly chunks: readonly { readonly name: string }[];
-  readonly segments?: readonly { readonly name: string }[];
-}
-
 export const confirmationOf = (manifest: string): string => manifest.replace('/manifests/', '/confirmations/');
 
 /** The name of a segment's object is `<id>-<hash>-...`. */
@@ -33,11 +28,9 @@ export const namesIn = (bucket: Bucket, beginning: string): string[] =>
 export function snapshotOf(bucket: Bucket, manifest: string): StoredSnapshot | undefined {
   const folder = manifest.slice(0, manifest.indexOf('/manifests/'));
   try {
-    const {
-      lsn,
-      chunks,
-      segments = [],
-    } = JSON.parse(new TextDecoder().decode(bucket.get(manifest)?.bytes)) as Manifest;
+    const json = JSON.parse(new TextDecoder().decode(bucket.get(manifest)?.bytes)) as ManifestJson;
+    const { lsn, chunks } = json;
+    const segments = segmentsOf(manifest, json, (name) => bucket.get(name)?.bytes) ?? [];
     return {
       manifest,
       lsn,

@@ -127,6 +127,19 @@ export class FileObjectStore implements ObjectStore {
     });
   }
 
+  describe(names: readonly string[], options: ObjectOptions = {}): Promise<ObjectEntry[]> {
+    return this.#run(options, async () => {
+      const found: ObjectEntry[] = [];
+      for (const name of names) {
+        checkObjectName(name);
+        options.signal?.throwIfAborted();
+        const entry = await this.#entry(name);
+        if (entry !== undefined) found.push(entry);
+      }
+      return found;
+    });
+  }
+
   delete(names: readonly string[], options: ObjectOptions = {}): Promise<void> {
     return this.#run(options, async () => {
       for (const name of names) checkObjectName(name);

@@ -43,6 +43,11 @@ export interface ObjectStore {
     prefix: string,
     options: ObjectOptions & { readonly after?: string; readonly limit: number },
   ): Promise<ObjectEntry[]>;
+  /**
+   * Returns the entries of those of the named objects that exist. Only a store whose listings read a whole folder has this
+   * method.
+   */
+  describe?(names: readonly string[], options?: ObjectOptions): Promise<ObjectEntry[]>;
   /** A missing object is not an error. */
   delete(names: readonly string[], options?: ObjectOptions): Promise<void>;
   /**

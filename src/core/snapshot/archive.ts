@@ -1,3 +1,4 @@
+import { isLogboomError } from '../../lib/base/errors.js';
 import type { Lsn, PartitionId } from '../../lib/base/ids.js';
 import type { ObjectOptions } from '../object-store/types.js';
 import { ArchivedObjects } from './read/archived-objects.js';
@@ -13,6 +14,7 @@ import { Claims } from './write/claims.js';
 import { FreshChunks } from './write/fresh-chunks.js';
 import type { SnapshotTools } from './common/options.js';
 import type { Manifest, ManifestEntry, ManifestSegment, WrittenSnapshot } from './common/types.js';
+import { UnfitBase } from './write/paged-segments.js';
 import { storeSegment } from './write/segment-objects.js';
 import { SnapshotWriter, type WriteSnapshotParts } from './write/writer.js';
 
@@ -60,8 +62,20 @@ export class PartitionArchive extends ArchivedObjects {
    * @throws LogboomError DATA_CORRUPT if the stored state is corrupt (nothing of it is archived then); SNAPSHOT_EXPIRED
    * if it took too long; SNAPSHOT_CORRUPT if a chunk is missing or has the wrong size before the manifest is written
    */
-  write(parts: WriteSnapshotParts): Promise<WrittenSnapshot> {
-    return new SnapshotWriter(this, parts, this.#fresh).write();
+  async write(parts: WriteSnapshotParts): Promise<WrittenSnapshot> {
+    const writer = new SnapshotWriter(this, parts, this.#fresh);
+    try {
+      return await writer.write();
+    } catch (error) {
+      const isOfBase = error instanceof UnfitBase || isLogboomError(error, 'SNAPSHOT_CORRUPT');
+      if (!isOfBase || !writer.followsChanges) throw error;
+      this.tools.logger.info('this snapshot checks every segment', {
+        partition: this.partitionId,
+        reason: error.message,
+      });
+      const sealed = parts.sealed && { ...parts.sealed, written: undefined };
+      return new SnapshotWriter(this, { ...parts, sealed }, this.#fresh).write();
+    }
   }
 
   /** Replaces a damaged or missing object with an intact copy. @throws LogboomError as `storeSegment` does */
@@ -70,7 +84,7 @@ export class PartitionArchive extends ArchivedObjects {
   }
 
   /**
-   * Reads a manifest back, and checks that each of its chunks and segments exists with the right size.
+   * Reads a manifest back, and checks its objects as `requireObjects` and `settleDoubts` do.
    *
    * @throws LogboomError as {@link read} does, and SNAPSHOT_CORRUPT when one of them is missing
    */
@@ -78,6 +92,7 @@ export class PartitionArchive extends ArchivedObjects {
     const manifest = await this.read(name, options);
     const { manifests, chunks, segments } = this.prefixes;
     const objects = await this.requireObjects(`${manifests}${name}`, manifest, options);
+    await this.settleDoubts(`${manifests}${name}`, manifest, options);
     // The next snapshot writes such a chunk again.
     const chunk = objects.find((object) => object.startsWith(chunks));
     if (chunk !== undefined)

@@ -7,7 +7,10 @@ export { removeOldVersions } from './gc/old-versions.js';
 export { needsSweep, sweep, takeInventory } from './gc/sweep.js';
 export { defaultSnapshotSizes, type SnapshotOptions } from './common/options.js';
 export {
-  localSegmentsOf,
+  hasRemoteSegments,
+  isLocal,
+  localSnapshotBytes,
+  pagesOf,
   manifestChecksum as manifestSha256,
   parseManifest,
   snapshotBytes,
@@ -24,4 +27,6 @@ export type { WriteSnapshotParts } from './write/writer.js';
 export { isLiveEntry } from './common/liveness.js';
 export type { Claim } from './format/claim.js';
 export type { StoredClaim } from './write/claims.js';
-export { folderLevels, restorePlanName } from './format/names.js';
+export { folderLevels, parseSegmentObjectName, restorePlanName } from './format/names.js';
+export { pageIndexOf } from './format/segment-page.js';
+export { readAllSegments } from './read/segment-pages.js';

@@ -83,8 +83,13 @@ export class StateImport implements StateScan {
   }
 
   /** Scans the index imported so far. Rejects with LogboomError DATA_CORRUPT at the first corrupt value. */
-  async scanIndex(range: { from: Uint8Array; to: Uint8Array; limit: number }): Promise<IndexEntry[]> {
-    const physical = { from: indexKey(range.from), to: indexKey(range.to), limit: range.limit };
+  async scanIndex(range: {
+    from: Uint8Array;
+    to: Uint8Array;
+    reverse?: boolean;
+    limit: number;
+  }): Promise<IndexEntry[]> {
+    const physical = { ...range, from: indexKey(range.from), to: indexKey(range.to) };
     const entries = await this.#index.scan(physical);
     return entries.map(({ key, value }) => ({ key: logicalIndexKey(key), value: this.#open(key, value) }));
   }

@@ -5,6 +5,7 @@ import { asSeq, type Lsn } from '../../lib/base/ids.js';
 import type {
   IndexWrite,
   LogicalView,
+  SealedSummary,
   StateMachine,
   StateReader,
   StateScan,
@@ -36,7 +37,7 @@ import { forkedEpoch, forksKept } from './common/fork.js';
 import { EntryTime } from './commands/entry-time.js';
 import { loadStreams } from './state/load.js';
 import { loadSegments } from './state/load-segments.js';
-import { logicalViewOf } from './state/logical-view.js';
+import { logicalViewOf, sealedSummaryOf } from './state/logical-view.js';
 import { ProducerTable } from './state/producer-table.js';
 import { SegmentTable, type PublishedSegments, type SegmentTableSizes } from './state/segment-table.js';
 import { StreamTable } from './state/stream-table.js';
@@ -152,6 +153,10 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
 
   logicalView(state: StateScan): Promise<LogicalView> {
     return logicalViewOf(state);
+  }
+
+  sealedSummary(sinceLsn: Lsn): SealedSummary {
+    return sealedSummaryOf(this.#segments, sinceLsn);
   }
 
   streamByName(name: string): StreamView | undefined {

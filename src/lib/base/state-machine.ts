@@ -81,12 +81,14 @@ export interface StateMachine<Result> {
    * machine's index keys, from 0x10 on.
    */
   logicalView(state: StateScan): Promise<LogicalView>;
+  /** Describes the published segments. The cost follows what has changed since the LSN. */
+  sealedSummary?(sinceLsn: Lsn): SealedSummary;
 }
 
 /** One consistent stored state, which does not change. */
 export interface StateScan {
-  /** Returns at most `limit` entries with `from <= key < to`, in ascending order. */
-  scanIndex(range: { from: Uint8Array; to: Uint8Array; limit: number }): Promise<IndexEntry[]>;
+  /** Returns at most `limit` entries with `from <= key < to`, in ascending order unless `reverse` is set. */
+  scanIndex(range: { from: Uint8Array; to: Uint8Array; reverse?: boolean; limit: number }): Promise<IndexEntry[]>;
 }
 
 /** An earlier state, as a base and the commands that lead from it to that state. The two sequences can be iterated once. */
@@ -105,8 +107,31 @@ export interface NamedSegment extends SegmentRef {
   readonly tieredLsn?: number;
 }
 
+/** The sealed segments of a state that have a file, and how the state differs from an earlier one. */
+export interface SealedSummary {
+  readonly count: number;
+  readonly fileBytes: number;
+  readonly sinceLsn: Lsn;
+  /** The ranges of keys in which descriptors were written or replaced above `sinceLsn`; undefined if they are too many. */
+  readonly written: readonly { readonly first: Uint8Array; readonly last: Uint8Array }[] | undefined;
+}
+
+/** The keys with `from <= key < to` hold the descriptors of segments, and point to no records. */
+export interface DescriptorKeys {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+  /**
+   * Returns a text that changes whenever `isLive` or `segmentOf` changes for an entry from `first` to `last` that stays as it
+   * was written.
+   */
+  describeStreams(first: Uint8Array, last: Uint8Array): Promise<string>;
+}
+
 /** The replicated part of a state, which is equal on all replicas regardless of their physical deletions. */
 export interface LogicalView {
+  /** No key from this one on is live. */
+  readonly endKey?: Uint8Array;
+  readonly descriptors?: DescriptorKeys;
   /** Whether an index entry is part of the state. */
   isLive(key: Uint8Array, value: Uint8Array): boolean;
   /**

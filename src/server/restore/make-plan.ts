@@ -6,7 +6,9 @@ import type { Environment } from '../../lib/base/ports/environment.js';
 import type { IndexEntry, StateReader } from '../../lib/base/state-machine.js';
 import { initialSlotPattern, MetadataMachine } from '../../core/metadata/index.js';
 import {
-  localSegmentsOf,
+  isLocal,
+  localSnapshotBytes,
+  readAllSegments,
   lostManifests,
   manifestSha256,
   snapshotBytes,
@@ -203,8 +205,9 @@ async function readUsable(
   { allowMissing, signal }: Omit<ChoiceOptions, 'without'>,
 ): Promise<Manifest> {
   const manifest = await archive.read(name, { signal });
+  const segments = await readAllSegments(archive, manifest, { signal });
   // No replica has a file of a remote segment, so an older snapshot would lack it too. The restore reports it as lost.
-  const needed = { ...manifest, segments: allowMissing ? [] : localSegmentsOf(manifest) };
+  const needed = { chunks: manifest.chunks, segments: allowMissing ? [] : segments.filter(isLocal) };
   await archive.requireObjects(`${archive.prefixes.manifests}${name}`, needed, { signal });
   await archive.requireConfirmed(manifest, name, { signal });
   return manifest;
@@ -213,7 +216,7 @@ async function readUsable(
 function factsOf({ name, manifest }: NonNullable<Choice['chosen']>): NonNullable<PlannedPartition['snapshot']> {
   const { lsn, term, createdUnixMs } = manifest;
   const bytes = snapshotBytes(manifest);
-  const localBytes = snapshotBytes({ ...manifest, segments: localSegmentsOf(manifest) });
+  const localBytes = localSnapshotBytes(manifest);
   return { manifest: name, manifestSha256: manifestSha256(manifest), lsn, term, createdUnixMs, bytes, localBytes };
 }
 

@@ -436,3 +436,10 @@ test('of thousands of objects each directory is read once', () =>
     expect(listed).toEqual(names);
     expect(read).toEqual(['', '/c', '/c/1', '/c/1/chunks'].map((path) => directory + path));
   }));
+
+test('describes named objects as a listing does, and leaves out those that are missing', () =>
+  simulated(1, async ({ open }) => {
+    const store = await open();
+    for (const name of ['a/1', 'a/2', 'a/3']) await store.putIfAbsent(name, [content(1)]);
+    expect(await store.describe(['a/1', 'a/2', 'a/4', 'b/1'])).toEqual(await store.list('a/', { limit: 2 }));
+  }));

@@ -19,6 +19,7 @@ import {
   manifestName,
   parseManifestName,
 } from '../../../src/core/snapshot/format/names.js';
+import { buildPage, decodePage, describePage } from '../../../src/core/snapshot/format/segment-page.js';
 import { encodeRepository, parseRepository } from '../../../src/core/snapshot/repository.js';
 import { encodeProgress, parseProgress } from '../../../src/core/snapshot/restore/restore-progress.js';
 import { crc32, seededRandom } from '../state-store/support.js';
@@ -104,6 +105,38 @@ describe('the manifest', () => {
     expect(JSON.parse(Buffer.from(bytes).toString())).toMatchObject({ formatVersion: 2 });
     await expect(Buffer.from(bytes).toString()).toMatchFileSnapshot('golden/manifest-v2.json');
     expect(parseManifest('m', bytes)).toEqual(sealed);
+  });
+
+  test('with pages has version 3, which has not changed its format', async () => {
+    const segments = [
+      segment(1200, 'f'),
+      { ...segment(13, 'd'), place: 'remote' },
+      { ...segment(9, 'e'), place: 'missing' },
+    ] as const;
+    const content = buildPage(segments).seal();
+    const page = {
+      ...describePage(segments),
+      name: `${hash('9')}-0123456789abcdef`,
+      bytes: content.length,
+      storedBytes: 99,
+      entries: 3,
+    };
+    const descriptors = { stamp: '5'.repeat(32), tiered: [2] };
+    const chunks = [{ ...manifest.chunks[0]!, descriptors }, ...manifest.chunks.slice(1), page];
+    const paged: Manifest = { ...manifest, chunks, paging: { audited: [9], isSettled: false } };
+    const bytes = encodeManifest(paged);
+    await expect(Buffer.from(bytes).toString()).toMatchFileSnapshot('golden/manifest-v3.json');
+    await expect(`${Buffer.from(content).toString('hex')}\n`).toMatchFileSnapshot('golden/page-v1.hex');
+    expect(parseManifest('m', bytes)).toEqual(paged);
+    expect(decodePage('p', page, content)).toEqual(segments);
+    expect(refusal(() => decodePage('p', { ...page, missing: [] }, content))).toBe('SNAPSHOT_CORRUPT');
+    const overlapping = [...chunks, { ...page, name: `${hash('8')}-0123456789abcdef` }];
+    expect(() => parseManifest('m', encodeManifest({ ...paged, chunks: overlapping }))).toThrow('pages overlap');
+    fc.assert(
+      fc.property(damagedBytes(bytes), (other) => {
+        if (refusal(() => parseManifest('m', other)) === 'none') expect(parseManifest('m', other)).toEqual(paged);
+      }),
+    );
   });
 
   test('with segments is refused with any damage, and when they are out of place', () => {
@@ -215,7 +248,7 @@ describe('the manifest', () => {
       expect(() => parseManifest('m', Buffer.from(text.replace(from, to)))).toThrow(message);
     }
     expect(
-      refusal(() => parseManifest('m', Buffer.from(text.replace('"formatVersion": 1', '"formatVersion": 3')))),
+      refusal(() => parseManifest('m', Buffer.from(text.replace('"formatVersion": 1', '"formatVersion": 4')))),
     ).toBe('SNAPSHOT_VERSION_UNSUPPORTED');
   });
 

@@ -1,69 +1,127 @@
-/** Maps segment ids to the objects that a partition's archived snapshot references. The manifest is read on demand. */
+/** Finds the objects that a partition's archived snapshot references. The manifest and its pages are read on demand. */
 import { orAborted } from '../../../lib/async/abort.js';
-import type { Manifest, ManifestSegment, PartitionArchive } from '../../snapshot/index.js';
+import { LruCache } from '../../../lib/base/caching/lru-cache.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
+import { pageIndexOf, pagesOf, unlessUnusable } from '../../snapshot/index.js';
+import type { Manifest, ManifestSegment, PartitionArchive, SegmentPage } from '../../snapshot/index.js';
 import type { CommittedArchive } from './committed-archive.js';
 
-export type SegmentObjects = ReadonlyMap<number, ManifestSegment>;
+/** Maps the ids of the segments that a manifest marks as missing to a description of that. */
+export type MissingSegments = ReadonlyMap<number, string>;
+
+export interface ArchivedNamesParts {
+  readonly committed: Pick<CommittedArchive, 'state'>;
+  readonly clock: Clock;
+  readonly stopping: AbortSignal;
+  readonly onChanged: (missing: MissingSegments, before: MissingSegments) => void;
+}
+
+/** The cache counts the content of pages, and holds about 5,000 names. */
+const cacheLimits = { bytesMax: 512 << 10, ageMsMax: Infinity };
 
 export class ArchivedNames {
-  readonly #committed: Pick<CommittedArchive, 'state'>;
-  readonly #stopping: AbortSignal;
-  readonly #onChanged: (names: SegmentObjects, before: SegmentObjects) => void;
+  readonly #parts: ArchivedNamesParts;
   readonly #guessed = new Map<number, ManifestSegment>();
+  readonly #cache: LruCache<readonly ManifestSegment[]>;
+  readonly #reading = new Map<string, Promise<readonly ManifestSegment[]>>();
   #manifest = '';
-  #names = new Map<number, ManifestSegment>();
+  /** The segments that the manifest lists itself. */
+  #listed = new Map<number, ManifestSegment>();
+  #pages: readonly SegmentPage[] = [];
+  #missing: MissingSegments = new Map();
   #loading: Promise<unknown> | undefined;
 
-  constructor(
-    committed: Pick<CommittedArchive, 'state'>,
-    stopping: AbortSignal,
-    onChanged: (names: SegmentObjects, before: SegmentObjects) => void,
-  ) {
-    this.#committed = committed;
-    this.#stopping = stopping;
-    this.#onChanged = onChanged;
+  constructor(parts: ArchivedNamesParts) {
+    this.#parts = parts;
+    this.#cache = new LruCache(parts.clock, cacheLimits);
   }
 
   /** Whether the manifest that was read last is the archived one. */
   get isCurrent(): boolean {
-    return this.#manifest === this.#committed.state.manifest;
+    return this.#manifest === this.#parts.committed.state.manifest;
   }
 
-  /**
-   * Returns the cached object, which may be from an older manifest. A later snapshot nearly always references the same
-   * one.
-   */
-  known(id: number): ManifestSegment | undefined {
-    return this.#guessed.get(id) ?? this.#names.get(id);
+  /** Returns the object of the manifest that was read last. A later snapshot nearly always references the same one. */
+  async known(archive: PartitionArchive, id: number, signal: AbortSignal): Promise<ManifestSegment | undefined> {
+    return this.#guessed.get(id) ?? this.#find(archive, id, signal).catch(unlessUnusable);
   }
 
-  /**
-   * Returns the archived snapshot's objects by segment id.
-   * @throws LogboomError as `PartitionArchive.read` does; the signal's reason
-   */
-  async current(archive: PartitionArchive, signal: AbortSignal): Promise<SegmentObjects> {
-    for (let name = this.#committed.state.manifest; name !== this.#manifest; name = this.#committed.state.manifest) {
+  /** Returns the archived snapshot's object. @throws LogboomError as `PartitionArchive.read` does; the signal's reason */
+  async current(archive: PartitionArchive, id: number, signal: AbortSignal): Promise<ManifestSegment | undefined> {
+    await this.update(archive, signal);
+    return this.#find(archive, id, signal);
+  }
+
+  /** Reads the archived manifest, unless that was done. @throws as `current` does */
+  async update(archive: PartitionArchive, signal: AbortSignal): Promise<void> {
+    const { committed, stopping } = this.#parts;
+    while (!this.isCurrent) {
+      const name = committed.state.manifest;
       this.#loading ??= archive
-        .read(name, { signal: this.#stopping })
+        .read(name, { signal: stopping })
         .then((manifest) => this.note(name, manifest))
         .finally(() => (this.#loading = undefined));
       await orAborted(this.#loading, signal);
     }
-    return this.#names;
   }
 
-  note(name: string, { segments }: Manifest): void {
+  /** The number of segments of the manifest that was read last. */
+  get count(): number {
+    return this.#pages.reduce((sum, { entries }) => sum + entries, this.#listed.size);
+  }
+
+  /**
+   * Returns the next objects of an endless round through that manifest: the rest of a page, or all if it has no pages.
+   *
+   * @param id the last segment of the previous call; without one, `pick` chooses a position below its argument
+   */
+  async following(
+    archive: PartitionArchive,
+    id: number | undefined,
+    pick: (count: number) => number,
+  ): Promise<ManifestSegment[]> {
+    const pages = this.#pages;
+    const [first] = pages;
+    if (first === undefined) return [...this.#listed.values()];
+    const next = id === undefined ? pages[pick(pages.length)] : pages.find(({ lastId }) => `${lastId}` > `${id}`);
+    const objects = await this.#read(archive, next ?? first);
+    return objects.filter((object) => next === undefined || `${object.id}` > `${id ?? ''}`);
+  }
+
+  note(name: string, { segments, chunks }: Manifest): void {
     if (name === this.#manifest) return;
-    const before = this.#names;
     this.#manifest = name;
-    this.#names = new Map();
+    this.#listed = new Map(segments.map((segment) => [segment.id, segment]));
+    this.#pages = pagesOf(chunks);
     this.#guessed.clear();
-    for (const segment of segments) this.#names.set(segment.id, segment);
-    this.#onChanged(this.#names, before);
+    const before = this.#missing;
+    const missing = new Map(this.#pages.flatMap((page) => page.missing).map((id) => [id, 'its object is missing']));
+    for (const object of segments)
+      if (object.place === 'missing') missing.set(object.id, `the object ${object.name} is missing`);
+    this.#missing = missing;
+    this.#parts.onChanged(missing, before);
   }
 
   /** Remembers an object that was found by a listing, until the next manifest is read. */
   guess(object: ManifestSegment): void {
     this.#guessed.set(object.id, object);
+  }
+
+  async #find(archive: PartitionArchive, id: number, signal: AbortSignal): Promise<ManifestSegment | undefined> {
+    const page = this.#pages[pageIndexOf(this.#pages, id)];
+    if (page === undefined) return this.#listed.get(id);
+    return (await orAborted(this.#read(archive, page), signal)).find((object) => object.id === id);
+  }
+
+  async #read(archive: PartitionArchive, page: SegmentPage): Promise<readonly ManifestSegment[]> {
+    const known = this.#cache.get(page.name) ?? this.#reading.get(page.name);
+    if (known !== undefined) return known;
+    const reading = archive.readPage(page, { signal: this.#parts.stopping });
+    this.#reading.set(page.name, reading);
+    try {
+      return this.#cache.set(page.name, await reading, page.bytes);
+    } finally {
+      this.#reading.delete(page.name);
+    }
   }
 }

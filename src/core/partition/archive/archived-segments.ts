@@ -6,9 +6,14 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn } from '../../../lib/base/ids.js';
 import { nextInteger } from '../../../lib/base/ports/random.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
-import { unlessUnusable, type ManifestSegment, type PartitionArchive } from '../../snapshot/index.js';
+import {
+  parseSegmentObjectName,
+  unlessUnusable,
+  type ManifestSegment,
+  type PartitionArchive,
+} from '../../snapshot/index.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
-import { ArchivedNames, type SegmentObjects } from './archived-names.js';
+import { ArchivedNames, type MissingSegments } from './archived-names.js';
 import { noRepository } from './archiver.js';
 import type { ArchivingContext } from './archiving-context.js';
 
@@ -32,8 +37,9 @@ export class ArchivedSegments {
   readonly #suspects = new Set<number>();
   /** The objects in an archive class that were suspected already. */
   #inArchiveClass: ReadonlySet<string> = new Set();
-  /** The segments that the current scrub has yet to check. */
+  /** The segments of one page that the scrub has yet to check, and the page's last id. */
   #left: ManifestSegment[] = [];
+  #scrubbedId: number | undefined;
   #pauseMs = 0;
   #scrubAtMs: number;
   #retryAtMs = 0;
@@ -42,10 +48,15 @@ export class ArchivedSegments {
   constructor(parts: ArchivedSegmentsParts) {
     this.#parts = parts;
     const { environment, options, jitter, committed, signal } = parts;
-    this.names = new ArchivedNames(committed, signal, (names, before) => this.#takeMarks(names, before));
+    this.names = new ArchivedNames({
+      committed,
+      clock: environment.clock,
+      stopping: signal,
+      onChanged: (missing, before) => this.#takeMarks(missing, before),
+    });
     committed.onRead = (name, manifest) => {
       this.names.note(name, manifest);
-      this.#suspectArchiveClass(manifest.segments);
+      this.#suspectArchiveClass();
     };
     this.#scrubAtMs = environment.clock.monotonicMs() + jitter * Math.min(firstScrubMs, options.scrubIntervalMs);
   }
@@ -85,19 +96,19 @@ export class ArchivedSegments {
   }
 
   /** An object keeps its class while it is restored, so only a read shows whether it is usable. One read is enough. */
-  #suspectArchiveClass(segments: readonly ManifestSegment[]): void {
+  #suspectArchiveClass(): void {
     const { inArchiveClass = new Set<string>() } = this.archive;
-    if (inArchiveClass.size > 0)
-      for (const { id, name } of segments)
-        if (inArchiveClass.has(name) && !this.#inArchiveClass.has(name)) this.suspect(id);
+    for (const name of inArchiveClass) {
+      const id = parseSegmentObjectName(name)?.id;
+      if (id !== undefined && !this.#inArchiveClass.has(name)) this.suspect(id);
+    }
     this.#inArchiveClass = inArchiveClass;
   }
 
-  #takeMarks(names: SegmentObjects, before: SegmentObjects): void {
-    for (const id of this.lost.keys()) if (before.get(id)?.place === 'missing') this.#lost.delete(id);
-    for (const { id, name, place } of names.values()) {
-      if (place !== 'missing') continue;
-      this.#lost.set(id, `the object ${name} is missing`);
+  #takeMarks(missing: MissingSegments, before: MissingSegments): void {
+    for (const id of this.lost.keys()) if (before.has(id)) this.#lost.delete(id);
+    for (const [id, problem] of missing) {
+      this.#lost.set(id, problem);
       this.#absent?.ids.delete(id);
     }
   }
@@ -157,7 +168,10 @@ export class ArchivedSegments {
   async isRetired(id: number, sealedLsn: number, signal: AbortSignal): Promise<boolean> {
     const [newest] = await this.archive.candidates(asLsn(sealedLsn), { signal });
     const manifest = newest && (await this.archive.read(newest.name, { signal }).catch(unlessUnusable));
-    return manifest?.segments.every((segment) => segment.id !== id) ?? false;
+    return (
+      manifest !== undefined &&
+      (await this.archive.hasSegment(manifest, id, { signal }).catch(unlessUnusable)) === false
+    );
   }
 
   /** Call about once a second, unless the replica is fetching a snapshot. */
@@ -202,10 +216,13 @@ export class ArchivedSegments {
   async #scrub(): Promise<void> {
     const { environment, options, signal } = this.#parts;
     if (this.#left.length === 0) {
-      const all = [...(await this.names.current(this.archive, signal)).values()];
-      const start = all.length === 0 ? 0 : nextInteger(environment.random, all.length);
+      const pick = (count: number): number => nextInteger(environment.random, count);
+      await this.names.update(this.archive, signal);
+      const all = await this.names.following(this.archive, this.#scrubbedId, pick);
+      const start = all.length === 0 ? 0 : pick(all.length);
+      this.#scrubbedId = all.at(-1)?.id;
       this.#left = [...all.slice(start), ...all.slice(0, start)];
-      this.#pauseMs = options.scrubIntervalMs / Math.max(1, all.length);
+      this.#pauseMs = options.scrubIntervalMs / Math.max(1, this.names.count);
     }
     const segment = this.#left.pop();
     this.#scrubAtMs = environment.clock.monotonicMs() + this.#pauseMs;
@@ -218,11 +235,12 @@ export class ArchivedSegments {
    */
   async #repairSuspects(): Promise<void> {
     if (!this.#hasDoubts) return;
-    const archived = await this.names.current(this.archive, this.#parts.signal);
+    const { signal } = this.#parts;
+    await this.names.update(this.archive, signal);
     for (const id of [...this.#suspects]) {
-      const segment = archived.get(id);
       this.#suspects.delete(id);
       try {
+        const segment = await this.names.current(this.archive, id, signal);
         if (segment !== undefined) await this.#repair(segment);
         if (segment !== undefined || this.#absent?.ids.has(id) !== true) this.#lost.delete(id);
       } catch (error) {

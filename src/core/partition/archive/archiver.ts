@@ -3,7 +3,7 @@
  * all of these steps:
  *
  * 1. Its chunks and segments are stored, and then its manifest. A segment is stored once, and is read back then.
- * 2. The manifest is read back, and its chunks and segments are found in the repository.
+ * 2. The manifest is read back, and its chunks and its audited segments are found in the repository.
  * 3. A quorum of replicas reports the leader's state hash at the snapshot's LSN.
  * 4. A confirmation is stored beside the manifest. No replica installs a snapshot without one.
  * 5. The group commits the new archived LSN.
@@ -15,7 +15,7 @@ import { linkAbort } from '../../../lib/async/abort.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId, Term } from '../../../lib/base/ids.js';
-import type { LogicalView, StateScan } from '../../../lib/base/state-machine.js';
+import type { LogicalView, SealedSummary, StateScan } from '../../../lib/base/state-machine.js';
 import type { ConfState } from '../../raft/types.js';
 import type { SnapshotFacts, WriteSnapshotParts } from '../../snapshot/index.js';
 import type { StateSnapshot } from '../../state-store/common/types.js';
@@ -49,8 +49,12 @@ export interface ArchiverParts extends ArchivingContext {
   readonly facts: Pick<SnapshotFacts, 'nodeId' | 'softwareVersion'>;
   readonly metrics: ArchivingMetrics;
   readonly segments: Pick<ReplicaSegments, 'files' | 'load'>;
-  /** @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, ... */
-  readonly checkpoint: () => Promise<PinnedCheckpoint>;
+  /**
+   * @param onApplied is called while the published state is that of the checkpoint
+   * @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, ...
+   */
+  readonly checkpoint: (onApplied: () => void) => Promise<PinnedCheckpoint>;
+  readonly sealedSummary: (sinceLsn: Lsn) => SealedSummary | undefined;
   readonly logicalView: (state: StateScan) => Promise<LogicalView>;
 }
 
@@ -220,7 +224,10 @@ export class Archiver {
     try {
       await archive.requireSameRepository({ signal });
       this.#hasAskedForCheckpoint = true;
-      const checkpoint = await this.#parts.checkpoint();
+      let sealed: SealedSummary | undefined;
+      const checkpoint = await this.#parts.checkpoint(() => {
+        if (repository.pin?.mayClaim === true) sealed = this.#parts.sealedSummary(committed.state.archivedLsn);
+      });
       const { state, lsn, term, confState } = checkpoint;
       this.#inProgress = { lsn, progress: undefined };
       let name: string;
@@ -244,6 +251,7 @@ export class Archiver {
           // Reuse only the archived snapshot: an unconfirmed one may come from a diverged replica.
           mayReuse: (name) => name === committed.state.manifest,
           isOnlyLive,
+          sealed,
           onProgress: (progress) => (this.#inProgress = { lsn, progress }),
         });
         name = written.name;

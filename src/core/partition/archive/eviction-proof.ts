@@ -16,7 +16,7 @@ export interface EvictionProofParts extends ArchivingContext {
   readonly history: Pick<HistoryGuard, 'verify'>;
 }
 
-/** The outcome of an attempt is reused for a while, because a proof lists all objects and many files may be due. */
+/** The outcome of an attempt is reused for a while, because a proof takes several listings and many files may be due. */
 interface Outcome {
   readonly repositoryId: string;
   readonly lsn: Lsn;

@@ -93,7 +93,7 @@ export class GarbageCollection {
     const rule = { keep, keepHourly, graceMs, isPinned, archived: committed.state.manifest };
     const report = await archive.collect(this.#memory, { ...rule, isScanOnly, signal });
     for (const id of report.damagedSegments) this.#parts.onDamagedSegment(id);
-    this.#keepsDeletedSegments = this.#memory.named.hasSegmentsBeyond(rule.archived);
+    this.#keepsDeletedSegments = report.keepsDeletedSegments;
     environment.logger.debug('snapshot garbage collection finished', { ...report });
   }
 

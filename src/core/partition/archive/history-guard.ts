@@ -8,7 +8,13 @@
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
-import { unlessUnusable, type Claim, type PartitionArchive, type StoredClaim } from '../../snapshot/index.js';
+import {
+  hasRemoteSegments,
+  unlessUnusable,
+  type Claim,
+  type PartitionArchive,
+  type StoredClaim,
+} from '../../snapshot/index.js';
 import {
   checkpointsKept,
   checkpointsKey,
@@ -257,7 +263,7 @@ export class HistoryGuard {
     const isJustStarted = isRestarted && environment.clock.monotonicMs() < this.#startedMs + objectionWithinMs;
     if (!isJustStarted || !this.#inherited) return false;
     const manifest = await archive.read(this.#inherited, { signal }).catch(unlessUnusable);
-    return manifest?.segments.some(({ place }) => place === 'remote') ?? false;
+    return manifest !== undefined && hasRemoteSegments(manifest);
   }
 }
 

@@ -24,8 +24,9 @@ export class LeftHistories {
   }
 
   /**
-   * Returns the key's value in the newest snapshot of each history that has the entry of `sealLsn` in common with this one. A
-   * segment that was sealed later may lack records that were erased only here, and which the other history would bring back.
+   * Returns the value of the key, or else of the next one of its kind, in the newest snapshot of each history that has the entry of
+   * `sealLsn` in common with this one. A segment that was sealed later may lack records that were erased only here,
+   * and which the other history would bring back.
    *
    * @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_MISMATCH, ...
    */

@@ -49,7 +49,7 @@ export class RemoteReads implements RemoteSegments {
   async isKept(segment: PlacedSegment, signal: AbortSignal): Promise<boolean> {
     const { committed, archived, proof } = this.#parts;
     if (segment.sealLsn > committed.state.archivedLsn || committed.isLost) return false;
-    const object = (await archived.names.current(archived.archive, signal)).get(segment.id);
+    const object = await archived.names.current(archived.archive, segment.id, signal);
     if (object === undefined) return false;
     if (await archived.archive.isReadable(object, signal)) return proof.covers(segment.sealLsn, signal);
     archived.suspect(segment.id);
@@ -68,11 +68,11 @@ export class RemoteReads implements RemoteSegments {
     if (repository !== undefined && repository.problem !== '') await orAborted(repository.firstCheck, signal);
     try {
       const { archive, names } = archived;
-      const known = names.known(segment.id);
+      const known = await names.known(archive, segment.id, signal);
       const bytes = known && (await read(archive, known).catch(unlessUnusable));
       if (bytes !== undefined) return bytes;
       // A restored cluster has no snapshot at first, and the one that a slow follower knows may have been collected.
-      const named = (await names.current(archive, signal).catch(unlessUnusable))?.get(segment.id);
+      const named = await names.current(archive, segment.id, signal).catch(unlessUnusable);
       const object = named ?? (await archive.copiesOf(segment, { signal }))[0];
       if (object === undefined || object.name === known?.name) return undefined;
       if (named === undefined) names.guess(object);

@@ -61,7 +61,7 @@ export interface RepositoryPin {
   readonly histories: readonly string[];
   /** The `recordableId` that the metadata has of each node. */
   readonly records: readonly string[];
-  /** Whether the cluster's feature level allows claims. */
+  /** Whether the cluster's feature level allows claims, and manifests with pages. */
   readonly mayClaim: boolean;
 }
 

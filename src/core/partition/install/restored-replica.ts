@@ -17,7 +17,7 @@ import type { Disk } from '../../../lib/base/ports/disk.js';
 import type { Crc32, Environment } from '../../../lib/base/ports/environment.js';
 import type { StateReader, StateTransaction } from '../../../lib/base/state-machine.js';
 import type { ConfState } from '../../raft/types.js';
-import type { Manifest } from '../../snapshot/index.js';
+import { hasRemoteSegments, type Manifest } from '../../snapshot/index.js';
 import { ApplyTransaction, type StateStore } from '../../state-store/index.js';
 import { Wal, type WalOptions } from '../../wal/index.js';
 import { archiveKey, checkpointsKey, encodeRestoredLsn, restoredKey } from '../common/archive-state.js';
@@ -109,8 +109,7 @@ function fork(parts: RestoredReplicaParts, directory: string): Promise<boolean> 
         for (const key of [checkpointsKey, archiveKey, highestReplicaKey]) {
           if (transaction.getIndex(key) !== undefined) transaction.deleteIndex(key);
         }
-        if (manifest.segments.some(({ place }) => place !== undefined))
-          transaction.putIndex(restoredKey, encodeRestoredLsn(manifest.lsn));
+        if (hasRemoteSegments(manifest)) transaction.putIndex(restoredKey, encodeRestoredLsn(manifest.lsn));
       }
       machine.fork(lsn, ids.slice(step * streamsAtOnce, (step + 1) * streamsAtOnce), salt, transaction, lostIds);
       transaction.end();

@@ -12,14 +12,27 @@ export class PartitionCommands {
   readonly #replica: SnapshotHost;
   readonly #checkpoints = new PendingProposals<PinnedCheckpoint>({ itemsMax: 16, bytesMax: 1 << 20 });
   readonly #others = new PendingProposals<undefined>({ itemsMax: 16, bytesMax: 1 << 20 });
+  /** The callbacks of the pending checkpoints. */
+  readonly #watchers = new Set<(lsn: Lsn) => void>();
 
   constructor(replica: SnapshotHost) {
     this.#replica = replica;
   }
 
-  /** Resolves with a view of the state at the checkpoint, which the caller must close. */
-  async checkpoint(): Promise<PinnedCheckpoint> {
-    return this.#propose({ type: 'checkpoint' }, this.#checkpoints);
+  /**
+   * Resolves with a view of the state at the checkpoint, which the caller must close.
+   *
+   * @param onApplied is called while the published state is that of the checkpoint
+   */
+  async checkpoint(onApplied?: () => void): Promise<PinnedCheckpoint> {
+    let ownLsn: Lsn | undefined;
+    const watcher = (lsn: Lsn): void => (lsn === ownLsn ? onApplied?.() : undefined);
+    this.#watchers.add(watcher);
+    try {
+      return await this.#propose({ type: 'checkpoint' }, this.#checkpoints, (lsn) => (ownLsn = lsn));
+    } finally {
+      this.#watchers.delete(watcher);
+    }
   }
 
   propose(command: Exclude<PartitionCommand, { readonly type: 'checkpoint' }>): Promise<void> {
@@ -42,6 +55,7 @@ export class PartitionCommands {
   async #resolveCheckpoint(lsn: Lsn, term: Term): Promise<void> {
     const confState = this.#replica.confStateAt(lsn);
     try {
+      for (const watcher of this.#watchers) watcher(lsn);
       const state = await this.#replica.store.snapshot();
       assert(state.appliedLsn === lsn, () => `a checkpoint of LSN ${lsn} got the state of ${state.appliedLsn}`);
       // Leadership may have been lost meanwhile.
@@ -53,10 +67,15 @@ export class PartitionCommands {
     }
   }
 
-  async #propose<Value>(command: PartitionCommand, pending: PendingProposals<Value>): Promise<Value> {
+  async #propose<Value>(
+    command: PartitionCommand,
+    pending: PendingProposals<Value>,
+    onProposed?: (lsn: Lsn) => void,
+  ): Promise<Value> {
     const bytes = encodePartitionCommand(command);
     pending.admit(bytes.length);
     const { lsn, term } = this.#replica.propose(bytes);
+    onProposed?.(lsn);
     const { result } = await pending.wait(lsn, term, bytes.length);
     return result;
   }

@@ -101,7 +101,8 @@ export class ReplicaArchiving<Result, Machine extends StateMachine<Result>> {
       throttle: parts.throttle,
       metrics,
       facts: { nodeId: parts.nodeId, softwareVersion: parts.softwareVersion },
-      checkpoint: () => commands.checkpoint(),
+      checkpoint: (onApplied) => commands.checkpoint(onApplied),
+      sealedSummary: (sinceLsn) => machine.sealedSummary?.(sinceLsn),
       logicalView: (state) => machine.logicalView(state),
     });
     this.trimProposer = new TrimProposer({

@@ -3,6 +3,10 @@ import { onObject } from './failures.js';
 
 const defaultPageObjects = 1000;
 
+/** The limit for a listing that wants only a part of a folder. */
+export const smallPageObjects = ({ pageObjects = Infinity }: ObjectStore): number =>
+  Math.min(pageObjects, defaultPageObjects);
+
 /** All objects below a prefix, ascending, a page at a time. */
 export async function* listAll(
   store: ObjectStore,

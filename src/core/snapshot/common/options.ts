@@ -11,6 +11,7 @@ const mebibyte = 1 << 20;
 export const defaultSnapshotSizes: SnapshotSizes = {
   recordsChunkBytes: 8 * mebibyte,
   indexChunkBytes: mebibyte,
+  pageSegments: 500,
   chunksInFlightMax: 4,
   bytesInFlightMax: 64 * mebibyte,
   checkpointBytes: 256 * mebibyte,

@@ -37,9 +37,41 @@ export interface IndexChunk extends ChunkFacts {
   readonly kind: 'index';
   readonly firstKeyHex: string;
   readonly lastKeyHex: string;
+  /** A snapshot with pages keeps the descriptors of segments in chunks of their own, which a later one reuses unread. */
+  readonly descriptors?: {
+    /** A hash of `DescriptorKeys.describeStreams` for the chunk's keys. */
+    readonly stamp: string;
+    /** The entries, counted from 1, at which runs of segments with and without local limits begin in turn. */
+    readonly tiered: readonly number[];
+  };
 }
 
-export type ManifestChunk = RecordsChunk | IndexChunk;
+/** A chunk that names the objects of segments. Its ids ascend as text, and not as numbers. */
+export interface SegmentPage extends ChunkFacts {
+  readonly kind: 'segments';
+  readonly firstId: number;
+  readonly lastId: number;
+  /** The size of all its segments, and of those without a `place`. */
+  readonly fileBytes: number;
+  readonly localBytes: number;
+  /** The ids of those whose place is `missing`. */
+  readonly missing: readonly number[];
+}
+
+export type ManifestChunk = RecordsChunk | IndexChunk | SegmentPage;
+
+/** What a manifest says about a chunk's entries, apart from their number and size. */
+export type ChunkRange<Chunk = ManifestChunk> = Chunk extends ManifestChunk ? Omit<Chunk, keyof ChunkFacts> : never;
+
+export interface Paging {
+  /**
+   * The `lastId` of the pages whose objects every check of this snapshot looks for. The first moves on with each snapshot. A
+   * second has the newest segment.
+   */
+  readonly audited: readonly number[];
+  /** Whether each segment's `place` follows from its stream's limits: none is missing, or on its way back to the disks. */
+  readonly isSettled: boolean;
+}
 
 /** An object that holds the file of a sealed segment, byte for byte. */
 export interface ManifestSegment extends SegmentRef {
@@ -62,12 +94,17 @@ export interface Manifest extends SnapshotFacts {
   readonly partitionId: PartitionId;
   /** The writing node's wall time. Garbage collection picks the hourly snapshots by it. */
   readonly createdUnixMs: number;
-  /** SHA-256, in hex, over the live index entries in key order, each encoded as in an index chunk. */
+  /**
+   * SHA-256, in hex, over the live index entries in key order, each encoded as in an index chunk. It leaves out
+   * the chunks that have `descriptors`.
+   */
   readonly digest: string;
-  /** Index chunks in the order of their keys, then records chunks in the order of their LSNs; ranges do not overlap. */
+  /** Index chunks by key, then records chunks by LSN, then pages; ranges do not overlap. */
   readonly chunks: readonly ManifestChunk[];
-  /** The sealed segments that the index names, by ascending id. */
+  /** The sealed segments that the index names, by ascending id. With `paging` it is empty: see `readAllSegments`. */
   readonly segments: readonly ManifestSegment[];
+  /** This is set if pages name the segments. */
+  readonly paging?: Paging;
 }
 
 /** The fields encoded in a manifest's name. */
@@ -97,6 +134,8 @@ export interface SnapshotSizes {
   readonly recordsChunkBytes: number;
   /** Average content size of an index chunk. */
   readonly indexChunkBytes: number;
+  /** The usual number of segments in a page. Up to this number, a manifest lists them itself. */
+  readonly pageSegments: number;
   /** The maximum number of chunks that are compressed, stored or fetched at once. */
   readonly chunksInFlightMax: number;
   /** The maximum content size of the chunks in flight. A single chunk may be larger. */

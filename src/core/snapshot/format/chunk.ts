@@ -1,9 +1,10 @@
 /**
  * The content of a chunk. Integers are big-endian; docs/formats/snapshots.md has the drawing.
  *
- *     header   "LBSC" | version u8 = 1 | kind u8 (1 records, 2 index) | zero u16
+ *     header   "LBSC" | version u8 = 1 | kind u8 (1 records, 2 index, 3 page) | zero u16
  *     records  LSN u64 | value length u32 | value          ascending LSNs
  *     index    key length u16 | key | value length u32 | value      ascending keys
+ *     page     like index; see segment-page.ts
  *
  * An object is the content as one zstd frame. Equal entries give equal content.
  */
@@ -19,7 +20,7 @@ export type ChunkKind = ManifestChunk['kind'];
 
 const magic = 0x4c425343;
 const version = 1;
-const kinds: Readonly<Record<ChunkKind, number>> = { records: 1, index: 2 };
+const kinds: Readonly<Record<ChunkKind, number>> = { records: 1, index: 2, segments: 3 };
 export const chunkHeaderBytes = 8;
 
 export const chunkRecordsEntryBytes = (valueBytes: number): number => 12 + valueBytes;
@@ -58,7 +59,7 @@ export class ChunkBuilder {
   }
 
   addIndex({ key, value }: IndexEntry): void {
-    assert(this.kind === 'index', () => 'index entries are added to a chunk of records');
+    assert(this.kind !== 'records', () => 'index entries are added to a chunk of records');
     const at = this.#grow(chunkIndexEntryBytes(key, value));
     writeIndexEntry(this.#content, at, key, value);
     this.entries += 1;
@@ -120,9 +121,9 @@ export function decodeRecordsChunk(object: string, content: Uint8Array): Records
  *
  * @throws LogboomError SNAPSHOT_CORRUPT
  */
-export function decodeIndexChunk(object: string, content: Uint8Array): IndexEntry[] {
+export function decodeIndexChunk(object: string, content: Uint8Array, kind: ChunkKind = 'index'): IndexEntry[] {
   const entries: IndexEntry[] = [];
-  let at = requireHeader(object, content, 'index');
+  let at = requireHeader(object, content, kind);
   let lastKey = new Uint8Array(0);
   const take = (length: number): Uint8Array => {
     if (content.length - at < length) throw corrupt(object, `is damaged: an entry is cut short at byte ${at}`);

@@ -11,10 +11,18 @@ import { formatStateHash, type StateHash } from '../../state-store/index.js';
 import { corrupt } from '../common/failures.js';
 import { JsonFieldReader } from './fields.js';
 import { hashOfChunkName, parseSegmentObjectName, segmentPattern } from './names.js';
-import type { IndexChunk, Manifest, ManifestChunk, ManifestSegment, RecordsChunk } from '../common/types.js';
+import type {
+  IndexChunk,
+  Manifest,
+  ManifestChunk,
+  ManifestSegment,
+  Paging,
+  RecordsChunk,
+  SegmentPage,
+} from '../common/types.js';
 
-/** Only a manifest with segments has the newer version. A build that does not know it then collects no garbage. */
-const versions = { withoutSegments: 1, withSegments: 2 };
+/** A manifest has the oldest version that can hold it. A build that does not know the version collects no garbage. */
+const versions = { withoutSegments: 1, withSegments: 2, withPages: 3 };
 /** Each chunk takes about 300 bytes of a manifest. */
 export const manifestBytesMax = 256 << 20;
 
@@ -79,8 +87,9 @@ function* checksumOf(manifest: Manifest): Steps<string> {
 /** The fields as they are written, in their order. */
 function headerOf(manifest: Manifest): Record<string, unknown> {
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = manifest.confState;
+  const { paging } = manifest;
   return {
-    formatVersion: manifest.segments.length === 0 ? versions.withoutSegments : versions.withSegments,
+    formatVersion: versionOf(manifest),
     clusterId: manifest.clusterId,
     partition: manifest.partitionId,
     lsn: manifest.lsn,
@@ -93,18 +102,30 @@ function headerOf(manifest: Manifest): Record<string, unknown> {
     nodeId: manifest.nodeId,
     replicaId: manifest.replicaId,
     ...(manifest.repositoryId !== undefined && { repositoryId: manifest.repositoryId }),
+    ...(paging !== undefined && { audited: paging.audited, settled: paging.isSettled }),
   };
+}
+
+function versionOf({ segments, paging }: Manifest): number {
+  if (paging !== undefined) return versions.withPages;
+  return segments.length === 0 ? versions.withoutSegments : versions.withSegments;
 }
 
 const plainSegment = ({ name, fileBytes, place }: ManifestSegment): object => ({ name, bytes: fileBytes, place });
 
 function plainChunk(chunk: ManifestChunk): object {
   const { kind, name, bytes, storedBytes, entries } = chunk;
-  const range =
-    chunk.kind === 'records'
-      ? { firstLsn: chunk.firstLsn, lastLsn: chunk.lastLsn }
-      : { firstKey: chunk.firstKeyHex, lastKey: chunk.lastKeyHex };
-  return { kind, name, bytes, storedBytes, entries, ...range };
+  return { kind, name, bytes, storedBytes, entries, ...plainRange(chunk) };
+}
+
+function plainRange(chunk: ManifestChunk): object {
+  if (chunk.kind === 'records') return { firstLsn: chunk.firstLsn, lastLsn: chunk.lastLsn };
+  if (chunk.kind === 'index') {
+    const { stamp, tiered } = chunk.descriptors ?? {};
+    return { firstKey: chunk.firstKeyHex, lastKey: chunk.lastKeyHex, stamp, tiered };
+  }
+  const { firstId, lastId, fileBytes, localBytes, missing } = chunk;
+  return { firstId, lastId, fileBytes, localBytes, missing };
 }
 
 /**
@@ -117,7 +138,8 @@ export const parseManifest = (object: string, bytes: Uint8Array): Manifest =>
 /** @throws as `parseManifest` does */
 export function* parseManifestInSteps(object: string, bytes: Uint8Array): Steps<Manifest> {
   const fields = JsonFieldReader.parse(object, bytes);
-  const version = fields.version('formatVersion', versions.withSegments, versions.withoutSegments);
+  const version = fields.version('formatVersion', versions.withPages, versions.withoutSegments);
+  const hasPages = version === versions.withPages;
   const manifest: Manifest = {
     clusterId: fields.text('clusterId', clusterIdPattern),
     partitionId: asPartitionId(fields.integer('partition', 0)),
@@ -130,9 +152,10 @@ export function* parseManifestInSteps(object: string, bytes: Uint8Array): Steps<
     softwareVersion: fields.text('softwareVersion', anyText),
     nodeId: asNodeId(fields.integer('nodeId', 1)),
     replicaId: asReplicaId(fields.integer('replicaId', 1)),
-    ...(version === versions.withSegments &&
+    ...(version >= versions.withSegments &&
       fields.has('repositoryId') && { repositoryId: fields.text('repositoryId', /^[0-9a-f]{32}$/) }),
-    chunks: yield* fields.list('chunks', parseChunk),
+    ...(hasPages && { paging: parsePaging(fields) }),
+    chunks: yield* fields.list('chunks', (chunk) => parseChunk(chunk, hasPages)),
     segments: version === versions.withSegments ? yield* fields.list('segments', parseSegment) : [],
   };
   const checksum = fields.text('sha256', hex64);
@@ -140,6 +163,7 @@ export function* parseManifestInSteps(object: string, bytes: Uint8Array): Steps<
   if (checksum !== (yield* checksumOf(manifest))) throw corrupt(object, 'is damaged: its checksum does not match');
   requireOrder(object, manifest);
   requireSegmentOrder(object, manifest);
+  requirePageOrder(object, manifest);
   return manifest;
 }
 
@@ -160,8 +184,13 @@ export function parseStateHash(hex: string): StateHash {
   return { high: Number.parseInt(hex.slice(0, 8), 16), low: Number.parseInt(hex.slice(8), 16) };
 }
 
-function parseChunk(fields: JsonFieldReader): ManifestChunk {
-  const kind = fields.text('kind', /^(?:records|index)$/);
+const parsePaging = (fields: JsonFieldReader): Paging => ({
+  audited: fields.ids('audited'),
+  isSettled: fields.flag('settled'),
+});
+
+function parseChunk(fields: JsonFieldReader, hasPages: boolean): ManifestChunk {
+  const kind = fields.text('kind', hasPages ? /^(?:records|index|segments)$/ : /^(?:records|index)$/);
   const facts = {
     name: fields.text('name', chunkNamePattern),
     bytes: fields.integer('bytes', 1),
@@ -172,8 +201,21 @@ function parseChunk(fields: JsonFieldReader): ManifestChunk {
     const firstLsn = asLsn(fields.integer('firstLsn', 1));
     return { kind, ...facts, firstLsn, lastLsn: asLsn(fields.integer('lastLsn', firstLsn)) };
   }
-  const firstKeyHex = fields.text('firstKey', keyHex);
-  return { kind: 'index', ...facts, firstKeyHex, lastKeyHex: fields.text('lastKey', keyHex) };
+  if (kind === 'segments') {
+    return {
+      kind,
+      ...facts,
+      firstId: fields.integer('firstId', 1),
+      lastId: fields.integer('lastId', 1),
+      fileBytes: fields.integer('fileBytes', 1),
+      localBytes: fields.integer('localBytes', 0),
+      missing: fields.ids('missing'),
+    };
+  }
+  const keys = { firstKeyHex: fields.text('firstKey', keyHex), lastKeyHex: fields.text('lastKey', keyHex) };
+  if (!hasPages || !fields.has('stamp')) return { kind: 'index', ...facts, ...keys };
+  const descriptors = { stamp: fields.text('stamp', /^[0-9a-f]{32}$/), tiered: fields.ids('tiered') };
+  return { kind: 'index', ...facts, ...keys, descriptors };
 }
 
 function parseSegment(fields: JsonFieldReader): ManifestSegment {
@@ -191,6 +233,15 @@ function requireSegmentOrder(object: string, { lsn, segments }: Manifest): void 
   for (const { id } of segments) {
     if (id <= lastId || id > lsn) throw corrupt(object, `is inconsistent: segment ${id} is out of place`);
     lastId = id;
+  }
+}
+
+function requirePageOrder(object: string, { chunks }: Manifest): void {
+  let last = '';
+  for (const { firstId, lastId } of pagesOf(chunks)) {
+    if (`${firstId}` <= last || `${lastId}` < `${firstId}`)
+      throw corrupt(object, `is inconsistent: its pages overlap at segment ${firstId}`);
+    last = `${lastId}`;
   }
 }
 
@@ -230,16 +281,37 @@ export function recordsChunksOf(chunks: readonly ManifestChunk[]): RecordsChunk[
   return chunks.filter((chunk) => chunk.kind === 'records');
 }
 
+export function descriptorChunksOf(chunks: readonly ManifestChunk[]): IndexChunk[] {
+  return indexChunksOf(chunks).filter(({ descriptors }) => descriptors !== undefined);
+}
+
+export function pagesOf(chunks: readonly ManifestChunk[]): SegmentPage[] {
+  return chunks.filter((chunk) => chunk.kind === 'segments');
+}
+
 export const fileBytesOf = (segments: readonly { readonly fileBytes: number }[]): number =>
   segments.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
 
-/** Returns the segments that a replica must have before it installs the snapshot. */
-export const localSegmentsOf = ({ segments }: Manifest): ManifestSegment[] =>
-  segments.filter(({ place }) => place === undefined);
+/** Whether a replica must have the segment before it installs the snapshot. */
+export const isLocal = ({ place }: ManifestSegment): boolean => place === undefined;
 
-/** Returns the uncompressed size of a snapshot's chunks plus the size of its segment files. */
+/** Returns the uncompressed size of a snapshot's index and records, plus the size of its segment files. */
 export const snapshotBytes = ({ chunks, segments }: Manifest): number =>
-  chunks.reduce((sum, { bytes }) => sum + bytes, fileBytesOf(segments));
+  chunks.reduce(
+    (sum, chunk) => sum + (chunk.kind === 'segments' ? chunk.fileBytes : chunk.bytes),
+    fileBytesOf(segments),
+  );
+
+/** Like `snapshotBytes`, but without the segments that stay in the repository. */
+export const localSnapshotBytes = ({ chunks, segments }: Manifest): number =>
+  chunks.reduce(
+    (sum, chunk) => sum + (chunk.kind === 'segments' ? chunk.localBytes : chunk.bytes),
+    fileBytesOf(segments.filter(isLocal)),
+  );
+
+/** Whether any segment is `remote` or `missing`. */
+export const hasRemoteSegments = (manifest: Manifest): boolean =>
+  localSnapshotBytes(manifest) < snapshotBytes(manifest);
 
 export function contentHashOf(chunk: ManifestChunk): string {
   const hash = hashOfChunkName(chunk.name);

@@ -111,6 +111,17 @@ export function newestLsn(manifests: Iterable<string>): number {
   return newest;
 }
 
+/** Returns how many of `count` ascending texts sort before `text`. */
+export function countBelow(text: string, count: number, textAt: (at: number) => string): number {
+  let [low, high] = [0, count];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (textAt(middle) < text) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
 /** Each word has 32 random bits. */
 export function randomHex(random: Random, words: number): string {
   return Array.from({ length: words }, () => random.nextUint32().toString(16).padStart(8, '0')).join('');

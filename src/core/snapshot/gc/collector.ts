@@ -33,6 +33,12 @@
  * stays, so again all observations are later than t. A lost segment is stored again under its name, but only while a
  * manifest references it, as in case 2.
  *
+ * Pages are chunks, and a manifest references the segments of its pages. A writer that reuses a page unread takes all of them
+ * from E, as in case 2. A run looks at only some objects of segments (segment-window.ts). All objects of one segment fall into the
+ * range of one page, and the run reads every page of every manifest whose range has an object that it looks at. So it judges
+ * these objects as if it had read all pages. It forgets its observations of all others, so those of one object come from
+ * consecutive runs, as the proof assumes.
+ *
  * A purge deletes manifests sooner (sweep.ts), but only below an archived one, from which all later writers take their
  * chunks. A run that finds a listed manifest gone may have missed that successor, so it counts no chunk as
  * unreferenced.
@@ -46,7 +52,7 @@
  * archived manifest is gone, and other objects of a segment whose named object is gone or damaged (spare-objects.ts).
  *
  * The references of a manifest that is corrupt, or in a newer format, are unknown. No chunk is deleted while one
- * exists.
+ * exists, or by a run that cannot read a page that it needs.
  *
  * Manifests are immutable, so the set of chunks that they reference is cached for G/6. The cache has every chunk of
  * every listed manifest. It may also have chunks of deleted manifests, which only delays their collection. A manifest
@@ -55,13 +61,14 @@
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { ObjectOptions } from '../../object-store/types.js';
-import type { ArchivedObjects } from '../read/archived-objects.js';
+import { unlessUnusable, type ArchivedObjects } from '../read/archived-objects.js';
 import { onObject } from '../common/failures.js';
 import { hashOfChunkName, newestLsn } from '../format/names.js';
 import { NamedChunks, referencesOf, segmentOf, segmentsFolder } from './named-chunks.js';
 import { type FoundManifest, superseded, unreferenced, UselessSince } from './retention.js';
+import { SegmentWindow } from './segment-window.js';
 import { SpareObjects } from './spare-objects.js';
-import type { ManifestEntry } from '../common/types.js';
+import type { ManifestEntry, SegmentPage } from '../common/types.js';
 
 /** One process's observations of one partition's snapshots. Starts empty, and must be kept between collections. */
 export class CollectionMemory {
@@ -70,6 +77,7 @@ export class CollectionMemory {
   readonly chunks = new UselessSince();
   readonly named = new NamedChunks();
   readonly spares = new SpareObjects(this.named);
+  readonly window = new SegmentWindow();
 }
 
 export interface CollectionOptions extends ObjectOptions {
@@ -93,15 +101,19 @@ export interface CollectionReport {
   /** Segments count as chunks, here and below. */
   readonly deletedChunks: number;
   readonly deletedBytes: number;
-  /** The number of chunks that no manifest references, including the deleted ones. */
+  /** The number of chunks that the run found unreferenced, including the deleted ones. */
   readonly unreferencedChunks: number;
   /** Manifests that cannot be read. No chunk is deleted while there are any. */
   readonly unreadableManifests: readonly string[];
   /** Ids of the segments whose named object is damaged or could not be read. Their other objects stay. */
   readonly damagedSegments: readonly number[];
+  /** Whether other snapshots may have segments that the archived one has not. */
+  readonly keepsDeletedSegments: boolean;
 }
 
 const deletionObjects = 1000;
+/** If pages have made the cache larger than this many names, it does not outlast its run. */
+const cachedNamesMax = 50_000;
 
 export async function collectGarbage(
   archive: ArchivedObjects,
@@ -111,7 +123,7 @@ export async function collectGarbage(
   const graceMs = Math.max(options.graceMs, archive.tools.graceMs);
   const { isScanOnly = false } = options;
   const { clock } = archive.tools;
-  const run = new CollectionRun(archive, memory.named, options.signal);
+  const run = new CollectionRun(archive, memory, options.signal);
   /** Records an observation, and returns the names that may be deleted. */
   const observe = (since: UselessSince, useless: ReadonlySet<string>, beganMs: number): string[] => {
     since.observe(useless, { beganMs, endedMs: clock.monotonicMs(), gapMsMax: graceMs / 2 });
@@ -160,6 +172,13 @@ export async function collectGarbage(
       deleted.push(...spares);
     } else damagedSegments.push(id);
   }
+  const remaining = new Map([...useless].map((name) => [name, chunks.get(name) ?? 0]));
+  for (const name of deleted) remaining.delete(name);
+  const spread = memory.named.pagesOf(left[0] ?? '').map(({ firstId }) => firstId);
+  memory.window.close(remaining, spread, archive.tools.random);
+  for (const name of archive.doubted) if (!chunks.has(name)) archive.doubted.delete(name);
+  const keepsDeletedSegments = memory.named.hasSegmentsBeyond(options.archived ?? '');
+  if (memory.named.pagesRead.size > 0 && memory.named.chunks.size > cachedNamesMax) memory.named.clear();
   return {
     deletedManifests,
     deletedChunks: deleted.length,
@@ -167,6 +186,7 @@ export async function collectGarbage(
     unreferencedChunks: useless.size,
     unreadableManifests,
     damagedSegments,
+    keepsDeletedSegments,
   };
 }
 
@@ -177,25 +197,33 @@ class CollectionRun {
   readonly #archive: ArchivedObjects;
   readonly #options: ObjectOptions;
   readonly #named: NamedChunks;
+  readonly #window: SegmentWindow;
+  /** The flaws of manifests and pages, by name. */
   readonly #flawed = new Map<string, 'damaged' | 'unreadable'>();
   /** The names of the manifests that have a confirmation. */
   #confirmed: ReadonlySet<string> = new Set();
 
-  constructor(archive: ArchivedObjects, named: NamedChunks, signal: AbortSignal | undefined) {
+  constructor(archive: ArchivedObjects, { named, window }: CollectionMemory, signal: AbortSignal | undefined) {
     this.#archive = archive;
     this.#named = named;
+    this.#window = window;
     this.#options = signal === undefined ? {} : { signal };
   }
 
-  /** The stored size of each chunk and segment, by the names of `referencesOf`. */
+  /** The stored size of each chunk and of the window's segments, by the names of `referencesOf`. */
   async listChunks(): Promise<Map<string, number>> {
     const { prefixes } = this.#archive;
     const chunks = await this.#archive.sizesBelow(prefixes.chunks, this.#options);
-    for (const [name, bytes] of await this.#archive.sizesBelow(prefixes.segments, this.#options))
-      chunks.set(`${segmentsFolder}${name}`, bytes);
+    for (const [name, bytes] of await this.#window.open(this.#archive, this.#options)) chunks.set(name, bytes);
     // If a cached chunk is missing or has changed size, its manifest is now corrupt or deleted, so drop the cache.
-    if (!this.#named.areAllIn(chunks)) this.#named.clear();
+    if (this.#lacksAny(this.#named.chunks, chunks)) this.#named.clear();
     return chunks;
+  }
+
+  #lacksAny(references: Iterable<[string, number | undefined]>, there: ReadonlyMap<string, number>): boolean {
+    for (const [name, bytes] of references)
+      if (bytes !== undefined && there.get(name) !== bytes && this.#window.covers(name)) return true;
+    return false;
   }
 
   /**
@@ -206,7 +234,8 @@ class CollectionRun {
     const confirmedLsn = newestLsn(this.#confirmed);
     const missing = new Set<number | undefined>();
     for (const [name, bytes] of this.#named.chunks)
-      if (bytes === undefined || there.get(name) !== bytes) missing.add(segmentOf(name)?.id);
+      if (bytes === undefined || (there.get(name) !== bytes && this.#window.covers(name)))
+        missing.add(segmentOf(name)?.id);
     return [...there.keys()].filter((name) => {
       if (this.#named.chunks.has(name)) return false;
       if (!name.startsWith(segmentsFolder)) return hashOfChunkName(name) !== undefined;
@@ -221,6 +250,7 @@ class CollectionRun {
     for (const entry of await this.#archive.manifests(this.#options)) {
       const isKnown = this.#named.manifests.has(entry.name) || this.isUnreadable(entry.name);
       if (!isKnown && !(await this.#readOne(entry.name, chunks))) continue;
+      await this.#readPages(entry.name, chunks);
       const state = this.#flawed.has(entry.name) ? 'damaged' : 'whole';
       const createdUnixMs = this.#named.manifests.get(entry.name);
       found.push({ ...entry, createdUnixMs, state: this.#confirmed.has(entry.name) ? state : 'unconfirmed' });
@@ -259,8 +289,7 @@ class CollectionRun {
     try {
       const manifest = await this.#archive.read(name, this.#options);
       this.#named.add(name, manifest, this.#archive.tools.clock.monotonicMs());
-      if ([...referencesOf(manifest)].some(([object, bytes]) => bytes !== undefined && there.get(object) !== bytes))
-        this.#flawed.set(name, 'damaged');
+      if (this.#lacksAny(referencesOf(manifest), there)) this.#flawed.set(name, 'damaged');
       return true;
     } catch (error) {
       if (isLogboomError(error, 'SNAPSHOT_NOT_FOUND')) {
@@ -273,6 +302,25 @@ class CollectionRun {
       this.#flawed.set(name, 'unreadable');
       return true;
     }
+  }
+
+  /** Reads the pages that the window needs. The manifest takes on their flaws. */
+  async #readPages(manifest: string, there: ReadonlyMap<string, number>): Promise<void> {
+    for (const page of this.#named.pagesOf(manifest)) {
+      const isKnown = this.#named.pagesRead.has(page.name) || this.isUnreadable(page.name);
+      if (!isKnown && this.#window.touches(page)) await this.#readPage(page, there);
+      const flaw = this.#flawed.get(page.name);
+      if (flaw !== undefined && !this.isUnreadable(manifest)) this.#flawed.set(manifest, flaw);
+    }
+  }
+
+  async #readPage(page: SegmentPage, there: ReadonlyMap<string, number>): Promise<void> {
+    const segments = await this.#archive.readPage(page, this.#options).catch(unlessUnusable);
+    if (segments === undefined) return void this.#flawed.set(page.name, 'unreadable');
+    this.#named.addPage(page, segments);
+    if (!this.#lacksAny(referencesOf({ chunks: [], segments }), there)) return;
+    this.#flawed.set(page.name, 'damaged');
+    this.#archive.doubted.add(page.name);
   }
 
   async delete(objects: readonly string[]): Promise<void> {

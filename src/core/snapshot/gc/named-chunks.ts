@@ -1,4 +1,5 @@
-import type { Manifest } from '../common/types.js';
+import type { Manifest, ManifestSegment, SegmentPage } from '../common/types.js';
+import { contentHashOf, pagesOf } from '../format/manifest.js';
 import { parseSegmentObjectName } from '../format/names.js';
 
 export const segmentsFolder = 'segments/';
@@ -21,7 +22,10 @@ export function* referencesOf({
 export const segmentOf = (name: string): ReturnType<typeof parseSegmentObjectName> =>
   name.startsWith(segmentsFolder) ? parseSegmentObjectName(name.slice(segmentsFolder.length)) : undefined;
 
-/** The union of the chunks and segments that some manifests reference. Caching the manifests themselves would take gigabytes. */
+/**
+ * The union of the chunks and segments that some manifests and some of their pages reference. Caching the manifests themselves
+ * would take gigabytes.
+ */
 export class NamedChunks {
   /** Maps each manifest's name to the wall time of its creation. */
   readonly manifests = new Map<string, number>();
@@ -29,24 +33,47 @@ export class NamedChunks {
   readonly chunks = new Map<string, number | undefined>();
   /** Maps each manifest's name to its number of segments. */
   readonly #segmentCounts = new Map<string, number>();
+  /** The names of the pages whose segments are in `chunks`. */
+  readonly pagesRead = new Set<string>();
+  /** Maps each manifest's name to its pages. Manifests share the elements, which `#pagesByName` holds. */
+  readonly #pages = new Map<string, readonly SegmentPage[]>();
+  readonly #pagesByName = new Map<string, SegmentPage>();
   /** When the first of the manifests was read. */
   #sinceMs: number | undefined;
 
   add(name: string, manifest: Manifest, nowMs: number): void {
-    for (const [object, bytes] of referencesOf(manifest)) this.chunks.set(object, bytes ?? this.chunks.get(object));
+    this.#addReferences(manifest);
+    const pages = pagesOf(manifest.chunks).map((page) => this.#pagesByName.get(page.name) ?? page);
+    for (const page of pages) this.#pagesByName.set(page.name, page);
+    this.#pages.set(name, pages);
     this.manifests.set(name, manifest.createdUnixMs);
     this.#segmentCounts.set(name, manifest.segments.length);
     this.#sinceMs ??= nowMs;
   }
 
-  /** @param there the chunks in the repository, from name to stored size */
-  areAllIn(there: ReadonlyMap<string, number>): boolean {
-    for (const [name, bytes] of this.chunks) if (bytes !== undefined && there.get(name) !== bytes) return false;
-    return true;
+  addPage({ name }: SegmentPage, segments: readonly ManifestSegment[]): void {
+    this.#addReferences({ chunks: [], segments });
+    this.pagesRead.add(name);
   }
 
-  /** Returns whether other manifests reference a segment that this one does not; false if this one is not cached. */
+  #addReferences(owner: Pick<Manifest, 'chunks' | 'segments'>): void {
+    for (const [object, bytes] of referencesOf(owner)) this.chunks.set(object, bytes ?? this.chunks.get(object));
+  }
+
+  pagesOf(manifest: string): readonly SegmentPage[] {
+    return this.#pages.get(manifest) ?? [];
+  }
+
+  /**
+   * Returns whether other manifests may reference a segment that this one does not; false if this one is not cached. Pages are
+   * compared unread, so there any difference counts.
+   */
   hasSegmentsBeyond(manifest: string): boolean {
+    if (this.#pagesByName.size > 0 && this.#pages.has(manifest)) {
+      const own = new Set(this.pagesOf(manifest).map(contentHashOf));
+      const hasOtherPage = [...this.#pagesByName.values()].some((page) => !own.has(contentHashOf(page)));
+      return hasOtherPage || [...this.#segmentCounts.values()].some((count) => count > 0);
+    }
     let left = this.#segmentCounts.get(manifest) ?? Infinity;
     for (const name of this.chunks.keys()) if (name.startsWith(segmentsFolder)) left -= 1;
     return left < 0;
@@ -60,6 +87,9 @@ export class NamedChunks {
     this.manifests.clear();
     this.chunks.clear();
     this.#segmentCounts.clear();
+    this.pagesRead.clear();
+    this.#pages.clear();
+    this.#pagesByName.clear();
     this.#sinceMs = undefined;
   }
 }

@@ -24,6 +24,7 @@ import type { Lsn } from '../../../lib/base/ids.js';
 import type { ObjectOptions, UnfinishedUpload } from '../../object-store/types.js';
 import { onObject } from '../common/failures.js';
 import type { Manifest } from '../common/types.js';
+import { pagesOf } from '../format/manifest.js';
 import { hashOfChunkName, parseManifestName, parseSegmentObjectName } from '../format/names.js';
 import type { ArchivedObjects } from '../read/archived-objects.js';
 
@@ -89,14 +90,23 @@ export async function findGarbage(
   const options = signal === undefined ? {} : { signal };
   const chunks = new Set(inventory.chunks.filter((name) => hashOfChunkName(name) !== undefined));
   const segmentIds = new Set<number>();
-  const keep = (manifest: Manifest | undefined): void => {
+  const pagesRead = new Set<string>();
+  const keep = async (manifest: Manifest | undefined): Promise<void> => {
     for (const { name } of manifest?.chunks ?? []) chunks.delete(name);
     for (const { id } of manifest?.segments ?? []) segmentIds.add(id);
+    for (const page of pagesOf(manifest?.chunks ?? [])) {
+      if (pagesRead.has(page.name)) continue;
+      pagesRead.add(page.name);
+      const reading = archive.readPage(page, options);
+      // The proof needs every segment of A, so a damaged page of A fails the sweep.
+      const segments = await (manifest === archived ? reading : reading.catch(unlessGoneOrDamaged));
+      for (const { id } of segments ?? []) segmentIds.add(id);
+    }
   };
-  keep(archived);
+  await keep(archived);
   const manifests = await archive.manifests(options);
   for (const { name, lsn } of manifests)
-    if (lsn >= keptLsn) keep(await archive.read(name, options).catch(unlessGoneOrDamaged));
+    if (lsn >= keptLsn) await keep(await archive.read(name, options).catch(unlessGoneOrDamaged));
   const isOld = (name: string): boolean => (parseManifestName(name)?.lsn ?? Infinity) < keptLsn;
   const isRetired = (name: string): boolean => {
     const parsed = parseSegmentObjectName(name);

@@ -2,12 +2,12 @@ import { inSlices } from '../../../lib/async/steps.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId } from '../../../lib/base/ids.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
-import type { ObjectOptions } from '../../object-store/types.js';
+import type { ObjectEntry, ObjectOptions } from '../../object-store/types.js';
 import type { ChunkSource } from './chunk-source.js';
 import { confirmationBytesMax, confirmationOf, requireConfirmation } from '../format/confirmation.js';
 import { corrupt, needsRestore, onObject } from '../common/failures.js';
 import { listAll } from '../common/listing.js';
-import { manifestBytesMax, parseManifestInSteps } from '../format/manifest.js';
+import { manifestBytesMax, pagesOf, parseManifestInSteps } from '../format/manifest.js';
 import {
   manifestPrefix,
   parseManifestName,
@@ -17,7 +17,9 @@ import {
   type PartitionPrefixes,
 } from '../format/names.js';
 import type { SnapshotTools } from '../common/options.js';
-import type { Manifest, ManifestChunk, ManifestEntry, ManifestSegment } from '../common/types.js';
+import type { Manifest, ManifestChunk, ManifestEntry, ManifestSegment, SegmentPage } from '../common/types.js';
+import { pageIndexOf } from '../format/segment-page.js';
+import { fetchPage, listObjectsOf } from './segment-pages.js';
 
 /** An LSN normally has one manifest. It has more if a writer retried after a lost response. */
 const sameLsnMax = 8;
@@ -57,6 +59,11 @@ export class ArchivedObjects implements ChunkSource {
   /** The tools are public only for the other files of this package. */
   readonly tools: SnapshotTools;
   readonly prefixes: PartitionPrefixes;
+  /**
+   * The names of the chunks that this process has failed to read, and of the pages of which it has missed an object. No writer
+   * reuses them unchecked.
+   */
+  readonly doubted: Set<string> = new Set();
 
   constructor(tools: SnapshotTools, clusterId: string, partitionId: PartitionId) {
     this.tools = tools;
@@ -71,6 +78,29 @@ export class ArchivedObjects implements ChunkSource {
 
   getStored(chunk: ManifestChunk, signal: AbortSignal): Promise<Uint8Array> {
     return this.#getNamed(this.objectOf(chunk), chunk.storedBytes, signal);
+  }
+
+  /** Runs a check of a chunk, which becomes `doubted` if the check finds damage. */
+  async doubting<Value>({ name }: ManifestChunk, check: () => Promise<Value>): Promise<Value> {
+    try {
+      return await check();
+    } catch (error) {
+      if (isUnusable(error)) this.doubted.add(name);
+      throw error;
+    }
+  }
+
+  /** The second attempt rules out a transfer error. @throws LogboomError SNAPSHOT_CORRUPT if it is damaged or missing */
+  readPage(page: SegmentPage, options: ObjectOptions): Promise<ManifestSegment[]> {
+    const read = (): Promise<ManifestSegment[]> => fetchPage(this, page, options);
+    return this.doubting(page, async () => (await read().catch(unlessUnusable)) ?? read());
+  }
+
+  /** Reads at most one page. @throws LogboomError as `readPage` does */
+  async hasSegment({ chunks, segments }: Manifest, id: number, options: ObjectOptions): Promise<boolean> {
+    const pages = pagesOf(chunks);
+    const page = pages[pageIndexOf(pages, id)];
+    return (page === undefined ? segments : await this.readPage(page, options)).some((segment) => segment.id === id);
   }
 
   /** Reads a segment's file, checked against its hash. @throws LogboomError SNAPSHOT_CORRUPT if it is damaged or missing */
@@ -183,8 +213,8 @@ export class ArchivedObjects implements ChunkSource {
   }
 
   /**
-   * Whether a replica could install a snapshot of that LSN: a confirmed manifest exists, and its chunks and segments have
-   * the right sizes. The manifest alone is not enough: while a repository is being copied, a manifest may arrive before its
+   * Whether a replica could install a snapshot of that LSN: a confirmed manifest exists, and passes
+   * `requireObjects`. The manifest alone is not enough: while a repository is being copied, a manifest may arrive before its
    * chunks.
    */
   async hasSnapshotOf(lsn: Lsn, options: ObjectOptions = {}): Promise<boolean> {
@@ -272,6 +302,7 @@ export class ArchivedObjects implements ChunkSource {
 
   /**
    * Checks that each chunk and segment exists in the repository with the right size, unless it is marked as missing.
+   * Of a manifest with pages it checks only the audited segments, unless that was copied from another repository.
    *
    * @param owner the manifest that references them, for errors
    * @returns the full names of those that are in an archive class
@@ -279,25 +310,49 @@ export class ArchivedObjects implements ChunkSource {
    */
   async requireObjects(
     owner: string,
-    { chunks, segments }: Pick<Manifest, 'chunks' | 'segments'>,
+    { chunks, segments, paging, repositoryId }: Pick<Manifest, 'chunks' | 'segments' | 'paging' | 'repositoryId'>,
     options: ObjectOptions,
   ): Promise<string[]> {
-    const chunkSizes = new Map(chunks.map(({ name, storedBytes }) => [name, storedBytes]));
-    const ofChunks = await this.#requireBelow(this.prefixes.chunks, owner, chunkSizes, options);
-    if (segments.length === 0) return ofChunks;
-    const segmentSizes = new Map<string, number>();
-    for (const { name, fileBytes, place } of segments) if (place !== 'missing') segmentSizes.set(name, fileBytes);
-    return ofChunks.concat(await this.#requireBelow(this.prefixes.segments, owner, segmentSizes, options));
+    const { prefixes, tools } = this;
+    const requireAll = (prefix: string, sizes: Map<string, number>): Promise<string[]> =>
+      this.#requireAmong(listAll(tools.store, prefix, options), prefix, owner, sizes);
+    const found = [
+      await requireAll(prefixes.chunks, new Map(chunks.map(({ name, storedBytes }) => [name, storedBytes]))),
+    ];
+    if (segments.length > 0) found.push(await requireAll(prefixes.segments, sizesOf(segments)));
+    const isCopied = paging !== undefined && repositoryId !== tools.repositoryId;
+    for (const page of pagesOf(chunks))
+      if (isCopied || paging?.audited.includes(page.lastId)) found.push(await this.#audit(owner, page, options));
+    return found.flat();
   }
 
-  async #requireBelow(
+  /** Checks the manifest's doubted pages like audited ones. @throws LogboomError SNAPSHOT_CORRUPT */
+  async settleDoubts(owner: string, { chunks }: Manifest, options: ObjectOptions): Promise<void> {
+    for (const page of pagesOf(chunks)) if (this.doubted.has(page.name)) await this.#audit(owner, page, options);
+  }
+
+  async #audit(owner: string, page: SegmentPage, options: ObjectOptions): Promise<string[]> {
+    const { store } = this.tools;
+    const { segments: prefix } = this.prefixes;
+    const segments = await this.readPage(page, options);
+    const sizes = sizesOf(segments);
+    const names = [...sizes.keys()].map((name) => `${prefix}${name}`);
+    const described = await onObject(store, prefix, async () => store.describe?.(names, options));
+    // Only a listing tells a missing object from a file system that is away.
+    const entries = described?.length === names.length ? described : listObjectsOf(store, prefix, segments, options);
+    const inArchiveClass = await this.doubting(page, () => this.#requireAmong(entries, prefix, owner, sizes));
+    this.doubted.delete(page.name);
+    return inArchiveClass;
+  }
+
+  async #requireAmong(
+    entries: AsyncIterable<ObjectEntry> | Iterable<ObjectEntry>,
     prefix: string,
     owner: string,
     expected: Map<string, number>,
-    options: ObjectOptions,
   ): Promise<string[]> {
     const inArchiveClass: string[] = [];
-    for await (const { name, bytes, needsRestore: isInArchiveClass } of listAll(this.tools.store, prefix, options)) {
+    for await (const { name, bytes, needsRestore: isInArchiveClass } of entries) {
       const rest = name.slice(prefix.length);
       const storedBytes = expected.get(rest);
       if (storedBytes === undefined) continue;
@@ -308,4 +363,10 @@ export class ArchivedObjects implements ChunkSource {
     for (const name of expected.keys()) throw corrupt(`${prefix}${name}`, `is missing; ${owner} names it`);
     return inArchiveClass;
   }
+}
+
+function sizesOf(segments: readonly ManifestSegment[]): Map<string, number> {
+  const sizes = new Map<string, number>();
+  for (const { name, fileBytes, place } of segments) if (place !== 'missing') sizes.set(name, fileBytes);
+  return sizes;
 }

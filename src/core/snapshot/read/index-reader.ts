@@ -28,7 +28,11 @@ export async function readIndexEntries(
   return entries;
 }
 
-/** Reads only the chunk that may have the key. @throws LogboomError as {@link readIndexEntries} does */
+/**
+ * Returns the value of the first key from `key` on that begins with the same byte. It reads one chunk.
+ *
+ * @throws LogboomError as {@link readIndexEntries} does
+ */
 export async function readIndexValue(
   archive: ArchivedObjects,
   manifest: Pick<Manifest, 'chunks'>,
@@ -36,9 +40,11 @@ export async function readIndexValue(
   signal: AbortSignal,
 ): Promise<Uint8Array | undefined> {
   const hex = hexOf(key);
-  const chunks = indexChunksOf(manifest.chunks).filter((chunk) => chunk.firstKeyHex <= hex && hex <= chunk.lastKeyHex);
+  const chunks = indexChunksOf(manifest.chunks)
+    .filter((chunk) => hex <= chunk.lastKeyHex)
+    .slice(0, 1);
   const entries = await readIndexEntries(archive, { chunks }, { signal });
-  return entries.find((entry) => Buffer.compare(entry.key, key) === 0)?.value;
+  return entries.find((entry) => entry.key[0] === key[0] && Buffer.compare(entry.key, key) >= 0)?.value;
 }
 
 /** @throws LogboomError as {@link readIndexEntries} does */

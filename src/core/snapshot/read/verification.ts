@@ -9,14 +9,15 @@ import { createHash } from 'node:crypto';
 import { linkAbort } from '../../../lib/async/abort.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { ObjectOptions } from '../../object-store/types.js';
-import { isMisplaced, lostManifests, type ArchivedObjects } from './archived-objects.js';
+import { isMisplaced, lostManifests, unlessUnusable, type ArchivedObjects } from './archived-objects.js';
 import { Bandwidth } from '../common/bandwidth.js';
 import { chunkHeaderBytes } from '../format/chunk.js';
 import { indexEntriesOf, recordsEntriesOf } from '../format/chunk-check.js';
 import { fetchChunk } from './chunk-source.js';
 import { onObject } from '../common/failures.js';
 import { readAhead } from '../common/in-flight.js';
-import { indexChunksOf, snapshotBytes } from '../format/manifest.js';
+import { indexChunksOf, pagesOf, snapshotBytes } from '../format/manifest.js';
+import { decodePage } from '../format/segment-page.js';
 import { parseSegmentObjectName } from '../format/names.js';
 import type { Manifest, ManifestChunk, ManifestEntry, ManifestSegment, SnapshotProgress } from '../common/types.js';
 
@@ -86,6 +87,8 @@ class Verification {
   readonly #read = new Map<string, string>();
   /** Maps each segment object that was read to its problem; empty if it has none. */
   readonly #readSegments = new Map<string, string>();
+  /** The segments of each sound page. */
+  readonly #pages = new Map<string, readonly ManifestSegment[]>();
   #storedBytes = 0;
   #bytesDone = 0;
   #bytesTotal = 0;
@@ -116,7 +119,11 @@ class Verification {
     const chunks = await this.#archive.sizesBelow(prefixes.chunks, this.#reading);
     const segments = await this.#archive.sizesBelow(prefixes.segments, this.#reading);
     const found = await this.#findManifests();
-    this.#estimate(found.flatMap(({ manifest }) => (manifest === undefined ? [] : [manifest])));
+    const manifests = found.flatMap(({ manifest }) => manifest ?? []);
+    for (const page of manifests.flatMap((manifest) => pagesOf(manifest.chunks)))
+      if (!this.#read.has(page.name)) await this.#contentOf(page);
+    const lists = [...manifests.map((manifest) => manifest.segments), ...this.#pages.values()];
+    this.#estimate(manifests, lists);
     const snapshots: VerifiedSnapshot[] = [];
     for (const one of found) {
       if (one.manifest !== undefined) {
@@ -129,7 +136,7 @@ class Verification {
       snapshots.push({ name, lsn, term, isConfirmed, createdUnixMs: manifest?.createdUnixMs, bytes, problems });
     }
     const named = new Set(found.flatMap(({ manifest }) => manifest?.chunks.map(({ name }) => name) ?? []));
-    const remote = new Set(found.flatMap(({ manifest }) => remoteObjectsOf(this.#archive, manifest)));
+    const remote = new Set(lists.flatMap((list) => remoteObjectsOf(this.#archive, list)));
     if (this.#damaged.size > 0)
       for (const object of await remoteObjectsNow(this.#archive, this.#reading)) remote.add(object);
     return {
@@ -188,14 +195,12 @@ class Verification {
     }
   }
 
-  #estimate(manifests: readonly Manifest[]): void {
+  #estimate(manifests: readonly Manifest[], lists: readonly (readonly ManifestSegment[])[]): void {
     const shared = new Map<string, number>();
-    for (const { chunks, segments } of manifests) {
-      for (const { name, fileBytes } of segments) shared.set(name, fileBytes);
-      for (const { kind, name, bytes } of chunks) {
-        if (kind === 'index') this.#bytesTotal += bytes;
-        else shared.set(name, bytes);
-      }
+    for (const segments of lists) for (const { name, fileBytes } of segments) shared.set(name, fileBytes);
+    for (const chunk of manifests.flatMap(({ chunks }) => chunks)) {
+      if (isInDigest(chunk)) this.#bytesTotal += chunk.bytes;
+      else if (chunk.kind !== 'segments') shared.set(chunk.name, chunk.bytes);
     }
     for (const bytes of shared.values()) this.#bytesTotal += bytes;
     this.#progress(0);
@@ -203,7 +208,7 @@ class Verification {
 
   async #verify(manifest: Manifest, problems: string[]): Promise<void> {
     const digest = createHash('sha256');
-    const toRead = manifest.chunks.filter(({ kind, name }) => kind === 'index' || !this.#read.has(name));
+    const toRead = manifest.chunks.filter((chunk) => isInDigest(chunk) || !this.#read.has(chunk.name));
     const contents = readAhead(
       toRead,
       ({ bytes }) => bytes,
@@ -213,7 +218,7 @@ class Verification {
     );
     for await (const { item, result } of contents) {
       this.#abort.signal.throwIfAborted();
-      if (item.kind === 'index' && result !== undefined) digest.update(result.subarray(chunkHeaderBytes));
+      if (isInDigest(item) && result !== undefined) digest.update(result.subarray(chunkHeaderBytes));
       this.#progress(item.bytes);
     }
     const own = manifest.chunks.flatMap(({ name }) => this.#read.get(name) || []);
@@ -223,7 +228,8 @@ class Verification {
     problems.push(`the digest of its index is not ${manifest.digest}, as its manifest says`);
   }
 
-  async #verifySegments({ segments }: Manifest, problems: string[]): Promise<void> {
+  async #verifySegments(manifest: Manifest, problems: string[]): Promise<void> {
+    const segments = manifest.segments.concat(manifest.chunks.flatMap(({ name }) => this.#pages.get(name) ?? []));
     const checked = readAhead(
       segments.filter(({ name }) => !this.#readSegments.has(name)),
       ({ fileBytes }) => fileBytes,
@@ -256,7 +262,8 @@ class Verification {
     const content = await this.#attempt(problems, object, async () => {
       const bytes = await fetchChunk(this.#archive, chunk, this.#bandwidth, this.#abort.signal);
       if (chunk.kind === 'index') indexEntriesOf(object, chunk, bytes);
-      else recordsEntriesOf(object, chunk, bytes);
+      else if (chunk.kind === 'records') recordsEntriesOf(object, chunk, bytes);
+      else this.#pages.set(chunk.name, decodePage(object, chunk, bytes));
       return bytes;
     });
     if (!this.#read.has(chunk.name)) this.#storedBytes += chunk.storedBytes;
@@ -277,6 +284,8 @@ class Verification {
     this.#options.onProgress?.({ bytesDone: this.#bytesDone, bytesTotal: this.#bytesTotal });
   }
 }
+
+const isInDigest = (chunk: ManifestChunk): boolean => chunk.kind === 'index' && chunk.descriptors === undefined;
 
 const isDamage = (error: unknown): error is LogboomError =>
   isLogboomError(error, 'SNAPSHOT_CORRUPT') || isLogboomError(error, 'SNAPSHOT_NOT_FOUND');
@@ -307,18 +316,25 @@ export async function removeDamaged(
   return removed;
 }
 
-const remoteObjectsOf = ({ prefixes }: ArchivedObjects, manifest: Manifest | undefined): string[] =>
-  manifest?.segments.flatMap(({ name, place }) => (place === undefined ? [] : `${prefixes.segments}${name}`)) ?? [];
+const remoteObjectsOf = ({ prefixes }: ArchivedObjects, segments: readonly ManifestSegment[] | undefined): string[] =>
+  segments?.flatMap(({ name, place }) => (place === undefined ? [] : `${prefixes.segments}${name}`)) ?? [];
 
 /** A segment may have left the disks during the scan. */
 async function remoteObjectsNow(archive: ArchivedObjects, options: ObjectOptions): Promise<Set<string>> {
   const remote = new Set<string>();
+  const pages = new Set<string>();
   for (const { name } of await archive.manifests(options)) {
     const manifest = await archive.read(name, options).catch((error: unknown) => {
       if (isDamage(error) || isLogboomError(error, 'SNAPSHOT_VERSION_UNSUPPORTED')) return undefined;
       throw error;
     });
-    for (const object of remoteObjectsOf(archive, manifest)) remote.add(object);
+    for (const object of remoteObjectsOf(archive, manifest?.segments)) remote.add(object);
+    for (const page of pagesOf(manifest?.chunks ?? [])) {
+      if (pages.has(page.name)) continue;
+      pages.add(page.name);
+      const segments = await archive.readPage(page, options).catch(unlessUnusable);
+      for (const object of remoteObjectsOf(archive, segments)) remote.add(object);
+    }
   }
   return remote;
 }

@@ -7,6 +7,7 @@ import { readAhead } from '../common/in-flight.js';
 import type { Manifest, ManifestSegment, SnapshotProgress } from '../common/types.js';
 import { fileBytesOf } from '../format/manifest.js';
 import { unlessUnusable, type ArchivedObjects } from '../read/archived-objects.js';
+import { readAllSegments } from '../read/segment-pages.js';
 import { storeSegment } from '../write/segment-objects.js';
 
 export interface RemoteCopyParts {
@@ -30,11 +31,11 @@ export interface RemoteCopyParts {
  * @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED, SNAPSHOT_CORRUPT
  */
 export async function copyRemoteSegments(parts: RemoteCopyParts): Promise<ManifestSegment[]> {
-  const { manifest, target, start, onProgress } = parts;
-  const remote = manifest.segments.filter(({ place }) => place !== undefined);
+  const { source, manifest, target, start, signal, onProgress } = parts;
+  const remote = (await readAllSegments(source, manifest, { signal })).filter(({ place }) => place !== undefined);
   const first = Math.floor(start * remote.length);
   const abort = new AbortController();
-  const unlink = linkAbort(abort, parts.signal);
+  const unlink = linkAbort(abort, signal);
   const copies = readAhead(
     [...remote.slice(first), ...remote.slice(0, first)],
     ({ fileBytes }) => fileBytes,

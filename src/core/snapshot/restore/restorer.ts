@@ -18,19 +18,22 @@ import {
   type StateStoreSizes,
 } from '../../state-store/index.js';
 import { Bandwidth } from '../common/bandwidth.js';
-import { chunkIndexEntryBytes, writeIndexEntry } from '../format/chunk.js';
+import { ChunkBuilder, chunkIndexEntryBytes, writeIndexEntry } from '../format/chunk.js';
 import { hexOf, indexEntriesOf, recordsEntriesOf } from '../format/chunk-check.js';
 import { fetchChunk, type ChunkSource } from '../read/chunk-source.js';
+import { readAllSegments } from '../read/segment-pages.js';
 import { corrupt } from '../common/failures.js';
 import { readAhead } from '../common/in-flight.js';
 import { isOfMachine } from '../common/liveness.js';
 import {
+  contentHashOf,
+  descriptorChunksOf,
   fileBytesOf,
   indexChunksOf,
-  localSegmentsOf,
+  isLocal,
+  localSnapshotBytes,
   manifestChecksum,
   recordsChunksOf,
-  snapshotBytes,
 } from '../format/manifest.js';
 import { segmentPrefix } from '../format/names.js';
 import {
@@ -40,7 +43,7 @@ import {
   type RestoreProgress,
   writeProgress,
 } from './restore-progress.js';
-import { indexPages } from '../common/state-pages.js';
+import { behind, indexPages } from '../common/state-pages.js';
 import type {
   IndexChunk,
   Manifest,
@@ -96,7 +99,7 @@ export interface RestoreSnapshotParts {
  * - The number of imported values equals the number of index entries that point to one. Each entry names an LSN, no two
  *   entries name the same, and no LSN is imported twice. Equal counts therefore mean that no value is missing.
  *
- * Memory use is bounded by the chunks in flight, whatever the size of the partition.
+ * Memory use is bounded by the chunks in flight and the names of the segments.
  *
  * @throws LogboomError SNAPSHOT_CORRUPT if a chunk is corrupt or missing, or the snapshot is inconsistent: use an older
  * one. DATA_CORRUPT if the imported data was corrupted on disk. Both remove the directory. DISK_FULL if there is not
@@ -109,7 +112,8 @@ export async function restoreSnapshot(parts: RestoreSnapshotParts): Promise<void
   const abort = new AbortController();
   const unlink = linkAbort(abort, signal);
   try {
-    await new Restore(parts, abort).run();
+    const segments = await readAllSegments(parts.source, parts.manifest, { signal: abort.signal });
+    await new Restore(parts, segments, abort).run();
   } catch (error) {
     signal?.throwIfAborted();
     throw error;
@@ -124,6 +128,7 @@ const putBytes = 4 << 20;
 class Restore {
   readonly #parts: RestoreSnapshotParts;
   readonly #abort: AbortController;
+  readonly #segments: readonly ManifestSegment[];
   readonly #sizes: StateStoreSizes;
   readonly #indexChunks: readonly IndexChunk[];
   readonly #recordsChunks: readonly RecordsChunk[];
@@ -135,7 +140,7 @@ class Restore {
   #bytesSinceCheckpoint = 0;
   #progress: RestoreProgress;
 
-  constructor(parts: RestoreSnapshotParts, abort: AbortController) {
+  constructor(parts: RestoreSnapshotParts, segments: readonly ManifestSegment[], abort: AbortController) {
     const { source, manifest } = parts;
     assert(
       manifest.clusterId === source.clusterId && manifest.partitionId === source.partitionId,
@@ -143,12 +148,13 @@ class Restore {
     );
     this.#parts = parts;
     this.#abort = abort;
+    this.#segments = segments;
     this.#sizes = parts.sizes ?? defaultStateStoreSizes;
     this.#indexChunks = indexChunksOf(manifest.chunks);
     this.#recordsChunks = recordsChunksOf(manifest.chunks);
     this.#bandwidth = new Bandwidth(source.tools.clock, parts.bytesPerSecondMax);
     this.#object = `the manifest of LSN ${manifest.lsn} and term ${manifest.term}`;
-    this.#bytesTotal = snapshotBytes({ ...manifest, segments: localSegmentsOf(manifest) });
+    this.#bytesTotal = localSnapshotBytes(manifest);
     this.#progress = {
       manifestSha256: manifestChecksum(manifest),
       lsn: manifest.lsn,
@@ -160,9 +166,9 @@ class Restore {
   }
 
   async run(): Promise<void> {
-    const { manifest, space, isNewReplica } = this.#parts;
+    const { space, isNewReplica } = this.#parts;
     const isResumed = await this.#prepareDirectory();
-    const local = localSegmentsOf(manifest);
+    const local = this.#segments.filter(isLocal);
     const missing = local.filter((segment) => this.#parts.segments?.has(segment) !== true);
     this.#bytesDone += fileBytesOf(local) - fileBytesOf(missing);
     // A resumed restore has respected its floor when it began. If others have used that space since, only finishing
@@ -239,9 +245,8 @@ class Restore {
 
   /** The restore needs space for the remaining content, a second copy of the index for compaction, and the write buffers. */
   get #neededBytes(): number {
-    const { manifest } = this.#parts;
     const indexBytes = this.#indexChunks.reduce((sum, { bytes }) => sum + bytes, 0);
-    const chunkBytes = this.#bytesTotal - fileBytesOf(localSegmentsOf(manifest));
+    const chunkBytes = this.#bytesTotal - fileBytesOf(this.#segments.filter(isLocal));
     const buffers = this.#sizes.records.writeBufferBytes + this.#sizes.index.writeBufferBytes;
     return this.#bytesTotal - this.#bytesDone + indexBytes + Math.min(2 * buffers, 2 * chunkBytes);
   }
@@ -283,11 +288,12 @@ class Restore {
   async #verifyIndex(target: StateImport): Promise<{ view: LogicalView; pointers: number }> {
     const view = await this.#parts.logicalView(target);
     const digest = createHash('sha256');
-    const unnamed = new Set(this.#parts.manifest.segments.map(segmentPrefix));
+    const unnamed = new Set(this.#segments.map(segmentPrefix));
+    const isVerified = await this.#verifyDescriptors(target);
     let pointers = 0;
     for await (const page of indexPages(target)) {
       this.#abort.signal.throwIfAborted();
-      digest.update(encodePage(page));
+      digest.update(encodePage(page.filter(({ key }) => !isVerified(key))));
       for (const { key, value } of page) {
         if (!isOfMachine(key)) continue;
         if (!view.isLive(key, value))
@@ -306,6 +312,23 @@ class Restore {
     const { manifest } = this.#parts;
     if (found === manifest.digest) return { view, pointers };
     throw corrupt(this.#object, `is inconsistent: its digest is ${manifest.digest}, its entries give ${found}`);
+  }
+
+  /** Compares the stored entries that the digest leaves out with their chunks' hashes. Returns a test for their keys. */
+  async #verifyDescriptors(target: StateImport): Promise<(key: Uint8Array) => boolean> {
+    const chunks = descriptorChunksOf(this.#indexChunks);
+    const start = Buffer.from(chunks[0]?.firstKeyHex ?? '', 'hex');
+    let end: Uint8Array = start;
+    for (const chunk of chunks) {
+      this.#abort.signal.throwIfAborted();
+      const range = { from: end, to: behind(Buffer.from(chunk.lastKeyHex, 'hex')) };
+      const builder = new ChunkBuilder('index', chunk.bytes);
+      for await (const page of indexPages(target, range)) for (const entry of page) builder.addIndex(entry);
+      if ((await this.#parts.source.tools.sha256(builder.seal())) !== contentHashOf(chunk))
+        throw corrupt(this.#object, `is inconsistent: the stored entries of chunk ${chunk.name} have another hash`);
+      end = range.to;
+    }
+    return (key) => chunks.length > 0 && Buffer.compare(key, start) >= 0 && Buffer.compare(key, end) < 0;
   }
 
   async #importRecords(target: StateImport, view: LogicalView): Promise<void> {

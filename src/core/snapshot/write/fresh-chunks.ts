@@ -14,6 +14,8 @@ export interface FreshChunk {
 export class FreshChunks {
   /** The names of segments' objects that this process has read back, and that no confirmed snapshot names yet. They do not expire. */
   readonly segments = new Set<string>();
+  /** The manifest that the last attempt has written, unless that attempt failed. */
+  lastManifest: string | undefined;
   readonly #clock: Clock;
   readonly #ageMsMax: number;
   readonly #chunks = new Map<string, FreshChunk>();

@@ -11,6 +11,7 @@ import { isLiveEntry, isLiveRecord } from '../common/liveness.js';
 import { contentHashOf, encodeManifest, manifestChecksum } from '../format/manifest.js';
 import { MeasuringStore } from './measuring-store.js';
 import { defaultSnapshotSizes } from '../common/options.js';
+import { behind } from '../common/state-pages.js';
 import type {
   IndexChunk,
   Manifest,
@@ -100,7 +101,7 @@ export class PinnedSnapshot {
    */
   async chunk(name: string): Promise<Uint8Array> {
     const chunk = this.#chunks.get(name);
-    if (chunk === undefined) {
+    if (chunk === undefined || chunk.kind === 'segments') {
       throw new LogboomError('SNAPSHOT_NOT_FOUND', `the snapshot of LSN ${this.manifest.lsn} has no chunk '${name}'`, {
         facts: { lsn: this.manifest.lsn, chunk: name },
       });
@@ -148,11 +149,4 @@ export class PinnedSnapshot {
       from = asLsn(last.lsn + 1);
     }
   }
-}
-
-/** The smallest key greater than `key`. */
-function behind(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
 }

@@ -5,8 +5,10 @@ import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { NamedSegment } from '../../../lib/base/state-machine.js';
 import { corrupt, onObject } from '../common/failures.js';
 import type { Manifest, ManifestSegment } from '../common/types.js';
+import { pagesOf } from '../format/manifest.js';
 import { newestLsn, parseSegmentObjectName, segmentPrefix } from '../format/names.js';
-import { isUnusable, type ArchivedObjects } from '../read/archived-objects.js';
+import { isUnusable, unlessUnusable, type ArchivedObjects } from '../read/archived-objects.js';
+import { listObjectsOf } from '../read/segment-pages.js';
 
 /** The maximum number of confirmed manifests that are tried until one can be read. */
 const manifestsMax = 8;
@@ -52,9 +54,10 @@ interface FoundObject {
   readonly wasHere: boolean;
 }
 
+export type FindObject = (segment: SegmentRef) => FoundObject;
+
 /**
- * Returns a function that looks up a segment's object. Preparing it takes a few requests, however many segments there
- * are.
+ * Returns a function that looks up a segment's object. It reads all pages, and lists all objects.
  *
  * @param earlier a manifest that the caller has read already
  * @param checked the objects that this process has read back. Those that have since been confirmed or deleted are
@@ -65,7 +68,7 @@ export async function findObjects(
   earlier: { readonly name: string; readonly manifest: Manifest } | undefined,
   checked: Set<string>,
   signal: AbortSignal,
-): Promise<(segment: SegmentRef) => FoundObject> {
+): Promise<FindObject> {
   const confirmed = await archive.confirmations({ signal });
   // A single listing may omit an object.
   const confirmedLsn = Math.max(newestLsn(confirmed), earlier?.manifest.lsn ?? 0);
@@ -86,7 +89,48 @@ export async function findObjects(
     clock,
     forEachInSteps(newest?.segments ?? [], (segment) => named.set(segmentPrefix(segment), segment)),
   );
+  // The segments of a damaged page are stored again, like those of a damaged manifest.
+  for (const page of pagesOf(newest?.chunks ?? [])) {
+    for (const segment of (await archive.readPage(page, { signal }).catch(unlessUnusable)) ?? [])
+      named.set(segmentPrefix(segment), segment);
+  }
   const sizes = await archive.sizesBelow(archive.prefixes.segments, { signal });
+  const isOwnRepository = newest?.repositoryId !== undefined && newest.repositoryId === archive.tools.repositoryId;
+  return finderOf(archive, { named, sizes, confirmedLsn, isOwnRepository }, checked);
+}
+
+/**
+ * Like `findObjects`, for segments that the base lacks.
+ *
+ * @param sought those of which an interrupted attempt may have left an object
+ */
+export async function findNewObjects(
+  archive: ArchivedObjects,
+  { base, sought }: { readonly base: Manifest; readonly sought: readonly SegmentRef[] },
+  checked: Set<string>,
+  signal: AbortSignal,
+): Promise<FindObject> {
+  const { segments: prefix } = archive.prefixes;
+  const confirmed = sought.length === 0 ? [] : await archive.confirmations({ signal });
+  const sizes = new Map<string, number>();
+  for await (const { name, bytes } of listObjectsOf(archive.tools.store, prefix, sought, { signal }))
+    sizes.set(name.slice(prefix.length), bytes);
+  const confirmedLsn = Math.max(newestLsn(confirmed), base.lsn);
+  return finderOf(archive, { named: new Map(), sizes, confirmedLsn, isOwnRepository: true }, checked);
+}
+
+interface Survey {
+  /** The objects of the newest snapshot, by `segmentPrefix`. */
+  readonly named: ReadonlyMap<string, ManifestSegment>;
+  /** The listed objects, by name. */
+  readonly sizes: ReadonlyMap<string, number>;
+  readonly confirmedLsn: number;
+  readonly isOwnRepository: boolean;
+}
+
+async function finderOf(archive: ArchivedObjects, survey: Survey, checked: Set<string>): Promise<FindObject> {
+  const { named, sizes, confirmedLsn, isOwnRepository } = survey;
+  const { clock } = archive.tools;
   const pending = new Map<string, string>();
   const copied = new Set<number>();
   const sort = (name: string): void => {
@@ -98,7 +142,6 @@ export async function findObjects(
   await inSlices(clock, forEachInSteps(sizes.keys(), sort));
   const usable = new Set(pending.values());
   for (const name of checked) if (!usable.has(name)) checked.delete(name);
-  const isOwnRepository = newest?.repositoryId !== undefined && newest.repositoryId === archive.tools.repositoryId;
   return (segment) => {
     const [old, left] = [named.get(segmentPrefix(segment)), pending.get(segmentPrefix(segment))];
     const name = old?.name ?? left;
@@ -133,7 +176,7 @@ function mayBeEvicted(sealed: NamedSegment, found: FoundObject, sources: Segment
 export function reportAbsent(
   error: unknown,
   all: readonly NamedSegment[],
-  find: (segment: SegmentRef) => FoundObject,
+  find: FindObject,
   sources: SegmentSources,
 ): void {
   if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE') || !('repository' in error.facts)) return;

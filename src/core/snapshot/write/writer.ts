@@ -6,7 +6,7 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
-import type { IndexEntry, LogicalView, NamedSegment } from '../../../lib/base/state-machine.js';
+import type { IndexEntry, LogicalView, NamedSegment, SealedSummary } from '../../../lib/base/state-machine.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import { equalStateHashes, type StateSnapshot } from '../../state-store/index.js';
 import { isUnusable, type ArchivedObjects } from '../read/archived-objects.js';
@@ -22,20 +22,29 @@ import {
   contentHashOf,
   encodeManifestInSteps,
   fileBytesOf,
+  pagesOf,
   recordsChunksOf,
   snapshotBytes,
 } from '../format/manifest.js';
 import { chunkName, manifestName, segmentObjectName } from '../format/names.js';
 import { StepThrottle } from './step-throttle.js';
 import { RecordsPlan, type RecordsStep } from './records-plan.js';
-import { findObjects, isEvicted, keepSegment, reportAbsent, type SegmentSources } from './segment-objects.js';
+import { PagedSegments } from './paged-segments.js';
+import {
+  findNewObjects,
+  findObjects,
+  isEvicted,
+  keepSegment,
+  reportAbsent,
+  type FindObject,
+  type SegmentSources,
+} from './segment-objects.js';
 import { indexPages } from '../common/state-pages.js';
 import type {
-  IndexChunk,
+  ChunkRange,
   Manifest,
   ManifestChunk,
   ManifestSegment,
-  RecordsChunk,
   SnapshotFacts,
   SnapshotProgress,
   WrittenSnapshot,
@@ -58,15 +67,15 @@ export interface WriteSnapshotParts extends ObjectOptions, SegmentSources {
   readonly mayReuse?: (manifestName: string) => boolean;
   /** No chunk is reused that holds a batch which has since been deleted or sealed. Default: false. */
   readonly isOnlyLive?: boolean;
+  /** The segments of `state`. Without this the snapshot has no pages, which releases up to 0.3.0 cannot read. */
+  readonly sealed?: SealedSummary | undefined;
 }
 
 const pageEntries = 1000;
 const pageBytes = 1 << 20;
 /** The maximum number of earlier manifests tried as the base for chunk reuse. */
 const previousMax = 8;
-/** A chunk's kind and its range of keys or LSNs. */
-type Range =
-  Pick<RecordsChunk, 'kind' | 'firstLsn' | 'lastLsn'> | Pick<IndexChunk, 'kind' | 'firstKeyHex' | 'lastKeyHex'>;
+type Hash = ReturnType<typeof createHash>;
 
 /**
  * Writes one snapshot. It holds in memory the chunks in flight, one page of the store, and two manifests' chunk lists.
@@ -89,8 +98,13 @@ export class SnapshotWriter {
   /** The chunks are in manifest order. Each slot is filled when its upload ends. */
   readonly #chunks: (ManifestChunk | undefined)[] = [];
   #earlierSnapshot: { readonly name: string; readonly manifest: Manifest } | undefined;
-  /** The segments that the index references. */
-  readonly #sealed: NamedSegment[] = [];
+  /** The earlier snapshot, if this one looks only at the segments that have changed since. */
+  #base: Manifest | undefined;
+  #paged: PagedSegments | undefined;
+  /** The segments that the index references, apart from those of the base. */
+  #sealed: NamedSegment[] = [];
+  /** The manifest of this process's previous attempt. */
+  readonly #lastManifest: string | undefined;
   #uploadedBytes = 0;
   #reusedBytes = 0;
   #bytesDone = 0;
@@ -101,6 +115,8 @@ export class SnapshotWriter {
     this.#archive = archive;
     this.#parts = parts;
     this.#fresh = fresh;
+    this.#lastManifest = fresh.lastManifest;
+    fresh.lastManifest = undefined;
     this.#bandwidth = new Bandwidth(clock, parts.bytesPerSecondMax);
     this.#tasks = new TasksInFlight(sizes, (error) => this.#abort.abort(error));
     this.#deadlineMs = clock.monotonicMs() + graceMs / 2;
@@ -113,6 +129,10 @@ export class SnapshotWriter {
       state.appliedLsn === facts.lsn && equalStateHashes(state.stateHash, facts.stateHash),
       () => `a snapshot of LSN ${facts.lsn} is written from a state of LSN ${state.appliedLsn}, or another hash`,
     );
+  }
+
+  get followsChanges(): boolean {
+    return this.#base !== undefined;
   }
 
   async write(): Promise<WrittenSnapshot> {
@@ -136,6 +156,7 @@ export class SnapshotWriter {
     const { sizes } = this.#archive.tools;
     this.#fresh.beginAttempt(facts.term);
     const usable = await this.#findEarlier();
+    await this.#preparePages(usable);
     const plan = new RecordsPlan(recordsChunksOf(usable), facts.lsn, sizes.recordsChunkBytes);
     const digest = await this.#writeIndex(plan);
     const steps = plan.steps(this.#parts.isOnlyLive);
@@ -147,7 +168,41 @@ export class SnapshotWriter {
       else await this.#writeRecords(step);
     }
     await this.#tasks.finish();
+    // Only now is it known which segments are missing.
+    await this.#paged?.writePages(segments);
+    await this.#tasks.finish();
     return this.#writeManifest(digest, segments);
+  }
+
+  async #preparePages(usable: readonly ManifestChunk[]): Promise<void> {
+    const { state, view, sealed: summary } = this.#parts;
+    const archive = this.#archive;
+    const { signal } = this.#abort;
+    if (view.descriptors === undefined || summary === undefined || summary.count <= archive.tools.sizes.pageSegments)
+      return;
+    const earlier = this.#earlierSnapshot;
+    if (earlier?.manifest.chunks.length === usable.length && this.#canFollow(earlier.manifest, summary)) {
+      this.#base = earlier.manifest;
+      await archive.settleDoubts(`${archive.prefixes.manifests}${earlier.name}`, earlier.manifest, { signal });
+    }
+    this.#paged = new PagedSegments({
+      archive,
+      state,
+      view,
+      keys: view.descriptors,
+      summary,
+      base: this.#base,
+      signal,
+      keep: (chunk) => this.#reuse(this.#chunks.push(undefined) - 1, chunk),
+      store: (builder, range) => this.#finishChunk(builder, range),
+    });
+    this.#sealed = this.#paged.added;
+  }
+
+  /** A snapshot that was copied from another repository may have come without some of its segments. */
+  #canFollow({ lsn, paging, repositoryId }: Manifest, { sinceLsn, written }: SealedSummary): boolean {
+    if (repositoryId !== this.#archive.tools.repositoryId) return false;
+    return paging?.isSettled === true && lsn === sinceLsn && written !== undefined;
   }
 
   /**
@@ -200,10 +255,22 @@ export class SnapshotWriter {
 
   /** Writes the index chunks and returns their digest. Also counts the live values for `plan`. */
   async #writeIndex(plan: RecordsPlan): Promise<string> {
+    const digest = createHash('sha256');
+    const paged = this.#paged;
+    if (paged === undefined) {
+      await this.#writeEntries({}, plan, digest);
+    } else {
+      await this.#writeEntries({ to: paged.keys.from }, plan, digest);
+      await paged.writeDescriptors();
+      await this.#writeEntries({ from: paged.keys.to }, plan, digest);
+    }
+    return digest.digest('hex');
+  }
+
+  async #writeEntries(range: { from?: Uint8Array; to?: Uint8Array }, plan: RecordsPlan, digest: Hash): Promise<void> {
     const { state, view, facts } = this.#parts;
     const { crc32, sizes } = this.#archive.tools;
     const cuts = new KeyCuts(crc32, sizes.indexChunkBytes);
-    const digest = createHash('sha256');
     let builder = new ChunkBuilder('index');
     let firstKeyHex = '';
     let lastKeyHex = '';
@@ -212,7 +279,7 @@ export class SnapshotWriter {
       builder = new ChunkBuilder('index');
     };
     const isLive = (entry: IndexEntry): boolean => isLiveEntry(view, entry);
-    for await (const page of indexPages(state)) {
+    for await (const page of indexPages(state, { to: view.endKey, ...range })) {
       this.#abort.signal.throwIfAborted();
       for (const entry of page) {
         if (!isLive(entry)) continue;
@@ -234,7 +301,6 @@ export class SnapshotWriter {
       await this.#throttle.pause(this.#abort.signal);
     }
     await end();
-    return digest.digest('hex');
   }
 
   /** Resolves when the last upload has begun. An upload may still mark its element of the returned array as missing. */
@@ -242,7 +308,7 @@ export class SnapshotWriter {
     if (this.#sealed.length === 0) return [];
     const { facts, loadSegment, remoteLsn = 0 } = this.#parts;
     const { signal } = this.#abort;
-    const find = await findObjects(this.#archive, this.#earlierSnapshot, this.#fresh.segments, signal);
+    const find = await this.#findObjects();
     const segments: ManifestSegment[] = [];
     for (const [at, sealed] of this.#sealed.sort((one, other) => one.id - other.id).entries()) {
       const { id, sha256, fileBytes, tieredLsn = Infinity } = sealed;
@@ -278,6 +344,14 @@ export class SnapshotWriter {
       });
     }
     return segments;
+  }
+
+  #findObjects(): Promise<FindObject> {
+    const [base, { signal }] = [this.#base, this.#abort];
+    if (base === undefined) return findObjects(this.#archive, this.#earlierSnapshot, this.#fresh.segments, signal);
+    const isFirstAttempt = this.#lastManifest === this.#earlierSnapshot?.name && base.term === this.#parts.facts.term;
+    const sought = isFirstAttempt ? [] : this.#sealed;
+    return findNewObjects(this.#archive, { base, sought }, this.#fresh.segments, signal);
   }
 
   #noteKept(segment: ManifestSegment, how: 'found' | 'uploaded'): void {
@@ -326,7 +400,7 @@ export class SnapshotWriter {
     );
   }
 
-  async #finishChunk(builder: ChunkBuilder, range: Range, digest?: ReturnType<typeof createHash>): Promise<void> {
+  async #finishChunk(builder: ChunkBuilder, range: ChunkRange, digest?: Hash): Promise<void> {
     const { entries } = builder;
     const content = builder.seal();
     digest?.update(content.subarray(chunkHeaderBytes));
@@ -342,18 +416,18 @@ export class SnapshotWriter {
     await this.#throttle.pause(this.#abort.signal);
   }
 
-  async #store(at: number, content: Uint8Array, entries: number, range: Range): Promise<void> {
+  async #store(at: number, content: Uint8Array, entries: number, range: ChunkRange): Promise<void> {
     const sha256 = await this.#archive.tools.sha256(content);
     this.#abort.signal.throwIfAborted();
     const known = this.#known(sha256, range);
     if (known === undefined) await this.#upload(at, content, sha256, entries, range);
-    else this.#reuse(at, known);
+    else this.#reuse(at, { ...range, name: known.name, bytes: known.bytes, storedBytes: known.storedBytes, entries });
   }
 
   /** An existing chunk with the same content, if any. */
-  #known(sha256: string, range: Range): ManifestChunk | undefined {
+  #known(sha256: string, range: ChunkRange): ManifestChunk | undefined {
     const earlier = this.#earlier.get(sha256);
-    if (earlier?.kind === range.kind) return earlier;
+    if (earlier?.kind === range.kind && !this.#archive.doubted.has(earlier.name)) return earlier;
     const fresh = this.#fresh.get(sha256);
     if (fresh?.chunk.kind !== range.kind) return undefined;
     this.#deadlineMs = Math.min(this.#deadlineMs, fresh.uploadedMs + this.#archive.tools.graceMs / 2);
@@ -366,7 +440,7 @@ export class SnapshotWriter {
     this.#progress(chunk.bytes);
   }
 
-  async #upload(at: number, content: Uint8Array, sha256: string, entries: number, range: Range): Promise<void> {
+  async #upload(at: number, content: Uint8Array, sha256: string, entries: number, range: ChunkRange): Promise<void> {
     const { tools, prefixes } = this.#archive;
     const { signal } = this.#abort;
     const object = await tools.compressor.compress(Codec.zstd, content);
@@ -394,17 +468,19 @@ export class SnapshotWriter {
     assert(chunks.length === this.#chunks.length, () => 'a chunk of a snapshot was not written');
     const createdUnixMs = Math.max(0, Math.floor(tools.clock.wallMs()));
     const { repositoryId } = tools;
+    const paging = this.#paged?.finish(chunks, segments, this.#earlierSnapshot?.manifest);
     const owner = {
       clusterId,
       partitionId,
-      ...(segments.length > 0 && repositoryId !== undefined && { repositoryId }),
+      ...((segments.length > 0 || paging !== undefined) && repositoryId !== undefined && { repositoryId }),
     };
-    const manifest: Manifest = { ...pick(facts), ...owner, createdUnixMs, digest, chunks, segments };
+    const named = paging === undefined ? { segments } : { segments: [], paging };
+    const manifest: Manifest = { ...pick(facts), ...owner, createdUnixMs, digest, chunks, ...named };
     const name = manifestName(facts, tools.random);
     const object = `${prefixes.manifests}${name}`;
     try {
-      const stored = this.#parts.loadSegment === undefined ? [] : segments;
-      await this.#archive.requireObjects(object, { chunks, segments: stored }, { signal: this.#abort.signal });
+      const stored = this.#parts.loadSegment === undefined || this.followsChanges ? [] : segments;
+      await this.#archive.requireObjects(object, { ...manifest, segments: stored }, { signal: this.#abort.signal });
     } catch (error) {
       if (isLogboomError(error, 'SNAPSHOT_CORRUPT')) this.#fresh.forget();
       throw error;
@@ -416,6 +492,8 @@ export class SnapshotWriter {
     // The upload may have finished after the deadline. Failing here leaves the manifest unconfirmed.
     this.#requireTime();
     this.#fresh.forget();
+    this.#fresh.lastManifest = name;
+    if (paging !== undefined) this.#reusedBytes += fileBytesOf(pagesOf(chunks)) - fileBytesOf(segments);
     this.#bytesTotal = this.#bytesDone;
     this.#progress(0);
     return { name, manifest, uploadedBytes: this.#uploadedBytes, reusedBytes: this.#reusedBytes };

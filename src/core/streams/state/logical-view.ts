@@ -1,13 +1,28 @@
 /** Separates a partition's logical state from stored entries that await deletion or are local to a replica. */
 import type { Lsn } from '../../../lib/base/ids.js';
 import { asLsn } from '../../../lib/base/ids.js';
-import type { LogicalView, StateScan } from '../../../lib/base/state-machine.js';
+import type { DescriptorKeys, LogicalView, SealedSummary, StateScan } from '../../../lib/base/state-machine.js';
 import { isTiered } from '../../../lib/base/topic-settings.js';
 import { decodeBatchValue, decodeProducerBatchValue, decodeStreamValue } from '../format/index-values.js';
-import { batchKey, keyEndSeq, keyFirstSeq, keyProducerLsn, Keyspace, keyStreamId } from '../format/keys.js';
+import {
+  batchKey,
+  keyEndSeq,
+  keyFirstSeq,
+  keyProducerLsn,
+  Keyspace,
+  keyspaceRange,
+  keyStreamId,
+  segmentKey,
+} from '../format/keys.js';
 import { decodeSegmentValue } from '../format/segment-values.js';
 import { decodeStoredRecords, storedRecordsBytes } from '../format/stored-records.js';
 import { forEachEntry } from './load.js';
+import type { PublishedSegments } from './segment-table.js';
+
+/** One scan passes several streams that have few segments, and reads little of one that has many. */
+const scanLimit = 8;
+/** A summary is made between two applies, so it must not take long. */
+const writtenMax = 10_000;
 
 /** The view holds two seqs of every stream, about 100 bytes each. */
 export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
@@ -20,10 +35,7 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
       if (isTiered(config)) tiered.add(keyStreamId(key));
     }
   });
-  const sealedSeqs = new Map<number, number>();
-  await forEachEntry(state, Keyspace.segment, async (entries) => {
-    for (const { key } of entries) sealedSeqs.set(keyStreamId(key), keyEndSeq(key));
-  });
+  const sealedSeqs = await sealedSeqsOf(state);
   // Physical deletion removes a dropped checkpoint's tombstone only after its last piece.
   const dropped = new Set<number>();
   await forEachEntry(state, Keyspace.droppedCheckpoint, async (entries) => {
@@ -35,6 +47,8 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
   const tailSeqOf = (key: Uint8Array): number =>
     Math.max(firstSeqOf(key) ?? Infinity, sealedSeqs.get(keyStreamId(key)) ?? 0);
   return {
+    endKey: Uint8Array.of(Keyspace.directoryStamp),
+    descriptors: descriptorKeysOf(state, { firstSeqs, sealedSeqs, tiered }),
     isLive(key, value) {
       switch (key[0]) {
         case Keyspace.entryTime:
@@ -80,4 +94,55 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
       return batchKey(streamId, firstSeq);
     },
   };
+}
+
+/** Returns the end of each stream's last stored segment, by descending stream id. */
+async function sealedSeqsOf(state: StateScan): Promise<Map<number, number>> {
+  const seqs = new Map<number, number>();
+  for (let range = keyspaceRange(Keyspace.segment); ;) {
+    const entries = await state.scanIndex({ ...range, reverse: true, limit: scanLimit });
+    for (const { key } of entries) if (!seqs.has(keyStreamId(key))) seqs.set(keyStreamId(key), keyEndSeq(key));
+    const last = entries[scanLimit - 1];
+    if (last === undefined) return seqs;
+    range = { ...range, to: segmentKey(keyStreamId(last.key), 0) };
+  }
+}
+
+interface StreamFacts {
+  readonly firstSeqs: ReadonlyMap<number, number>;
+  readonly sealedSeqs: ReadonlyMap<number, number>;
+  readonly tiered: ReadonlySet<number>;
+}
+
+/** A stream is described by its first live key in the range, because its first seq moves far more often. */
+function descriptorKeysOf(state: StateScan, { firstSeqs, sealedSeqs, tiered }: StreamFacts): DescriptorKeys {
+  const range = keyspaceRange(Keyspace.segment);
+  const ids = [...sealedSeqs].flatMap(([id, seq]) => (seq > (firstSeqs.get(id) ?? Infinity) ? id : []));
+  return {
+    ...range,
+    async describeStreams(first, last) {
+      const [firstId, lastId] = [keyStreamId(first), keyStreamId(last)];
+      let text = '';
+      for (const id of ids.filter((each) => each >= firstId && each <= lastId)) {
+        const firstSeq = firstSeqs.get(id) ?? 0;
+        const isAllLive = firstSeq < (id === firstId ? keyEndSeq(first) : 1);
+        const [live] = isAllLive
+          ? []
+          : await state.scanIndex({ ...range, from: segmentKey(id, firstSeq + 1), limit: 1 });
+        text += `${id} ${tiered.has(id)} ${live === undefined ? 0 : keyEndSeq(live.key)}\n`;
+      }
+      return text;
+    },
+  };
+}
+
+/** A new descriptor replaces all that end within its seqs. */
+export function sealedSummaryOf(segments: PublishedSegments, sinceLsn: Lsn): SealedSummary {
+  const totals = { count: segments.count, fileBytes: segments.fileBytes, sinceLsn };
+  const written: { first: Uint8Array; last: Uint8Array }[] = [];
+  for (const { streamId, fromSeq, toSeq } of segments.sealedAfter(sinceLsn)) {
+    if (written.length === writtenMax) return { ...totals, written: undefined };
+    written.push({ first: segmentKey(streamId, fromSeq + 1), last: segmentKey(streamId, toSeq) });
+  }
+  return { ...totals, written };
 }

@@ -9,7 +9,7 @@ import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 test('a former leader learns from later snapshots that a lost object is back', async () => {
-  const manifestWith = (place: string): object => ({ segments: [{ id: 7, name: '7-object', place }] });
+  const manifestWith = (place: string): object => ({ chunks: [], segments: [{ id: 7, name: '7-object', place }] });
   const manifests: Record<string, object> = { second: manifestWith('missing'), third: manifestWith('remote') };
   const committed = { state: { archivedLsn: 10, manifest: 'first' }, onRead: (_name: string, _manifest: object) => {} };
   const segments = new ArchivedSegments({
