@@ -5,7 +5,13 @@
  * running query holds that lock and waits for this thread to scan.
  */
 import { DuckDBInstance } from '@duckdb/node-api';
-import type { DuckDBConnection, DuckDBPreparedStatement, DuckDBTableFunction, DuckDBValue } from '@duckdb/node-api';
+import type {
+  DuckDBConnection,
+  DuckDBPreparedStatement,
+  DuckDBScalarFunction,
+  DuckDBTableFunction,
+  DuckDBValue,
+} from '@duckdb/node-api';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { invalidStatement, sqlNotAllowed, outOfMemory } from '../common/errors.js';
 import type { ChildOptions } from '../common/messages.js';
@@ -82,7 +88,8 @@ export class Database {
     return prepared;
   }
 
-  register(tableFunction: DuckDBTableFunction): void {
+  register(tableFunction: DuckDBTableFunction, scalarFunctions: readonly DuckDBScalarFunction[] = []): void {
+    for (const each of scalarFunctions) this.#connection.registerScalarFunction(each);
     this.#connection.registerTableFunction(tableFunction);
   }
 

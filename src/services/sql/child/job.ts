@@ -22,6 +22,7 @@ import { nodesOf, type SqlNode } from '../syntax/tree.js';
 import { ask } from './channel.js';
 import { explained, type Database } from './database.js';
 import { isFraction, withExactFractions } from './fractions.js';
+import { logqlFunctions } from './logql-functions.js';
 import { scanFunction, scanFunctionName, type Pushdown } from './scan.js';
 
 /** A client's gRPC takes 4 MiB unless it is told otherwise, and ours takes more. The node holds a piece in memory. */
@@ -99,11 +100,9 @@ class Run {
     this.#uses = tablesOf(this.#root, isProvided);
     this.#isOnCatalog = isOfPostgres && nodesOf(this.#root).some(isOfCatalog);
     const definitions = isOfPostgres ? catalogDefinitionsOf(this.#root, session, () => ask('list', undefined)) : [];
-    const scan = scanFunction(
-      (table) => this.#pushdowns[table],
-      (error) => (this.scanFailure ??= error),
-    );
-    database.register(scan);
+    const onFailure = (error: unknown): unknown => (this.scanFailure ??= error);
+    const scan = scanFunction((table) => this.#pushdowns[table], onFailure);
+    database.register(scan, logqlFunctions(this.#root, onFailure));
     const views = this.#uses.map(({ names }) => this.#viewOf(names));
     await database.rows([...definitions, ...views, 'BEGIN TRANSACTION READ ONLY'].join(';'));
     if (parameters.some(isFraction)) {

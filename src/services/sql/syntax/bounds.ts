@@ -38,6 +38,8 @@ export interface Bounds {
   /** The same for the line or its form without escapes. */
   readonly decodedLines: Groups;
   readonly members: readonly MemberBounds[];
+  /** A log query that the record passes. The scan takes it in place of the bounds on fields and lines. */
+  readonly search?: string | undefined;
 }
 
 const counts: ClosedInterval = [0n, BigInt(Number.MAX_SAFE_INTEGER - 1)];
@@ -70,6 +72,7 @@ export const both = (a: Bounds, b: Bounds): Bounds => ({
   lines: [...a.lines, ...b.lines].slice(0, groupsMax),
   decodedLines: [...a.decodedLines, ...b.decodedLines].slice(0, groupsMax),
   members: [...a.members, ...b.members].slice(0, groupsMax),
+  search: a.search ?? b.search,
 });
 
 export const either = (a: Bounds, b: Bounds): Bounds => ({
@@ -126,6 +129,10 @@ export function matching(regexp: string, boundsOfPieces = containing): Bounds {
     )
     .reduce(both, unbounded);
 }
+
+/** Returns the bounds of `logql_matches`. The index knows the topic, which the function does not see. */
+export const passing = (query: string): Bounds =>
+  /\btopic\b|\uFFFD/.test(query) || !isValid(query) ? unbounded : { ...unbounded, search: query };
 
 const anyText = '(?s:.*)';
 /** No attribute is empty. */
@@ -198,7 +205,7 @@ function matchersOf({ name, values, patterns, other }: FieldBounds): string[] {
   return other === undefined ? [matcher] : [matcher, `${name}!=${stringOf(other)}`];
 }
 
-export function filterOf({ time, seq, shard, fields, lines, decodedLines, members }: Bounds): ScanFilter {
+export function filterOf({ time, seq, shard, fields, lines, decodedLines, members, search }: Bounds): ScanFilter {
   const matchers = fields.flatMap(matchersOf);
   const filtersOf = (operator: string, groups: Groups): string[] =>
     groups
@@ -210,7 +217,7 @@ export function filterOf({ time, seq, shard, fields, lines, decodedLines, member
   const [low, high] = overlap(time, unbounded.time);
   const isEmpty = low > high;
   return {
-    query: isValid(query) ? query : '{}',
+    query: search ?? (isValid(query) ? query : '{}'),
     time: isEmpty ? allTime : { startNanos: low, endNanos: high + 1n },
     seqs: { fromSeq: Number(seq[0]), toSeq: isEmpty ? 0 : Number(seq[1]) + 1 },
     shards: { first: Number(shard[0]), last: Number(shard[1]) },

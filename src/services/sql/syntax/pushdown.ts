@@ -13,6 +13,7 @@ import {
   matching,
   memberBoundsOf,
   memberContaining,
+  passing,
   unbounded,
 } from './bounds.js';
 import type { Bounds, ClosedInterval } from './bounds.js';
@@ -179,6 +180,10 @@ class Conditions {
       const constant = this.#constants.get(other);
       return constant?.type === 'VARCHAR' ? constant.text : null;
     });
+    if (name === 'logql_matches') {
+      const columns = [subject, others[0]].map((operand) => operand && this.#columnOf(operand));
+      return columns[0] === 'line' && columns[1] === 'attributes' && options ? passing(options) : unbounded;
+    }
     if (subject === undefined || typeof text !== 'string' || more.length > 0) return unbounded;
     const pieces = piecesByFunction.get(name)?.(text);
     if (pieces !== undefined) return others.length > 1 ? unbounded : this.#consisting(subject, pieces, name === '~~*');

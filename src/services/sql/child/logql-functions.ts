@@ -1,0 +1,88 @@
+/** The functions by which a statement sees a row as a search sees its record. They run LogQL's own pipeline. */
+import { BOOLEAN, DuckDBScalarFunction, VARCHAR, type DuckDBType } from '@duckdb/node-api';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { detectedLevelLabel, labelName, type RecordView } from '../../query/common/records.js';
+import { isSearched } from '../../query/common/searched-text.js';
+import { pipelineOf } from '../../query/scan/compiled.js';
+import { invalidStatement } from '../common/errors.js';
+import { folded, nodesOf, type SqlNode } from '../syntax/tree.js';
+
+/** Each function takes a line, its attributes, and an argument that seldom changes from row to row. */
+interface Definition {
+  readonly name: string;
+  readonly returnType: DuckDBType;
+  readonly prepare: (argument: string) => (record: RecordView) => boolean | string | null;
+}
+
+const definitions: readonly Definition[] = [
+  {
+    name: 'logql_matches',
+    returnType: BOOLEAN,
+    prepare(query) {
+      if (/\{\{[^}]*__timestamp__/.test(query))
+        throw invalidStatement('The query cannot use __timestamp__. Use the column time.');
+      const pipeline = pipelineOf(query);
+      return (record) => pipeline.run(record) !== undefined;
+    },
+  },
+  {
+    name: 'logql_field',
+    returnType: VARCHAR,
+    prepare(key) {
+      const name = labelName(key);
+      const pipeline = pipelineOf(name === detectedLevelLabel ? '{}' : '{} | json | logfmt | drop __error__');
+      return (record) => pipeline.run(record)?.label(name) || null;
+    },
+  },
+];
+
+function membersOf(json: string): [string, unknown][] {
+  try {
+    if (json.trimStart().startsWith('{')) return Object.entries(JSON.parse(json) as object);
+  } catch {
+    // The error below says more than the parser's.
+  }
+  throw invalidStatement('The second argument must be a JSON object, such as the column attributes.');
+}
+
+/** A row does not tell labels from attributes. That matters for the labels that `anywhere` skips, so those names are labels. */
+function recordOf(line: string, json: string): RecordView {
+  const [labels, attributes] = [new Map<string, string>(), new Map<string, string>()];
+  for (const [name, value] of membersOf(json))
+    if (typeof value === 'string' && value !== '') (isSearched('labels', name) ? attributes : labels).set(name, value);
+  const bytes = Buffer.from(line);
+  return { seq: 0, bytes, start: 0, end: bytes.length, labels, timeNanos: () => 0n, attributes: () => attributes };
+}
+
+/**
+ * Returns the functions that the statement calls.
+ *
+ * @param onFailure gets the error of which DuckDB keeps only the message
+ */
+export function logqlFunctions(root: SqlNode, onFailure: (error: unknown) => void): DuckDBScalarFunction[] {
+  const called = new Set(nodesOf(root).map((node) => folded(node.function_name ?? '')));
+  return definitions
+    .filter(({ name }) => called.has(name))
+    .map(({ name, returnType, prepare }) =>
+      DuckDBScalarFunction.create({
+        name,
+        returnType,
+        parameterTypes: [VARCHAR, VARCHAR, VARCHAR],
+        mainFunction(info, input, output) {
+          try {
+            let last: { argument: string; evaluate: ReturnType<typeof prepare> } | undefined;
+            input.getRows().forEach(([line, json, argument], row) => {
+              if (typeof line !== 'string' || typeof json !== 'string' || typeof argument !== 'string')
+                return output.setItem(row, null);
+              if (last?.argument !== argument) last = { argument, evaluate: prepare(argument) };
+              output.setItem(row, last.evaluate(recordOf(line, json)));
+            });
+            output.flush();
+          } catch (error) {
+            onFailure(isLogboomError(error) ? invalidStatement(`${name}: ${error.message}`) : error);
+            info.setError(`${name} has failed`);
+          }
+        },
+      }),
+    );
+}
