@@ -1132,6 +1132,21 @@ paths:
               schema: { $ref: '#/components/schemas/Growth' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/console:
+    get:
+      operationId: getConsoleSettings
+      summary: The node's settings for the console
+      responses:
+        '200':
+          description: Any token may read them.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [trace_url]
+                properties:
+                  trace_url: { type: string, description: The setting api.traceUrl. }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/openapi.json:
     get:
       operationId: getOpenApi

@@ -113,3 +113,54 @@ test('firing alerts come first and stay text, a rule that fails says why, and on
   await page.getByRole('complementary', { name: 'Record' }).getByText(markup).waitFor();
   await expect.poll(() => linesOf(page)).toEqual([markup]);
 });
+
+test('an edit changes only what was edited, and not a rule that somebody else has changed', async () => {
+  const rule = {
+    alert: 'Slow',
+    expr: '# Always on.\nvector(1)\n',
+    for_ms: 90_500,
+    keep_firing_for_ms: 1000,
+    labels: { teamName: '{{ $labels.host }}' },
+    annotations: { summary: `${markup}\r\n  second line\n` },
+  };
+  const settings = { name: 'all', interval_ms: 120_000, limit: 7, query_offset_ms: 5000, labels: { site: 'a' } };
+  const groupWith = (first: object) => ({ ...settings, rules: [first, { ...rule, alert: 'Other' }] });
+  const apply = () => node.call('/v1/rules', { namespace: 'file', groups: [groupWith(rule)] });
+  await apply();
+  const page = await open(`${node.url}/#/alerts`);
+  const row = page.getByRole('row', { name: /^Slow/ });
+  await button(row, 'Edit').press('Enter');
+  await button(page, 'Add a label').press('Enter');
+  await page.keyboard.type('teamName');
+  await page.keyboard.press('Tab');
+  await page.keyboard.type('page');
+  await button(page, 'Save the rule').press('Enter');
+  await page.getByText('Two labels are called "teamName"').waitFor();
+  await pictures(page, 'alert-edit');
+  await page.getByLabel('Key of label 2').fill('severity');
+  await page.keyboard.press('Enter');
+  await row.getByText('severity=page').waitFor();
+  const { groups } = await node.call<{ groups: { group: object }[] }>('/v1/rules?namespace=file');
+  expect(groups[0]!.group).toEqual(groupWith({ ...rule, labels: { ...rule.labels, severity: 'page' } }));
+
+  await button(row, 'Edit').click();
+  await apply();
+  await button(page, 'Save the rule').click();
+  await page.getByText('changed or deleted meanwhile').waitFor();
+});
+
+test('a rule takes the search language and a time to wait, and its group follows a new name', async () => {
+  const page = await openDialog();
+  await page.getByLabel('Search or LogQL').fill('host:db-* (slower OR slowest)');
+  await page.getByText('It would have fired once').waitFor();
+  await page.getByLabel('Fire on').selectOption('above');
+  await page.getByLabel('Pending for').fill('1h30m');
+  await button(page, 'Save the rule').click();
+  await button(page.getByRole('row', { name: /^Disk for 1.5 h/ }), 'Edit').click();
+  await page.getByLabel('Name').fill('Renamed');
+  await page.keyboard.press('Enter');
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  expect(await node.call('/v1/rules?namespace=console')).toMatchObject({
+    groups: [{ group: { name: 'Renamed', rules: [{ alert: 'Renamed', for_ms: 5_400_000 }] } }],
+  });
+});

@@ -50,7 +50,7 @@ describe('with records', () => {
     const page = await open(explore('topic=orders'));
     await button(page, 'Search all time').click();
     await expectTotal(page, '1,200 records');
-    await searchFor(page, '"payment timeout" order=11 -order=110');
+    await searchFor(page, '"payment timeout" "order=11" -"order=110"');
     await expectTotal(page, '9 records');
     expect(await rowsOf(page).first().locator('mark').allTextContents()).toEqual(['order=11', 'Payment Timeout']);
     await searchFor(page, '{host="web-1"} | logfmt | order < 8');
@@ -155,7 +155,7 @@ describe('with records', () => {
       .toBe(orders[0]!.msg);
     expect(await loadedOf(page)).toBe(1200);
     await page.keyboard.press('/');
-    await page.keyboard.type('order=77 502\n');
+    await page.keyboard.type('order=77* 502\n');
     await expect.poll(() => linesOf(page)).toEqual([orders[770]!.msg]);
     await page.keyboard.press('Escape');
     await page.keyboard.press('?');

@@ -158,7 +158,11 @@ describe('a node with tokens', () => {
     await screenshot(page, 'sign-in');
     await signIn('ops-secret');
     await expect.poll(() => linesOf(page)).toEqual(['line of billing', 'line of web']);
+    await searchFor(page, 'of');
+    const kept = (): Promise<string[]> => page.evaluate(() => Object.keys(sessionStorage));
+    expect(await kept()).toContain('logboom.history');
     await button(page, 'Sign out').click();
+    expect(await kept()).toEqual([]);
     await signIn(' web-secret ');
     await expect.poll(() => linesOf(page)).toEqual(['line of web']);
 

@@ -60,10 +60,11 @@ function Fleet({ agents, pipelines, group }: FleetProps): JSX.Element {
   if (agents.length === 0)
     return (
       <div class="card">
-        <Empty icon="agents" title="No agent has reported">
+        <Empty icon="agents" title="No agent has joined a group">
           <p>
-            An agent follows files and containers on its machine. Agents with a group are listed here, and run the
-            pipelines that are attached to that group.
+            An agent without a group sends its lines all the same, but is not listed here: see{' '}
+            <a href={hrefOf(['topics'])}>Topics</a>, or run <code>logboom agent status</code> on its machine. With a
+            group, it reports here and runs that group’s pipelines:
           </p>
           <CodeBlock code="logboom agent --group web --allow-path /var/log" />
         </Empty>

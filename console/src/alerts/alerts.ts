@@ -7,6 +7,7 @@ export interface Rule {
   readonly alert: string;
   readonly expr: string;
   readonly for_ms?: number;
+  readonly keep_firing_for_ms?: number;
   readonly labels?: Texts;
   readonly annotations?: Texts;
 }
@@ -58,6 +59,10 @@ export interface GroupStatus {
   readonly rules: readonly RuleStatus[];
 }
 
+export interface StoredRule extends RuleStatus {
+  readonly of: GroupStatus;
+}
+
 export interface Rules {
   readonly groups: readonly GroupStatus[];
   readonly receivers: readonly { readonly name: string; readonly waiting: number; readonly last_error: string }[];
@@ -78,13 +83,44 @@ export const linesHrefOf = ({ link }: Alert): string | undefined =>
 export const loadRules = (signal: AbortSignal, filter: { namespace?: string; group?: string } = {}): Promise<Rules> =>
   api('/v1/rules', { params: { ...filter, without_alerts: true }, signal });
 
+/** Each rule that the console makes is a group of its own here, with the rule's name. */
+export const consoleNamespace = 'console';
+
 /** The API stores whole groups. This one is read anew, so that what somebody has changed in it meanwhile stays. */
-export async function deleteRule(namespace: string, group: string, rule: Rule, signal: AbortSignal): Promise<void> {
-  const [stored] = (await loadRules(signal, { namespace, group })).groups;
+async function groupWith(
+  { rule, of }: StoredRule,
+  replacements: readonly Rule[],
+  signal: AbortSignal,
+): Promise<RuleGroup> {
+  const [stored] = (await loadRules(signal, { namespace: of.namespace, group: of.group.name })).groups;
   const at = stored?.group.rules.findIndex((each) => JSON.stringify(each) === JSON.stringify(rule)) ?? -1;
   if (stored === undefined || at < 0)
     throw new Error('The rule has been changed or deleted meanwhile. Close this, and look at it again.');
-  const rules = stored.group.rules.filter((_, index) => index !== at);
-  if (rules.length === 0) await api('/v1/rules', { method: 'DELETE', params: { namespace, group }, signal });
-  else await api('/v1/rules', { json: { namespace, groups: [{ ...stored.group, rules }] }, signal });
+  return { ...stored.group, rules: stored.group.rules.toSpliced(at, 1, ...replacements) };
+}
+
+export async function deleteRule(stored: StoredRule, signal: AbortSignal): Promise<void> {
+  const { namespace } = stored.of;
+  const group = await groupWith(stored, [], signal);
+  if (group.rules.length > 0) await api('/v1/rules', { json: { namespace, groups: [group] }, signal });
+  else await api('/v1/rules', { method: 'DELETE', params: { namespace, group: group.name }, signal });
+}
+
+/** Stores a new rule, or one in place of `stored`. It answers false, and stores nothing, if that would replace another. */
+export async function saveRule(
+  rule: Rule,
+  { stored, mayReplace }: { readonly stored: StoredRule | undefined; readonly mayReplace: boolean },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const namespace = stored?.of.namespace ?? consoleNamespace;
+  const group = stored ? await groupWith(stored, [rule], signal) : { name: rule.alert, rules: [rule] };
+  const isOwnGroup = namespace === consoleNamespace && group.rules.length === 1 && group.name === stored?.rule.alert;
+  const name = isOwnGroup ? rule.alert : group.name;
+  const isNewGroup = name !== stored?.of.group.name;
+  const apply = (isDryRun: boolean): Promise<{ changes: { change: string }[] }> =>
+    api('/v1/rules', { json: { namespace, groups: [{ ...group, name }], dry_run: isDryRun }, signal });
+  if (isNewGroup && !mayReplace && (await apply(true)).changes[0]?.change === 'updated') return false;
+  await apply(false);
+  if (stored && isNewGroup) await deleteRule(stored, signal);
+  return true;
 }

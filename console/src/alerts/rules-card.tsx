@@ -1,6 +1,7 @@
 /** The rules, with their health. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { EditDialog } from '../explore/alert/alert-dialog.js';
 import { counted, formatAgo, formatDuration } from '../lib/format.js';
 import { hrefOf } from '../lib/router.js';
 import { useAction } from '../lib/use-action.js';
@@ -9,11 +10,7 @@ import { Badge, Card } from '../ui/layout.js';
 import { ErrorNotice } from '../ui/states.js';
 import { none, Table, type Column } from '../ui/table.js';
 import { Text } from '../ui/text.js';
-import { deleteRule, stateTones, type GroupStatus, type RuleStatus } from './alerts.js';
-
-interface Item extends RuleStatus {
-  readonly of: GroupStatus;
-}
+import { deleteRule, stateTones, type GroupStatus, type StoredRule } from './alerts.js';
 
 const healths = {
   ok: <Badge tone="good">ok</Badge>,
@@ -21,10 +18,10 @@ const healths = {
   unknown: <Badge>not run yet</Badge>,
 };
 
-const urgencyOf = ({ health, state }: Item): number =>
+const urgencyOf = ({ health, state }: StoredRule): number =>
   (health === 'err' ? 3 : 0) + { inactive: 0, pending: 1, firing: 2 }[state];
 
-const columns: Column<Item>[] = [
+const columns: Column<StoredRule>[] = [
   {
     title: 'Rule',
     class: 'rule',
@@ -37,9 +34,19 @@ const columns: Column<Item>[] = [
         <small class="mono">
           <Text value={rule.expr} max={300} />
         </small>
+        {Object.keys(rule.labels ?? {}).length > 0 && (
+          <small>
+            <Text
+              value={Object.entries(rule.labels ?? {})
+                .map((pair) => pair.join('='))
+                .join(', ')}
+              max={300}
+            />
+          </small>
+        )}
         {error !== '' && (
           <small class="bad">
-            <Text value={error} />
+            <Text value={error} /> <span class="muted">With Edit you can change it, or apply it again.</span>
           </small>
         )}
         {warnings.map((warning) => (
@@ -70,40 +77,48 @@ interface RulesProps {
 }
 
 export function RulesCard({ groups, onChange }: RulesProps): JSX.Element {
-  const [doomed, setDoomed] = useState<Item>();
+  const [doomed, setDoomed] = useState<StoredRule>();
+  const [edited, setEdited] = useState<StoredRule>();
   const items = groups
     .flatMap((of) => of.rules.map((status) => ({ ...status, of })))
     .sort((a, b) => urgencyOf(b) - urgencyOf(a));
-  const deleting: Column<Item> = {
-    title: 'Action',
+  const actions: Column<StoredRule> = {
+    title: 'Actions',
     class: 'number',
     cell: (item) => (
-      <Button small onClick={() => setDoomed(item)}>
-        Delete
-      </Button>
+      <span class="rule-actions">
+        <Button small onClick={() => setEdited(item)}>
+          Edit
+        </Button>
+        <Button small onClick={() => setDoomed(item)}>
+          Delete
+        </Button>
+      </span>
     ),
   };
   const close = (): void => {
     setDoomed(undefined);
+    setEdited(undefined);
     onChange();
   };
   return (
     <>
       <Card title="Rules" flush>
-        <Table label="Rules" items={items} columns={[...columns, deleting]} empty="The groups have no rules." />
+        <Table label="Rules" items={items} columns={[...columns, actions]} empty="The groups have no rules." />
       </Card>
+      {edited !== undefined && <EditDialog stored={edited} onClose={close} />}
       {doomed !== undefined && <DeleteDialog item={doomed} onClose={close} />}
     </>
   );
 }
 
-function DeleteDialog({ item, onClose }: { readonly item: Item; readonly onClose: () => void }): JSX.Element {
+function DeleteDialog({ item, onClose }: { readonly item: StoredRule; readonly onClose: () => void }): JSX.Element {
   const { isRunning, error, run } = useAction();
   const { rule, of } = item;
   const others = of.rules.length - 1;
   const remove = (): void =>
     run(async (signal) => {
-      await deleteRule(of.namespace, of.group.name, rule, signal);
+      await deleteRule(item, signal);
       onClose();
     });
   return (

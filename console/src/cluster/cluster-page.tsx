@@ -83,8 +83,9 @@ function nodeColumns({ partitions, membership }: Cluster): Column<Node>[] {
   const stateOf = (node: Node): JSX.Element => {
     if (!answers(node)) return <Badge tone="bad">unreachable</Badge>;
     if (node.state !== 'ok') return <Badge tone="bad">refuses appends</Badge>;
-    const isDraining = membership?.members.some(({ id, state }) => id === node.id && state === 'draining') === true;
-    return isDraining ? <Badge tone="warn">draining</Badge> : <Badge tone="good">ok</Badge>;
+    const member = membership?.members.find(({ id }) => id === node.id);
+    if (member?.state !== 'draining') return <Badge tone="good">ok</Badge>;
+    return member.replicas > 0 ? <Badge tone="warn">draining</Badge> : <Badge>drained</Badge>;
   };
   return [
     {

@@ -60,7 +60,9 @@ export interface Cluster {
   readonly nodes: readonly Node[];
   readonly partitions: readonly Partition[];
   readonly findings: readonly Finding[];
-  readonly membership?: { readonly members: readonly { readonly id: number; readonly state: string }[] };
+  readonly membership?: {
+    readonly members: readonly { readonly id: number; readonly state: string; readonly replicas: number }[];
+  };
 }
 
 export const nameOf = ({ nodes }: Cluster, id: number): string =>

@@ -56,7 +56,7 @@ const topicColumns: Column<TopicGrowth>[] = [
 const sourceColumns: Column<SourceGrowth>[] = [
   { title: 'Topic', cell: topicLink },
   { title: 'Labels', class: 'source-labels', cell: labelsCell },
-  { title: 'Lines', class: 'number', cell: (source) => rate(source.bytes_per_second) },
+  { title: 'Rate', class: 'number', cell: (source) => rate(source.bytes_per_second) },
 ];
 
 export function GrowthCards(): JSX.Element {

@@ -8,6 +8,9 @@ import { Button, CopyButton, Dialog } from '../ui/controls.js';
 import { Badge } from '../ui/layout.js';
 import { Await, Empty, ErrorNotice, Notice, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
+import { FieldTools } from './fields/field-tools.js';
+import { TraceLinks } from './fields/trace-links.js';
+import { traceIdOf } from './fields/values.js';
 import { HitCells, needsDate } from './hit-list.js';
 import { fieldsOf, labelsOf, levelOf, lineOf, placeOf, timeMsOf, type FieldValue, type Hit } from './hits.js';
 import { loadContext, type Context } from './queries.js';
@@ -69,6 +72,7 @@ function Body({ view, hit, mark }: DetailsProps & { readonly hit: Hit }): JSX.El
   const [lengthMax, setLengthMax] = useState(lineLengthAtFirst);
   const line = useMemo(() => lineOf(hit), [hit]);
   const fields = useMemo(() => fieldsOf(hit), [hit]);
+  const traceId = traceIdOf([...fields, ...labelsOf(hit)]);
   const level = levelOf(hit);
   const tone = ['fatal', 'critical', 'error'].includes(level) ? 'bad' : level === 'warn' ? 'warn' : 'neutral';
   return (
@@ -101,6 +105,7 @@ function Body({ view, hit, mark }: DetailsProps & { readonly hit: Hit }): JSX.El
       {hit.line === undefined && (
         <Notice tone="info">Some bytes of this line are not UTF-8. A download preserves them.</Notice>
       )}
+      {traceId !== undefined && <TraceLinks view={view} id={traceId} timeMs={timeMsOf(hit)} />}
       <Values title="Labels" view={view} values={labelsOf(hit)} />
       {fields.length > 0 && <Values title="Fields" view={view} values={fields} />}
     </>
@@ -127,6 +132,7 @@ function Values({ title, view, values }: ValuesProps): JSX.Element {
               <Text value={field.value} />
             </dd>
             <dd class="actions">
+              <FieldTools view={view} name={field.name} values={[field.value]} />
               {[false, true].map((isExcluded) => (
                 <Button
                   key={isExcluded}

@@ -4,20 +4,23 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { listAll } from '../lib/api.js';
 import { hrefOf } from '../lib/router.js';
 import { session } from '../lib/session.js';
-import { useLoad } from '../lib/use-load.js';
-import { CodeBlock } from '../ui/controls.js';
-import { Empty, Notice } from '../ui/states.js';
+import { useLoad, type Loaded } from '../lib/use-load.js';
+import { Button, CodeBlock } from '../ui/controls.js';
+import { Empty, Notice, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
-import { modeOf } from './logql.js';
+import { useCompiled } from './compile.js';
+import { SearchError } from './gaps.js';
+import type { Compiled } from './logql.js';
 import { LogsView } from './logs-view.js';
 import { MetricView } from './metric-view.js';
 import { PatternsView } from './patterns/patterns-view.js';
 import { SqlView } from './sql-view.js';
 import { Toolbar } from './toolbar.js';
-import { adjust, useLinkProblems, useView } from './view.js';
+import { adjust, search, useLinkProblems, useView, type View } from './view.js';
 
 export function ExplorePage(): JSX.Element {
   const view = useView();
+  const compiled = useCompiled(view.text);
   const linkProblems = useLinkProblems();
   const [round, setRound] = useState(0);
   const [hasNoTopics, setHasNoTopics] = useState(false);
@@ -51,18 +54,46 @@ export function ExplorePage(): JSX.Element {
     allowsPartial,
     view.live === 'off',
   ]);
-  const Answer = modeOf(text) === 'metric' ? MetricView : view.tab === 'patterns' ? PatternsView : LogsView;
+  const refresh = (): void => {
+    if (compiled.error !== undefined) compiled.reload();
+    setRound(round + 1);
+  };
   return (
     <div class="explore">
-      <Toolbar view={view} topics={names} onRefresh={() => setRound(round + 1)} />
+      <Toolbar view={view} topics={names} compiled={compiled.data} onRefresh={refresh} />
       {linkProblems.map((problem) => (
         <Notice key={problem} tone="warn">
           <Text value={problem} />
         </Notice>
       ))}
-      {hasNoTopics && topic === '' ? <Welcome /> : <Answer key={key} view={view} />}
+      {hasNoTopics && topic === '' ? <Welcome /> : <Answer key={key} view={view} loaded={compiled} />}
     </div>
   );
+}
+
+function Answer({ view, loaded }: { readonly view: View; readonly loaded: Loaded<Compiled> }): JSX.Element {
+  const { data: compiled, error } = loaded;
+  if (error !== undefined)
+    return (
+      <div class="problems">
+        <SearchError view={view} error={error} />
+        {error.reason === 'QUERY_INVALID' && (
+          <div>
+            <Button small onClick={() => search(view, { text: JSON.stringify(view.text) })}>
+              Search for it as text
+            </Button>
+          </div>
+        )}
+      </div>
+    );
+  if (compiled === undefined)
+    return (
+      <div class="empty">
+        <Spinner label="Searching" />
+      </div>
+    );
+  if (compiled.mode === 'metric') return <MetricView view={view} />;
+  return view.tab === 'patterns' ? <PatternsView {...{ view, compiled }} /> : <LogsView {...{ view, compiled }} />;
 }
 
 function Welcome(): JSX.Element {

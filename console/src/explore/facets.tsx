@@ -7,7 +7,8 @@ import { Button } from '../ui/controls.js';
 import { Icon } from '../ui/icon.js';
 import { ErrorNotice, Spinner } from '../ui/states.js';
 import { Text, visible } from '../ui/text.js';
-import { fieldsOf, labelsOf, levelField, type FieldValue, type Hit } from './hits.js';
+import { FieldTools } from './fields/field-tools.js';
+import { fieldsOf, labelsOf, levelField, sampled, type Hit, type Sampled } from './hits.js';
 import type { Field } from './logql.js';
 import { loadCounts, loadLabelNames, type Run, type ValueCount } from './queries.js';
 import { toggleFilter, type View } from './view.js';
@@ -19,22 +20,6 @@ const valuesAtFirst = 6;
 /** Each open name costs the node a query. */
 const openAtFirst = 3;
 const liveRefreshMs = 15_000;
-
-interface Sampled extends Field {
-  readonly counts: Map<string, number>;
-  hits: number;
-}
-
-/** The most frequent first. */
-function sampled(lists: readonly FieldValue[][]): Sampled[] {
-  const byName = new Map<string, Sampled>();
-  for (const { name, value, isInLine } of lists.flat()) {
-    const known = byName.get(name) ?? { name, isInLine, counts: new Map<string, number>(), hits: 0 };
-    known.counts.set(value, (known.counts.get(value) ?? 0) + 1);
-    byName.set(name, { ...known, hits: known.hits + 1 });
-  }
-  return [...byName.values()].sort((a, b) => b.hits - a.hits).slice(0, namesMax);
-}
 
 /** What the user has opened or closed; it outlasts a search. */
 const chosen = new Map<string, boolean>();
@@ -49,8 +34,14 @@ export function Facets({ run, view, hits }: FacetsProps): JSX.Element {
   // Not for every event of a live tail: the names would jump.
   const sample = useMemo(() => hits.slice(0, sampleMax), [Math.ceil(Math.log2(Math.min(hits.length, sampleMax) + 1))]);
   // The errors of stages cannot be counted.
-  const fields = useMemo(() => sampled(sample.map(fieldsOf)).filter(({ isInLine }) => isInLine), [sample]);
-  const ofSample = useMemo(() => sampled(sample.map(labelsOf)), [sample]);
+  const fields = useMemo(
+    () =>
+      sampled(sample.map(fieldsOf))
+        .slice(0, namesMax)
+        .filter(({ isInLine }) => isInLine),
+    [sample],
+  );
+  const ofSample = useMemo(() => sampled(sample.map(labelsOf)).slice(0, namesMax), [sample]);
   const names = useLoad((signal) => loadLabelNames(run, signal), []).data ?? [];
   const rare = names.filter((name) => !ofSample.some((label) => label.name === name));
   const labels = [...ofSample, ...rare.slice(0, namesMax).map((name) => ({ name, counts: new Map(), hits: 0 }))].filter(
@@ -79,7 +70,8 @@ interface FacetProps extends Omit<FacetsProps, 'hits'> {
 }
 
 function Facet({ isOpenAtFirst, ...props }: FacetProps & { readonly isOpenAtFirst: boolean }): JSX.Element {
-  const { name } = props.field;
+  const { name, counts } = props.field;
+  const values = useMemo(() => [...counts.keys()].slice(0, 20), [counts]);
   const [choice, setChoice] = useState(chosen.get(name));
   const isOpen = choice ?? isOpenAtFirst;
   const toggle = (): void => {
@@ -88,10 +80,13 @@ function Facet({ isOpenAtFirst, ...props }: FacetProps & { readonly isOpenAtFirs
   };
   return (
     <section aria-label={name}>
-      <button class="facet-name" aria-expanded={isOpen} onClick={toggle}>
-        <Icon name={isOpen ? 'down' : 'right'} />
-        <span class="ellipsis">{name}</span>
-      </button>
+      <div class="facet-head">
+        <button class="facet-name" aria-expanded={isOpen} onClick={toggle}>
+          <Icon name={isOpen ? 'down' : 'right'} />
+          <span class="ellipsis">{name}</span>
+        </button>
+        <FieldTools view={props.view} name={name} values={values} />
+      </div>
       {isOpen && <Values {...props} />}
     </section>
   );

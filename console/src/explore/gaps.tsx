@@ -4,6 +4,8 @@ import type { ApiError } from '../lib/api.js';
 import { Button } from '../ui/controls.js';
 import { ErrorNotice, Notice } from '../ui/states.js';
 import { Text } from '../ui/text.js';
+import { Mistake } from './box/pointer.js';
+import { alreadyCompiled } from './compile.js';
 import type { Gap } from './queries.js';
 import { search, type View } from './view.js';
 
@@ -28,9 +30,12 @@ export function Gaps({ gaps }: { readonly gaps: readonly Gap[] }): JSX.Element |
 /** With the offer to do without the shard that has failed. */
 export function SearchError({ view, error }: { readonly view: View; readonly error: ApiError }): JSX.Element {
   const mayBeOneShard = error.status === 503 || error.reason === 'RECORD_TRIMMED';
+  // A place in LogQL that was made of a search is no place in what the user typed.
+  const isInText = (alreadyCompiled(view.text)?.query ?? view.text) === view.text;
   return (
     <>
       <ErrorNotice error={error} />
+      {isInText && <Mistake text={view.text} error={error} />}
       {mayBeOneShard && !view.allowsPartial && (
         <div>
           <Button small onClick={() => search(view, { allowsPartial: true })}>

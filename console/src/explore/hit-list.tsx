@@ -1,17 +1,18 @@
-/** The list of hits. Rows have one height, and only those in sight are in the document. */
+/** The list of hits. Only the rows in sight are in the document. */
 import type { ComponentChildren, JSX } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useId, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { formatTime } from '../lib/format.js';
 import { useKeys } from '../lib/keys.js';
 import { Text } from '../ui/text.js';
+import { ColumnHeads, columnsOf, FieldCell, widthSampleSize } from './fields/columns.js';
 import { colorOfLevel, levelOf, lineOf, markedFields, placeOf, sourceOf, timeMsOf, type Hit } from './hits.js';
+import { RowHeights, rowPixels } from './row-heights.js';
 
-/** As in explore.css. */
-const rowPixels = 24;
 const spareRows = 15;
 /** The next page is asked for when so few rows are left below. */
 const rowsAhead = 150;
 const lineLengthMax = 400;
+const wrappedLengthMax = 2000;
 
 interface HitListProps {
   readonly hits: readonly Hit[];
@@ -19,23 +20,33 @@ interface HitListProps {
   /** The place of the hit whose details are open, or empty. */
   readonly open: string;
   readonly mark: RegExp | undefined;
+  readonly columns?: readonly string[];
+  readonly wraps?: boolean;
+  readonly onRemoveColumn?: (name: string) => void;
   readonly onOpen: (hit: Hit, showsContext?: boolean) => void;
   readonly onNearEnd: () => void;
   /** Below the last row. */
   readonly children: ComponentChildren;
 }
 
-export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children }: HitListProps): JSX.Element {
+export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children, ...look }: HitListProps): JSX.Element {
+  const { columns: names = [], wraps = false } = look;
+  const columns = useMemo(() => columnsOf(names, hits), [names.join(), Math.min(hits.length, widthSampleSize)]);
+  const id = useId();
   const box = useRef<HTMLDivElement>(null);
   /** Rows by `index - added`, which the live tail does not change. */
-  const [sight, setSight] = useState({ top: 0, rows: 50, isAtTop: true });
+  const [sight, setSight] = useState({ top: 0, rows: 50, rowsMax: 50, isAtTop: true });
   const [cursorId, setCursorId] = useState<number>();
   const cursor = cursorId === undefined ? -1 : cursorId + added;
   const scrolledFor = useRef(added);
+  const [heights] = useState(() => new RowHeights());
+  heights.added = added;
+  const hasCursorMoved = useRef(false);
   const measure = (): void => {
     const { scrollTop = 0, clientHeight = 0 } = box.current ?? {};
-    const top = Math.floor(scrollTop / rowPixels) - scrolledFor.current;
-    setSight({ top, rows: Math.ceil(clientHeight / rowPixels), isAtTop: scrollTop <= 0 });
+    const top = heights.indexAt(scrollTop);
+    const rows = Math.max(2, heights.indexAt(scrollTop + clientHeight) - top);
+    setSight({ top: top - heights.added, rows, rowsMax: Math.ceil(clientHeight / rowPixels), isAtTop: scrollTop <= 0 });
   };
   useLayoutEffect(() => {
     const observer = new ResizeObserver(measure);
@@ -47,13 +58,27 @@ export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children }
   const follows = sight.isAtTop && open === '';
   useLayoutEffect(() => {
     if (box.current !== null && (open !== '' || box.current.scrollTop > 0))
-      box.current.scrollTop += (added - scrolledFor.current) * rowPixels;
+      box.current.scrollTop += heights.topOf(added - scrolledFor.current);
+    heights.cutAt(hits.length);
     scrolledFor.current = added;
     measure();
   }, [added]);
 
   const top = follows ? 0 : sight.top + added;
-  const [first, end] = [Math.max(0, top - spareRows), top + sight.rows + spareRows];
+  const [first, end] = [Math.max(0, top - spareRows), top + sight.rowsMax + spareRows];
+  // Nor must rows above them that turn out to be taller than was assumed.
+  useLayoutEffect(() => {
+    const element = box.current;
+    if (element === null) return;
+    const rows = Array.from(element.querySelectorAll<HTMLElement>('.hit'));
+    const growths = rows.map((row, at) => heights.set(first + at, Math.max(rowPixels, row.offsetHeight)));
+    const above = growths.slice(0, top - first).reduce((sum, growth) => sum + growth, 0);
+    if (above !== 0) element.scrollTop += above;
+    const shown = hasCursorMoved.current ? rows[cursor - first] : undefined;
+    shown?.scrollIntoView({ block: 'nearest' });
+    hasCursorMoved.current = false;
+    if (growths.some((growth) => growth !== 0)) measure();
+  });
   useLayoutEffect(() => {
     if (end + rowsAhead > hits.length) onNearEnd();
   }, [end, hits]);
@@ -63,8 +88,10 @@ export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children }
     const index = Math.max(0, Math.min(hits.length - 1, wanted));
     const [element, hit] = [box.current, hits[index]];
     if (element === null || hit === undefined) return;
-    const least = (index + 1) * rowPixels - element.clientHeight;
-    element.scrollTop = Math.min(index * rowPixels, Math.max(least, element.scrollTop));
+    const least = heights.topOf(index + 1) - element.clientHeight;
+    element.scrollTop = Math.min(heights.topOf(index), Math.max(least, element.scrollTop));
+    hasCursorMoved.current = true;
+    measure();
     element.focus({ preventScroll: true });
     setCursorId(index - added);
     if (open !== '') onOpen(hit);
@@ -84,13 +111,14 @@ export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children }
     ['Enter', () => openCursor(false)],
   ]);
 
-  return (
+  const topOf = (index: number): number => heights.topOf(Math.min(index, hits.length));
+  const list = (
     <div
       ref={box}
-      class="hits"
+      class={wraps ? 'hits wrapped' : 'hits'}
       role="listbox"
       aria-label="Records"
-      aria-activedescendant={cursor >= first && cursor < end ? `hit${cursorId}` : undefined}
+      aria-activedescendant={cursor >= first && cursor < end ? `${id}-${cursorId}` : undefined}
       tabIndex={0}
       onScroll={measure}
       onKeyDown={(event) => {
@@ -99,13 +127,11 @@ export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children }
         action?.();
       }}
     >
-      <div
-        style={{ height: `${hits.length * rowPixels}px`, paddingTop: `${Math.min(first, hits.length) * rowPixels}px` }}
-      >
+      <div style={{ padding: `${topOf(first)}px 0 ${topOf(hits.length) - topOf(end)}px` }}>
         {hits.slice(first, end).map((hit, at) => (
           <div
             key={first + at - added}
-            id={`hit${first + at - added}`}
+            id={`${id}-${first + at - added}`}
             class={first + at === cursor ? 'hit cursor' : 'hit'}
             role="option"
             aria-selected={placeOf(hit) === open}
@@ -122,8 +148,15 @@ export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children }
             <span class="source ellipsis">
               <Text value={sourceOf(hit)} max={40} mark={mark} />
             </span>
+            {columns.map((column) => (
+              <FieldCell key={column.name} hit={hit} {...column} />
+            ))}
             <span class="line">
-              <Text value={markedFields(hit, mark) + oneLine(hit)} max={lineLengthMax} mark={mark} />
+              <Text
+                value={markedFields(hit, mark) + shownLine(hit, wraps)}
+                max={wraps ? wrappedLengthMax : lineLengthMax}
+                mark={mark}
+              />
             </span>
           </div>
         ))}
@@ -131,13 +164,18 @@ export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children }
       {children}
     </div>
   );
+  return (
+    <>
+      {columns.length > 0 && <ColumnHeads columns={columns} hasDate={hasDate} onRemove={look.onRemoveColumn} />}
+      {list}
+    </>
+  );
 }
 
 /** Without what a file from Windows adds: the details have every byte. */
-function oneLine(hit: Hit): string {
-  return lineOf(hit, 2 * lineLengthMax)
-    .replace(/^\ufeff|\r?\n?$/g, '')
-    .replace(/\r?\n\t*/g, ' ↵ ');
+function shownLine(hit: Hit, wraps: boolean): string {
+  const line = lineOf(hit, 2 * (wraps ? wrappedLengthMax : lineLengthMax)).replace(/^\ufeff|\r?\n?$/g, '');
+  return wraps ? line.replaceAll('\r\n', '\n') : line.replace(/\r?\n\t*/g, ' ↵ ');
 }
 
 /** Whether the first or the last is not of today. */

@@ -25,6 +25,11 @@ export const levelField = 'detected_level';
 /** From the bottom of a bar to its top. */
 export const levels = ['fatal', 'critical', 'error', 'warn', 'info', 'debug', 'trace', 'unknown'];
 
+export const shownName = (name: string): string => (name === levelField ? 'level' : name);
+
+/** LogQL calls `http.method` `http_method`. */
+export const logqlName = (key: string): string => key.replace(/\W/gu, '_').replace(/^(?=\d|$)/, '_');
+
 export function colorOfLevel(level: string): string {
   const shared = level === 'critical' ? 'fatal' : level === 'trace' ? 'debug' : level;
   return `--level-${levels.includes(shared) ? shared : 'unknown'}`;
@@ -97,7 +102,7 @@ export function fieldsOf(hit: Hit): FieldValue[] {
   const fields = new Map([...own, ...Object.entries(hit.parsed ?? {})]);
   const line = lineOf(hit, parsedLengthMax).replace(/^\ufeff/, '');
   for (const [key, value] of line.length > parsedLengthMax ? [] : pairsOf(line)) {
-    const plain = key.replace(/\W/gu, '_').replace(/^(?=\d|$)/, '_');
+    const plain = logqlName(key);
     const name = own.has(plain) || Object.hasOwn(hit.labels, plain) ? `${plain}_extracted` : plain;
     if (value !== '' && !fields.has(name)) fields.set(name, value);
   }
@@ -116,4 +121,33 @@ export function markedFields(hit: Hit, mark: RegExp | undefined): string {
     .filter((pair) => mark.test(pair));
   const text = pairs.join(' ');
   return text === '' ? '' : `{${text.length > 120 ? `${text.slice(0, 120)}…` : text}} `;
+}
+
+export interface Sampled extends Field {
+  readonly counts: Map<string, number>;
+  hits: number;
+}
+
+/** The most frequent first. */
+export function sampled(lists: readonly FieldValue[][]): Sampled[] {
+  const byName = new Map<string, Sampled>();
+  for (const { name, value, isInLine } of lists.flat()) {
+    const known = byName.get(name) ?? { name, isInLine, counts: new Map<string, number>(), hits: 0 };
+    known.counts.set(value, (known.counts.get(value) ?? 0) + 1);
+    byName.set(name, { ...known, hits: known.hits + 1 });
+  }
+  return [...byName.values()].sort((a, b) => b.hits - a.hits);
+}
+
+/** The list asks for the values of its columns each time that it scrolls. */
+const known = new WeakMap<Hit, Map<string, string>>();
+
+/** Answers the value of a label or a field, which is empty if the record lacks it. */
+export function valueOf(hit: Hit, name: string): string {
+  if (name === levelField) return levelOf(hit);
+  const values = known.get(hit) ?? new Map<string, string>();
+  const value =
+    values.get(name) ?? [...labelsOf(hit), ...fieldsOf(hit)].find((each) => each.name === name)?.value ?? '';
+  known.set(hit, values.set(name, value));
+  return value;
 }

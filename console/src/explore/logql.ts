@@ -1,6 +1,14 @@
-/** From what the user has typed and clicked to LogQL. */
+/** Adds what the user has clicked to the LogQL of a search. */
 
-export type Mode = 'words' | 'logql' | 'metric';
+/** The answer of `/v1/query/compile`. */
+export interface Compiled {
+  readonly mode: 'search' | 'logql' | 'metric';
+  /** A search's query begins with its selector. Otherwise this is the user's text, which may end in a comment. */
+  readonly query: string;
+  /** The words and phrases that a search wants. */
+  readonly words: readonly string[];
+  readonly parses_lines: boolean;
+}
 
 export interface Field {
   readonly name: string;
@@ -18,56 +26,41 @@ export interface Search {
   readonly filters: readonly Filter[];
 }
 
-/** `{"a": 1}` and `{pid=5}` are not selectors: people paste such parts of lines. */
-const selector = String.raw`\{\s*(\}|[\w.-]+\s*(=~|!~|!?=\s*["\x60]))`;
-const logQuery = new RegExp(
-  String.raw`^(${selector}|\{\s*[\w.-]+\s*!?=[^,]*\}\s*\||\|[=~>]?\s*((anywhere|decoded)\s*)?["\x60]|\|\s*(json|logfmt)\b)`,
-);
-const metricStart = /^[-+*/\d.\s(]*[a-z_]+\s*(\(|(by|without)\s*\()/;
-
-const fromFirstToken = (text: string): string => text.replace(/^(\s*#.*\n)*\s*/, '');
-
-export function modeOf(text: string): Mode {
-  const query = fromFirstToken(text);
-  if (logQuery.test(query)) return 'logql';
-  return metricStart.test(query) && new RegExp(String.raw`\(\s*${selector}`).test(query) ? 'metric' : 'words';
-}
-
 const quote = (text: string): string => JSON.stringify(text);
 const literal = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 
-/** `"two words"` is a phrase and `-word` is excluded. `-1`, `--flag` and quotes within a word are taken as they are. */
-function termsOf(text: string): { readonly term: string; readonly isExcluded: boolean }[] {
-  return [...text.matchAll(/(-(?=[\p{L}"/]))?(?:"([^"]+)"(?=\s|$)|(\S+))/gu)].map(([, minus, phrase, word = '']) => ({
-    term: phrase ?? word,
-    isExcluded: minus !== undefined,
-  }));
-}
-
 const matcherOf = ({ name, isExcluded, value }: Filter): string => `${name}${isExcluded ? '!=' : '='}${quote(value)}`;
 
+/** A line that a parser cannot read only lacks the field. */
+const parsers = ' | json | logfmt | drop __error__';
+
+export const stagesOf = (filter: Filter): string => `${filter.isInLine ? parsers : ''} | ${matcherOf(filter)}`.trim();
+
 /** @param parsesLines even if no filter needs it */
-export function logQueryOf({ text, filters }: Search, parsesLines = false): string {
+export function logQueryOf(compiled: Compiled, filters: readonly Filter[], parsesLines = false): string {
+  const { mode, query } = compiled;
   const ofLabels = filters.filter(({ isInLine }) => !isInLine).map(matcherOf);
   const ofFields = filters.filter(({ isInLine }) => isInLine).map(matcherOf);
-  // A line that a parser cannot read only lacks the field.
-  const stages = parsesLines || ofFields.length > 0 ? ['json', 'logfmt', 'drop __error__', ...ofFields] : [];
   const piped = (list: readonly string[]): string => list.map((stage) => ` | ${stage}`).join('');
-  if (modeOf(text) === 'logql') {
-    // The user's text comes first, so that the line and column of an error are right. It may end in a comment.
-    return `${fromFirstToken(text).startsWith('|') ? '{}' : ''}${text}\n${piped([...ofLabels, ...stages])}`;
-  }
-  const words = termsOf(text).map(
-    ({ term, isExcluded }) => ` ${isExcluded ? '!~' : '|~'} anywhere ${quote(`(?i)${literal(term)}`)}`,
-  );
-  return `{${ofLabels.join(', ')}}${words.join('')}${piped(stages)}`;
+  const needsParsers = (parsesLines || ofFields.length > 0) && !compiled.parses_lines;
+  const stages = (needsParsers ? parsers : '') + piped(ofFields);
+  // The user's text comes first, so that the line and column of an error are right.
+  if (mode !== 'search') return `${query}\n${piped(ofLabels)}${stages}`;
+  const comma = ofLabels.length > 0 && !query.startsWith('{}') ? ', ' : '';
+  return `{${ofLabels.join(', ')}${comma}${query.slice(1)}${stages}`;
 }
 
-/** Counts the hits by the values of a field, over `lengthMs`. */
-export function countQueryOf(search: Search, { name, isInLine }: Field, lengthMs: number): string {
+/** Counts the hits over `lengthMs`, by the values of a field if one is given. */
+export function countQueryOf(
+  compiled: Compiled,
+  filters: readonly Filter[],
+  field: Field | undefined,
+  lengthMs: number,
+): string {
   // The list has the records that a stage failed on, so they are counted too.
-  const tolerant = modeOf(search.text) === 'logql' ? ' | drop __error__' : '';
-  return `sum by (${name}) (count_over_time(${logQueryOf(search, isInLine)}${tolerant} [${lengthMs}ms]))`;
+  const tolerant = compiled.mode === 'logql' ? ' | drop __error__' : '';
+  const log = logQueryOf(compiled, filters, field?.isInLine);
+  return `sum${field ? ` by (${field.name}) ` : ''}(count_over_time(${log}${tolerant} [${lengthMs}ms]))`;
 }
 
 /** Matches the text also where a line has its characters as escapes. A backslash has one form, so nothing is tried twice. */
@@ -85,14 +78,14 @@ function withEscapes(text: string): string {
 }
 
 /** What to highlight: the words, or the texts of `|=`. Never the user's own regular expression, which could hang the page. */
-export function markOf(text: string): RegExp | undefined {
-  const isWords = modeOf(text) === 'words';
+export function markOf({ mode, query: text, words }: Compiled): RegExp | undefined {
+  const isWords = mode === 'search';
   const terms = isWords
-    ? termsOf(text).flatMap(({ term, isExcluded }) => (isExcluded ? [] : [term]))
+    ? words
     : [...text.matchAll(/\|=\s*(?:(?:anywhere|decoded)\s*)?(?:"([^"\\]+)"|`([^`]+)`)/g)].map(
         ([, quoted, raw = '']) => quoted ?? raw,
       );
-  const longestFirst = terms.filter((term) => term.length <= 400).sort((a, b) => b.length - a.length);
+  const longestFirst = terms.filter((term) => term !== '' && term.length <= 400).sort((a, b) => b.length - a.length);
   return longestFirst.length === 0
     ? undefined
     : new RegExp(

@@ -2,35 +2,44 @@
 import type { JSX } from 'preact';
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import { counted, formatCount } from '../lib/format.js';
+import { useKeys } from '../lib/keys.js';
 import { useStore } from '../lib/store.js';
 import { useLoad } from '../lib/use-load.js';
 import { Swatch } from '../ui/chart.js';
 import { Button, Dialog } from '../ui/controls.js';
 import { Badge } from '../ui/layout.js';
-import { Empty, Spinner } from '../ui/states.js';
+import { Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
 import { Bars } from './bars.js';
 import { Details } from './details.js';
 import { Download } from './download.js';
 import { Facets } from './facets.js';
+import { FieldGraph } from './fields/field-graph.js';
+import { TopValues } from './fields/top-values.js';
 import { Gaps, SearchError } from './gaps.js';
 import { HitList } from './hit-list.js';
 import { colorOfLevel, levelField, placeOf } from './hits.js';
-import { markOf } from './logql.js';
+import { markOf, type Compiled } from './logql.js';
+import { NoHits } from './no-hits.js';
 import { loadHistogram, type Histogram } from './queries.js';
 import { Results } from './results.js';
-import { rangeOf } from './time-range.js';
-import { adjust, search, toggleFilter, type View } from './view.js';
+import { rangeOf, type Span } from './time-range.js';
+import { adjust, search, toggleColumn, toggleFilter, type View } from './view.js';
 
 const liveRefreshMs = 3000;
 const levelsMax = 12;
 
-export function LogsView({ view }: { readonly view: View }): JSX.Element {
+export function LogsView({ view, compiled }: { readonly view: View; readonly compiled: Compiled }): JSX.Element {
   const [run] = useState(() => ({ view, nowMs: Date.now() }));
   const [results] = useState(() => new Results(run));
   const { hits, added, paging, pageError, tailError, gaps } = useStore(results.state);
   const [dialog, setDialog] = useState<'download' | 'facets'>();
-  const mark = useMemo(() => markOf(view.text), []);
+  const mark = useMemo(() => markOf(compiled), []);
+  const toggleWrap = (): void => adjust(view, { wraps: !view.wraps });
+  const zoom = (span: Span): void => search(view, { ...rangeOf(span), live: 'off' });
+  useKeys({ w: toggleWrap });
+  // The dialog with the fields would cover the graph that was chosen in it.
+  useLayoutEffect(() => setDialog(undefined), [view.graph]);
   const isLive = view.live === 'on';
   useLayoutEffect(() => {
     void results.more();
@@ -118,17 +127,32 @@ export function LogsView({ view }: { readonly view: View }): JSX.Element {
               >
                 {view.isOldestFirst ? 'Oldest first' : 'Newest first'}
               </Button>
+              <Button kind="quiet" small icon="wrap" label="Wrap lines" pressed={view.wraps} onClick={toggleWrap} />
               <Button kind="quiet" small icon="download" label="Download" onClick={() => setDialog('download')} />
             </div>
-            <div class="histogram">
-              {histogram.data && (
-                <Bars histogram={histogram.data} onSelect={(span) => search(view, { ...rangeOf(span), live: 'off' })} />
-              )}
-              {histogram.isLoading && <Spinner label="Counting" />}
-            </div>
+            {view.graph === '' ? (
+              <div class="histogram">
+                {histogram.data && <Bars histogram={histogram.data} onSelect={zoom} />}
+                {histogram.isLoading && <Spinner label="Counting" />}
+              </div>
+            ) : (
+              <div class="field-graph">
+                <div class="row">
+                  <h3 class="ellipsis">{view.graph}</h3>
+                  <Button
+                    kind="quiet"
+                    small
+                    icon="close"
+                    label="Close the graph"
+                    onClick={() => adjust(view, { graph: '' })}
+                  />
+                </div>
+                <FieldGraph run={{ ...run, view }} onSelect={zoom} />
+              </div>
+            )}
           </div>
         )}
-        {isEmpty && paging === 'end' && <NoHits view={view} />}
+        {isEmpty && paging === 'end' && <NoHits view={view} nowMs={run.nowMs} />}
         {isEmpty && paging === 'loading' && (
           <div class="empty">
             <Spinner label={pageError === undefined ? 'Searching' : 'Trying again'} />
@@ -138,6 +162,9 @@ export function LogsView({ view }: { readonly view: View }): JSX.Element {
           <HitList
             {...{ hits, added, mark }}
             open={view.record}
+            columns={view.columns}
+            wraps={view.wraps}
+            onRemoveColumn={(name) => toggleColumn(view, name)}
             onOpen={(hit, showsContext = false) => adjust(view, { record: placeOf(hit), showsContext })}
             onNearEnd={() => void results.more()}
           >
@@ -156,6 +183,12 @@ export function LogsView({ view }: { readonly view: View }): JSX.Element {
         <Dialog title="Labels and fields" onClose={() => setDialog(undefined)}>
           <Facets run={run} view={view} hits={hits} />
         </Dialog>
+      )}
+      {view.top !== '' && !isEmpty && (
+        <TopValues
+          run={{ view, nowMs: view.live === 'off' ? run.nowMs : Date.now() }}
+          field={{ name: view.top, isInLine: !hits.every(({ labels }) => Object.hasOwn(labels, view.top)) }}
+        />
       )}
     </div>
   );
@@ -180,30 +213,5 @@ function Levels({ view, histogram }: HistogramProps): JSX.Element {
         </button>
       ))}
     </div>
-  );
-}
-
-function NoHits({ view }: { readonly view: View }): JSX.Element {
-  const isNarrowed = view.text !== '' || view.filters.length > 0;
-  if (view.live !== 'off')
-    return (
-      <Empty icon="clock" title={view.live === 'on' ? 'Waiting for records' : 'Paused'}>
-        <p>New records{isNarrowed && ' that match'} appear here as they are stored.</p>
-      </Empty>
-    );
-  return (
-    <Empty title={isNarrowed ? 'No records match' : 'No records'}>
-      {view.from !== 'all' && (
-        <p>The time range applies to a record’s own timestamp, so an old log file may lie outside of it.</p>
-      )}
-      <div class="row">
-        {view.from !== 'all' && (
-          <Button kind="primary" onClick={() => search(view, { from: 'all', to: '' })}>
-            Search all time
-          </Button>
-        )}
-        {isNarrowed && <Button onClick={() => search(view, { text: '', filters: [] })}>Clear the search</Button>}
-      </div>
-    </Empty>
   );
 }

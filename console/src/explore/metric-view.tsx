@@ -3,15 +3,42 @@ import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { formatCount, formatNumber } from '../lib/format.js';
 import { useLoad } from '../lib/use-load.js';
-import { Chart, Swatch } from '../ui/chart.js';
+import { Chart, Swatch, type ChartSeries } from '../ui/chart.js';
 import { Empty, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
 import { Gaps, SearchError } from './gaps.js';
-import { loadMetric } from './queries.js';
+import { loadMetric, type MetricAnswer } from './queries.js';
 import { rangeOf } from './time-range.js';
 import { search, type View } from './view.js';
 
 const seriesMax = 50;
+
+export interface MetricSeries extends ChartSeries {
+  /** The last value, the mean and the maximum. */
+  readonly figures: readonly number[];
+}
+
+/** The series with the highest maximum comes first. */
+export function seriesOf({ series, xs }: MetricAnswer & { readonly xs: readonly number[] }): MetricSeries[] {
+  return series
+    .map(({ labels, times_unix_ms: times, values }) => {
+      const finite = values.filter((value) => typeof value === 'number');
+      const byTime = new Map(times.map((timeMs, at) => [timeMs, values[at]]));
+      return {
+        label:
+          Object.entries(labels)
+            .map(([name, value]) => `${name}=${value}`)
+            .join(', ') || 'value',
+        values: xs.map((x) => byTime.get(x)).map((value) => (typeof value === 'number' ? value : null)),
+        figures: [
+          Number(values.at(-1)),
+          finite.reduce((sum, value) => sum + value, 0) / finite.length,
+          Math.max(...finite),
+        ],
+      };
+    })
+    .sort((a, b) => (b.figures[2] ?? 0) - (a.figures[2] ?? 0));
+}
 
 export function MetricView({ view }: { readonly view: View }): JSX.Element {
   const refreshMs = view.live === 'on' ? 3000 : undefined;
@@ -19,28 +46,7 @@ export function MetricView({ view }: { readonly view: View }): JSX.Element {
     refreshMs,
   });
   const { xs = [], gaps = [] } = data ?? {};
-  const all = useMemo(
-    () =>
-      (data?.series ?? [])
-        .map(({ labels, times_unix_ms: times, values }) => {
-          const finite = values.filter((value) => typeof value === 'number');
-          const byTime = new Map(times.map((timeMs, at) => [timeMs, values[at]]));
-          return {
-            label:
-              Object.entries(labels)
-                .map(([name, value]) => `${name}=${value}`)
-                .join(', ') || 'value',
-            values: xs.map((x) => byTime.get(x)).map((value) => (typeof value === 'number' ? value : null)),
-            figures: [
-              Number(values.at(-1)),
-              finite.reduce((sum, value) => sum + value, 0) / finite.length,
-              Math.max(...finite),
-            ],
-          };
-        })
-        .sort((a, b) => (b.figures[2] ?? 0) - (a.figures[2] ?? 0)),
-    [data],
-  );
+  const all = useMemo(() => (data === undefined ? [] : seriesOf(data)), [data]);
   const series = useMemo(
     () => all.slice(0, seriesMax).map((each, at) => ({ ...each, color: `--series-${(at % 8) + 1}` })),
     [all],

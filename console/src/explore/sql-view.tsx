@@ -7,15 +7,16 @@ import { useAction } from '../lib/use-action.js';
 import { useLoad } from '../lib/use-load.js';
 import { Chart } from '../ui/chart.js';
 import { Button } from '../ui/controls.js';
-import { Await, Empty, ErrorNotice } from '../ui/states.js';
+import { Await, Empty, ErrorNotice, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
 import { fileBytesMax, save } from './download.js';
+import { identifierOf, statementOf } from './sql-of-search.js';
 import { chartOf, isNumeric, loadCsv, runSql, type SqlResult } from './sql-result.js';
 import { ViewTabs } from './toolbar.js';
 import { search, type View } from './view.js';
 
 function examplesFor(topic: string): [string, string][] {
-  const table = `"${topic.replaceAll('"', '""')}"`;
+  const table = identifierOf(topic);
   const recent = 'WHERE time > now() - INTERVAL 1 HOUR';
   return [
     [
@@ -42,11 +43,20 @@ export function SqlView({ view, topics }: { readonly view: View; readonly topics
     search(view, { sql: statement.trim() });
     setRound(round + 1);
   };
+  const beginning = useAction();
+  const begunIn = useRef(0);
+  const begin = (): void => {
+    begunIn.current = round;
+    beginning.run(async (signal) => run(await statementOf({ view, nowMs: Date.now() }, signal)));
+  };
   const examples = examplesFor(view.topic || (topics[0] ?? 'web'));
   return (
     <div class="explore">
       <div class="toolbar">
         <ViewTabs view={view} />
+        <Button icon="search" onClick={begin}>
+          Begin from the search
+        </Button>
         <div class="row grow examples" role="group" aria-label="Examples">
           <span class="faint wide-only">Examples:</span>
           {examples.map(([name, statement]) => (
@@ -61,7 +71,7 @@ export function SqlView({ view, topics }: { readonly view: View; readonly topics
         <textarea
           ref={box}
           class="statement"
-          rows={4}
+          rows={Math.min(12, Math.max(4, text.split('\n').length))}
           aria-label="Statement"
           placeholder={examples[0]?.[1]}
           spellcheck={false}
@@ -76,6 +86,10 @@ export function SqlView({ view, topics }: { readonly view: View; readonly topics
           }}
         />
       </div>
+      <div class="problems">
+        {beginning.isRunning && <Spinner label="Finding the topics of the search" />}
+        {beginning.error !== undefined && round === begunIn.current && <ErrorNotice error={beginning.error} />}
+      </div>
       {view.sql === '' ? (
         <Empty icon="topics" title="Every topic is a table">
           <p>
@@ -83,6 +97,7 @@ export function SqlView({ view, topics }: { readonly view: View; readonly topics
             <code>shard</code> and <code>seq</code>, and the dialect is DuckDB’s. A result with a time or name column,
             then numbers, also gets a chart.
           </p>
+          <p>“Begin from the search” selects the records of the Logs tab, with their level, service and columns.</p>
         </Empty>
       ) : (
         <Answer key={`${round} ${view.sql}`} statement={view.sql} />

@@ -84,6 +84,9 @@ export function rangeOf({ fromMs, toMs }: Span): TimeRange {
   return { from: new Date(fromMs).toISOString(), to: new Date(toMs).toISOString() };
 }
 
+/** The range has at least an hour on each side. */
+export const rangeAround = (timeMs: number): TimeRange => rangeOf(spanAround(timeMs - 3_600_000, timeMs + 3_600_000));
+
 export function zoomedOut(range: TimeRange, nowMs: number): TimeRange {
   const span = spanOf(range, nowMs);
   if (span === undefined) return range;

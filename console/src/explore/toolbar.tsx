@@ -1,16 +1,18 @@
 /** The controls above the hits. */
 import type { JSX } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import { formatTime } from '../lib/format.js';
 import { useKeys } from '../lib/keys.js';
 import { Button, Dialog, Field, Tabs } from '../ui/controls.js';
-import { Icon } from '../ui/icon.js';
 import { Notice } from '../ui/states.js';
 import { Text, visible } from '../ui/text.js';
 import { AlertDialog } from './alert/alert-dialog.js';
-import { levelField } from './hits.js';
-import { filterText, modeOf } from './logql.js';
-import { nameOf, presets, rangeOf, spanAround, spanOf, zoomedOut } from './time-range.js';
+import { remember } from './box/history.js';
+import { QueryLine } from './box/query-line.js';
+import { SearchBox } from './box/search-box.js';
+import { shownName } from './hits.js';
+import { filterText, logQueryOf, type Compiled } from './logql.js';
+import { nameOf, presets, rangeOf, spanAround, spanOf, zoomedOut, type TimeRange } from './time-range.js';
 import { adjust, hrefOfView, search, toggleFilter, type View } from './view.js';
 
 export function ViewTabs({ view }: { readonly view: View }): JSX.Element {
@@ -25,19 +27,21 @@ export function ViewTabs({ view }: { readonly view: View }): JSX.Element {
 interface ToolbarProps {
   readonly view: View;
   readonly topics: readonly string[];
+  readonly compiled: Compiled | undefined;
   /** Runs the same search anew. */
   readonly onRefresh: () => void;
 }
 
-export function Toolbar({ view, topics, onRefresh }: ToolbarProps): JSX.Element {
-  const box = useRef<HTMLTextAreaElement>(null);
+export function Toolbar({ view, topics, compiled, onRefresh }: ToolbarProps): JSX.Element {
   const [text, setText] = useState(view.text);
   const [isAlerting, setAlerting] = useState(false);
   useLayoutEffect(() => setText(view.text), [view.text]);
   /** What is in the box counts, whichever control was used. */
   const submit = (change: Partial<View> = {}): void => {
-    const filters = modeOf(text) === 'metric' ? [] : view.filters;
-    search(view, { text: text.trim(), filters, ...change });
+    const searched = (change.text ?? text).trim();
+    setText(searched);
+    remember(searched);
+    search(view, { ...change, text: searched });
     onRefresh();
   };
   const toggleLive = (): void => {
@@ -49,8 +53,9 @@ export function Toolbar({ view, topics, onRefresh }: ToolbarProps): JSX.Element 
     setAlerting(true);
   };
   const zoomOut = (): void => submit(zoomedOut(view, Date.now()));
-  useKeys({ '/': () => box.current?.focus(), l: toggleLive, z: zoomOut });
-  const mode = modeOf(text);
+  useKeys({ l: toggleLive, z: zoomOut });
+  // Filters do not apply to a metric query.
+  const filters = compiled?.mode === 'metric' ? [] : view.filters;
   return (
     <div class="toolbar" role="search">
       <ViewTabs view={view} />
@@ -67,27 +72,7 @@ export function Toolbar({ view, topics, onRefresh }: ToolbarProps): JSX.Element 
           </option>
         ))}
       </select>
-      <div class="search-box">
-        <Icon name="search" />
-        <textarea
-          ref={box}
-          rows={1}
-          aria-label="Search"
-          placeholder="Search for words, or by LogQL"
-          spellcheck={false}
-          autocapitalize="off"
-          enterkeyhint="search"
-          value={text}
-          onInput={(event) => setText(event.currentTarget.value)}
-          onKeyDown={(event) => {
-            if (event.key === 'Escape') event.currentTarget.blur();
-            if (event.key !== 'Enter' || event.shiftKey || event.isComposing) return;
-            event.preventDefault();
-            submit();
-          }}
-        />
-        {text.trim() !== '' && <span class="mode">{mode === 'words' ? 'words' : 'LogQL'}</span>}
-      </div>
+      <SearchBox view={view} text={text} onInput={setText} onSubmit={(typed) => submit({ text: typed })} />
       <div class="row range">
         <RangePicker view={view} onPick={submit} />
         <Button icon="zoomOut" label="Zoom out" disabled={view.from === 'all'} onClick={zoomOut} />
@@ -105,12 +90,12 @@ export function Toolbar({ view, topics, onRefresh }: ToolbarProps): JSX.Element 
       </div>
       <Button icon="bell" label="Alert on this search" onClick={alertOn} />
       {isAlerting && <AlertDialog view={view} onClose={() => setAlerting(false)} />}
-      {view.filters.length > 0 && (
+      {filters.length > 0 && (
         <ul class="chips" aria-label="Filters">
-          {view.filters.map((filter) => (
+          {filters.map((filter) => (
             <li key={filterText(filter)} class={filter.isExcluded ? 'chip excluded' : 'chip'}>
               <span class="ellipsis">
-                {filter.name === levelField ? 'level' : filter.name} {filter.isExcluded ? '≠' : '='}{' '}
+                {shownName(filter.name)} {filter.isExcluded ? '≠' : '='}{' '}
                 <strong>
                   <Text value={filter.value} max={60} />
                 </strong>
@@ -126,16 +111,17 @@ export function Toolbar({ view, topics, onRefresh }: ToolbarProps): JSX.Element 
           ))}
         </ul>
       )}
+      <QueryLine query={compiled && logQueryOf(compiled, filters).trim()} onSearch={(past) => submit({ text: past })} />
     </div>
   );
 }
 
-function RangePicker({
+export function RangePicker({
   view,
   onPick,
 }: {
-  readonly view: View;
-  readonly onPick: (range: Partial<View>) => void;
+  readonly view: TimeRange;
+  readonly onPick: (range: TimeRange) => void;
 }): JSX.Element {
   const [isEditing, setEditing] = useState(false);
   const [isBackwards, setBackwards] = useState(false);

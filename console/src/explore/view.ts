@@ -1,5 +1,6 @@
 /** All that Explore shows is decided by the URL. docs/read/console.md lists its parameters. */
 import { hrefOf, navigate, useRoute } from '../lib/router.js';
+import { logqlName } from './hits.js';
 import { filterText, parseFilter, toggled, type Filter, type Search } from './logql.js';
 import { isValidRange, type TimeRange } from './time-range.js';
 
@@ -16,12 +17,21 @@ export interface View extends Search, TimeRange {
   readonly sql: string;
   /** The time whose patterns are compared with those before it, as two ISO times with `/` between; or empty. */
   readonly spike: string;
+  /** The fields that the list shows before the line. */
+  readonly columns: readonly string[];
+  readonly wraps: boolean;
+  /** The field that is drawn in place of the histogram; or empty. */
+  readonly graph: string;
+  /** The field whose top values are open; or empty. */
+  readonly top: string;
 }
 
 const defaultRange = { from: '1h', to: '' };
 
-export function useView(): View {
-  const { params } = useRoute();
+export const useView = (): View => viewOf(useRoute().params);
+
+export function viewOf(params: URLSearchParams): View {
+  const names = (name: string): string[] => [...new Set(params.getAll(name).filter(Boolean).map(logqlName))];
   const text = (name: string): string => params.get(name) ?? '';
   const asked = { from: text('from'), to: text('to') };
   const range = isValidRange(asked) ? asked : defaultRange;
@@ -41,6 +51,10 @@ export function useView(): View {
     showsContext: params.has('context'),
     sql: text('sql'),
     spike: text('spike'),
+    columns: names('column'),
+    wraps: params.has('wrap'),
+    graph: names('graph')[0] ?? '',
+    top: names('top')[0] ?? '',
   };
 }
 
@@ -75,12 +89,16 @@ export function hrefOfView(view: View): string {
     context: view.showsContext ? 1 : undefined,
     sql: view.sql,
     spike: view.tab === 'patterns' ? view.spike : undefined,
+    column: view.columns,
+    wrap: view.wraps ? 1 : undefined,
+    graph: view.graph,
+    top: view.top,
   });
 }
 
 /** Another search: Back returns from it. */
 export function search(view: View, change: Partial<View>): void {
-  navigate(hrefOfView({ ...view, record: '', showsContext: false, spike: '', ...change }));
+  navigate(hrefOfView({ ...view, record: '', showsContext: false, spike: '', top: '', ...change }));
 }
 
 /** Another look at the same search, which leaves no entry in the history. */
@@ -90,4 +108,9 @@ export function adjust(view: View, change: Partial<View>): void {
 
 export function toggleFilter(view: View, filter: Filter): void {
   search(view, { filters: toggled(view.filters, filter) });
+}
+
+export function toggleColumn(view: View, name: string): void {
+  const others = view.columns.filter((each) => each !== name);
+  adjust(view, { columns: others.length < view.columns.length ? others : [...others, name] });
 }

@@ -12,10 +12,18 @@ export const session = new Store<Session>({
   token: stored('sessionStorage', 'token') ?? stored('localStorage', 'token'),
 });
 
+export const historyKey = 'history';
+
+/** What is stored here lasts as long as the token does. */
+export const areaOfSession = (): 'localStorage' | 'sessionStorage' =>
+  session.value.token === stored('localStorage', 'token') ? 'localStorage' : 'sessionStorage';
+
 /** @param isKept also for other tabs, and after the browser is closed */
 export function setToken(token: string | undefined, isKept = false): void {
   store('sessionStorage', 'token', isKept ? undefined : token);
   store('localStorage', 'token', isKept ? token : undefined);
+  // The next person must not see the searches of the last.
+  for (const area of ['localStorage', 'sessionStorage'] as const) store(area, historyKey, undefined);
   session.set({ token });
 }
 

@@ -56,6 +56,12 @@ export const listenerSettings = {
       description:
         "How long the HTTP API keeps an idle connection. Keep it above a load balancer's own time (Google's is 600 s), or that will now and then answer 502.",
     }),
+    traceUrl: text({
+      default: '',
+      lengthMax: 4096,
+      description:
+        'Link from a record in the console to a trace viewer, such as https://jaeger.example.com/trace/{trace_id}. Every token can read it.',
+    }),
   },
   otlp: {
     grpc: flag({ default: false, description: 'Accepts OTLP logs on the gRPC port. "logboom dev" enables it.' }),

@@ -99,6 +99,7 @@ export function findViolations(configuration: Configuration): Violation[] {
     ...tieringViolations(configuration),
     ...exportViolations(configuration),
     ...alertViolations(configuration),
+    ...consoleViolations(configuration),
     ...logViolations(configuration),
     ...clusterViolations(configuration),
     ...listenerViolations(configuration, takenPorts(configuration)),
@@ -135,6 +136,14 @@ function alertViolations({ alerts }: Configuration): Violation[] {
       message: 'alerts.externalUrl must be like https://logs.example.com, without a password, ? or #',
     });
   return found;
+}
+
+/** The id comes from a record, so it must not decide the link's scheme or host. */
+function consoleViolations({ api: { traceUrl } }: Configuration): Violation[] {
+  if (traceUrl === '' || (/^https?:\/\/[^/{@]+\/.*\{trace_id\}/i.test(traceUrl) && URL.canParse(traceUrl))) return [];
+  const message =
+    'api.traceUrl must be like https://jaeger.example.com/trace/{trace_id}, with {trace_id} after the host and without a password';
+  return [{ keys: ['api.traceUrl'], message }];
 }
 
 function logViolations({ log, security, dataDir }: Configuration): Violation[] {

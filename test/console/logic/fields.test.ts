@@ -30,7 +30,8 @@ test('the keys below a very long one are left out', () => {
 
 test('a click on the error of a stage filters before the error is dropped', () => {
   const fields = fieldsOf(hitOf('a=1', { parsed: { __error__: 'JSONParserErr' } }));
-  expect(logQueryOf({ text: '{} | json', filters: fields.map((field) => ({ ...field, isExcluded: false })) })).toBe(
+  const filters = fields.map((field) => ({ ...field, isExcluded: false }));
+  expect(logQueryOf({ mode: 'logql', query: '{} | json', words: [], parses_lines: false }, filters)).toBe(
     '{} | json\n | __error__="JSONParserErr" | json | logfmt | drop __error__ | a="1"',
   );
 });

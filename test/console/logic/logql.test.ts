@@ -6,9 +6,9 @@ import {
   filterText,
   logQueryOf,
   markOf,
-  modeOf,
   parseFilter,
   toggled,
+  type Compiled,
   type Filter,
 } from '../../../console/src/explore/logql.js';
 import {
@@ -19,37 +19,13 @@ import {
   stepMsFor,
   zoomedOut,
 } from '../../../console/src/explore/time-range.js';
+import { compileText } from '../../../src/services/query/language/compile.js';
 import { parseQuery } from '../../../src/services/query/logql/parse.js';
 
-test.each([
-  ['', 'words'],
-  ['connection refused', 'words'],
-  ['{"status":500}', 'words'],
-  ['{pid=5}', 'words'],
-  ['count(x) failed', 'words'],
-  ['| sort', 'words'],
-  ['{}', 'logql'],
-  ['# why\n {host=~"a.*"} |= "b"', 'logql'],
-  ['{host="a"', 'logql'],
-  ['{host=a} |= "b"', 'logql'],
-  ['|= "a"', 'logql'],
-  ['| json | a > 1', 'logql'],
-  ['rate({} [1m])', 'metric'],
-  ['100 * sum by (a) (rate({a="b"} [1m]))', 'metric'],
-])('%j is taken as %s', (text, mode) => {
-  expect(modeOf(text)).toBe(mode);
-});
-
-test.each([
-  [
-    'a.b "c d" -e -"f g"',
-    String.raw`{} |~ anywhere "(?i)a\\.b" |~ anywhere "(?i)c d" !~ anywhere "(?i)e" !~ anywhere "(?i)f g"`,
-  ],
-  ['-1 --flag', '{} |~ anywhere "(?i)-1" |~ anywhere "(?i)--flag"'],
-  ['"status":500', String.raw`{} |~ anywhere "(?i)\"status\":500"`],
-])('the words %j become %s', (text, query) => {
-  expect(logQueryOf({ text, filters: [] })).toBe(query);
-});
+function compiled(text: string): Compiled {
+  const { parsesLines, ...rest } = compileText(text);
+  return { ...rest, parses_lines: parsesLines };
+}
 
 const anyText = fc.string({
   unit: fc.oneof(fc.constantFrom(...'"`\\{}|# -\n'), fc.string({ unit: 'binary', maxLength: 1 })),
@@ -61,18 +37,19 @@ const anyFilter: fc.Arbitrary<Filter> = fc.record({
   value: anyText,
 });
 
-test('whatever is typed as words or clicked gives valid LogQL, and comes back from a URL', () => {
+test('whatever is searched for or clicked gives valid LogQL, and comes back from a URL', () => {
   const texts = fc.oneof(
-    anyText.filter((text) => modeOf(text) === 'words'),
+    anyText.map((text) => JSON.stringify(`a${text}`)),
+    fc.constantFrom('', 'level:error', 'a OR status>=500', 'topic:a -b:*'),
     fc.constantFrom('{a="b"} # comment', '| json', '# why\n| json'),
   );
   fc.assert(
     fc.property(texts, anyFilter, anyFilter, (text, filter, field) => {
-      const search = { text, filters: [filter] };
-      expect(parseQuery(logQueryOf(search))).toHaveProperty('stages');
-      expect(parseQuery(countQueryOf(search, field, 1000))).not.toHaveProperty('stages');
+      const search = compiled(text);
+      expect(parseQuery(logQueryOf(search, [filter]))).toHaveProperty('stages');
+      expect(parseQuery(countQueryOf(search, [filter], field, 1000))).not.toHaveProperty('stages');
       expect(parseFilter(filterText(filter))).toEqual({ ...filter });
-      expect(text.split(markOf(text) ?? /$^/).join('')).toBe(text);
+      expect(text.split(markOf(search) ?? /$^/).join('')).toBe(text);
     }),
   );
 });
@@ -117,7 +94,7 @@ test.each([
   ['a/😀', String.raw`a\/\ud83d\ude00`],
   ['|= anywhere "ü"', String.raw`\\u00fc`],
 ])('%s highlights %s', (text, written) => {
-  expect(`<${written}>`.split(markOf(text)!)).toEqual(['<', written, '>']);
+  expect(`<${written}>`.split(markOf(compiled(text))!)).toEqual(['<', written, '>']);
 });
 
 test.each([
@@ -130,7 +107,7 @@ test.each([
     '(rate({topic="a\\"$&"}[1m]) or rate({topic="a\\"$&", a="b"}[1m])) > 3',
   ],
 ] as const)('a rule on %j has the topic in every selector', (text, type, expected) => {
-  const expression = expressionOf({ text, filters: [], topic: 'a"$&' }, { type, threshold: 3, window: '5m' });
+  const expression = expressionOf(compiled(text), { filters: [], topic: 'a"$&' }, { type, threshold: 3, window: '5m' });
   expect(expression).toBe(expected);
   expect(() => parseQuery(expression)).not.toThrow();
 });

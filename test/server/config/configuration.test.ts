@@ -107,6 +107,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'alerts.webhookHeaders': ['X-Key=a=, X-Team=b c', { 'x-key': 'a=', 'x-team': 'b c' }],
   'alerts.caFile': ['/etc/ca.pem', '/etc/ca.pem'],
   'alerts.sendTimeoutMs': ['3s', 3000],
+  'api.traceUrl': ['https://t.example.com/{trace_id}', 'https://t.example.com/{trace_id}'],
   'alerts.externalUrl': ['https://logs.example.com', 'https://logs.example.com'],
   'alerts.externalLabels': ['cluster=eu, tier=1', { cluster: 'eu', tier: '1' }],
   'query.threads': ['4', 4],
@@ -392,6 +393,8 @@ test('a batch of the largest size allowed did not fit into a frame between nodes
 
 describe('contradictions name both settings and where they come from', () => {
   test.each<[readonly string[], string[]]>([
+    [['--api-trace-url=javascript:{trace_id}'], ['api.traceUrl']],
+    [['--api-trace-url=https://{trace_id}/'], ['api.traceUrl']],
     [
       ['--limits-record-bytes=16MiB'],
       ['limits.recordBytes', 'limits.batchBytes', 'by --limits-record-bytes', 'is the default'],

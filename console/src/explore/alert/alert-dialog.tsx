@@ -1,83 +1,174 @@
-/** Makes a rule of the search. Each is a group of its own, with its name. */
+/** The form that makes a rule of a search, or edits a stored one. */
 import './alert-dialog.css';
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
-import { api } from '../../lib/api.js';
+import { useRef, useState } from 'preact/hooks';
+import { consoleNamespace, saveRule, type Rule, type StoredRule } from '../../alerts/alerts.js';
 import { hrefOf, navigate } from '../../lib/router.js';
 import { useAction } from '../../lib/use-action.js';
 import { Button, CodeBlock, Dialog, Field } from '../../ui/controls.js';
 import { ErrorNotice, Notice } from '../../ui/states.js';
 import { Text } from '../../ui/text.js';
-import { modeOf } from '../logql.js';
+import { Mistake } from '../box/pointer.js';
+import { compile, useCompiled } from '../compile.js';
+import type { Compiled } from '../logql.js';
 import type { View } from '../view.js';
-import { expressionOf, type Condition } from './expression.js';
+import { draftOf, requireUniqueKeys, ruleOf, type Draft } from './draft.js';
+import { expressionOf, type Condition, type Scope } from './expression.js';
 import { PastFirings } from './past-firings.js';
+import { DurationField, PairFields } from './rule-fields.js';
 
-const namespace = 'console';
 const windows = { '1m': '1 minute', '5m': '5 minutes', '15m': '15 minutes', '1h': '1 hour' };
 
-/** Answers what has happened to the group, or would. */
-async function apply(name: string, expr: string, isDryRun: boolean, signal: AbortSignal): Promise<string | undefined> {
-  const json = { namespace, groups: [{ name, rules: [{ alert: name, expr }] }], dry_run: isDryRun };
-  return (await api<{ changes: { change: string }[] }>('/v1/rules', { json, signal })).changes[0]?.change;
-}
-
 export function AlertDialog({ view, onClose }: { readonly view: View; readonly onClose: () => void }): JSX.Element {
-  const isMetric = modeOf(view.text) === 'metric';
-  const [typed, setTyped] = useState('');
-  const [condition, setCondition] = useState<Condition>({
-    type: isMetric ? 'above' : 'any',
-    threshold: isMetric ? 0 : 10,
-    window: '5m',
-  });
-  const [takenName, setTakenName] = useState<string>();
-  const { isRunning, error, run } = useAction();
-  const name = typed.trim();
-  const expr = expressionOf(view, condition);
-  const save = (mayReplace: boolean): void =>
-    run(async (signal) => {
-      if (!mayReplace && (await apply(name, expr, true, signal)) === 'updated') return setTakenName(name);
-      await apply(name, expr, false, signal);
-      navigate(hrefOf(['alerts']));
-    });
-  const submit = (event: SubmitEvent): void => {
-    event.preventDefault();
-    save(false);
-  };
   return (
     <Dialog title="Alert on this search" onClose={onClose}>
-      <form class="stack" onSubmit={submit}>
-        <Field label="Name">
-          <input
-            required
-            autofocus
-            pattern=".*\S.*"
-            maxLength={256}
-            value={typed}
-            onInput={(event) => setTyped(event.currentTarget.value)}
-          />
-        </Field>
-        <ConditionFields isMetric={isMetric} condition={condition} onChange={setCondition} />
-        <CodeBlock code={expr} />
-        <PastFirings expr={expr} />
+      <RuleForm before={{ alert: '', expr: view.text }} scope={view} onSaved={() => navigate(hrefOf(['alerts']))} />
+    </Dialog>
+  );
+}
+
+export function EditDialog({
+  stored,
+  onClose,
+}: {
+  readonly stored: StoredRule;
+  readonly onClose: () => void;
+}): JSX.Element {
+  return (
+    <Dialog title="Edit the rule" onClose={onClose}>
+      <RuleForm before={stored.rule} stored={stored} scope={{ topic: '', filters: [] }} onSaved={onClose} />
+    </Dialog>
+  );
+}
+
+interface FormProps {
+  readonly before: Rule;
+  readonly stored?: StoredRule;
+  readonly scope: Scope;
+  readonly onSaved: () => void;
+}
+
+function RuleForm({ before, stored, scope, onSaved }: FormProps): JSX.Element {
+  const [draft, setDraft] = useState(() => draftOf(before));
+  const change = (part: Partial<Draft>): void => setDraft({ ...draft, ...part });
+  // A stored query is LogQL whatever it looks like. It stays as it is, so that the rule keeps its alerts.
+  const untouched: Compiled | undefined =
+    stored && draft.text === before.expr
+      ? { mode: stored.kind === 'log' ? 'logql' : 'metric', query: before.expr, words: [], parses_lines: false }
+      : undefined;
+  const loaded = useCompiled(untouched ? '' : draft.text);
+  // The last answer stays while the user types.
+  const last = useRef<Compiled | undefined>(undefined);
+  const compiled = (last.current = untouched ?? loaded.data ?? last.current);
+  const isMetric = compiled?.mode === 'metric';
+  const [chosen, setChosen] = useState<Condition>();
+  const conditionFor = (of: Compiled | undefined): Condition =>
+    chosen ?? {
+      type: of?.mode === 'metric' && !stored ? 'above' : 'any',
+      threshold: of?.mode === 'metric' ? 0 : 10,
+      window: '5m',
+    };
+  const canWait = (of: Compiled | undefined): boolean => of?.mode === 'metric' || conditionFor(of).type === 'above';
+  const ruleFor = (of: Compiled): Rule => {
+    const condition = conditionFor(of);
+    const expr = untouched && condition.type === 'any' ? before.expr : expressionOf(of, scope, condition);
+    return ruleOf(before, draft, expr, canWait(of));
+  };
+  const rule = compiled && loaded.error === undefined ? ruleFor(compiled) : undefined;
+
+  const [takenName, setTakenName] = useState<string>();
+  const isTaken = takenName === draft.name;
+  const { isRunning, error, run } = useAction();
+  const submit = (event: SubmitEvent): void => {
+    event.preventDefault();
+    run(async (signal) => {
+      requireUniqueKeys(draft);
+      const saved = ruleFor(untouched ?? (await compile(draft.text, signal)));
+      if (await saveRule(saved, { stored, mayReplace: isTaken }, signal)) onSaved();
+      else setTakenName(draft.name);
+    });
+  };
+  return (
+    <form class="stack rule-form" onSubmit={submit}>
+      <Field label="Name">
+        <input
+          required
+          autofocus
+          pattern=".*\S.*"
+          maxLength={256}
+          value={draft.name}
+          onInput={(event) => change({ name: event.currentTarget.value })}
+        />
+      </Field>
+      <Field label="Search or LogQL">
+        <textarea
+          rows={2}
+          required={stored !== undefined}
+          spellcheck={false}
+          autocapitalize="off"
+          value={draft.text}
+          onInput={(event) => change({ text: event.currentTarget.value })}
+        />
+      </Field>
+      <ConditionFields key={isMetric} isMetric={isMetric} condition={conditionFor(compiled)} onChange={setChosen} />
+      {loaded.error !== undefined && (
+        <>
+          <ErrorNotice error={loaded.error} />
+          <Mistake text={draft.text} error={loaded.error} />
+        </>
+      )}
+      {rule !== undefined && rule.expr.trim() !== draft.text.trim() && <CodeBlock code={rule.expr} />}
+      <div class="durations">
+        <DurationField
+          label="Pending for"
+          hint={canWait(compiled) ? 'It must hold this long to fire.' : 'A matching line fires at once.'}
+          disabled={!canWait(compiled)}
+          value={draft.pendingFor}
+          onChange={(pendingFor) => change({ pendingFor })}
+        />
+        <DurationField
+          label="Keep firing for"
+          hint={canWait(compiled) ? 'By default it resolves at once.' : 'By default 5m after the last line.'}
+          value={draft.keepFiringFor}
+          onChange={(keepFiringFor) => change({ keepFiringFor })}
+        />
+      </div>
+      <PairFields kind="label" pairs={draft.labels} onChange={(labels) => change({ labels })} />
+      <PairFields kind="annotation" pairs={draft.annotations} onChange={(annotations) => change({ annotations })} />
+      {rule !== undefined && (
+        <PastFirings
+          namespace={stored?.of.namespace}
+          group={{ ...stored?.of.group, name: '', rules: [{ ...rule, alert: '', annotations: {} }] }}
+        />
+      )}
+      {stored !== undefined && (
+        <p class="muted">
+          Saving applies the rule’s group again, which from then on reads what you may read. A new name, query or label
+          resolves the rule’s alerts.
+          {stored.of.namespace !== consoleNamespace &&
+            ' If the rule came from a file, applying that again undoes this edit.'}
+        </p>
+      )}
+      <footer class="stack">
         {error !== undefined && <ErrorNotice error={error} />}
-        {takenName === name && (
+        {isTaken && (
           <Notice tone="warn">
-            There is a rule “<Text value={name} />” already. Choose another name, or replace it.
+            There is a rule “<Text value={draft.name} />” already. Choose another name, or replace it.
           </Notice>
         )}
         <div class="row">
-          <Button kind="primary" type="submit" disabled={isRunning || takenName === name}>
+          {/* Enter presses only the first button, so it never replaces a rule. */}
+          <Button kind="primary" type="submit" disabled={isRunning || isTaken || loaded.error !== undefined}>
             Save the rule
           </Button>
-          {takenName === name && (
-            <Button disabled={isRunning} onClick={() => save(true)}>
+          {isTaken && (
+            <Button type="submit" disabled={isRunning}>
               Replace it
             </Button>
           )}
         </div>
-      </form>
-    </Dialog>
+      </footer>
+    </form>
   );
 }
 

@@ -1,5 +1,5 @@
 /** From a search to the expression of a rule, which has no topic or time range beside it. */
-import { logQueryOf, modeOf, type Search } from '../logql.js';
+import { logQueryOf, type Compiled, type Filter } from '../logql.js';
 
 export interface Condition {
   /** Any matching line, or more than `threshold`: of lines in `window`, or as the value of a metric query. */
@@ -24,10 +24,16 @@ function inTopic(query: string, topic: string): string {
 /** A comment reaches to the end of its line. */
 const closed = (query: string): string => (query.includes('#') ? `${query}\n` : query);
 
-export function expressionOf(search: Search & { readonly topic: string }, condition: Condition): string {
+/** What narrows a search besides its text. */
+export interface Scope {
+  readonly topic: string;
+  readonly filters: readonly Filter[];
+}
+
+export function expressionOf(compiled: Compiled, { topic, filters }: Scope, condition: Condition): string {
   const { type, threshold, window } = condition;
-  const mode = modeOf(search.text);
-  const query = inTopic(mode === 'metric' ? search.text : logQueryOf(search), search.topic).trim();
+  const { mode } = compiled;
+  const query = inTopic(mode === 'metric' ? compiled.query : logQueryOf(compiled, filters), topic).trim();
   if (type === 'any') return query;
   if (mode === 'metric') return `(${closed(query)}) > ${threshold}`;
   // The list has the records that a stage failed on, so they are counted too.

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { valueText } from '../../alerts/alert-card.js';
-import { linesHrefOf, type Alert, type RuleStatus } from '../../alerts/alerts.js';
+import { linesHrefOf, type Alert, type RuleGroup, type RuleStatus } from '../../alerts/alerts.js';
 import { api, pause } from '../../lib/api.js';
 import { counted, formatDuration, formatTime } from '../../lib/format.js';
 import { useLoad } from '../../lib/use-load.js';
@@ -26,15 +26,21 @@ const spans = [
 const typingMs = 300;
 const shownMax = 20;
 
-export function PastFirings({ expr }: { readonly expr: string }): JSX.Element {
+interface PastFiringsProps {
+  /** A tenant's namespace limits the topics. */
+  readonly namespace: string | undefined;
+  readonly group: RuleGroup;
+}
+
+export function PastFirings({ namespace, group }: PastFiringsProps): JSX.Element {
   const [spanMs, setSpanMs] = useState(24 * hourMs);
   const { data, error, isLoading, reload } = useLoad(
     async (signal) => {
       await pause(typingMs, signal);
-      const json = { group: { rules: [{ alert: '', expr }] }, start_unix_ms: Date.now() - spanMs };
+      const json = { namespace, group, start_unix_ms: Date.now() - spanMs };
       return api<Tested>('/v1/rules/test', { json, signal });
     },
-    [expr, spanMs],
+    [group, spanMs],
   );
   return (
     <section class="stack past-firings" aria-label="Past firings">

@@ -4,20 +4,26 @@ import { Badge } from '../../ui/layout.js';
 import { none, Table, type Column } from '../../ui/table.js';
 import { Text } from '../../ui/text.js';
 import { colorOfLevel } from '../hits.js';
-import { logQueryOf } from '../logql.js';
 import { rangeOf } from '../time-range.js';
 import { hrefOfView, type View } from '../view.js';
 import { spikeOf, type Pattern, type Patterns } from './patterns.js';
 
 const variable = /(<_>)/;
 
-export function PatternTable({ view, answer }: { readonly view: View; readonly answer: Patterns }): JSX.Element {
+interface PatternTableProps {
+  readonly view: View;
+  /** The LogQL of the view's text. */
+  readonly query: string;
+  readonly answer: Patterns;
+}
+
+export function PatternTable({ view, query, answer }: PatternTableProps): JSX.Element {
   const { patterns, summary } = answer;
   const spike = spikeOf(view);
   /** What is gone has its lines in the time before. */
   const linesOf = ({ filter, change }: Pattern): string => {
     const span = spike && change === 'gone' ? { fromMs: spike.fromMs - summary.compared_ms, toMs: spike.toMs } : spike;
-    const text = `${logQueryOf({ text: view.text, filters: [] }).trimEnd()}${view.text.includes('#') ? '\n' : ' '}${filter}`;
+    const text = `${query.trimEnd()}${view.text.includes('#') ? '\n' : ' '}${filter}`;
     return hrefOfView({ ...view, tab: 'logs', text, ...(span && rangeOf(span)) });
   };
   const columns: Column<Pattern>[] = [

@@ -8,6 +8,8 @@ import { Button } from '../../ui/controls.js';
 import { Empty, Notice, Spinner } from '../../ui/states.js';
 import { Bars } from '../bars.js';
 import { Gaps, SearchError } from '../gaps.js';
+import type { Compiled } from '../logql.js';
+import { NoHits } from '../no-hits.js';
 import { loadHistogram, type Run } from '../queries.js';
 import { nameOf, rangeOf, type Span } from '../time-range.js';
 import { search, type View } from '../view.js';
@@ -16,7 +18,7 @@ import { loadPatterns, spikeOf, type Patterns } from './patterns.js';
 
 const liveRefreshMs = 5000;
 
-export function PatternsView({ view }: { readonly view: View }): JSX.Element {
+export function PatternsView({ view, compiled }: { readonly view: View; readonly compiled: Compiled }): JSX.Element {
   const [startedMs] = useState(Date.now);
   const runNow = (): Run => ({ view, nowMs: view.live === 'off' ? startedMs : Date.now() });
   const refreshMs = view.live === 'on' ? liveRefreshMs : undefined;
@@ -55,8 +57,11 @@ export function PatternsView({ view }: { readonly view: View }): JSX.Element {
             <Spinner label={spike === undefined ? 'Finding patterns' : 'Comparing'} />
           </div>
         )}
-        {data?.patterns.length === 0 && <Empty title={nothingOf(data, spike)} />}
-        {data !== undefined && data.patterns.length > 0 && <PatternTable view={view} answer={data} />}
+        {data?.patterns.length === 0 &&
+          (spike === undefined ? <NoHits {...runNow()} /> : <Empty title={nothingOf(data)} />)}
+        {data !== undefined && data.patterns.length > 0 && (
+          <PatternTable view={view} query={compiled.query} answer={data} />
+        )}
       </div>
     </section>
   );
@@ -72,8 +77,7 @@ function comparisonOf(answer: Patterns | undefined, spike: Span): string {
   return nameOf(rangeOf(spike)) + (comparedMs > 0 ? `, against the ${formatDuration(comparedMs)} before` : '');
 }
 
-function nothingOf({ summary }: Patterns, spike: Span | undefined): string {
-  if (spike === undefined) return 'No records match';
+function nothingOf({ summary }: Patterns): string {
   return summary.compared_ms === 0 ? 'There are no earlier records to compare with' : 'Nothing is new, gone or surging';
 }
 

@@ -1,8 +1,7 @@
 /** The request of the Patterns tab. */
 import { api } from '../../lib/api.js';
 import { searchParamsOf } from '../../lib/router.js';
-import { logQueryOf } from '../logql.js';
-import { nanosText, type Gap, type Run } from '../queries.js';
+import { loadLogQuery, nanosText, type Gap, type Run } from '../queries.js';
 import { boundsOf, isValidRange, spanOf, type Span } from '../time-range.js';
 import type { View } from '../view.js';
 
@@ -40,13 +39,13 @@ export function spikeOf({ spike }: View): Span | undefined {
 }
 
 /** A spike is compared with what the chart shows before it, or with more if that is short. */
-export function loadPatterns({ view, nowMs }: Run, signal: AbortSignal): Promise<Patterns> {
+export async function loadPatterns({ view, nowMs }: Run, signal: AbortSignal): Promise<Patterns> {
   const [spike, bounds] = [spikeOf(view), boundsOf(view, nowMs)];
   const { fromMs, toMs } = spike ?? bounds;
   const compareMs =
     spike && Math.max(comparedMsMin, spike.toMs - spike.fromMs, spike.fromMs - (bounds.fromMs ?? spike.fromMs));
   const body = searchParamsOf({
-    query: logQueryOf(view),
+    query: await loadLogQuery(view, signal),
     topic: view.topic,
     since_unix_nanos: nanosText(fromMs),
     until_unix_nanos: nanosText(toMs),

@@ -4,7 +4,7 @@ import { formatAddress } from '../../../lib/platform/listen.js';
 import type { Listener, ListenerParts } from '../common/listener.js';
 import { adminRoutes } from './admin-routes.js';
 import { agentRoutes } from './agent-routes.js';
-import { consoleRoutes } from './console-routes.js';
+import { consoleRoutes, consoleSettingsRoute } from './console-routes.js';
 import { alertRoutes } from './alert-routes.js';
 import { erasureRoutes } from './erasure-routes.js';
 import { exportRoutes } from './export-routes.js';
@@ -30,6 +30,7 @@ export function apiRoutes(parts: ListenerParts): HttpRoute[] {
     ...alertRoutes(parts.api),
     ...erasureRoutes(parts),
     ...agentRoutes(parts),
+    consoleSettingsRoute(parts),
     openApiRoute(),
   ];
 }

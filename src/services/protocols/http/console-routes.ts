@@ -1,8 +1,10 @@
 /** Serves the console: the files that scripts/build/console.mjs makes of console/. They are the same for everybody. */
 import { readFile } from 'node:fs/promises';
 import { packageFile } from '../../../lib/platform/package-files.js';
+import type { ListenerParts } from '../common/listener.js';
 import { HttpError } from './server/errors.js';
 import type { Exchange, HttpRoute } from './server/exchange.js';
+import { route } from './server/json-route.js';
 
 const directory = packageFile('dist/console/');
 
@@ -32,6 +34,10 @@ export function consoleRoutes(): HttpRoute[] {
     { method: 'GET', path: '/assets/:name', isPublic: true, handle: sendAsset },
   ];
 }
+
+/** Unlike the files, the settings need a token, because they name other hosts. */
+export const consoleSettingsRoute = ({ configuration }: ListenerParts): HttpRoute =>
+  route('GET', '/v1/console', [], () => Promise.resolve([200, { traceUrl: configuration.api.traceUrl }]));
 
 async function sendPage(exchange: Exchange): Promise<void> {
   const content = await contentOf('index.html');

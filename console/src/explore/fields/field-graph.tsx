@@ -1,0 +1,97 @@
+/** The values of the numeric field `view.graph` over time. */
+import type { JSX } from 'preact';
+import { asApiError } from '../../lib/api.js';
+import { formatBytes, formatDuration, formatNumber } from '../../lib/format.js';
+import { useLoad } from '../../lib/use-load.js';
+import { Chart, type ChartSeries } from '../../ui/chart.js';
+import { Await, Notice } from '../../ui/states.js';
+import { compile } from '../compile.js';
+import { Gaps } from '../gaps.js';
+import { valueOf } from '../hits.js';
+import { logQueryOf } from '../logql.js';
+import { having, loadBuckets, loadHits, loadSpan, type Buckets, type Run } from '../queries.js';
+import type { Span } from '../time-range.js';
+import { unitOf, type Unit } from './values.js';
+
+const sampleSize = 50;
+const formats = {
+  number: {},
+  duration: {
+    format: (seconds: number) => (seconds < 1 ? `${formatNumber(seconds * 1000)} ms` : formatDuration(seconds * 1000)),
+  },
+  bytes: { format: formatBytes },
+};
+
+interface Graph extends Omit<Buckets, 'series'> {
+  readonly unit: Unit;
+  readonly series: readonly ChartSeries[];
+}
+
+/** Answers null if the field has no numbers. */
+async function loadGraph(run: Run, signal: AbortSignal): Promise<Graph | null> {
+  const name = run.view.graph;
+  const view = having(run.view, { name, isInLine: true });
+  const log = logQueryOf(await compile(view.text, signal), run.view.filters, true);
+  const [span, { hits }] = await Promise.all([
+    loadSpan(run, signal),
+    loadHits({ ...run, view }, { limit: sampleSize }, signal),
+  ]);
+  const unit = unitOf(hits.map((hit) => valueOf(hit, name)).filter((value) => /\d/.test(value)));
+  if (span === undefined || unit === undefined) return null;
+  const samples = `${log} | unwrap ${unit === 'number' ? name : `${unit}(${name})`} | __error__=""`;
+  const load = (call: string): Promise<Buckets> =>
+    loadBuckets(view, span, (lengthMs) => `${call}${samples} [${lengthMs}ms]) by ()`, signal);
+  const [mean, p95, max] = await Promise.all([
+    load('avg_over_time('),
+    // An exact quantile needs all values at once, which may be too many.
+    load('quantile_over_time(0.95, ').catch((error: unknown) => {
+      if (asApiError(error).reason === 'QUERY_LIMIT_EXCEEDED') return undefined;
+      throw error;
+    }),
+    load('max_over_time('),
+  ]);
+  const series = Object.entries({ mean, '95th percentile': p95, max }).flatMap(([label, buckets]) =>
+    [...(buckets?.series.values() ?? [])].map((values) => ({ label, values })),
+  );
+  return { ...mean, unit, series };
+}
+
+interface FieldGraphProps {
+  readonly run: Run;
+  /** Called with the time that the user has dragged over. */
+  readonly onSelect?: (span: Span) => void;
+}
+
+export function FieldGraph({ run, onSelect }: FieldGraphProps): JSX.Element {
+  const { view } = run;
+  const loaded = useLoad(
+    (signal) => loadGraph(view.live === 'off' ? run : { view, nowMs: Date.now() }, signal),
+    [view.graph, run.nowMs],
+    { refreshMs: view.live === 'on' ? 10_000 : undefined },
+  );
+  const chartOf = ({ xs, series, stepMs, fromMs, toMs, unit, gaps }: Graph): JSX.Element => {
+    const select = (first: number, last: number): void =>
+      onSelect?.({ fromMs: fromMs + first * stepMs, toMs: Math.min(toMs, fromMs + (last + 1) * stepMs) });
+    return (
+      <>
+        <Gaps gaps={gaps} />
+        <Chart
+          label={`${view.graph} over time`}
+          height={140}
+          {...{ xs, series, stepMs, ...formats[unit], ...(onSelect && { onSelect: select }) }}
+        />
+      </>
+    );
+  };
+  return (
+    <Await loaded={loaded}>
+      {(graph) =>
+        graph === null ? (
+          <Notice tone="info">In these records the field is not a number, a duration or a size.</Notice>
+        ) : (
+          chartOf(graph)
+        )
+      }
+    </Await>
+  );
+}
