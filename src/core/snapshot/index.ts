@@ -29,4 +29,4 @@ export type { Claim } from './format/claim.js';
 export type { StoredClaim } from './write/claims.js';
 export { folderLevels, parseSegmentObjectName, restorePlanName } from './format/names.js';
 export { pageIndexOf } from './format/segment-page.js';
-export { readAllSegments } from './read/segment-pages.js';
+export { salvageSegments } from './restore/salvaged-segments.js';

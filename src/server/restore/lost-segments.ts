@@ -10,10 +10,9 @@ import * as z from 'zod';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import { shardIndexOf, topicOfStream } from '../../lib/base/shards.js';
-import { readAllSegments } from '../../core/snapshot/index.js';
 import type { Manifest, PartitionArchive, SnapshotRepository } from '../../core/snapshot/index.js';
 import type { PlannedPartition, RestorePlan } from './plan.js';
-import { readSnapshotStreams } from './snapshot-reader.js';
+import { readSnapshotSegments, readSnapshotStreams } from './snapshot-reader.js';
 
 export interface LostRecords {
   readonly topic: string;
@@ -72,7 +71,7 @@ export async function lostRecordsOf(
   signal: AbortSignal,
 ): Promise<LostRecords[]> {
   if (ids.size === 0) return [];
-  const names = new Map((await readAllSegments(archive, manifest, { signal })).map(({ id, name }) => [id, name]));
+  const names = new Map((await readSnapshotSegments(archive, manifest, signal)).map(({ id, name }) => [id, name]));
   const snapshot = await readSnapshotStreams(archive, manifest, signal);
   const segments = await snapshot.segmentsWith(ids);
   return snapshot.streams.flatMap((stream) =>
@@ -103,7 +102,7 @@ export async function foreseeLosses(
   const archive = repository.partition(plan.sourceClusterId, id);
   const manifest = await archive.read(snapshot.manifest, { signal });
   const sizes = await archive.sizesBelow(archive.prefixes.segments, { signal });
-  const segments = await readAllSegments(archive, manifest, { signal });
+  const segments = await readSnapshotSegments(archive, manifest, signal);
   const absent = segments.filter(({ name, fileBytes }) => sizes.get(name) !== fileBytes);
   const ids = new Set(absent.map((segment) => segment.id));
   return lostRecordsOf(archive, manifest, { ids, givenUp: plan.allowMissing ? ids : new Set() }, signal);

@@ -8,7 +8,6 @@ import { initialSlotPattern, MetadataMachine } from '../../core/metadata/index.j
 import {
   isLocal,
   localSnapshotBytes,
-  readAllSegments,
   lostManifests,
   manifestSha256,
   snapshotBytes,
@@ -20,6 +19,7 @@ import { replicationFactorOf, type Configuration } from '../config/index.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
 import { describeHistories, excludedHistory } from './histories.js';
 import type { PlannedPartition, RestorePlan, SkippedSnapshot } from './plan.js';
+import { readSnapshotSegments } from './snapshot-reader.js';
 
 export interface PlanOptions {
   /** The id may be undefined if the repository has snapshots of only one cluster. */
@@ -205,9 +205,10 @@ async function readUsable(
   { allowMissing, signal }: Omit<ChoiceOptions, 'without'>,
 ): Promise<Manifest> {
   const manifest = await archive.read(name, { signal });
-  const segments = await readAllSegments(archive, manifest, { signal });
+  const segments = await readSnapshotSegments(archive, manifest, signal);
+  const chunks = manifest.chunks.filter(({ kind }) => kind !== 'segments');
   // No replica has a file of a remote segment, so an older snapshot would lack it too. The restore reports it as lost.
-  const needed = { chunks: manifest.chunks, segments: allowMissing ? [] : segments.filter(isLocal) };
+  const needed = { chunks, segments: allowMissing ? [] : segments.filter(isLocal) };
   await archive.requireObjects(`${archive.prefixes.manifests}${name}`, needed, { signal });
   await archive.requireConfirmed(manifest, name, { signal });
   return manifest;

@@ -13,6 +13,7 @@ import { StreamsStateMachine } from '../../core/streams/index.js';
 import type { partitionManagerOptions } from '../cluster/common/partition-options.js';
 import { LossVerdict, lostRecordsOf, lostRecordsText, type LostRecords } from './lost-segments.js';
 import type { PlannedSnapshot, RestorePlan } from './plan.js';
+import { readSnapshotSegments } from './snapshot-reader.js';
 
 export interface PartitionRestoreParts {
   readonly environment: Environment;
@@ -55,6 +56,7 @@ class PartitionRestore {
   readonly #manifest: Manifest;
   readonly #files: SegmentFiles;
   readonly #verdict: LossVerdict;
+  #named: readonly ManifestSegment[] = [];
   #copiedBytes = 0;
 
   constructor(parts: PartitionRestoreParts, archive: PartitionArchive, manifest: Manifest, files: SegmentFiles) {
@@ -69,6 +71,7 @@ class PartitionRestore {
     const { environment, plan, placement, directory, sizing, signal } = this.#parts;
     const { disk, crc32, clock } = environment;
     const manifest = this.#manifest;
+    this.#named = await readSnapshotSegments(this.#archive, manifest, signal);
     const uncopied = (await this.#copyRemoteSegments()).map(({ id }) => id);
     const lostIds = async (): Promise<ReadonlySet<number>> => (await this.#verdict.read(signal)) ?? new Set();
     const restored = await restoreReplica({
@@ -104,6 +107,7 @@ class PartitionRestore {
       source: this.#archive,
       target: repository.partition(plan.clusterId, this.#manifest.partitionId),
       manifest: this.#manifest,
+      named: this.#named,
       start: plan.nodes.findIndex(({ id }) => id === nodeId) / plan.nodes.length,
       signal,
       onProgress: ({ bytesDone }) => onProgress((this.#copiedBytes = bytesDone)),
@@ -132,6 +136,7 @@ class PartitionRestore {
     await restoreSnapshot({
       source: this.#archive,
       manifest: this.#manifest,
+      named: this.#named,
       directory,
       disk: environment.disk,
       storeProvider: sizing.storeProvider,

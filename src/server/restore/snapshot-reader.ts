@@ -2,8 +2,8 @@
 import { Semaphore } from '../../lib/async/semaphore.js';
 import type { Lsn } from '../../lib/base/ids.js';
 import type { IndexEntry, StateReader } from '../../lib/base/state-machine.js';
-import { readIndexEntries, readRecordsEntries } from '../../core/snapshot/index.js';
-import type { Manifest, PartitionArchive } from '../../core/snapshot/index.js';
+import { readIndexEntries, readRecordsEntries, salvageSegments } from '../../core/snapshot/index.js';
+import type { Manifest, ManifestSegment, PartitionArchive } from '../../core/snapshot/index.js';
 import {
   forEachDescriptor,
   readBatches,
@@ -49,6 +49,17 @@ export async function readSnapshotStreams(
       }
     },
   };
+}
+
+/** Returns the objects of all segments, also of those in a damaged page. @throws as `readSnapshotStreams` does */
+export async function readSnapshotSegments(
+  archive: PartitionArchive,
+  manifest: Manifest,
+  signal: AbortSignal,
+): Promise<ManifestSegment[]> {
+  // The view only decodes descriptors, so it needs no streams.
+  const view = await new StreamsStateMachine().logicalView({ scanIndex: () => Promise.resolve([]) });
+  return salvageSegments(archive, manifest, view, signal);
 }
 
 type Chunk = Manifest['chunks'][number];

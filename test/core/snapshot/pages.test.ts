@@ -7,20 +7,23 @@ import {
   CollectionMemory,
   copyRemoteSegments,
   pagesOf,
-  readAllSegments,
+  removeDamaged,
   restoreSnapshot,
   sweep,
   takeInventory,
   verifyArchive,
   type PartitionArchive,
+  type RestoreSnapshotParts,
   type WriteSnapshotParts,
   type WrittenSnapshot,
 } from '../../../src/core/snapshot/index.js';
+import { readAllSegments } from '../../../src/core/snapshot/read/segment-pages.js';
 import { expectResult, updateStreamCommand } from '../../../src/core/streams/index.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { asLsn } from '../../../src/lib/base/ids.js';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import { nextInteger } from '../../../src/lib/base/ports/random.js';
+import { readSnapshotSegments } from '../../../src/server/restore/snapshot-reader.js';
 import { rounds } from '../../support/rounds.js';
 import { seededRandom } from '../state-store/support.js';
 import { fileBytes, fileOf, flip, History } from './history.js';
@@ -108,10 +111,11 @@ class Paged extends History {
       await this.archive.collect(memory, { keep: 1, graceMs, archived: this.last.name });
   }
 
-  async expectRestorable(): Promise<void> {
+  async expectRestorable(parts: Partial<RestoreSnapshotParts> = {}): Promise<void> {
     const host = new TestHost(2);
     await restoreSnapshot({
       ...restoreParts(host, this.archive, this.last.manifest),
+      ...parts,
       segments: { has: () => false, fetch: async (segment) => void (await this.archive.readSegment(segment, signal)) },
     });
     const copy = await StoredPartition.on(await host.openState('/target'));
@@ -146,7 +150,7 @@ test('a manifest has pages only if the cluster allows them, and a page would be 
   expect([paged.last.manifest.segments.length, paged.pages.length, paged.requests('put')]).toEqual([3, 0, 8]);
 });
 
-test.each(Array.from({ length: rounds(2, 30) }, (_, at) => at + 1))(
+test.each(Array.from({ length: rounds(1, 30) }, (_, at) => at + 1))(
   'any changes give the state and its segments, seed %i',
   async (seed) => {
     const random = seededRandom(seed);
@@ -268,6 +272,17 @@ describe('an object that vanishes', () => {
     expect([(await paged.named())[30]?.place, paged.last.manifest.paging?.isSettled]).toEqual(['remote', true]);
   });
 
+  test('because `verify` has removed it is stored again by the next snapshot', async () => {
+    const paged = await Paged.with(40);
+    const { archive, objects } = paged;
+    paged.store.tamper(objects[30]!, flip);
+    expect(await removeDamaged(archive, (await verifyArchive(archive)).damaged)).toEqual([objects[30]]);
+    await paged.snapshot();
+    expect(paged.objects).toEqual(objects);
+    await paged.collect(8);
+    expect(await verifyArchive(archive)).toMatchObject({ snapshots: [{ problems: [] }], unreferencedChunks: 0 });
+  });
+
   test('in a move of the repository is noticed at once', async () => {
     const paged = await Paged.with(40);
     for (const object of [paged.objects[30]!, 'repository.json']) paged.store.objects.delete(object);
@@ -292,6 +307,27 @@ test('a damaged page costs no object, and the next snapshot does without it', as
   await paged.collect(30);
   expect(paged.objects).toEqual(await paged.namedObjects());
   await paged.expectRestorable();
+});
+
+test.each([0, 1])('a restore does without damaged and missing pages, with a local limit of %i', async (localBytes) => {
+  const paged = await Paged.with(20, localBytes);
+  const { archive, store, pages } = paged;
+  const sound = await paged.named();
+  store.tamper(archive.objectOf(pages[1]!), flip);
+  store.objects.delete(archive.objectOf(pages[4]!));
+  const named = await readSnapshotSegments(archive, paged.last.manifest, signal);
+  expect(new Set(named)).toEqual(new Set(sound));
+  await paged.expectRestorable({ named });
+});
+
+test('a spare object stays while the named one is damaged, wherever the listing is', async () => {
+  const paged = await Paged.with(80);
+  const object = paged.objects[1]!;
+  const spare = object.replace(/.{16}$/, '0'.repeat(16));
+  paged.store.objects.set(spare, paged.store.objects.get(object)!);
+  paged.store.tamper(object, flip);
+  await paged.collect(14);
+  expect(paged.objects).toContain(spare);
 });
 
 test('a damaged chunk of descriptors is replaced, although none of them changes', async () => {

@@ -16,13 +16,15 @@ export interface ArchivedNamesParts {
   readonly onChanged: (missing: MissingSegments, before: MissingSegments) => void;
 }
 
-/** The cache counts the content of pages, and holds about 5,000 names. */
+/** Each cache counts the bytes of names, and holds a few thousand. */
 const cacheLimits = { bytesMax: 512 << 10, ageMsMax: Infinity };
 
 export class ArchivedNames {
   readonly #parts: ArchivedNamesParts;
   readonly #guessed = new Map<number, ManifestSegment>();
   readonly #cache: LruCache<readonly ManifestSegment[]>;
+  /** The segments of one shard lie in many pages, and a search reads each several times. */
+  readonly #found: LruCache<ManifestSegment>;
   readonly #reading = new Map<string, Promise<readonly ManifestSegment[]>>();
   #manifest = '';
   /** The segments that the manifest lists itself. */
@@ -34,6 +36,7 @@ export class ArchivedNames {
   constructor(parts: ArchivedNamesParts) {
     this.#parts = parts;
     this.#cache = new LruCache(parts.clock, cacheLimits);
+    this.#found = new LruCache(parts.clock, cacheLimits);
   }
 
   /** Whether the manifest that was read last is the archived one. */
@@ -110,7 +113,10 @@ export class ArchivedNames {
   async #find(archive: PartitionArchive, id: number, signal: AbortSignal): Promise<ManifestSegment | undefined> {
     const page = this.#pages[pageIndexOf(this.#pages, id)];
     if (page === undefined) return this.#listed.get(id);
-    return (await orAborted(this.#read(archive, page), signal)).find((object) => object.id === id);
+    const key = `${page.name} ${id}`;
+    const object =
+      this.#found.get(key) ?? (await orAborted(this.#read(archive, page), signal)).find((each) => each.id === id);
+    return object && this.#found.set(key, object, object.name.length);
   }
 
   async #read(archive: PartitionArchive, page: SegmentPage): Promise<readonly ManifestSegment[]> {

@@ -91,6 +91,18 @@ export function hashOfChunkName(name: string): string | undefined {
   return chunkPattern.exec(name)?.[1];
 }
 
+const noticePrefix = `${'0'.repeat(64)}-`;
+
+/**
+ * A notice asks every check to audit the page of a segment. It looks like an unreferenced chunk, so checks list it anyway, and
+ * the collector deletes it after the grace period.
+ */
+export const noticeName = (id: number): string => noticePrefix + id.toString(16).padStart(16, '0');
+
+/** Returns the segment's id, or undefined if `name` is not a notice's name. */
+export const parseNoticeName = (name: string): number | undefined =>
+  name.startsWith(noticePrefix) ? Number.parseInt(name.slice(noticePrefix.length), 16) : undefined;
+
 /** The common name prefix of all objects that hold one segment. */
 export const segmentPrefix = ({ id, sha256 }: Pick<SegmentRef, 'id' | 'sha256'>): string => `${id}-${sha256}-`;
 

@@ -35,9 +35,9 @@
  *
  * Pages are chunks, and a manifest references the segments of its pages. A writer that reuses a page unread takes all of them
  * from E, as in case 2. A run looks at only some objects of segments (segment-window.ts). All objects of one segment fall into the
- * range of one page, and the run reads every page of every manifest whose range has an object that it looks at. So it judges
- * these objects as if it had read all pages. It forgets its observations of all others, so those of one object come from
- * consecutive runs, as the proof assumes.
+ * range of one page, and the run reads every page of every manifest whose range has an object that it looks at, unless the
+ * previous run knew that this immutable page lacks the segment. So it judges these objects as if it had read all pages. It forgets
+ * its observations of all others, so those of one object come from consecutive runs, as the proof assumes.
  *
  * A purge deletes manifests sooner (sweep.ts), but only below an archived one, from which all later writers take their
  * chunks. A run that finds a listed manifest gone may have missed that successor, so it counts no chunk as
@@ -174,8 +174,12 @@ export async function collectGarbage(
   }
   const remaining = new Map([...useless].map((name) => [name, chunks.get(name) ?? 0]));
   for (const name of deleted) remaining.delete(name);
-  const spread = memory.named.pagesOf(left[0] ?? '').map(({ firstId }) => firstId);
-  memory.window.close(remaining, spread, archive.tools.random);
+  const outcome = {
+    unreferenced: remaining,
+    spares: memory.spares.among([...remaining.keys()]).spared.flatMap(({ spares }) => spares),
+    pages: new Set(left.flatMap((name) => memory.named.pagesOf(name))),
+  };
+  memory.window.close(outcome, archive.tools.random);
   for (const name of archive.doubted) if (!chunks.has(name)) archive.doubted.delete(name);
   const keepsDeletedSegments = memory.named.hasSegmentsBeyond(options.archived ?? '');
   if (memory.named.pagesRead.size > 0 && memory.named.chunks.size > cachedNamesMax) memory.named.clear();

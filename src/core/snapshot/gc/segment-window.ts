@@ -17,6 +17,15 @@ const watchedMax = 50_000;
 /** This sorts behind every name. */
 const end = '~';
 
+interface RunOutcome {
+  /** What the run has left of the unreferenced objects, and their sizes. */
+  readonly unreferenced: ReadonlyMap<string, number>;
+  /** See spare-objects.ts. */
+  readonly spares: readonly string[];
+  /** The pages of all manifests by which the run has judged. */
+  readonly pages: ReadonlySet<SegmentPage>;
+}
+
 /** All names have the form that `referencesOf` yields. */
 export class SegmentWindow {
   #after = segmentsFolder;
@@ -25,6 +34,10 @@ export class SegmentWindow {
   #nextAfter: string | undefined;
   /** The unreferenced objects and their sizes, in the order of their names. */
   #watched: (readonly [string, number])[] = [];
+  /** Those of them whose segments have another object in a manifest, in the same order. */
+  #spares: string[] = [];
+  /** The names of the pages that have no segment of the other watched objects. */
+  #judged: ReadonlySet<string> = new Set();
 
   /** Lists the next stretch, and returns the size of each object to look at. */
   async open({ tools, prefixes }: ArchivedObjects, options: ObjectOptions): Promise<Map<string, number>> {
@@ -44,24 +57,24 @@ export class SegmentWindow {
   }
 
   /** Whether the page can name a segment of which `open` has returned an object. */
-  touches({ firstId, lastId }: SegmentPage): boolean {
+  touches({ name, firstId, lastId }: SegmentPage): boolean {
     const [from, to] = [segmentsFolder + beforeObjectsOf(firstId), segmentsFolder + behindObjectsOf(lastId)];
     if (to > this.#after && from <= this.#through) return true;
-    const nameAt = (at: number): string => this.#watched[at]?.[0] ?? end;
+    const isJudged = this.#judged.has(name);
+    const nameAt = (at: number): string => (isJudged ? this.#spares[at] : this.#watched[at]?.[0]) ?? end;
     return nameAt(countBelow(from, this.#watched.length, nameAt)) < to;
   }
 
-  /**
-   * Ends a run. The first one is followed by a random place, so that a node which is often restarted reaches every object.
-   *
-   * @param unreferenced what the run has left of the unreferenced objects, and their sizes
-   * @param ids segments that are spread over the folder
-   */
-  close(unreferenced: ReadonlyMap<string, number>, ids: readonly number[], random: Random): void {
+  /** Ends a run. The first one is followed by a random place, so that a node which is often restarted reaches every object. */
+  close({ unreferenced, spares, pages }: RunOutcome, random: Random): void {
+    const ids = [...pages].map(({ firstId }) => firstId);
+    this.#judged = new Set([...pages].map(({ name }) => name));
+    const spared = new Set(spares);
     this.#watched = [...unreferenced]
       .filter(([name]) => name.startsWith(segmentsFolder))
       .slice(0, watchedMax)
       .sort(([one], [other]) => (one < other ? -1 : 1));
+    this.#spares = this.#watched.map(([name]) => name).filter((name) => spared.has(name));
     if (this.#through === end) this.#nextAfter = segmentsFolder;
     else if (this.#nextAfter !== undefined || ids.length === 0) this.#nextAfter = this.#through;
     else this.#nextAfter = segmentsFolder + beforeObjectsOf(ids[nextInteger(random, ids.length)] ?? 0);

@@ -11,6 +11,7 @@ import { manifestBytesMax, pagesOf, parseManifestInSteps } from '../format/manif
 import {
   manifestPrefix,
   parseManifestName,
+  parseNoticeName,
   partitionPrefixes,
   restorePlanName,
   segmentPrefix,
@@ -302,7 +303,7 @@ export class ArchivedObjects implements ChunkSource {
 
   /**
    * Checks that each chunk and segment exists in the repository with the right size, unless it is marked as missing.
-   * Of a manifest with pages it checks only the audited segments, unless that was copied from another repository.
+   * Of a manifest with pages it checks only those that are audited or have a notice, unless it is from another repository.
    *
    * @param owner the manifest that references them, for errors
    * @returns the full names of those that are in an archive class
@@ -314,15 +315,20 @@ export class ArchivedObjects implements ChunkSource {
     options: ObjectOptions,
   ): Promise<string[]> {
     const { prefixes, tools } = this;
-    const requireAll = (prefix: string, sizes: Map<string, number>): Promise<string[]> =>
-      this.#requireAmong(listAll(tools.store, prefix, options), prefix, owner, sizes);
-    const found = [
-      await requireAll(prefixes.chunks, new Map(chunks.map(({ name, storedBytes }) => [name, storedBytes]))),
-    ];
-    if (segments.length > 0) found.push(await requireAll(prefixes.segments, sizesOf(segments)));
-    const isCopied = paging !== undefined && repositoryId !== tools.repositoryId;
-    for (const page of pagesOf(chunks))
-      if (isCopied || paging?.audited.includes(page.lastId)) found.push(await this.#audit(owner, page, options));
+    const listed: ObjectEntry[] = [];
+    for await (const entry of listAll(tools.store, prefixes.chunks, options)) listed.push(entry);
+    const chunkSizes = new Map(chunks.map(({ name, storedBytes }) => [name, storedBytes]));
+    const found = [await this.#requireAmong(listed, prefixes.chunks, owner, chunkSizes)];
+    if (segments.length > 0) {
+      const objects = listAll(tools.store, prefixes.segments, options);
+      found.push(await this.#requireAmong(objects, prefixes.segments, owner, sizesOf(segments)));
+    }
+    const pages = pagesOf(chunks);
+    const noticed = listed.flatMap(({ name }) => parseNoticeName(name.slice(prefixes.chunks.length)) ?? []);
+    const due = new Set([...(paging?.audited ?? []), ...noticed].map((id) => pageIndexOf(pages, id)));
+    const isCopied = repositoryId !== tools.repositoryId;
+    for (const [at, page] of pages.entries())
+      if (isCopied || due.has(at)) found.push(await this.#audit(owner, page, options));
     return found.flat();
   }
 

@@ -18,7 +18,7 @@ import { onObject } from '../common/failures.js';
 import { readAhead } from '../common/in-flight.js';
 import { indexChunksOf, pagesOf, snapshotBytes } from '../format/manifest.js';
 import { decodePage } from '../format/segment-page.js';
-import { parseSegmentObjectName } from '../format/names.js';
+import { noticeName, parseSegmentObjectName } from '../format/names.js';
 import type { Manifest, ManifestChunk, ManifestEntry, ManifestSegment, SnapshotProgress } from '../common/types.js';
 
 export interface VerifiedSnapshot extends ManifestEntry {
@@ -313,7 +313,25 @@ export async function removeDamaged(
     await onObject(store, object, () => store.delete([object], options));
     removed.push(object);
   }
+  await leaveNotices(archive, removed, options);
   return removed;
+}
+
+/** The audit of pages would reach the removed segments only in its turn. */
+async function leaveNotices(
+  archive: ArchivedObjects,
+  removed: readonly string[],
+  options: ObjectOptions,
+): Promise<void> {
+  const { prefixes, tools } = archive;
+  const ids = removed.flatMap((object) => parseSegmentObjectName(object.slice(prefixes.segments.length))?.id ?? []);
+  const [newest] = ids.length === 0 ? [] : await archive.manifests(options);
+  const manifest = newest && (await archive.read(newest.name, options).catch(unlessUnusable));
+  if (manifest?.paging === undefined) return;
+  for (const id of ids) {
+    const object = `${prefixes.chunks}${noticeName(id)}`;
+    await onObject(tools.store, object, () => tools.store.putIfAbsent(object, [Buffer.from(`${id}\n`)], options));
+  }
 }
 
 const remoteObjectsOf = ({ prefixes }: ArchivedObjects, segments: readonly ManifestSegment[] | undefined): string[] =>

@@ -14,6 +14,8 @@ export interface RemoteCopyParts {
   readonly source: ArchivedObjects;
   readonly target: ArchivedObjects;
   readonly manifest: Manifest;
+  /** The manifest's segments, if the caller has read them. */
+  readonly named?: readonly ManifestSegment[];
   /**
    * The position in the list at which this node begins, as a fraction in [0, 1). Nodes with different positions share
    * the work.
@@ -32,7 +34,8 @@ export interface RemoteCopyParts {
  */
 export async function copyRemoteSegments(parts: RemoteCopyParts): Promise<ManifestSegment[]> {
   const { source, manifest, target, start, signal, onProgress } = parts;
-  const remote = (await readAllSegments(source, manifest, { signal })).filter(({ place }) => place !== undefined);
+  const named = parts.named ?? (await readAllSegments(source, manifest, { signal }));
+  const remote = named.filter(({ place }) => place !== undefined);
   const first = Math.floor(start * remote.length);
   const abort = new AbortController();
   const unlink = linkAbort(abort, signal);

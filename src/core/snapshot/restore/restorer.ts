@@ -63,6 +63,8 @@ export interface SegmentTarget {
 export interface RestoreSnapshotParts {
   readonly source: ChunkSource;
   readonly manifest: Manifest;
+  /** The manifest's segments, if the caller has read them. */
+  readonly named?: readonly ManifestSegment[];
   /** Absolute path at which the store is built. It must contain nothing else, and its parent must exist. */
   readonly directory: string;
   readonly disk: Disk;
@@ -112,7 +114,7 @@ export async function restoreSnapshot(parts: RestoreSnapshotParts): Promise<void
   const abort = new AbortController();
   const unlink = linkAbort(abort, signal);
   try {
-    const segments = await readAllSegments(parts.source, parts.manifest, { signal: abort.signal });
+    const segments = parts.named ?? (await readAllSegments(parts.source, parts.manifest, { signal: abort.signal }));
     await new Restore(parts, segments, abort).run();
   } catch (error) {
     signal?.throwIfAborted();

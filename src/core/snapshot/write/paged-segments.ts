@@ -25,6 +25,7 @@ import { countBelow } from '../format/names.js';
 import { buildPage, describePage, pageIndexOf } from '../format/segment-page.js';
 import type { ArchivedObjects } from '../read/archived-objects.js';
 import { readIndexEntries } from '../read/index-reader.js';
+import { describedSegments } from '../read/segment-pages.js';
 
 /** The changes since the base do not describe the state, so the snapshot must look at every segment. */
 export class UnfitBase extends Error {}
@@ -106,7 +107,8 @@ export class PagedSegments {
     range: { from: Uint8Array; to: Uint8Array },
   ): AsyncGenerator<Descriptor[]> {
     const { state, view, signal } = this.#parts;
-    const before = chunk === undefined ? new Map<number, boolean>() : await this.#tieringIn(chunk);
+    const described = chunk === undefined ? [] : describedSegments(chunk, await this.#read(chunk), view);
+    const before = new Map(described.map(({ id, isTiered }) => [id, isTiered]));
     for await (const entries of indexPages(state, range)) {
       signal.throwIfAborted();
       const live: Descriptor[] = [];
@@ -127,21 +129,6 @@ export class PagedSegments {
   #read(chunk: IndexChunk): Promise<IndexEntry[]> {
     const { archive, signal } = this.#parts;
     return archive.doubting(chunk, () => readIndexEntries(archive, { chunks: [chunk] }, { signal }));
-  }
-
-  /** Returns, by id, whether each segment of the chunk had local limits. */
-  async #tieringIn(chunk: IndexChunk): Promise<Map<number, boolean>> {
-    const { view } = this.#parts;
-    const entries = await this.#read(chunk);
-    const turns = new Set(chunk.descriptors?.tiered);
-    const tiering = new Map<number, boolean>();
-    let isTiered = false;
-    for (const [at, { key, value }] of entries.entries()) {
-      if (turns.has(at + 1)) isTiered = !isTiered;
-      const segment = view.segmentOf(key, value);
-      if (segment !== undefined) tiering.set(segment.id, isTiered);
-    }
-    return tiering;
   }
 
   /** @param objects those of `added` */

@@ -200,8 +200,9 @@ export class SnapshotWriter {
   }
 
   /** A snapshot that was copied from another repository may have come without some of its segments. */
-  #canFollow({ lsn, paging, repositoryId }: Manifest, { sinceLsn, written }: SealedSummary): boolean {
+  #canFollow({ lsn, paging, repositoryId, chunks }: Manifest, { sinceLsn, written }: SealedSummary): boolean {
     if (repositoryId !== this.#archive.tools.repositoryId) return false;
+    if (chunks.some(({ kind, name }) => kind === 'index' && this.#archive.doubted.has(name))) return false;
     return paging?.isSettled === true && lsn === sinceLsn && written !== undefined;
   }
 
