@@ -77,7 +77,7 @@ export const sealingMutants = {
   'file-goes-before-the-flush': {
     description: "a retired segment's file is deleted before the entry that retired it is persisted",
     provenBy: 'segments-go-through-the-log',
-    patches: [replace(segmentFiles, 'Math.min(persistedLsn,', 'Math.min(appliedLsn,')],
+    patches: [replace(segmentFiles, 'Math.min(persistedLsn,', 'Math.min(Number.MAX_SAFE_INTEGER,')],
   },
   'begun-file-is-swept': {
     description: 'the file of a segment that is begun but not sealed yet is deleted',

@@ -46,6 +46,8 @@ export class FileReconciler {
   readonly #missing = new Map<number, MissingSegment>();
   readonly #logRate = new LogRate(logEveryMs);
   #downloadAtMs = 0;
+  /** Whether a read of the store has failed after changes were taken. The next round then begins as after a reload. */
+  #hasLostChanges = false;
 
   constructor(parts: ReplicaSealingParts, tiers: Tiers) {
     this.#parts = parts;
@@ -93,15 +95,20 @@ export class FileReconciler {
     await replica.segments.files.sweep(() => {
       const { segments } = replica.machine;
       const { applied: appliedLsn, persisted: persistedLsn } = replica.lsns;
-      return { appliedLsn, persistedLsn, sealed: (id) => this.#claimOf(id), isBegun: (id) => segments.begun.has(id) };
+      return {
+        appliedLsn,
+        persistedLsn,
+        sealed: (ids) => this.#sealedAmong(ids),
+        isBegun: (id) => segments.begun.has(id),
+      };
     });
   }
 
   /** A load goes by the ids of the files, so only the sweep finds that one has another hash than its segment. */
-  #claimOf(id: number): SealedSegment | undefined {
-    const segment = this.#parts.replica.machine.segments.byId(id);
-    if (segment !== undefined && this.#isNeeded(segment)) this.#noteMissing(segment);
-    return segment;
+  #sealedAmong(ids: ReadonlySet<number>): SealedSegment[] {
+    const sealed = this.#parts.replica.machine.segments.withIds(ids);
+    for (const segment of sealed) if (this.#isNeeded(segment)) this.#noteMissing(segment);
+    return sealed;
   }
 
   /**
@@ -165,9 +172,11 @@ export class FileReconciler {
   #applyChanges(): void {
     const { machine, segments } = this.#parts.replica;
     const { files } = segments;
-    const { isReloaded, sealed, retiredIds } = machine.segments.takeChanges();
+    const { sealed, retiredIds, ...changes } = machine.segments.takeChanges();
+    const isReloaded = changes.isReloaded || this.#hasLostChanges;
+    this.#hasLostChanges = true;
     if (isReloaded) {
-      files.markAllForSweep();
+      files.markAllForSweep(machine.segments.ids());
       this.#tiers.forget();
       this.downloads.clear();
     }
@@ -192,6 +201,7 @@ export class FileReconciler {
     }
     this.downloads.add(downloads);
     for (const [id, { segment }] of this.#missing) if (!this.#isNeeded(segment)) this.#missing.delete(id);
+    this.#hasLostChanges = false;
   }
 
   #noteMissing(file: FileFacts): void {

@@ -41,13 +41,15 @@ interface Boundary {
 
 interface StreamTiers {
   readonly boundary: Boundary;
-  /** Eviction resumes at this seq. The segments below it have no local file to evict. */
+  /** Eviction resumes at this seq. The segments below it have no local file to evict, except for the stragglers. */
   localSeq: number;
+  /** The segments below `localSeq` that were merged, rewritten or fetched. They may wait for a snapshot, and must not hold up the others. */
+  stragglers: readonly FileFacts[];
   /** The segment at `localSeq`, and the bytes below it, for as long as neither that seq nor the runs change. */
   known?: {
     readonly runs: SegmentList['runs'];
     readonly localSeq: number;
-    readonly next: FileFacts | undefined;
+    readonly next: SealedSegment | undefined;
     readonly remoteBytes: number;
   };
 }
@@ -82,8 +84,10 @@ export class Tiers {
         returned.push([...machine.segments.of(id).summaries(hasFiles, { fromSeq, toSeq })]);
       }
       if (boundary === undefined) this.#streams.delete(id);
-      else if (boundary !== before?.boundary)
-        this.#streams.set(id, { boundary, localSeq: Math.min(before?.localSeq ?? 0, boundary.coldSeq) });
+      else if (boundary !== before?.boundary) {
+        const { localSeq = 0, stragglers = [] } = before ?? {};
+        this.#streams.set(id, { boundary, localSeq: Math.min(localSeq, boundary.coldSeq), stragglers });
+      }
       this.#nextToEvict(id);
     }
     return returned.flat();
@@ -106,15 +110,28 @@ export class Tiers {
   }
 
   /** Makes eviction revisit a new file, whose segment may have fallen outside the limits while it was fetched. */
-  noteStored({ streamId, fromSeq }: SealedSegment): void {
-    const tiers = this.#streams.get(streamId);
-    if (tiers !== undefined) tiers.localSeq = Math.min(tiers.localSeq, fromSeq);
+  noteStored(segment: SealedSegment): void {
+    const tiers = this.#streams.get(segment.streamId);
+    if (tiers === undefined) return;
+    if (segment.toSeq > tiers.localSeq) tiers.localSeq = Math.min(tiers.localSeq, segment.fromSeq);
+    else tiers.stragglers = [...tiers.stragglers.filter(({ id }) => id !== segment.id), segment];
   }
 
   /** Returns the size of the stream's files that were evicted, or never fetched because they are beyond the limits. */
   remoteBytesOf(streamId: number): number {
     const tiers = this.#streams.get(streamId);
-    return tiers === undefined ? 0 : this.#knownOf(streamId, tiers).remoteBytes;
+    if (tiers === undefined) return 0;
+    const { remoteBytes } = this.#knownOf(streamId, tiers);
+    return this.#stragglersOf(tiers).reduce((left, { fileBytes }) => left - fileBytes, remoteBytes);
+  }
+
+  #stragglersOf(tiers: StreamTiers): readonly SealedSegment[] {
+    const { segments } = this.#parts.replica.machine;
+    // A file is copied before its seal, so only the state's own descriptor has the seal LSN.
+    const live = tiers.stragglers.flatMap((file) => segments.current(file) ?? []);
+    return (tiers.stragglers = live.filter(
+      (segment) => segment.toSeq <= tiers.localSeq && (!this.isRemote(segment) || this.#hasFileToEvict(segment)),
+    ));
   }
 
   #knownOf(streamId: number, tiers: StreamTiers): NonNullable<StreamTiers['known']> {
@@ -124,8 +141,7 @@ export class Tiers {
     let remoteBytes = segments.total?.fileBytes ?? 0;
     for (const span of segments.spans((run) => run.fromSeq >= localSeq, { fromSeq: localSeq }))
       remoteBytes -= span.fileBytes;
-    const next = segments.summaryAt(segments.indexAbove(localSeq));
-    return (tiers.known = { runs, localSeq, next: next && factsOf(next), remoteBytes });
+    return (tiers.known = { runs, localSeq, next: segments.above(localSeq), remoteBytes });
   }
 
   get remoteBytes(): number {
@@ -166,20 +182,33 @@ export class Tiers {
     return { coldSeq, fullSeq, localBytes, localAgeMs, runs: segments.runs, bytesThroughMax, fromMs: nowMs, untilMs };
   }
 
-  /** Skips segments without a local file, and damaged files that are the last remaining copy of their segment. */
+  /** A damaged file stays if it is the last remaining copy of its segment. */
+  #hasFileToEvict(segment: SealedSegment): boolean {
+    const { files, remote } = this.#parts.replica.segments;
+    return files.has(segment) || (files.takesSpace(segment) && !remote.lost.has(segment.id));
+  }
+
   #nextToEvict(streamId: number): SealedSegment | undefined {
-    const { machine, segments: own } = this.#parts.replica;
     const tiers = this.#streams.get(streamId);
-    if (tiers === undefined || tiers.localSeq >= tiers.boundary.coldSeq) return undefined;
+    if (tiers === undefined) return undefined;
+    const next = tiers.localSeq < tiers.boundary.coldSeq ? this.#advance(streamId, tiers) : undefined;
+    return this.#stragglersOf(tiers).find((segment) => this.isRemote(segment)) ?? next;
+  }
+
+  /** Moves `localSeq` up to the next segment that has a file, and returns that segment if it may be evicted. */
+  #advance(streamId: number, tiers: StreamTiers): SealedSegment | undefined {
+    const { machine, segments: own } = this.#parts.replica;
     const { next } = this.#knownOf(streamId, tiers);
-    if (next === undefined || !this.isRemote(next)) return undefined;
-    const hasNoFile = (span: SegmentSummary): boolean => !someId(span, (id) => own.files.hasId(id));
-    const isEvicted = (run: SegmentSummary): boolean => this.isRemote(factsOf(run)) && hasNoFile(run);
-    for (const span of machine.segments.of(streamId).spans(isEvicted, { fromSeq: tiers.localSeq })) {
-      if (!this.isRemote(factsOf(span))) break;
-      const segment = span.count > 1 || hasNoFile(span) ? undefined : machine.segments.current(factsOf(span));
-      if (segment && (own.files.has(segment) || (own.files.takesSpace(segment) && !own.remote.lost.has(segment.id))))
-        return segment;
+    if (next === undefined || (next.generation === 0 && !this.isRemote(next))) return undefined;
+    const isEvicted = (span: SegmentSummary): boolean =>
+      this.isRemote(factsOf(span)) && !someId(span, (id) => own.files.hasId(id));
+    const range = { fromSeq: tiers.localSeq, toSeq: tiers.boundary.coldSeq };
+    for (const span of machine.segments.of(streamId).spans(isEvicted, range)) {
+      const segment = isEvicted(span) ? undefined : machine.segments.current(factsOf(span));
+      if (segment !== undefined && !this.isRemote(segment)) {
+        if (segment.generation === 0 || segment.toSeq > range.toSeq) break;
+        tiers.stragglers = [...this.#stragglersOf(tiers), segment];
+      } else if (segment !== undefined && this.#hasFileToEvict(segment)) return segment;
       tiers.localSeq = span.toSeq;
     }
     return undefined;

@@ -1,6 +1,7 @@
 /** The care of a replica's files: repair, deletion and the scrub. */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { encodeSegmentValue } from '../../../src/core/streams/index.js';
+import { LogboomError } from '../../../src/lib/base/errors.js';
 import { asReplicaId } from '../../../src/lib/base/ids.js';
 import { never, SealingNode } from './support/sealing-node.js';
 
@@ -62,7 +63,7 @@ test('a file goes if its segment was retired while its name was synced', async (
   const { files } = node.segments;
   const other = { ...segment, sha256: 'f'.repeat(64) };
   vi.spyOn(node.disk, 'syncDirectory').mockImplementationOnce(async () => {
-    await files.sweep(() => ({ appliedLsn: other.id, persistedLsn: 0, sealed: () => other, isBegun: () => false }));
+    await files.sweep(() => ({ appliedLsn: other.id, persistedLsn: 0, sealed: () => [other], isBegun: () => false }));
     files.markForSweep(other);
   });
   await files.store(other, { bytes: async () => Uint8Array.of(1) });
@@ -105,4 +106,33 @@ test('each file is checked within the interval of the scrub, also one that was s
   expect(soundAt.size).toBe(20);
   expect(longest).toBeLessThanOrEqual(100);
   expect(checked).toBeLessThan(1.2 * 5 * 20);
+});
+
+test('a start finds a file of another history under a live id, however many files there are', async () => {
+  const node = await withSegments({ app: 1 });
+  const segment = node.sealed[0]!;
+  const { files } = node.segments;
+  await files.giveUp(segment);
+  const ids = Array.from({ length: 40 }, (_, at) => 2000 - at);
+  for (const id of [...ids, segment.id])
+    await files.store({ ...segment, id, sha256: '0'.repeat(64) }, { bytes: async () => Uint8Array.of(1) });
+  const sealed = (some: Iterable<number>) => Array.from(some, (id) => ({ ...segment, id, sha256: '0'.repeat(64) }));
+  await files.sweep(() => ({ appliedLsn: 2000, persistedLsn: 0, sealed, isBegun: () => false }));
+  expect(files.ids()).toEqual([segment.id, ...ids.toReversed()]);
+
+  await node.partition.restart();
+  await node.tick(4);
+  expect(await node.fileNames()).toHaveLength(40);
+  expect(node.status.missing).toMatchObject([{ segment: { id: segment.id } }]);
+});
+
+test('a missing file is noticed although the round that took its change has failed', async () => {
+  const node = await withSegments({ app: 1 });
+  await node.segments.files.giveUp(node.sealed[0]!);
+  await node.partition.restart();
+  vi.spyOn(node.partition.machine.segments, 'summaries').mockImplementationOnce(() => {
+    throw new LogboomError('STATE_STORE_FAILED', 'too many open files');
+  });
+  await node.tick(3);
+  expect(node.status.missing).toHaveLength(1);
 });

@@ -197,3 +197,20 @@ test('while the disk is short, files that are beyond the limits again no longer 
   await node.tick(40);
   expect(node.status).toMatchObject({ returningBytes: fileBytes, remoteBytes: bytesOf(node.sealed) });
 });
+
+test.each([false, true])(
+  'a rewritten file that waits for a snapshot holds up no newer one (restart: %s)',
+  async (restarts) => {
+    const node = await archived(4);
+    await limit(node, { localBytes: bytesOf(node.sealed.slice(2)) });
+    node.partition.run({ type: 'erase-records', streamId: node.partition.view('app').id, ranges: [0, 1] });
+    await node.tick(10);
+    if (restarts) await node.partition.restart();
+    await limit(node, { localBytes: 1 });
+    expect(await onDisk(node)).toEqual([true, false, false, false]);
+    expect(node.status.remoteBytes).toBe(bytesOf(node.sealed.slice(1)));
+    await node.archive();
+    await node.tick(5);
+    expect([await onDisk(node), node.status.localBytes]).toEqual([[false, false, false, false], 0]);
+  },
+);

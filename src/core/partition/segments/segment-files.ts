@@ -14,14 +14,14 @@ import { FileNames, idOf, isFileName, nameOf } from './file-names.js';
 export const segmentsDirectory = (stateDirectory: string): string => `${stateDirectory}.segments`;
 
 const partSuffix = '.part';
-/** A lookup in the state may read the store. So a sweep makes a bounded number, and takes the files of a start a few at a time. */
-const perSweep = { lookups: 1024, unchecked: 256 };
+/** After a load, each sweep compares the names of this many files with their descriptors, which it must read. */
+const checksPerSweep = 32;
 
 /** The files that the replica's state refers to at one applied LSN. */
 export interface SegmentClaims {
   readonly appliedLsn: number;
   readonly persistedLsn: number;
-  sealed(id: number): SegmentRef | undefined;
+  sealed(ids: ReadonlySet<number>): readonly SegmentRef[];
   isBegun(id: number): boolean;
 }
 
@@ -208,8 +208,18 @@ export class SegmentFiles {
       if (idOf(name) === id) this.#deletionCandidates.set(name, undefined);
   }
 
-  markAllForSweep(): void {
-    for (const name of this.#deletionCandidates.keys()) this.#deletionCandidates.set(name, undefined);
+  /** @param liveIds the ascending ids of a state that was just loaded */
+  markAllForSweep(liveIds: Float64Array): void {
+    for (const name of this.#deletionCandidates.keys()) {
+      if (this.#names.has(name)) this.#deletionCandidates.delete(name);
+      else this.#deletionCandidates.set(name, undefined);
+    }
+    let at = 0;
+    for (const id of this.#names.ids) {
+      while ((liveIds[at] ?? Infinity) < id) at += 1;
+      if (liveIds[at] === id) at += 1;
+      else this.markForSweep({ id });
+    }
     this.#uncheckedBelowId = Infinity;
   }
 
@@ -220,26 +230,21 @@ export class SegmentFiles {
    * @param claimsNow is called again after each wait
    */
   async sweep(claimsNow: () => SegmentClaims): Promise<void> {
-    const fromId = this.#names.ids[this.#names.countBelow(this.#uncheckedBelowId) - perSweep.unchecked] ?? 0;
+    const fromId = this.#names.ids[this.#names.countBelow(this.#uncheckedBelowId) - checksPerSweep] ?? 0;
     for (const name of this.#names.between(fromId, this.#uncheckedBelowId))
       if (!this.#deletionCandidates.has(name)) this.#deletionCandidates.set(name, undefined);
     this.#uncheckedBelowId = fromId;
-    let lookups = 0;
-    for (const name of [...this.#deletionCandidates.keys()]) {
-      const [claims, id] = [claimsNow(), idOf(name)];
-      const isDecided = id <= claims.appliedLsn && !claims.isBegun(id) && !this.#storing.has(name);
-      if (!isDecided) continue;
-      // No later entry names a file again, so one lookup is enough.
-      if (this.#deletionCandidates.get(name) === undefined) {
-        if (++lookups > perSweep.lookups) return;
-        const sealed = claims.sealed(id);
-        if (sealed !== undefined && nameOf(sealed) === name) {
-          this.#deletionCandidates.delete(name);
-          continue;
-        }
-      }
-      await this.#retire(name, claims);
+    const claims = claimsNow();
+    const isDecided = (id: number): boolean => id <= claims.appliedLsn && !claims.isBegun(id);
+    const due = [...this.#deletionCandidates.keys()].filter(
+      (name) => isDecided(idOf(name)) && !this.#storing.has(name),
+    );
+    const named = new Set(claims.sealed(new Set(due.map(idOf))).map(nameOf));
+    for (const name of due) {
+      if (named.has(name)) this.#deletionCandidates.delete(name);
+      else this.#deletionCandidates.set(name, this.#deletionCandidates.get(name) ?? claims.appliedLsn);
     }
+    for (const name of due) if (!this.#storing.has(name)) await this.#retire(name, claimsNow());
   }
 
   /** Frees space by deleting the files of an unfinished import. @param lastLsn the last LSN of the replica's log */
@@ -275,9 +280,8 @@ export class SegmentFiles {
       if (gone.has(nameOf(segment))) this.noteDamage(segment, 'the file is gone');
   }
 
-  async #retire(name: string, { appliedLsn, persistedLsn }: SegmentClaims): Promise<void> {
-    const unnamedLsn = this.#deletionCandidates.get(name) ?? appliedLsn;
-    this.#deletionCandidates.set(name, unnamedLsn);
+  async #retire(name: string, { persistedLsn }: SegmentClaims): Promise<void> {
+    const unnamedLsn = this.#deletionCandidates.get(name) ?? Infinity;
     if (unnamedLsn > Math.min(persistedLsn, ...Array.from(this.#pins, ({ lsn }) => lsn))) return;
     await this.#remove(name);
   }

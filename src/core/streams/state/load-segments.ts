@@ -1,5 +1,6 @@
 /** Loads the table of segments: from the stored directory if that is current, or else from the descriptors. */
-import type { StateReader, StateScan } from '../../../lib/base/state-machine.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { IndexEntry, StateReader, StateScan } from '../../../lib/base/state-machine.js';
 import { summaryOf, type SegmentRun, type SegmentSummary } from '../common/segment-summary.js';
 import type { SealedSegment } from '../common/types.js';
 import { decodeRunValue } from '../format/directory-values.js';
@@ -35,10 +36,9 @@ export async function loadSegments(
     for (const { key } of entries) segments.setBegun(keyBegunId(key), true);
   });
   const firstSeqOf: FirstSeqOf = (id) => streams.applyingById(id)?.firstSeq ?? Number.MAX_SAFE_INTEGER - 1;
-  const stamp = reader.getIndex(directoryStampKey);
-  const isCurrent = stamp !== undefined && decodeNumberValue(stamp) === reader.appliedLsn;
+  const stored = await storedRuns(reader).catch(unlessCorrupt);
   const byStream = new Map<number, SegmentRun[]>();
-  for (const run of isCurrent ? await storedRuns(reader) : await rebuiltRuns(reader, segments, firstSeqOf))
+  for (const run of stored ?? (await rebuiltRuns(reader, segments, firstSeqOf)))
     if (byStream.get(run.streamId)?.push(run) === undefined) byStream.set(run.streamId, [run]);
   for (const [streamId, runs] of byStream) {
     const { toSeq } = runs.at(-1) as SegmentRun;
@@ -58,7 +58,15 @@ export function forEachDescriptor(state: StateScan, visit: (segment: SealedSegme
   });
 }
 
-async function storedRuns(reader: StateReader): Promise<SegmentRun[]> {
+function unlessCorrupt(error: unknown): undefined {
+  if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
+  return undefined;
+}
+
+/** Returns undefined if the directory is not current. */
+async function storedRuns(reader: StateReader): Promise<SegmentRun[] | undefined> {
+  const stamp = reader.getIndex(directoryStampKey);
+  if (stamp === undefined || decodeNumberValue(stamp) !== reader.appliedLsn) return undefined;
   const runs: SegmentRun[] = [];
   await forEachEntry(reader, Keyspace.run, async (entries) => {
     for (const { value } of entries) runs.push(decodeRunValue(value));
@@ -71,9 +79,11 @@ async function rebuiltRuns(
   { directory, runSegmentsMax }: SegmentTable,
   firstSeqOf: FirstSeqOf,
 ): Promise<SegmentRun[]> {
-  await forEachEntry(reader, Keyspace.run, async (entries) => {
+  const remove = async (entries: IndexEntry[]): Promise<void> => {
     for (const { key } of entries) directory.removeRun({ streamId: keyStreamId(key), fromSeq: keyFirstSeq(key) });
-  });
+  };
+  // A corrupt run fails the scan, and the pages have the same places.
+  await forEachEntry(reader, Keyspace.run, remove).catch(() => forEachEntry(reader, Keyspace.runPage, remove));
   const runs: SegmentRun[] = [];
   const rows: SegmentSummary[] = [];
   const endRun = (): void => {

@@ -7,9 +7,9 @@
  */
 import { assert } from '../../../lib/base/assert.js';
 import { LruCache } from '../../../lib/base/caching/lru-cache.js';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { IndexWrite, StateReader } from '../../../lib/base/state-machine.js';
-import { joinSummaries, type SegmentRun, type SegmentSummary } from '../common/segment-summary.js';
+import { joinSummaries, summaryOf, type SegmentRun, type SegmentSummary } from '../common/segment-summary.js';
 import type { SealedSegment } from '../common/types.js';
 import { decodeRunValue, encodePageValue, encodeRunValue, RunPage } from '../format/directory-values.js';
 import { encodeNumberValue } from '../format/index-values.js';
@@ -27,6 +27,11 @@ const keysBytes = 128;
 
 const nameOfRun = ({ streamId, fromSeq }: RunPlace): string => `${streamId} from ${fromSeq}`;
 export const nameOfSegment = ({ streamId, toSeq }: SegmentPlace): string => `${streamId} to ${toSeq}`;
+
+function runValueOf(rows: readonly SegmentSummary[]): Uint8Array {
+  const ids = rows.map(({ idMin }) => idMin);
+  return encodeRunValue(rows.reduce(joinSummaries), ids);
+}
 
 export class SegmentDirectory {
   readonly #reader: Pick<StateReader, 'getIndex'> | undefined;
@@ -55,13 +60,28 @@ export class SegmentDirectory {
     const name = nameOfRun(run);
     const known = this.#heldPages.get(run) ?? (this.#cache.get(name) as RunPage | undefined);
     if (known?.run === run) return known;
-    return this.#keepPage(new RunPage(run, this.#read(runPageKey(run.streamId, run.fromSeq), name)));
+    try {
+      return this.#keepPage(new RunPage(run, this.#read(runPageKey(run.streamId, run.fromSeq), name)));
+    } catch (error) {
+      if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
+      return this.#repairPage(run);
+    }
+  }
+
+  /** Each descriptor begins at the seq in the key of the one before it, so a run can be read backward without its page. */
+  #repairPage(run: SegmentRun): RunPage {
+    const rows: SegmentSummary[] = [];
+    while (rows.length < run.count)
+      rows.unshift(summaryOf(this.descriptorAt({ streamId: run.streamId, toSeq: rows[0]?.fromSeq ?? run.toSeq })));
+    const page = new RunPage(run, encodePageValue(rows));
+    this.#heldPages.set(run, page);
+    if (!this.#unsaved.has(nameOfRun(run))) this.#unsaved.set(nameOfRun(run), { run, value: runValueOf(rows) });
+    return page;
   }
 
   /** @param rows the summaries of consecutive segments */
   addRun(rows: readonly SegmentSummary[]): SegmentRun {
-    const ids = rows.map(({ idMin }) => idMin);
-    const value = encodeRunValue(rows.reduce(joinSummaries), ids);
+    const value = runValueOf(rows);
     const run = decodeRunValue(value);
     this.#heldPages.set(run, new RunPage(run, encodePageValue(rows)));
     this.#unsaved.set(nameOfRun(run), { run, value });

@@ -17,6 +17,7 @@ import { segmentKey } from '../format/keys.js';
 import { encodeSegmentValue } from '../format/segment-values.js';
 import { nameOfSegment, SegmentDirectory, type SegmentPlace } from './segment-directory.js';
 import {
+  firstIndexWhere,
   indexAbove,
   noRuns,
   SegmentList,
@@ -257,8 +258,12 @@ export class SegmentTable {
   }
 
   /** Returns the live segments among the ids, with one pass over the runs. */
-  withIds(ids: Pick<ReadonlySet<number>, 'has' | 'size'>): SealedSegment[] {
-    return ids.size === 0 ? [] : [...this.where((span) => someId(span, (id) => ids.has(id)))];
+  withIds(ids: ReadonlySet<number> | ReadonlyMap<number, unknown>): SealedSegment[] {
+    if (ids.size === 0) return [];
+    const sorted = new Float64Array(ids.keys()).sort();
+    const mayHave = ({ idMin, idMax }: SegmentSummary): boolean =>
+      (sorted[firstIndexWhere(sorted.length, (at) => (sorted[at] as number) >= idMin)] ?? Infinity) <= idMax;
+    return [...this.where((span) => mayHave(span) && someId(span, (id) => ids.has(id)))];
   }
 
   #indexOfFile(run: SegmentRun, id: number): number {

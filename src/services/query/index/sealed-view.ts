@@ -1,7 +1,6 @@
 /** The ranges of one stream that this replica can search by the columns of sealed segments, on its disk or in the repository. */
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import {
-  firstIndexWhere,
   isMarkedForErasure,
   isTiered,
   someId,
@@ -97,19 +96,25 @@ export function markedRanges({ machine }: ViewedReplica, stream: StreamView): Se
   return joinSeqRanges([...machine.segments.of(stream.id).summaries(isMarked)]);
 }
 
-const stays = ({ segments: { files, cold } }: ViewedReplica, { idMin, sealLsnMax }: SegmentSummary): boolean =>
-  files.hasId(idMin) || !cold.holds({ sealLsn: sealLsnMax });
+/** For a run, this says only that one of its segments may be in the repository alone. */
+const isRemote = ({ segments: { files, cold } }: ViewedReplica, span: SegmentSummary): boolean =>
+  (span.count > 1 || (span.lostCount === 0 && cold.holds({ sealLsn: span.sealLsnMax }))) &&
+  someId(span, (id) => !files.hasId(id));
 
-/** A lost segment never gets a file, so it says nothing about the older ones. */
 const isEdge = (replica: ViewedReplica, { below, above }: SealedView['edge']): boolean =>
-  (below === undefined || (below.lostCount === 0 && !stays(replica, below))) &&
-  (above === undefined || stays(replica, above));
+  (below === undefined || isRemote(replica, below)) && (above === undefined || !isRemote(replica, above));
 
-/** The oldest files leave the disk first, and come back last. */
+/**
+ * The oldest files leave the disk first, and come back last. But a merged one lies among them until a snapshot has it, so
+ * the search goes from the newest down.
+ */
 function edgeOf(replica: ViewedReplica, { config }: StreamView, list: SegmentList): SealedView['edge'] {
-  const staysAt = (index: number): boolean => stays(replica, list.summaryAt(index) as SegmentSummary);
-  const at = !isTiered(config) && staysAt(0) ? 0 : firstIndexWhere(list.length, staysAt);
-  return { below: list.summaryAt(at - 1), above: list.summaryAt(at) };
+  const hasFiles = ({ lostCount, count }: SegmentSummary): boolean => lostCount < count;
+  const [first] = list.summaries(hasFiles);
+  if (!isTiered(config) && isEdge(replica, { above: first })) return { above: first };
+  const [below] = list.summaries((span) => isRemote(replica, span), { isReverse: true });
+  const [above] = list.summaries(hasFiles, { fromSeq: below?.toSeq ?? 0 });
+  return { below, above };
 }
 
 /**

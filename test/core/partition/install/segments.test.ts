@@ -230,7 +230,7 @@ describe('a group with sealed segments', () => {
         replica.segments.files.sweep(() => ({
           appliedLsn: replica.lsns.applied,
           persistedLsn: replica.lsns.persisted,
-          sealed: () => undefined,
+          sealed: () => [],
           isBegun: () => false,
         }));
       const list = objects.list.bind(objects);

@@ -1,7 +1,7 @@
 import { deepStrictEqual as same } from 'node:assert';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Keyspace, keyspaceRange } from '../../../../src/core/streams/format/keys.js';
+import { directoryStampKey, Keyspace, keyspaceRange } from '../../../../src/core/streams/format/keys.js';
 import {
   eventMsOf,
   joinSummaries,
@@ -23,7 +23,7 @@ type Change = typeof change extends fc.Arbitrary<infer Value> ? Value : never;
 const group = fc.record({
   changes: fc.array(change, { maxLength: 6 }),
   savesDirectory: fc.constantFrom(true, true, true, false),
-  after: fc.constantFrom('nothing', 'nothing', 'load', 'delete'),
+  after: fc.constantFrom('nothing', 'nothing', 'load', 'delete', 'damage'),
   seq: fc.nat(60),
 });
 
@@ -103,6 +103,8 @@ function checkTable({ table }: StoredTable, { segments, made }: Model, seq: numb
     [...table.ids()],
     live.map(({ id }) => id).sort((a, b) => a - b),
   );
+  const ids = new Set(made.filter((_, at) => at % 3 === 0).map(({ id }) => id));
+  same(new Set(table.withIds(ids)), new Set(live.filter(({ id }) => ids.has(id))));
   const lsn = made[seq]?.sealLsn ?? 0;
   same(
     [...table.sealedAfter(lsn)],
@@ -114,7 +116,7 @@ function checkTable({ table }: StoredTable, { segments, made }: Model, seq: numb
   }
 }
 
-test('the table is a plain list of segments, whatever its cache, and however it is saved and loaded', async () => {
+test('the table is a plain list of segments, whatever its cache, and however it is saved, damaged and loaded', async () => {
   const sizes = fc.record({
     runSegmentsMax: fc.integer({ min: 1, max: 6 }),
     segmentCacheBytes: fc.constantFrom(0, 3000, 1e6),
@@ -138,6 +140,12 @@ test('the table is a plain list of segments, whatever its cache, and however it 
       const next = model.of(1).find(({ toSeq }) => toSeq > walk.seq);
       same(walk.iterator.next().value, next);
 
+      if (after === 'damage') {
+        const local = await stored.store.scanIndex({ from: directoryStampKey, to: Uint8Array.of(0xff), limit: 1000 });
+        stored.store.write(
+          local.filter((_, at) => at % 7 === seq % 7).map(({ key }) => ({ key, value: Uint8Array.of(9) })),
+        );
+      }
       if (after === 'load') await stored.load();
       if (after === 'delete') await stored.deletePhysically();
       if (next !== undefined && after !== 'load') walk.seq = next.toSeq;

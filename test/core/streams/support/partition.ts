@@ -43,7 +43,7 @@ export class TestPartition {
     this.limits = { ...defaultStreamsLimits, ...options.limits };
     this.#producersCachedMax = options.producersCachedMax ?? 1000;
     this.#pageOptions = options.pages ?? {};
-    this.machine = new StreamsStateMachine({ producersCachedMax: this.#producersCachedMax });
+    this.machine = new StreamsStateMachine({ producersCachedMax: this.#producersCachedMax, runSegmentsMax: 3 });
     this.pages = this.#pageReader();
   }
 
@@ -114,7 +114,7 @@ export class TestPartition {
 
   /** A restart on the same store. */
   async restart(): Promise<void> {
-    this.machine = new StreamsStateMachine({ producersCachedMax: this.#producersCachedMax });
+    this.machine = new StreamsStateMachine({ producersCachedMax: this.#producersCachedMax, runSegmentsMax: 3 });
     await this.machine.load(this.store);
     this.pages = this.#pageReader();
   }

@@ -55,6 +55,7 @@ export class SealedPartition extends TestPartition {
   readonly lacking = new Set<number>();
   /** The ids of the files that were read. */
   readonly opened = new Set<number>();
+  onOpen: ((id: number) => void) | undefined;
 
   /** Whether all segments count as being in the repository. */
   isRemote = false;
@@ -152,6 +153,7 @@ export class SealedPartition extends TestPartition {
   #open({ id }: SegmentRef) {
     if (this.lacking.has(id)) throw new LogboomError('SEGMENT_UNAVAILABLE', 'no file', { facts: { segment: id } });
     this.opened.add(id);
+    this.onOpen?.(id);
     return this.files.get(id)!;
   }
 }

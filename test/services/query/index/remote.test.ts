@@ -188,7 +188,8 @@ describe('of 20,000 segments', () => {
     expect(late.absent).toHaveLength(1);
     state.lateId = -1;
     expect(sealedViewOf(replica, stream, late)).toMatchObject({ absent: [], localSeq: 19_000, blockCount: 19_998 });
-    expect(state.looks).toBeLessThan(200);
+    // The ids of the 1,000 local files are looked at once.
+    expect(state.looks).toBeLessThan(1000 + 200);
     expect(stored.reads.descriptors).toBe(0);
   });
 
