@@ -703,6 +703,88 @@ paths:
               schema: { $ref: '#/components/schemas/Group' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/views:
+    get:
+      operationId: listViews
+      summary: List dashboards and saved searches, without their panels
+      responses:
+        '200':
+          description: Those that the token may see.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [views]
+                properties:
+                  views: { type: array, items: { $ref: '#/components/schemas/ViewStatus' } }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: applyViews
+      summary: Store dashboards and saved searches, all or none
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              description: The message ApplyViewsRequest of dashboards.proto, which explains its fields. At most 256 KiB.
+              required: [views]
+              properties:
+                views: { type: array, items: { $ref: '#/components/schemas/SavedView' } }
+                from_file: { type: boolean, default: false }
+                force: { type: boolean, default: false }
+                dry_run: { type: boolean, default: false }
+      responses:
+        '200':
+          description: What has changed.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [changes]
+                properties:
+                  changes: { type: array, items: { $ref: '#/components/schemas/ViewChange' } }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/view:
+    get:
+      operationId: getView
+      summary: Get a dashboard or a saved search
+      parameters:
+        - {
+            name: kind,
+            in: query,
+            required: true,
+            description: Its kind.,
+            schema: { type: string, enum: [dashboard, search] },
+          }
+        - { name: name, in: query, required: true, description: Its name., schema: { type: string } }
+      responses:
+        '200':
+          description: The view with its panels.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/ViewStatus' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    delete:
+      operationId: deleteView
+      summary: Delete a dashboard or a saved search
+      parameters:
+        - {
+            name: kind,
+            in: query,
+            required: true,
+            description: Its kind.,
+            schema: { type: string, enum: [dashboard, search] },
+          }
+        - { name: name, in: query, required: true, description: Its name., schema: { type: string } }
+        - { name: version, in: query, description: The version that it must still have., schema: { type: string } }
+      responses:
+        '204': { description: It is deleted. }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/rules:
     get:
       operationId: listRuleGroups
@@ -1603,6 +1685,53 @@ components:
         sealed_records: { type: integer, format: int64 }
         disk_bytes: { type: integer, format: int64 }
         remote_bytes: { type: integer, format: int64, description: What is read from the snapshot repository. }
+    Panel:
+      type: object
+      description: The message Panel of dashboards.proto, which explains its fields.
+      properties:
+        title: { type: string }
+        show: { type: string }
+        topic: { type: string }
+        query: { type: string }
+        where: { type: array, items: { type: string } }
+        columns: { type: array, items: { type: string } }
+        graph: { type: string }
+        oldest_first: { type: boolean }
+        width: { type: integer }
+        hidden: { type: boolean }
+    SavedView:
+      type: object
+      description: The message SavedView of dashboards.proto, which explains its fields.
+      required: [kind, name, panels]
+      properties:
+        kind: { type: string, enum: [dashboard, search] }
+        name: { type: string }
+        description: { type: string }
+        from: { type: string }
+        to: { type: string }
+        locked: { type: boolean }
+        panels: { type: array, items: { $ref: '#/components/schemas/Panel' } }
+        version: { type: string }
+    ViewStatus:
+      type: object
+      description: The message ViewStatus of dashboards.proto, which explains its fields.
+      required: [view, owner, changed_by, changed_unix_ms, from_file, may_change, may_delete]
+      properties:
+        view: { $ref: '#/components/schemas/SavedView' }
+        owner: { type: string }
+        changed_by: { type: string }
+        changed_unix_ms: { type: integer, format: int64 }
+        from_file: { type: boolean }
+        may_change: { type: boolean }
+        may_delete: { type: boolean }
+    ViewChange:
+      type: object
+      description: The message ViewChange of dashboards.proto, which explains its fields.
+      required: [kind, name, change]
+      properties:
+        kind: { type: string, enum: [dashboard, search] }
+        name: { type: string }
+        change: { type: string, enum: [created, updated, unchanged] }
     AlertRule:
       type: object
       description: The message AlertRule of alerts.proto, which explains its fields.

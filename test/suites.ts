@@ -79,6 +79,7 @@ export const slow = [
   'server/restore/{after-restore,histories,lost-segments,sealed-history,tiered-history,verify-and-restore}',
   'server/restore/{copied-repository,largest-cluster}',
   'services/alerts/{access,cluster,erased,node}',
+  'services/dashboards/{cluster,node}',
   'services/erasure/{access,invariants,node}',
   'services/export/{archive/earlier-records,archive/formats,archive/pagination,archive/trimmed,exporter,methods}',
   'services/groups/{expiry,lag-metrics,members,node,table}',

@@ -33,6 +33,7 @@ const groups: Readonly<Record<string, readonly CommandModule[]>> = {
     [['group'], async () => (await import('./commands/groups/group.js')).addGroupCommands],
     [['export'], async () => (await import('./commands/exports/export.js')).addExportCommands],
     [['alert'], async () => (await import('./alerts/commands.js')).addAlertCommands],
+    [['dashboard'], async () => (await import('./dashboards/commands.js')).addDashboardCommands],
     [['erase'], async () => (await import('./erase/commands.js')).addEraseCommands],
   ],
   'run a cluster': [

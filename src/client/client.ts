@@ -34,6 +34,7 @@ import { Streams } from './admin/streams.js';
 import { Agents, Pipelines } from './admin/agents.js';
 import { Alerts } from './admin/alerts.js';
 import { Erasures } from './admin/erasures.js';
+import { Views } from './admin/views.js';
 import { Exports } from './admin/exports.js';
 import { Groups } from './admin/groups.js';
 import { Consumer } from './consume/consumer.js';
@@ -137,6 +138,8 @@ export class LogboomClient {
   readonly exports: Exports;
   readonly alerts: Alerts;
   readonly erasures: Erasures;
+  /** Dashboards and saved searches. */
+  readonly views: Views;
   /** The central configuration of agents. */
   readonly pipelines: Pipelines;
   readonly agents: Agents;
@@ -187,6 +190,7 @@ export class LogboomClient {
     this.exports = new Exports(this.#connection);
     this.alerts = new Alerts(this.#connection);
     this.erasures = new Erasures(this.#connection);
+    this.views = new Views(this.#connection);
     this.pipelines = new Pipelines(this.#connection);
     this.agents = new Agents(this.#connection);
     this.cluster = new Cluster(this.#connection);

@@ -9,6 +9,7 @@ import { openClusterAccess } from './cluster-access.js';
 import { advertisedLinkAddress } from '../server/config/index.js';
 import { AlertService, type AlertPorts } from '../services/alerts/alerts.js';
 import type { ErasureSearch } from '../services/erasure/common/ports.js';
+import { DashboardService } from '../services/dashboards/dashboards.js';
 import { ErasureService } from '../services/erasure/erasures.js';
 import { PassSharing } from '../server/api/common/pass-sharing.js';
 import { ExportService } from '../services/export/exports.js';
@@ -256,6 +257,7 @@ export class NodeServer {
       QueryService: search,
       SqlService: this.#sql,
       AlertService: alerts,
+      DashboardService: this.#run(new DashboardService(parts)),
       ErasureService: this.#run(
         new ErasureService({
           ...parts,

@@ -23,6 +23,7 @@ export const definition = loadSync(
     'logboom/v1/exports.proto',
     'logboom/v1/alerts.proto',
     'logboom/v1/erasures.proto',
+    'logboom/v1/dashboards.proto',
     'logboom/v1/query.proto',
     'logboom/v1/sql.proto',
     'logboom/v1/agents.proto',

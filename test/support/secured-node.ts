@@ -24,6 +24,7 @@ export const protoMethods: ReadonlyMap<string, Method> = new Map(
     'ExportService',
     'AlertService',
     'ErasureService',
+    'DashboardService',
     'QueryService',
     'SqlService',
     'AgentService',

@@ -65,6 +65,7 @@ function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'ListRuleGroups' || name === 'ListAlerts') return ['read', 'cluster: read', 'cluster: alerts'];
   if (name === 'ApplyRuleGroups' || name === 'DeleteRuleGroups') return ['cluster: admin', 'cluster: alerts'];
   if (name === 'DescribeGrowth') return ['any valid token'];
+  if (['ApplyViews', 'ListViews', 'GetView', 'DeleteView'].includes(name)) return ['read'];
   if (name === 'Erase') return ['erase'];
   if (name === 'ListErasures') return ['erase', 'cluster: read'];
   if (name === 'DescribeCluster') return ['cluster: read', 'any valid token'];

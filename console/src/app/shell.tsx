@@ -5,6 +5,7 @@ import { useEffect, useErrorBoundary, useState } from 'preact/hooks';
 import { AgentsPage } from '../agents/agents-page.js';
 import { AlertsPage } from '../alerts/alerts-page.js';
 import { ClusterPage } from '../cluster/cluster-page.js';
+import { DashboardsPage } from '../dashboards/dashboards-page.js';
 import { ExplorePage } from '../explore/explore-page.js';
 import { asApiError, isReachable } from '../lib/api.js';
 import { useKeys } from '../lib/keys.js';
@@ -28,6 +29,7 @@ const pages = [
   { path: 'cluster', title: 'Cluster', icon: 'cluster', Component: ClusterPage },
   { path: 'agents', title: 'Agents', icon: 'agents', Component: AgentsPage },
   { path: 'alerts', title: 'Alerts', icon: 'bell', Component: AlertsPage },
+  { path: 'dashboards', title: 'Dashboards', icon: 'grid', Component: DashboardsPage },
 ] as const;
 
 export function Shell(): JSX.Element {

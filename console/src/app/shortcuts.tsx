@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import { Dialog } from '../ui/controls.js';
 
 const shortcuts = [
-  [['1', '2', '3', '4', '5'], 'Explore, Topics, Cluster, Agents, Alerts'],
+  [['1', '2', '3', '4', '5', '6'], 'Explore, Topics, Cluster, Agents, Alerts, Dashboards'],
   [['/'], 'Go to the search box'],
   [['Enter'], 'Search; in the list, open a record'],
   [['↓', '↑'], 'In the search box, choose a completion or a past search'],

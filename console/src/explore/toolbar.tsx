@@ -1,6 +1,7 @@
 /** The controls above the hits. */
 import type { JSX } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
+import { KeepSearch } from '../dashboards/keep-search.js';
 import { formatTime } from '../lib/format.js';
 import { useKeys } from '../lib/keys.js';
 import { Button, Dialog, Field, Tabs } from '../ui/controls.js';
@@ -88,6 +89,7 @@ export function Toolbar({ view, topics, compiled, onRefresh }: ToolbarProps): JS
           <Button icon="close" label="Stop the live tail" onClick={() => submit({ live: 'off' })} />
         )}
       </div>
+      <KeepSearch view={view} onOpen={() => text.trim() !== view.text && submit()} />
       <Button icon="bell" label="Alert on this search" onClick={alertOn} />
       {isAlerting && <AlertDialog view={view} onClose={() => setAlerting(false)} />}
       {filters.length > 0 && (

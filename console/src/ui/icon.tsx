@@ -25,6 +25,8 @@ const paths = {
   up: 'M3.5 10 8 5.5l4.5 4.5',
   clock: 'M8 2a6 6 0 1 0 0 12A6 6 0 0 0 8 2zM8 4.8V8l2.2 1.4',
   alert: 'M8 2 1.5 13.5h13zM8 6.5v3M8 11.5h.01',
+  bookmark: 'M4 2.5h8v11l-4-3-4 3z',
+  grid: 'M2.5 2.5h4v4h-4zM9.5 2.5h4v4h-4zM2.5 9.5h4v4h-4zM9.5 9.5h4v4h-4z',
   bell: 'M2.5 11.5h11L12 9.3V6.2a4 4 0 0 0-8 0v3.1zM6.7 13.8h2.6',
   info: 'M8 2a6 6 0 1 0 0 12A6 6 0 0 0 8 2zM8 7.5V11M8 5.2h.01',
   columns: 'M2.5 3h11v10h-11zM6.2 3v10M9.8 3v10',

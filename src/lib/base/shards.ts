@@ -28,6 +28,7 @@ export const systemStreams = {
   groups: '@groups',
   alerts: '@alerts',
   erasures: '@erasures',
+  dashboards: '@dashboards',
 } as const;
 export type SystemStream = (typeof systemStreams)[keyof typeof systemStreams];
 

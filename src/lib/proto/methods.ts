@@ -3,6 +3,7 @@ import { codecOf, requestCodecOf, type MessageCodec, type GeneratedMessage, type
 import { AgentServiceDefinition } from './generated/logboom/v1/agents.js';
 import { AlertServiceDefinition } from './generated/logboom/v1/alerts.js';
 import { ClusterServiceDefinition } from './generated/logboom/v1/cluster.js';
+import { DashboardServiceDefinition } from './generated/logboom/v1/dashboards.js';
 import { ErasureServiceDefinition } from './generated/logboom/v1/erasures.js';
 import { ExportServiceDefinition } from './generated/logboom/v1/exports.js';
 import { GroupServiceDefinition } from './generated/logboom/v1/groups.js';
@@ -21,6 +22,7 @@ const services = [
   SqlServiceDefinition,
   AlertServiceDefinition,
   ErasureServiceDefinition,
+  DashboardServiceDefinition,
   AgentServiceDefinition,
   ClusterServiceDefinition,
 ] as const;

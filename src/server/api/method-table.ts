@@ -357,6 +357,12 @@ export const methodTable: MethodTable = {
     route: routes.erasuresLeader({ isIdempotent: true }),
   },
 
+  // A view's owner and the topics of its panels decide what these four allow.
+  ApplyViews: { requires: anyToken, route: routes.dashboardsLeader({ isIdempotent: true }) },
+  ListViews: { requires: anyToken, route: routes.dashboardsLeader({ isIdempotent: true }) },
+  GetView: { requires: anyToken, route: routes.dashboardsLeader({ isIdempotent: true }) },
+  DeleteView: { requires: anyToken, route: routes.dashboardsLeader({ isIdempotent: false }) },
+
   ApplyPipelines: {
     requires: onCluster('pipelines'),
     route: routes.pipelinesLeader({ isIdempotent: true }),

@@ -1,6 +1,6 @@
 /** A route decides which node executes a unary method. */
 import { withAnySignal } from '../../lib/async/abort.js';
-import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
+import { fourthFeatureLevel, requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { asPartitionId } from '../../lib/base/ids.js';
 import { systemStreams, type SystemStream } from '../../lib/base/shards.js';
 import { optionalSettingNames, requireSettingLevels } from '../../lib/base/topic-settings.js';
@@ -125,13 +125,18 @@ export const groupCoordinator = systemLeader(systemStreams.groups);
 /** Routes to the leader of the system stream that holds the rules, which evaluates them. */
 export const alertsLeader = systemLeader(systemStreams.alerts);
 
-/** Routes to the leader of the system stream that holds the erasures. Below level 3 it may not know the method, so this node responds. */
-export const erasuresLeader =
+/** Below `featureLevel` the stream's leader may not know the method, so this node responds. */
+const systemLeaderFrom =
+  (featureLevel: number, stream: SystemStream) =>
   (how: Forwarded): Route<unknown> =>
   (services, name, local, request) =>
-    services.featureLevel() < thirdFeatureLevel
-      ? local
-      : systemLeader(systemStreams.erasures)(how)(services, name, local, request);
+    services.featureLevel() < featureLevel ? local : systemLeader(stream)(how)(services, name, local, request);
+
+/** Routes to the leader of the system stream that holds the erasures. */
+export const erasuresLeader = systemLeaderFrom(thirdFeatureLevel, systemStreams.erasures);
+
+/** Routes to the leader of the system stream that holds the dashboards and saved searches. */
+export const dashboardsLeader = systemLeaderFrom(fourthFeatureLevel, systemStreams.dashboards);
 
 /** Wraps the route of a heartbeat or a flush, whose wait must not hold up a node that drains. */
 export const heartbeatTo =

@@ -20,6 +20,8 @@ export interface Caller {
   /** `rateLimit` and `concurrentQueries` are the token's limits in the current tokens file. */
   readonly rateLimit?: number | undefined;
   readonly concurrentQueries?: number | undefined;
+  /** Whether the token has `read` on any pattern of streams; undefined when tokens are off. */
+  readonly mayReadSome?: boolean;
   /**
    * Checks a method's requirement. For a requirement on an agent group, `stream` is the group's name.
    *
@@ -212,6 +214,10 @@ class TokenCaller implements Caller {
 
   get name(): string {
     return this.entry.name;
+  }
+
+  get mayReadSome(): boolean {
+    return this.entry.grants.some(({ rights }) => rights.includes('read'));
   }
 
   get rateLimit(): number | undefined {

@@ -87,6 +87,16 @@ export class ConfigField {
     return Object.fromEntries(entries) as Partial<Record<Key, ConfigField>>;
   }
 
+  /** As `fields`, but drops keys with an empty value, because tools write unset keys that way. */
+  givenFields<const Key extends string>(
+    known: readonly Key[],
+    hints: Readonly<Record<string, string>>,
+  ): Partial<Record<Key, ConfigField>> {
+    const all = Object.entries<ConfigField | undefined>(this.fields(known, hints));
+    const given = all.filter(([, each]) => each?.value !== null && each?.value !== '');
+    return Object.fromEntries(given) as Partial<Record<Key, ConfigField>>;
+  }
+
   /** A single value stands for a list of one. */
   items(): ConfigField[] {
     if (!Array.isArray(this.value)) return [this];

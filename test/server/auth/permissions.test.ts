@@ -97,6 +97,11 @@ const expected: Readonly<
   // What else these two require and show is tested in test/services/erasure/access.test.ts.
   Erase: { stream: ['erase'] },
   ListErasures: 'any token',
+  // What these four allow on each view is tested in test/services/dashboards.
+  ApplyViews: 'any token',
+  ListViews: 'any token',
+  GetView: 'any token',
+  DeleteView: 'any token',
   ApplyPipelines: { cluster: ['pipelines'] },
   ListPipelines: { cluster: ['pipelines'] },
   GetPipeline: { cluster: ['pipelines'] },
@@ -188,6 +193,10 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   TestRule: () => ({ group: { rules: [{ expr: 'vector(1)' }] }, startUnixMs: 1000, endUnixMs: 2000 }),
   Erase: (topic) => ({ query: '{}', topics: [topic], dryRun: true }),
   ListErasures: () => ({}),
+  ApplyViews: () => ({}),
+  ListViews: () => ({}),
+  GetView: () => ({ kind: 'search', name: 'none' }),
+  DeleteView: () => ({ kind: 'search', name: 'none' }),
   ApplyPipelines: () => ({
     pipelines: [{ groups: ['web-1'], definition: '{"name":"web","topic":"web-1","files":"/logs/*.log"}' }],
   }),
@@ -280,6 +289,7 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
         'PIPELINE_NOT_FOUND',
         'GROUP_NOT_FOUND',
         'RULE_GROUP_NOT_FOUND',
+        'VIEW_NOT_FOUND',
         'SQL_INVALID',
         'EXPORT_NOT_FOUND',
         'EXPORT_LOCATION_NOT_ALLOWED',

@@ -120,6 +120,26 @@ export const serviceReasons = {
     explanation:
       'The cluster would have too many alerting rules, or the request is too large. The error names the limit.',
   },
+  VIEW_INVALID: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'A dashboard or saved search is not valid. Nothing was stored.',
+  },
+  VIEW_NOT_FOUND: {
+    status: GrpcStatus.notFound,
+    retryable: false,
+    explanation: 'The token sees no dashboard or saved search of this name.',
+  },
+  VIEW_CONFLICT: {
+    status: GrpcStatus.aborted,
+    retryable: false,
+    explanation: 'The dashboard or saved search has another version. Read it again, and repeat the change.',
+  },
+  VIEW_LIMIT_REACHED: {
+    status: GrpcStatus.resourceExhausted,
+    retryable: false,
+    explanation: 'There would be too many dashboards and saved searches. The error names the limit.',
+  },
   ERASURE_LIMIT_REACHED: {
     status: GrpcStatus.resourceExhausted,
     retryable: false,

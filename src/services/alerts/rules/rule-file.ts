@@ -64,7 +64,7 @@ function readGroups(file: string, bytes: Uint8Array, { namespace, fallback }: Na
   const seen = new Set<string>();
   return readYamlDocuments(file, bytes, 'rule', (root) => {
     const isGroup = root.isMap && !hasKey(root, 'groups') && (hasKey(root, 'rules') || hasKey(root, 'name'));
-    const top = isGroup ? { groups: root } : givenFields(root, ['namespace', 'groups'], fileHints);
+    const top = isGroup ? { groups: root } : root.givenFields(['namespace', 'groups'], fileHints);
     const itsNamespace = namespace ?? top.namespace?.line() ?? fallback ?? path.parse(file).name;
     return (top.groups?.items() ?? []).map((field) =>
       naming('group', field, 'name', () => {
@@ -79,7 +79,7 @@ function readGroups(file: string, bytes: Uint8Array, { namespace, fallback }: Na
 }
 
 function readGroup(field: ConfigField, namespace: string): WrittenGroup {
-  const group = givenFields(field, ['name', 'interval', 'limit', 'query_offset', 'labels', 'rules'], groupHints);
+  const group = field.givenFields(['name', 'interval', 'limit', 'query_offset', 'labels', 'rules'], groupHints);
   return {
     namespace,
     name: group.name?.line() ?? field.refuse('a group needs a "name"'),
@@ -95,7 +95,7 @@ function readGroup(field: ConfigField, namespace: string): WrittenGroup {
 
 function readRule(field: ConfigField): AlertRule {
   const keys = ['alert', 'record', 'expr', 'for', 'keep_firing_for', 'labels', 'annotations'] as const;
-  const rule = givenFields(field, keys, ruleHints);
+  const rule = field.givenFields(keys, ruleHints);
   rule.record?.refuse('recording rules are not supported, because Logboom stores no metrics; remove this rule');
   const read = {
     alert: rule.alert?.line() ?? field.refuse('a rule needs a name, as in "alert: ManyErrors"'),
@@ -144,17 +144,6 @@ function readTemplates(field: ConfigField | undefined): Record<string, string> {
 function readText(field: ConfigField, lengthMax: number): string {
   if (field.isMap) field.refuse("YAML takes a text that begins with { for a map; put it in 'single quotes'");
   return field.text({ mayBeEmpty: true, lengthMax });
-}
-
-/** Drops keys with an empty value, because tools write unset keys that way. */
-function givenFields<const Key extends string>(
-  field: ConfigField,
-  known: readonly Key[],
-  hints: Readonly<Record<string, string>>,
-): Partial<Record<Key, ConfigField>> {
-  const all = Object.entries<ConfigField | undefined>(field.fields(known, hints));
-  const given = all.filter(([, each]) => each?.value !== null && each?.value !== '');
-  return Object.fromEntries(given) as Partial<Record<Key, ConfigField>>;
 }
 
 function hasKey({ isMap, value }: ConfigField, key: string): boolean {

@@ -7,6 +7,7 @@ import { agentRoutes } from './agent-routes.js';
 import { consoleRoutes, consoleSettingsRoute } from './console-routes.js';
 import { alertRoutes } from './alert-routes.js';
 import { erasureRoutes } from './erasure-routes.js';
+import { viewRoutes } from './view-routes.js';
 import { exportRoutes } from './export-routes.js';
 import { groupRoutes } from './group-routes.js';
 import { openApiRoute } from './openapi-route.js';
@@ -29,6 +30,7 @@ export function apiRoutes(parts: ListenerParts): HttpRoute[] {
     ...exportRoutes(parts.api),
     ...alertRoutes(parts.api),
     ...erasureRoutes(parts),
+    ...viewRoutes(parts.api),
     ...agentRoutes(parts),
     consoleSettingsRoute(parts),
     openApiRoute(),

@@ -1,0 +1,67 @@
+/** Implements the subcommands of `logboom dashboard`. */
+import { stringify } from 'yaml';
+import type { LogboomClient, ViewChange } from '../../client/index.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import { describeView, writtenView } from '../../services/dashboards/written.js';
+import { printEscaped } from '../alerts/views.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { escapeControls, escapeQuotedControls, formatTable, formatTime } from '../common/format.js';
+import { readViewFiles } from './files.js';
+
+type Action = (
+  client: LogboomClient,
+  context: CommandContext,
+  args: readonly string[],
+  options: CommonOptions & { readonly search?: boolean; readonly force?: boolean; readonly dryRun?: boolean },
+) => Promise<void>;
+
+export const list: Action = async ({ views }, context) => {
+  const found = await views.list({ signal: context.signal });
+  const rows = found.map(({ view, owner, changedBy, changedUnixMs }) =>
+    [view.name, view.kind, owner || '-', formatTime(changedUnixMs), changedBy || '-'].map(escapeControls),
+  );
+  if (context.format === 'json') for (const status of found) await printEscaped(context, status, []);
+  else if (found.length === 0) context.note('no dashboards or saved searches; see `logboom dashboard apply --help`');
+  else await context.output.write(formatTable(['NAME', 'KIND', 'OWNER', 'CHANGED', 'BY'], rows, context.columns));
+};
+
+export const apply: Action = async ({ views }, context, files, { force, dryRun = false }) => {
+  const read = await readViewFiles(files, context.io);
+  for (const change of await views.apply(read, { fromFile: true, force, dryRun, signal: context.signal }))
+    await printChange(context, change, dryRun);
+};
+
+export const print: Action = async ({ views }, context, names, { search }) => {
+  const { signal } = context;
+  const chosen =
+    names.length > 0
+      ? [...new Set(names)].map((name) => ({ kind: search ? 'search' : 'dashboard', name }))
+      : (await views.list({ signal })).map(({ view }) => view).filter(({ kind }) => !search || kind === 'search');
+  if (chosen.length === 0) throw new LogboomError('VIEW_NOT_FOUND', 'there is nothing to export');
+  const file: { dashboards?: object[]; searches?: object[] } = {};
+  const skipped: string[] = [];
+  for (const { kind, name } of chosen) {
+    const { view } = await views.get(kind, name, { signal });
+    if (view.panels.some(({ hidden }) => hidden)) skipped.push(describeView(view));
+    else (file[kind === 'search' ? 'searches' : 'dashboards'] ??= []).push(writtenView(view));
+  }
+  // Both formats put text with control characters in double quotes, but leave some of those characters unescaped.
+  const text = context.format === 'json' ? `${JSON.stringify(file)}\n` : stringify(file, { lineWidth: 0 });
+  await context.output.write(text.replaceAll(/[\x7f-\x9f]/g, escapeQuotedControls));
+  if (skipped.length > 0)
+    throw new LogboomError(
+      'PERMISSION_DENIED',
+      `the export lacks ${skipped.join(', ')}, because the token may not read every panel's topic`,
+    );
+};
+
+export const remove: Action = async ({ views }, context, [name = ''], { search }) => {
+  const kind = search ? 'search' : 'dashboard';
+  await views.delete(kind, name, { signal: context.signal });
+  await printChange(context, { kind, name, change: 'deleted' }, false);
+};
+
+function printChange(context: CommandContext, told: ViewChange, dryRun: boolean): Promise<void> {
+  const line = `${describeView(told)}: ${dryRun && told.change !== 'unchanged' ? 'would be ' : ''}${told.change}`;
+  return printEscaped(context, { ...told, dryRun }, [line]);
+}

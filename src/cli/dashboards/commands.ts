@@ -1,0 +1,67 @@
+import type { Command } from 'commander';
+import { makeContext, withClient, withCommonOptions, type CommonOptions } from '../common/context.js';
+import type { CommandIo } from '../common/io.js';
+import type * as actions from './actions.js';
+
+const examples = (...lines: string[]): string =>
+  `\nExamples:\n${lines.map((line) => `  logboom dashboard ${line}\n`).join('')}`;
+
+const overview = `
+The console shows dashboards and saved searches, and can make them. These
+commands keep them in files.
+${examples('list', 'export > team.yaml', 'apply team.yaml')}`;
+
+const applyHelp = `
+Each replaces the one of its name, unless that would lose a change made in the
+console or with another token. Nothing is stored unless all files are valid.
+
+  dashboards:
+    - name: Shop
+      from: 6h
+      panels:
+        - { title: Errors, show: count, topic: shop, query: 'level:error' }
+        - { title: Slow, show: chart, topic: shop, query: 'duration_ms>1000' }
+  searches:
+    - { name: Failed requests, query: 'status>=500', columns: [status, path] }
+${examples('apply team.yaml', 'apply dashboards/*.yaml --dry-run')}`;
+
+export function addDashboardCommands(program: Command, io: CommandIo): void {
+  const parent = program
+    .command('dashboard')
+    .description('list, apply, export and delete dashboards and saved searches')
+    .addHelpText('after', overview);
+  const finish = (command: Command, name: keyof typeof actions, help: string): Command =>
+    withCommonOptions(command, io, ['text', 'json'])
+      .addHelpText('after', help)
+      .action(async () => {
+        const options = command.opts<CommonOptions>();
+        // The import is lazy, because the help needs no YAML.
+        const action = (await import('./actions.js'))[name];
+        await withClient(options, (client) => action(client, makeContext(io, options.output), command.args, options));
+      });
+
+  const listing = parent.command('list').alias('ls').description('list dashboards and saved searches');
+  finish(listing, 'list', examples('list', 'list -o json'));
+
+  const applying = parent
+    .command('apply')
+    .description('create or change the dashboards and saved searches of files')
+    .argument('<file...>', 'YAML or JSON; - for standard input')
+    .option('--force', 'also replace changes made in the console or with another token')
+    .option('--dry-run', 'only check them, and report what would change');
+  finish(applying, 'apply', applyHelp);
+
+  const exporting = parent
+    .command('export')
+    .description('print dashboards and saved searches in the form that apply takes')
+    .argument('[name...]', 'names of dashboards (default: all, and all saved searches)')
+    .option('--search', 'export saved searches, not dashboards');
+  finish(exporting, 'print', examples('export > team.yaml', 'export Shop', 'export --search "Failed requests"'));
+
+  const deleting = parent
+    .command('delete')
+    .description('delete a dashboard or a saved search')
+    .argument('<name>', 'as `logboom dashboard list` shows it')
+    .option('--search', 'delete a saved search, not a dashboard');
+  finish(deleting, 'remove', examples('delete Shop', 'delete --search "Failed requests"'));
+}

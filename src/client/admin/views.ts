@@ -1,0 +1,59 @@
+/** Dashboards and saved searches: `client.views`. */
+import { LogboomError } from '../../lib/base/errors.js';
+import { systemStreams } from '../../lib/base/shards.js';
+import type { Init } from '../../lib/proto/codec.js';
+import type * as messages from '../../lib/proto/generated/logboom/v1/dashboards.js';
+import { methods, type Method } from '../../lib/proto/methods.js';
+import { isUnknownMethod } from '../common/errors.js';
+import type { CallOptions, Connection } from '../routing/connection.js';
+import { bounds } from './streams.js';
+
+/** proto/logboom/v1/dashboards.proto explains the fields. */
+export type SavedView = Init<messages.SavedView>;
+export type ViewStatus = messages.ViewStatus & { readonly view: messages.SavedView };
+export type ViewChange = messages.ViewChange;
+export type ApplyViewsOptions = Omit<Init<messages.ApplyViewsRequest>, 'views'> & CallOptions;
+
+export class Views {
+  readonly #connection: Connection;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  /** Stores all of the views or none. @throws LogboomError VIEW_INVALID, VIEW_CONFLICT, VIEW_LIMIT_REACHED */
+  async apply(views: readonly SavedView[], options: ApplyViewsOptions = {}): Promise<readonly ViewChange[]> {
+    const { fromFile, force, dryRun } = options;
+    return (await this.#call(methods.ApplyViews, { views, fromFile, force, dryRun }, options)).changes;
+  }
+
+  /** Returns the views that the token may see, without their panels. */
+  async list(options: CallOptions = {}): Promise<readonly ViewStatus[]> {
+    return (await this.#call(methods.ListViews, {}, options)).views as readonly ViewStatus[];
+  }
+
+  /** `kind` is `dashboard` or `search`. @throws LogboomError VIEW_NOT_FOUND */
+  async get(kind: string, name: string, options: CallOptions = {}): Promise<ViewStatus> {
+    return (await this.#call(methods.GetView, { kind, name }, options)).status as ViewStatus;
+  }
+
+  /** @throws LogboomError VIEW_NOT_FOUND, and VIEW_CONFLICT if `version` is given and is not the view's */
+  async delete(kind: string, name: string, options: CallOptions & { readonly version?: string } = {}): Promise<void> {
+    await this.#call(methods.DeleteView, { kind, name, version: options.version }, options, false);
+  }
+
+  async #call<Request, Response>(
+    method: Method<Request, Response>,
+    request: Init<Request>,
+    options: CallOptions,
+    idempotent = true,
+  ): Promise<Response> {
+    const how = { ...bounds(options), stream: systemStreams.dashboards, idempotent };
+    try {
+      return await this.#connection.unary(method, request, how);
+    } catch (cause) {
+      if (!isUnknownMethod(cause)) throw cause;
+      throw new LogboomError('UNIMPLEMENTED', 'the server has no dashboards: upgrade every node', { cause });
+    }
+  }
+}
