@@ -1,7 +1,7 @@
-/** Reads the batches of a sealed file into the draft of another generation of it. */
+/** Reads the batches of a sealed file into the draft of one that replaces it. */
 import { isLogboomError } from '../../lib/base/errors.js';
-import { headerAt, type SegmentDraft, type SegmentReader } from '../../lib/base/ports/segment-codec.js';
-import { batchCountOf, type BatchTools, type ErasureMark, type SealedSegment } from '../streams/index.js';
+import { headerAt, type SegmentCodec, type SegmentDraft, type SegmentReader } from '../../lib/base/ports/segment-codec.js';
+import { indexFrom, type BatchTools, type ErasureMark, type SealedSegment } from '../streams/index.js';
 import { addErased } from './segment-loader.js';
 import type { SealedReplica } from './types.js';
 
@@ -10,6 +10,11 @@ const readMax = { bytes: 2 ** 21, batches: 1024 };
 
 /** The source from which the batches of the old segment are read. */
 export type OldBatches = Pick<SegmentReader, 'isRemote' | 'table' | 'payloads'>;
+
+export interface OldFile {
+  readonly old: SealedSegment;
+  readonly source: OldBatches;
+}
 
 /** Whether the repository has answered, and has no intact object. */
 export const lacksObject = (error: unknown): boolean =>
@@ -24,26 +29,33 @@ export async function fetchOldBatches(
   old: SealedSegment,
   signal: AbortSignal,
 ): Promise<OldBatches> {
-  const bytes = await segments.fromRepository(old, signal);
+  return inMemory(segments.codec, old, await segments.fromRepository(old, signal));
+}
+
+export function inMemory(codec: SegmentCodec, old: SealedSegment, bytes: Uint8Array): OldBatches {
   const file = { path: `${old.id}-${old.sha256}`, size: bytes.length, ranges: [{ offset: 0, bytes }] };
   return {
     isRemote: () => false,
-    table: () => segments.codec.table(file, signal),
-    payloads: (_, wanted) => segments.codec.payloads(file, wanted, signal),
+    table: (_, signal) => codec.table(file, signal),
+    payloads: (_, wanted, signal) => codec.payloads(file, wanted, signal),
   };
 }
 
-/** Reads the file directly and not through the stream, because the file may begin below the stream's first seq. */
+/**
+ * Reads the file directly and not through the stream, because the file may begin below the stream's first seq. Only the range
+ * of `old` is read, because the source may be a file into which another history has merged it.
+ */
 export async function loadOldBatches(
   tools: BatchTools,
-  { old, source, marks }: { old: SealedSegment; source: OldBatches; marks: readonly ErasureMark[] },
+  { old, source, marks }: OldFile & { readonly marks: readonly ErasureMark[] },
   draft: SegmentDraft,
   signal: AbortSignal,
 ): Promise<void> {
   const table = await source.table(old, signal);
-  for (let next = 0; next < batchCountOf(table);) {
+  const end = indexFrom(table, old.toSeq);
+  for (let next = indexFrom(table, old.fromSeq); next < end;) {
     const indexes: number[] = [];
-    for (let bytes = 0; next < batchCountOf(table) && bytes < readMax.bytes && indexes.length < readMax.batches;) {
+    for (let bytes = 0; next < end && bytes < readMax.bytes && indexes.length < readMax.batches;) {
       bytes += table.uncompressedBytes[next] as number;
       indexes.push(next++);
     }

@@ -1,23 +1,23 @@
 /**
  * Builds the file of a sealed segment again, as a last resort: from the state store, which keeps the batches until the replica has
- * had the file, or else from a snapshot before the seal. That leads to the batches in the log, or names an earlier generation of the file.
+ * had the file, or else from a snapshot before the seal. That leads to the batches in the log, or names the files that this one was made from.
  * The result counts only if it has the sealed hash, so no erased record comes back. An older software version may not give that hash.
  */
 import { isLogboomError } from '../../lib/base/errors.js';
 import { sleep } from '../../lib/base/ports/clock.js';
-import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import type { StateReader } from '../../lib/base/state-machine.js';
 import {
   decodeSegmentValue,
-  replayStream,
+  replayRange,
   segmentKey,
-  type ErasureMark,
   type SealedSegment,
 } from '../streams/index.js';
 import { fetchOldBatches, lacksObject, loadOldBatches, type OldBatches } from './old-batches.js';
 import { loadSegmentRange } from './segment-loader.js';
 import type { ReplicaSealingParts } from './types.js';
+
+const earlierFile = 'an earlier file in the repository';
 
 export const isInStore = ({ replica }: ReplicaSealingParts, { streamId, fromSeq }: SealedSegment): boolean =>
   replica.machine.clearing.storedFrom(streamId) <= fromSeq;
@@ -33,7 +33,7 @@ export class SegmentRebuilds {
 
   /** Returns undefined if the batches are gone or the hash differs. @throws LogboomError if that is not known */
   async rebuild(segment: SealedSegment): Promise<Uint8Array | undefined> {
-    if (isInStore(this.#parts, segment)) return this.#fromState(segment, this.#parts.replica.reader);
+    if (isInStore(this.#parts, segment)) return this.#build(segment, [], this.#parts.replica.reader);
     if (this.#failed.has(segment.id)) return undefined;
     const bytes = (await this.#fromOwnHistory(segment)) ?? (await this.#fromLeftHistories(segment));
     if (bytes === undefined) this.#failed.add(segment.id);
@@ -53,13 +53,11 @@ export class SegmentRebuilds {
       if (past === undefined) break;
       belowLsn = past.baseLsn;
       try {
-        const state = await replayStream(past, segment, () => sleep(environment.clock, 0, signal));
-        const value = state.getIndex(segmentKey(segment.streamId, segment.toSeq));
-        if (value === undefined) return this.#logged(segment, 'the log', await this.#fromState(segment, state));
-        const old = decodeSegmentValue(value);
-        const bytes = await this.#fromObject(segment, old);
-        if (bytes !== undefined) return bytes;
-        belowLsn = Math.min(belowLsn, old.sealLsn);
+        const { state, archived } = await replayRange(past, segment, () => sleep(environment.clock, 0, signal));
+        const bytes = await this.#build(segment, archived, state);
+        if (archived.length === 0) return this.#logged(segment, 'the log', bytes);
+        if (bytes !== undefined) return this.#logged(segment, earlierFile, bytes);
+        belowLsn = Math.min(belowLsn, archived.reduce((lsn, { sealLsn }) => Math.max(lsn, sealLsn), 0));
       } catch (error) {
         if (isLogboomError(error, 'RECORD_TRIMMED')) break;
         if (!isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
@@ -71,24 +69,25 @@ export class SegmentRebuilds {
   /** After a fork, the snapshots that name the earlier generation are under another prefix. */
   async #fromLeftHistories(segment: SealedSegment): Promise<Uint8Array | undefined> {
     const { replica, signal } = this.#parts;
-    const { generation, streamId, toSeq, last } = segment;
+    const { generation, streamId, fromSeq, toSeq, last } = segment;
     if (generation === 0) return undefined;
-    let bytes: Uint8Array | undefined;
-    for (const value of await replica.leftHistories.valuesOf(segmentKey(streamId, toSeq), last.lsn, signal))
-      bytes ??= await this.#fromObject(segment, decodeSegmentValue(value));
-    return bytes;
-  }
-
-  async #fromObject(segment: SealedSegment, old: SealedSegment): Promise<Uint8Array | undefined> {
-    const { environment, signal } = this.#parts;
-    if (old.isLost) return undefined;
-    // The second attempt rules out an error of the transfer.
-    const source = (await this.#fetch(old)) ?? (await this.#fetch(old));
-    if (source === undefined) return undefined;
-    const bytes = await this.#build(segment, (draft, marks) =>
-      loadOldBatches(environment, { old, source, marks }, draft, signal),
-    );
-    return this.#logged(segment, 'an earlier file in the repository', bytes);
+    const holdersBelow = async (seq: number): Promise<SealedSegment[]> =>
+      (await replica.leftHistories.valuesOf(segmentKey(streamId, seq), last.lsn, signal))
+        .map(decodeSegmentValue)
+        .filter((old) => old.streamId === streamId && old.fromSeq < seq && old.toSeq >= seq);
+    for (const newest of await holdersBelow(toSeq)) {
+      const olds: SealedSegment[] = [];
+      let seq = toSeq;
+      for (let old: SealedSegment | undefined = newest; old !== undefined;) {
+        // That history may have merged these records with others.
+        olds.unshift({ ...old, fromSeq: Math.max(old.fromSeq, fromSeq), toSeq: seq });
+        seq = old.fromSeq;
+        old = seq > fromSeq ? (await holdersBelow(seq))[0] : undefined;
+      }
+      const bytes = await this.#build(segment, olds, replica.reader);
+      if (bytes !== undefined) return this.#logged(segment, earlierFile, bytes);
+    }
+    return undefined;
   }
 
   async #fetch(old: SealedSegment): Promise<OldBatches | undefined> {
@@ -102,26 +101,26 @@ export class SegmentRebuilds {
     }
   }
 
-  #fromState(segment: SealedSegment, reader: StateReader): Promise<Uint8Array | undefined> {
-    const { environment, signal } = this.#parts;
-    const bounds = { ...segment, weightMax: Infinity, batchesMax: Infinity, spanMsMax: Infinity };
-    return this.#build(segment, (draft, marks) =>
-      loadSegmentRange({ replica: { reader }, environment }, { ...bounds, marks }, draft, signal),
-    );
-  }
-
-  async #build(
-    segment: SealedSegment,
-    load: (draft: SegmentDraft, marks: readonly ErasureMark[]) => Promise<unknown>,
-  ): Promise<Uint8Array | undefined> {
-    const { replica, signal } = this.#parts;
+  /** Takes the first batches from the objects of `olds`, and the rest from `reader`. */
+  async #build(segment: SealedSegment, olds: readonly SealedSegment[], reader: StateReader): Promise<Uint8Array | undefined> {
+    const { replica, environment, signal } = this.#parts;
     const { machine, segments } = replica;
     const stream = machine.streamById(segment.streamId);
     if (stream === undefined) return undefined;
     const { blockBytes, version: searchVersion } = segment.search ?? {};
     const draft = segments.codec.draft({ topic: topicOfStream(stream.name), blockBytes, searchVersion });
     const marks = stream.erasures.marks.filter(({ lsn }) => lsn < segment.id);
-    await load(draft, marks);
+    let { fromSeq } = segment;
+    for (const old of olds) {
+      if (old.isLost || old.fromSeq !== fromSeq) return undefined;
+      // The second attempt rules out an error of the transfer.
+      const source = (await this.#fetch(old)) ?? (await this.#fetch(old));
+      if (source === undefined) return undefined;
+      await loadOldBatches(environment, { old, source, marks }, draft, signal);
+      fromSeq = old.toSeq;
+    }
+    const bounds = { ...segment, fromSeq, marks, weightMax: Infinity, batchesMax: Infinity, spanMsMax: Infinity };
+    if (fromSeq < segment.toSeq) await loadSegmentRange({ replica: { reader }, environment }, bounds, draft, signal);
     const { bytes } = await draft.finish(segment.id, signal);
     return (await segments.files.matches(segment, bytes)) ? bytes : undefined;
   }

@@ -1,6 +1,6 @@
 /**
- * Rewrites segments one at a time: those that hold records marked for erasure, and those that the reindexer and the takeover
- * ask for. Only the leader runs it. A new file is sealed only in the place of the generation that it was made from, so two
+ * Rewrites segments one at a time: those that hold records marked for erasure, and those that the reindexer, the merger and the
+ * takeover ask for. Only the leader runs it. A new file is sealed only in the place of those that it was made from, so two
  * rewrites of one segment cannot undo each other.
  */
 import { backoffMs } from '../../lib/async/backoff.js';
@@ -8,10 +8,12 @@ import { Semaphore } from '../../lib/async/semaphore.js';
 import { assert, InvariantViolation } from '../../lib/base/assert.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { LogRate } from '../../lib/base/log-rate.js';
+import type { SegmentLayout } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import { markedSegment, requireStreamById, type SealedSegment } from '../streams/index.js';
-import { loadOldBatches, type OldBatches } from './old-batches.js';
-import { beginSegment, buildSegment, commitSegment, copyToQuorum, type SealIntent } from './seal.js';
+import { loadOldBatches, type OldBatches, type OldFile } from './old-batches.js';
+import { beginSegment, buildSegment, commitMerge, commitSegment, copyToQuorum, type SealIntent } from './seal.js';
+import type { RangeDescriptor } from './segment-loader.js';
 import type { ReplicaSealingParts } from './types.js';
 import { UnarchivedFiles } from './unarchived-files.js';
 
@@ -115,7 +117,7 @@ export class Rewriter {
     return this.#inTurn(signal, async () => {
       const { replica, metrics } = this.#parts;
       const wasRemote = replica.segments.reads.isRemote(old);
-      const segment = await this.#build(old, source, undefined, signal);
+      const segment = await this.#build([{ old, source }], { blockBytes: old.search?.blockBytes }, signal);
       await this.#seal(old, segment, signal);
       if (wasRemote) this.#unarchived.add(segment);
       this.#failures.delete(old.streamId);
@@ -132,11 +134,30 @@ export class Rewriter {
       const { machine, segments } = this.#parts.replica;
       if (machine.segments.byId(old.id) === undefined) return undefined;
       const { searchVersion } = segments.codec;
-      const segment = await this.#build(old, segments.reads, searchVersion, signal);
+      const layout = { blockBytes: old.search?.blockBytes, searchVersion };
+      const segment = await this.#build([{ old, source: segments.reads }], layout, signal);
       if (segment.search?.version !== searchVersion)
         throw new LogboomError('WORKER_FAILED', 'its columns could not be built');
       await this.#seal(old, segment, signal);
       return segment;
+    });
+  }
+
+  /**
+   * Seals one file in the place of consecutive segments. Returns undefined if one of them is gone, or its source has become remote.
+   * @throws LogboomError, DiskError
+   */
+  merge(olds: readonly OldFile[], signal: AbortSignal): Promise<SealedSegment | undefined> {
+    return this.#inTurn(signal, async () => {
+      const { replica, options } = this.#parts;
+      const { machine } = replica;
+      if (olds.some(({ old, source }) => machine.segments.current(old) === undefined || source.isRemote(old))) return undefined;
+      const isPlain = olds.every(({ old }) => old.search === undefined);
+      const merged = await this.#build(olds, { blockBytes: isPlain ? undefined : options.blockBytes }, signal);
+      const partIds = olds.map(({ old }) => old.id);
+      await copyToQuorum(this.#parts, merged, signal);
+      await commitMerge(this.#parts, merged, partIds);
+      return merged;
     });
   }
 
@@ -157,29 +178,32 @@ export class Rewriter {
   }
 
   async #build(
-    old: SealedSegment,
-    source: OldBatches,
-    searchVersion: number | undefined,
+    olds: readonly OldFile[],
+    layout: Omit<SegmentLayout, 'topic'>,
     signal: AbortSignal,
   ): Promise<SealedSegment> {
     const parts = this.#parts;
     const { replica, builds, space } = parts;
-    await space.require('sealing', old.fileBytes);
+    const segments = olds.map(({ old }) => old);
+    const facts = joinedRange(segments);
+    const fileBytes = segments.reduce((sum, old) => sum + old.fileBytes, 0);
+    await space.require('sealing', fileBytes);
     // Try the repository before taking a build permit, so that a repository that hangs does not block sealing.
-    if (source.isRemote(old)) await source.payloads(old, { indexes: [0], isCompact: true }, signal);
+    for (const { old, source } of olds)
+      if (source.isRemote(old)) await source.payloads(old, { indexes: [0], isCompact: true }, signal);
     return builds.run(async () => {
-      const { name, erasures } = requireStreamById(replica.machine, old.streamId);
-      const layout = { topic: topicOfStream(name), blockBytes: old.search?.blockBytes, searchVersion };
-      const draft = replica.segments.codec.draft(layout);
-      await loadOldBatches(parts.environment, { old, source, marks: erasures.marks }, draft, signal);
+      const { name, erasures } = requireStreamById(replica.machine, facts.streamId);
+      const draft = replica.segments.codec.draft({ topic: topicOfStream(name), ...layout });
+      for (const file of olds) await loadOldBatches(parts.environment, { ...file, marks: erasures.marks }, draft, signal);
       const intent: SealIntent = { id: undefined, afterLsn: replica.lsns.applied };
       assert(
         this.intent === undefined,
-        () => `segment ${old.id} is rewritten while segment ${this.intent?.id} is in progress`,
+        () => `segment ${segments[0]?.id} is rewritten while segment ${this.intent?.id} is in progress`,
       );
       this.intent = intent;
-      intent.id = await beginSegment(parts, old.streamId, erasures.lastLsn);
-      return buildSegment(parts, intent.id, { draft, facts: old, generation: old.generation + 1 }, signal);
+      intent.id = await beginSegment(parts, facts.streamId, erasures.lastLsn);
+      const generation = 1 + Math.max(...segments.map((old) => old.generation));
+      return buildSegment(parts, intent.id, { draft, facts, generation }, signal);
     });
   }
 
@@ -195,4 +219,19 @@ export class Rewriter {
     const facts = { partition: replica.partitionId, segment: id, error, heldBack };
     environment.logger.warn('a segment cannot be written anew for an erasure; its records stay hidden', facts);
   }
+}
+
+/** Describes the batches of one or more consecutive segments. */
+function joinedRange(segments: readonly RangeDescriptor[]): RangeDescriptor {
+  return segments.reduce((range, { fromSeq, toSeq, bytesThrough, last, batchCount, appendTimeMsMax }) => {
+    assert(range.toSeq === fromSeq, () => `a segment that ends at seq ${range.toSeq} is merged with one from seq ${fromSeq}`);
+    return {
+      ...range,
+      toSeq,
+      bytesThrough,
+      last,
+      batchCount: range.batchCount + batchCount,
+      appendTimeMsMax: Math.max(range.appendTimeMsMax, appendTimeMsMax),
+    };
+  });
 }

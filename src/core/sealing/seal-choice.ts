@@ -1,12 +1,10 @@
-/**
- * Decides which streams of a partition are due to be sealed. Sealing is not triggered by age, because that would
- * produce many tiny files.
- */
+/** Decides which streams of a partition are due to be sealed. */
+import { fourthFeatureLevel } from '../../lib/base/feature-level.js';
 import { isSystemStream, isUnlisted } from '../../lib/base/shards.js';
 import { weightOf } from '../../lib/base/ports/segment-codec.js';
 import type { SealedSegment, StreamView } from '../streams/index.js';
 import type { UnsealedTail, TailSize } from './tail-sizes.js';
-import type { SealingOptions } from './types.js';
+import type { SealingOptions, SealingParts } from './types.js';
 
 export interface SizedTail {
   readonly tail: UnsealedTail;
@@ -17,29 +15,37 @@ export interface SizedTail {
   readonly isShortLived: boolean;
   /** Whether the stream has local limits. Only sealed records can be evicted to meet them. */
   readonly isTiered: boolean;
-  /** Whether the tail has records marked for erasure. Their bytes leave the store only when the tail is sealed. */
-  readonly isMarked: boolean;
+  /**
+   * Whether the tail has records that are marked for erasure, or beyond local limits. Their bytes leave the store only when
+   * the tail is sealed.
+   */
+  readonly isUrgent: boolean;
 }
 
 export interface DueTail extends SizedTail {
-  /**
-   * Whether the tail is sealed regardless of its size, because of an erasure or because the partition has too many
-   * batches.
-   */
+  /** Whether the tail is sealed regardless of its size, because it is urgent or the partition has too many batches. */
   readonly isForced: boolean;
 }
 
 /** The highest compression ratio that is assumed when deciding whether a tail could fill a segment. */
-const compressionMax = 32;
-/** A file for fewer batches would cost more than their keys in the state store do. */
-const forcedBatchesMin = 128;
+export const compressionMax = 32;
 /**
- * A forced segment also needs this many batches for each segment that its stream has already. Every descriptor stays in
- * memory and in each snapshot, so a slow stream's segment count must not grow linearly with its appends. With this
- * rule, the count and the tail both grow with the square root.
+ * A segment spans at most this fraction of the retention age, and a merged one also of the other limits. A file goes only with
+ * its last record, so this bounds how long the first record outlives a limit.
  */
-const forcedBatchesPerSegment = 16;
+export const limitShareMax = 1 / 4;
+/**
+ * Where nothing merges segments, a forced one needs `batchesMin` batches, and `batchesPerSegment` for each segment that its stream
+ * has already. A slow stream's segments and its tail then both grow with the square root of its appends.
+ */
+const unmerged = { batchesMin: 128, batchesPerSegment: 16 };
 const shortLivedMs = 10 * 60_000;
+
+/** Whether small segments are merged, so that sealing may make as many as it needs. */
+export const isMerging = ({ options, featureLevel }: Pick<SealingParts, 'options' | 'featureLevel'>): boolean =>
+  options.isEnabled && options.merge && featureLevel() >= fourthFeatureLevel;
+
+export const recordsIn = (tails: readonly UnsealedTail[]): number => tails.reduce((sum, { records }) => sum + records, 0);
 
 /**
  * Returns undefined if there is nothing to seal.
@@ -58,11 +64,12 @@ export function tailOf(
 
 /**
  * Returns the tails that may be due, with the most records first, without reading the store. The record count serves as
- * an upper bound of the batch count.
+ * an upper bound of the batch count. If a tail may be forced, those that are left out have at most half of `tailBatches`.
  */
 export function worthMeasuring(tails: readonly UnsealedTail[], options: SealingOptions): UnsealedTail[] {
-  const mayBeForced = tails.reduce((sum, { records }) => sum + records, 0) > options.tailBatches;
-  const recordsMin = mayBeForced ? forcedMin(0, options) : options.segmentBatches;
+  const { tailBatches, segmentBatches } = options;
+  const mayBeForced = recordsIn(tails) > tailBatches;
+  const recordsMin = mayBeForced ? Math.min(unmergedMin(0, options), tailBatches / (2 * tails.length)) : segmentBatches;
   const recordWeight = weightOf({ uncompressedBytes: 0, recordCount: 1 });
   const mayBeWhole = ({ storedBytes, records }: UnsealedTail): boolean =>
     compressionMax * storedBytes + recordWeight * records >= options.segmentBytes;
@@ -94,23 +101,29 @@ export const isWorthSealing = ({ size, isShortLived, isTiered }: SizedTail): boo
   isTiered || (!isShortLived && !size.gainsLittle);
 
 /**
- * Returns the tails that fill a segment or have records marked for erasure. While the partition has too many unsealed
- * batches, the largest other tails are added.
+ * Returns the tails that fill a segment or are urgent. While the partition has too many unsealed batches, the largest other
+ * tails are added.
+ *
+ * @param partition `smallRecords` counts the records of the tails that were not worth measuring
  */
-export function dueTails(tails: readonly SizedTail[], options: SealingOptions): DueTail[] {
+export function dueTails(
+  tails: readonly SizedTail[],
+  options: SealingOptions,
+  partition: { readonly isMerging: boolean; readonly smallRecords: number },
+): DueTail[] {
   const isWhole = (tail: SizedTail): boolean => segmentsIn(tail.size, options) >= 1 && isWorthSealing(tail);
-  const isDue = (tail: SizedTail): boolean => tail.isMarked || isWhole(tail);
-  const due: DueTail[] = tails.filter(isDue).map((tail) => ({ ...tail, isForced: tail.isMarked }));
+  const isDue = (tail: SizedTail): boolean => tail.isUrgent || isWhole(tail);
+  const due: DueTail[] = tails.filter(isDue).map((tail) => ({ ...tail, isForced: tail.isUrgent }));
   const others = tails.filter((tail) => !isDue(tail)).sort((a, b) => b.size.batches - a.size.batches);
-  let batches = others.reduce((sum, { size }) => sum + size.batches, 0);
+  let batches = others.reduce((sum, { size }) => sum + size.batches, partition.smallRecords);
   for (const tail of others) {
     if (batches <= options.tailBatches) break;
-    if (tail.size.batches < forcedMin(tail.segmentCount, options)) continue;
+    if (!partition.isMerging && tail.size.batches < unmergedMin(tail.segmentCount, options)) continue;
     due.push({ ...tail, isForced: true });
     batches -= tail.size.batches;
   }
   return due;
 }
 
-const forcedMin = (segmentCount: number, { segmentBatches, tailBatches }: SealingOptions): number =>
-  tailBatches === 0 ? 0 : Math.min(Math.max(forcedBatchesMin, forcedBatchesPerSegment * segmentCount), segmentBatches);
+const unmergedMin = (segmentCount: number, { segmentBatches, tailBatches }: SealingOptions): number =>
+  tailBatches === 0 ? 0 : Math.min(Math.max(unmerged.batchesMin, unmerged.batchesPerSegment * segmentCount), segmentBatches);

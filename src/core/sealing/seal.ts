@@ -103,3 +103,7 @@ export function copyToQuorum(
 export async function commitSegment(parts: ReplicaSealingParts, segment: SealedSegment): Promise<void> {
   expectResult(await propose(parts, { type: 'seal-segment', segment }), 'segment-sealed');
 }
+
+export async function commitMerge(parts: ReplicaSealingParts, segment: SealedSegment, partIds: readonly number[]): Promise<void> {
+  expectResult(await propose(parts, { type: 'merge-segments', segment, partIds }), 'segment-sealed');
+}

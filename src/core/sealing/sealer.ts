@@ -11,11 +11,16 @@ import { topicOfStream } from '../../lib/base/shards.js';
 import { isMarkedForErasure, isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
 import { Backlog } from './backlog.js';
 import { loadSegmentRange, type LoadedRange, type RangeDescriptor } from './segment-loader.js';
+import { Merger } from './merge/merger.js';
+import { OverdueTails } from './overdue-tails.js';
 import { Reindexer } from './reindexer.js';
 import { Rewriter } from './rewriter.js';
 import {
   dueTails,
+  isMerging,
   isShortLived,
+  limitShareMax,
+  recordsIn,
   segmentsIn,
   tailOf,
   worthMeasuring,
@@ -26,6 +31,7 @@ import { beginSegment, buildSegment, commitSegment, copyToQuorum, propose, type 
 import { TailRepair } from './tail-repair.js';
 import { Takeover } from './takeover.js';
 import { TailSizes, type UnsealedTail } from './tail-sizes.js';
+import type { Tiers } from './tiers.js';
 import type { ReplicaSealingParts } from './types.js';
 
 /** A segment in progress. The segments of one stream are built concurrently, and sealed in order. */
@@ -46,11 +52,6 @@ interface Loaded {
 
 /** A loaded tail that fills less than this fraction of a segment was overestimated, and is not sealed yet. */
 const wholeShareMin = 3 / 4;
-/**
- * The append times in one segment span at most this fraction of the retention age. A file is deleted only when its last
- * record expires, so this bounds how long the first record outlives its retention.
- */
-const spanShareMax = 1 / 4;
 /** One scan measures at most this many tails. The rest wait for the next scan. */
 const measuresMax = 64;
 const retryIntervalsMax = 60;
@@ -64,6 +65,8 @@ export class Sealer {
   readonly #parts: ReplicaSealingParts;
   readonly #sizes: TailSizes;
   readonly #rewriter: Rewriter;
+  readonly #merger: Merger;
+  readonly #overdue: OverdueTails;
   /** The segments are in the order in which they were begun. */
   readonly #pending = new Set<PendingSegment>();
   /** The consecutive failures of each stream id. */
@@ -77,10 +80,12 @@ export class Sealer {
   /** The applied LSN at which a scan found nothing to do. Scans are skipped until more is applied. */
   #settledLsn: number | undefined;
 
-  constructor(parts: ReplicaSealingParts) {
+  constructor(parts: ReplicaSealingParts, tiers: Pick<Tiers, 'coldSeqOf'>) {
     this.#parts = parts;
     this.backlog = this.#newBacklog();
     this.#rewriter = new Rewriter(parts);
+    this.#merger = new Merger(parts, this.#rewriter, tiers);
+    this.#overdue = new OverdueTails(parts);
     this.takeover = new Takeover(parts, this.#rewriter);
     this.tailRepair = new TailRepair(parts);
     this.reindexer = new Reindexer(parts, this.#rewriter, () => this.#leadingSignal());
@@ -121,7 +126,10 @@ export class Sealer {
     const { replica, featureLevel } = this.#parts;
     if (!replica.isLeader || featureLevel() < thirdFeatureLevel) return;
     const signal = this.#leadingSignal();
-    while (!signal.aborted && this.#settledLsn !== replica.lsns.applied) {
+    while (!signal.aborted) {
+      // A tail may become due without any entry: by its age, or when the feature level rises.
+      if (isMerging(this.#parts) && (await this.#overdue.look((stream) => this.#tailOf(stream)))) this.#settledLsn = undefined;
+      if (signal.aborted || this.#settledLsn === replica.lsns.applied) return;
       await this.#abortOthers();
       const due = await this.#scan(signal);
       let hasBegun = false;
@@ -143,6 +151,11 @@ export class Sealer {
   /** Calls must not overlap. @throws as `round` does */
   async takeOverLost(): Promise<void> {
     if (this.#parts.replica.isLeader) await this.takeover.round(this.#leadingSignal());
+  }
+
+  /** Calls must not overlap. @throws as `round` does */
+  async merge(): Promise<void> {
+    if (this.#parts.replica.isLeader) await this.#merger.round(this.#leadingSignal());
   }
 
   #newBacklog(): Backlog {
@@ -176,22 +189,30 @@ export class Sealer {
     return tailOf(stream, pending ?? this.#parts.replica.machine.segments.of(stream.id).at(-1));
   }
 
+  #tails(): { readonly urgent: ReadonlySet<UnsealedTail>; readonly others: readonly UnsealedTail[] } {
+    const { replica, options } = this.#parts;
+    const [urgent, others] = [new Set<UnsealedTail>(), [] as UnsealedTail[]];
+    for (const stream of replica.machine.streams()) {
+      const tail = this.#tailOf(stream);
+      if (tail === undefined) continue;
+      if (isMarkedForErasure(stream, tail.fromSeq, stream.nextSeq) || this.#overdue.has(tail)) urgent.add(tail);
+      else if (options.isEnabled) others.push(tail);
+    }
+    return { urgent, others };
+  }
+
   async #scan(signal: AbortSignal): Promise<DueTail[]> {
     const { replica, options } = this.#parts;
     const lsn = replica.lsns.applied;
     const { machine } = replica;
     // The estimates of deleted streams are not removed individually, so clear the cache when they dominate it.
     if (this.#sizes.count > 2 * machine.streamCount) this.#sizes.clear();
-    const [marked, others] = [new Set<UnsealedTail>(), [] as UnsealedTail[]];
-    for (const stream of machine.streams()) {
-      const tail = this.#tailOf(stream);
-      if (tail !== undefined && isMarkedForErasure(stream, tail.fromSeq, stream.nextSeq)) marked.add(tail);
-      else if (tail !== undefined && options.isEnabled) others.push(tail);
-    }
+    const { urgent, others } = this.#tails();
+    const large = worthMeasuring(others, options);
     const sized: SizedTail[] = [];
     const unmeasured = new Set<number>();
     let measures = 0;
-    for (const tail of [...marked, ...worthMeasuring(others, options)]) {
+    for (const tail of [...urgent, ...large]) {
       const mayMeasure = (): boolean => !this.#mustWait(tail.streamId) && measures++ < measuresMax;
       const size = this.#sizes.known(tail) ?? (mayMeasure() ? await this.#measure(tail, signal) : undefined);
       const stream = machine.streamById(tail.streamId);
@@ -199,12 +220,13 @@ export class Sealer {
       else if (stream !== undefined) {
         const segmentCount = machine.segments.of(stream.id).length;
         const nature = { isShortLived: isShortLived(stream, size, tail, options), isTiered: isTiered(stream.config) };
-        sized.push({ tail, size, segmentCount, ...nature, isMarked: marked.has(tail) });
+        sized.push({ tail, size, segmentCount, ...nature, isUrgent: urgent.has(tail) });
       }
     }
     // A former leader must not record a backlog, because it runs no later scan that would correct it.
     if (signal.aborted) return [];
-    const due = dueTails(sized, options);
+    const smallRecords = recordsIn(others) - recordsIn(large);
+    const due = dueTails(sized, options, { isMerging: isMerging(this.#parts), smallRecords });
     const open = new Set([...unmeasured, ...due.map(({ tail }) => tail.streamId)]);
     for (const { facts } of this.#pending) open.add(facts.streamId);
     for (const streamId of this.#failures.keys()) if (!open.has(streamId)) this.#failures.delete(streamId);
@@ -311,7 +333,7 @@ export class Sealer {
       toSeq: stream.nextSeq,
       weightMax: options.segmentBytes,
       batchesMax: options.segmentBatches,
-      spanMsMax: retentionAgeMs === 0 || due.isShortLived ? Infinity : spanShareMax * retentionAgeMs,
+      spanMsMax: retentionAgeMs === 0 || due.isShortLived ? Infinity : limitShareMax * retentionAgeMs,
       marks: stream.erasures.marks,
     };
     const range = await loadSegmentRange(this.#parts, bounds, draft, signal);

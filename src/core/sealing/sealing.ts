@@ -11,6 +11,8 @@
  * So every replica can at all times read every retained record from its own disk, unless the user lets old segments
  * leave it for the repository (tiers.ts). Deleting the local file of such a segment is called eviction.
  *
+ * Small segments are merged later, by the same steps (merge/merger.ts).
+ *
  * Every task retries after an operating error. An `InvariantViolation` is never retried: it stops the replica.
  */
 import { setMaxListeners } from 'node:events';
@@ -91,6 +93,7 @@ export class Sealing {
       builds: new Semaphore(options.builds),
       fetches: new Semaphore(fetchesMax),
       remoteReads: new Semaphore(remoteReadsMax),
+      remoteMerges: new Semaphore(1),
       throttle: new SealingThrottle(environment.clock),
     };
     this.#rounds = new PeriodicTask(environment.clock, options.intervalMs, () => {
@@ -180,7 +183,7 @@ class ReplicaSealing {
     const parts = { ...nodeParts, replica, signal, metrics, releaseNow: () => orAborted(release(), signal) };
     this.#parts = parts;
     const tiers = new Tiers(parts);
-    const [sealer, reconciler, scrub] = [new Sealer(parts), new FileReconciler(parts, tiers), new Scrub(parts, tiers)];
+    const [sealer, reconciler, scrub] = [new Sealer(parts, tiers), new FileReconciler(parts, tiers), new Scrub(parts, tiers)];
     [this.#sealer, this.#reconciler, this.#tiers] = [sealer, reconciler, tiers];
     const rounds = [
       () => sealer.round(),
@@ -194,6 +197,7 @@ class ReplicaSealing {
       () => this.#report(),
       () => this.#releaseIfShort(),
       () => sealer.takeOverLost(),
+      () => sealer.merge(),
     ];
     this.#tasks = rounds.map((round) => ({ round, inProgress: undefined }));
     this.#unwatch = replica.watchLeadership(() => sealer.onLeadership());

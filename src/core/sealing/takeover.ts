@@ -1,12 +1,14 @@
 /**
  * An erasure on another copy of the cluster rewrites segments, and deletes their old objects without a grace period. This copy may
  * have been stopped, and have had no other. After its fork, its leader therefore replaces each lost segment with the rewritten one
- * from the history that it has left. So an erasure there costs it the erased records and no others, and reindexing costs it none.
+ * from the history that it has left. So an erasure there costs it the erased records and no others, and reindexing or merging
+ * costs it none.
  */
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { asLsn } from '../../lib/base/ids.js';
 import { sleep } from '../../lib/base/ports/clock.js';
+import type { BatchTable } from '../../lib/base/ports/segment-codec.js';
 import { decodeSegmentValue, segmentKey, type SealedSegment } from '../streams/index.js';
 import { fetchOldBatches } from './old-batches.js';
 import type { Rewriter } from './rewriter.js';
@@ -55,7 +57,7 @@ export class Takeover {
     const { replica, environment, options } = this.#parts;
     const isGone = (): boolean => replica.machine.segments.byId(lost.id) === undefined;
     const values = await replica.leftHistories.valuesOf(segmentKey(lost.streamId, lost.toSeq), lost.sealLsn, signal);
-    const rewritten = values.map(decodeSegmentValue).find((other) => isRewriteOf(lost, other));
+    const rewritten = values.map(decodeSegmentValue).find((other) => mayHold(other, lost));
     if (rewritten === undefined) return false;
     if (isGone()) return true;
     while (await this.#rewriter.waitsForSnapshot()) {
@@ -64,7 +66,9 @@ export class Takeover {
       if (!replica.isLeader) throw new LogboomError('LEADERSHIP_LOST', 'this replica no longer leads');
     }
     try {
-      await this.#rewriter.replace(lost, await fetchOldBatches(replica, rewritten, signal), signal);
+      const source = await fetchOldBatches(replica, rewritten, signal);
+      if (!listsBatchesOf(lost, await source.table(rewritten, signal), rewritten.bytesBefore)) return false;
+      await this.#rewriter.replace(lost, source, signal);
     } catch (error) {
       // The round and an operator's request may have begun with the same segment.
       if (error instanceof InvariantViolation || !isGone()) throw error;
@@ -73,20 +77,32 @@ export class Takeover {
     this.#sealLsn = replica.lsns.applied;
     const facts = { partition: replica.partitionId, segment: lost.id, fromSeq: lost.fromSeq, toSeq: lost.toSeq };
     environment.logger.warn(
-      'a lost segment was replaced by one that another copy has reindexed, or has erased records in',
+      'a lost segment was replaced by one that another copy has reindexed or merged, or has erased records in',
       facts,
     );
     return true;
   }
 }
 
-/** After they have parted, two copies may give the same seqs to other records, but not also the same LSN, sizes and times. */
-const isRewriteOf = (lost: SealedSegment, other: SealedSegment): boolean =>
+const mayHold = (other: SealedSegment, lost: SealedSegment): boolean =>
   !other.isLost &&
+  other.streamId === lost.streamId &&
   other.generation > lost.generation &&
-  other.fromSeq === lost.fromSeq &&
-  other.batchCount === lost.batchCount &&
-  other.bytesThrough === lost.bytesThrough &&
-  other.firstAppendTimeMs === lost.firstAppendTimeMs &&
-  other.last.lsn === lost.last.lsn &&
-  other.last.appendTimeMs === lost.last.appendTimeMs;
+  other.fromSeq <= lost.fromSeq &&
+  other.toSeq >= lost.toSeq;
+
+/**
+ * After they have parted, two copies may give the same seqs to other records, but not also the same LSN, sizes and times.
+ * @param bytesBefore the stream's stored bytes before the table's first batch
+ */
+function listsBatchesOf(lost: SealedSegment, table: BatchTable, bytesBefore: number): boolean {
+  const first = table.firstSeqs.indexOf(lost.fromSeq);
+  const end = first + lost.batchCount;
+  return (
+    table.appendTimesMs[first] === lost.firstAppendTimeMs &&
+    table.firstSeqs[end] === lost.toSeq &&
+    table.bytesBefore[end] === lost.bytesThrough - bytesBefore &&
+    table.lsns[end - 1] === lost.last.lsn &&
+    table.appendTimesMs[end - 1] === lost.last.appendTimeMs
+  );
+}

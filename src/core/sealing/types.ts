@@ -15,6 +15,12 @@ export interface SealingOptions {
   readonly isEnabled: boolean;
   /** Whether the leader gives the files on its disk the newest index in the background. */
   readonly reindex: boolean;
+  /** Whether the leader merges small segments in the background. */
+  readonly merge: boolean;
+  /** The leader looks so often for segments to merge, and for tails that are beyond local limits. */
+  readonly mergeIntervalMs: number;
+  /** The read requests that the merges of one partition may send to the repository. */
+  readonly mergeFetchesPerHour: number;
   /** A stream is sealed when its tail has this weight (`weightOf`), or `segmentBatches` batches. */
   readonly segmentBytes: number;
   readonly segmentBatches: number;
@@ -69,6 +75,8 @@ export interface SealingParts {
    * sealing.
    */
   readonly remoteReads: Semaphore;
+  /** A merge holds the node's one permit while it has files from the repository in memory. */
+  readonly remoteMerges: Semaphore;
   readonly space: DiskSpace;
   readonly throttle: SealingThrottle;
 }

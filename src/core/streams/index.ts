@@ -31,7 +31,7 @@ export { encodeCommand, requireCheckpointsLevel } from './commands/codec.js';
 export type { AppendCommand, ConfigChange, StreamsCommand, UpdateProducerCommand } from './commands/commands.js';
 export { isEmptySince } from './commands/empty-topic-commands.js';
 export { isSameConfig } from './commands/stream-config.js';
-export { replayAppend, replayStream } from './stream-replay.js';
+export { replayAppend, replayRange, replayStream } from './stream-replay.js';
 export { expectResult, StreamsStateMachine } from './streams-state-machine.js';
 
 export {
@@ -51,7 +51,7 @@ export { erasureLimits, isMarkedForErasure } from './common/erasures.js';
 export type { ErasureMark } from './common/erasures.js';
 export { isRewritten, markedSegment } from './state/marked-bytes.js';
 export { erasedContent, type BatchTools } from './read/erased-batches.js';
-export { clockToleranceMs } from './common/time-reset.js';
+export { appendTimeOf, clockToleranceMs } from './common/time-reset.js';
 export { slotOf } from '../../lib/base/hash-slot.js';
 export { validateStreamName, validateTopicName } from '../../lib/base/stream-name.js';
 
@@ -68,7 +68,7 @@ export { batchHolding, batchNear, seqAtTime } from './read/batch-search.js';
 export { historyReader } from './read/history.js';
 export type { HistoryReader } from './read/history.js';
 export { asSent, findSealedRepeat } from './read/producer-batches.js';
-export { batchCountOf } from './read/sealed-batches.js';
+export { batchCountOf, indexFrom } from './read/sealed-batches.js';
 export { readTailBatches } from './read/tail-batches.js';
 export { scanStoredBatches, scanStoredBatchesBackward } from './state/batch-index.js';
 export type { BatchEntry } from './state/batch-index.js';

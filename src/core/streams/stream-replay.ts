@@ -3,7 +3,9 @@ import type { Lsn } from '../../lib/base/ids.js';
 import type { IndexEntry, PastState, StateReader, StateTransaction } from '../../lib/base/state-machine.js';
 import { decodeCommand } from './commands/codec.js';
 import type { StreamsCommand } from './commands/commands.js';
-import { Keyspace, keyStreamId } from './format/keys.js';
+import type { SealedSegment } from './common/types.js';
+import { keyEndSeq, Keyspace, keyStreamId } from './format/keys.js';
+import { decodeSegmentValue } from './format/segment-values.js';
 import { encodeStoredHead } from './format/stored-records.js';
 import type { BatchEntry } from './state/batch-index.js';
 import { firstIndexWhere } from './state/segment-list.js';
@@ -39,6 +41,27 @@ export async function replayStream(
   return state;
 }
 
+/** Like `replayStream`, and also returns the segments of the range that the snapshot has, in ascending order. */
+export async function replayRange(
+  past: PastState,
+  range: Pick<SealedSegment, 'streamId' | 'fromSeq' | 'toSeq'>,
+  pause: () => Promise<unknown>,
+): Promise<{ readonly state: StateReader; readonly archived: readonly SealedSegment[] }> {
+  const archived: SealedSegment[] = [];
+  const isInRange = ({ key }: IndexEntry): boolean =>
+    key[0] === Keyspace.segment &&
+    keyStreamId(key) === range.streamId &&
+    keyEndSeq(key) > range.fromSeq &&
+    keyEndSeq(key) <= range.toSeq;
+  async function* index(): AsyncIterable<readonly IndexEntry[]> {
+    for await (const entries of past.index) {
+      for (const { value } of entries.filter(isInRange)) archived.push(decodeSegmentValue(value));
+      yield entries;
+    }
+  }
+  return { state: await replayStream({ ...past, index: index() }, range, pause), archived };
+}
+
 /** Returns the records value that the append at the batch's LSN has stored; undefined if the command is another one. */
 export function replayAppend(data: Uint8Array, { firstSeq, appendTimeMs }: BatchEntry): Uint8Array | undefined {
   const { command } = decodeCommand(data);
@@ -65,7 +88,7 @@ function isKeyOf(streamId: number, key: Uint8Array): boolean {
 function isCommandOf(streamId: number, command: StreamsCommand): boolean {
   // The stream still exists, so this command was refused, perhaps because of a creation that is not replayed.
   if (command.type === 'delete-empty-topic') return false;
-  if (command.type === 'seal-segment') return command.segment.streamId === streamId;
+  if ('segment' in command) return command.segment.streamId === streamId;
   return command.type === 'abort-segments' || ('streamId' in command && command.streamId === streamId);
 }
 

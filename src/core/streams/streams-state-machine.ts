@@ -21,6 +21,7 @@ import { applyDeleteStream } from './commands/delete-stream.js';
 import { applyDropProducers } from './commands/drop-producers.js';
 import { applyCloseEmptyShard, applyDeleteEmptyTopic } from './commands/empty-topic-commands.js';
 import { applyEraseRecords, applyForgetErased } from './commands/erasure-commands.js';
+import { applyMergeSegments } from './commands/merge-segments.js';
 import { applyResetTime } from './commands/reset-time.js';
 import {
   applyAbortSegments,
@@ -222,6 +223,8 @@ function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsRe
       return applyBeginSegment(command, context);
     case 'seal-segment':
       return applySealSegment(command, context);
+    case 'merge-segments':
+      return applyMergeSegments(command, context);
     case 'abort-segments':
       return applyAbortSegments(command, context);
     case 'lose-segment':

@@ -14,6 +14,24 @@ export const sealingSettings = {
       description:
         'Whether this node, as a leader, writes the segments of earlier releases on its disk anew with the newest search index. Snapshots then upload them again. Needs feature level 4.',
     }),
+    merge: flag({
+      default: true,
+      description:
+        'Whether this node, as a leader, merges small segments. Without it, quiet shards may exceed sealing.tailBatches and their local limits. Needs feature level 4.',
+    }),
+    mergeIntervalMs: durationMs({
+      default: 60_000,
+      min: 10,
+      max: dayMs,
+      description: 'Interval between checks for segments to merge, and for unsealed records beyond local limits.',
+    }),
+    mergeFetchesPerHour: integer({
+      default: 1000,
+      min: 0,
+      max: 10_000_000,
+      description:
+        "Requests an hour with which a partition's leader may fetch small segments from the repository to merge them. 0 merges only those on its disk.",
+    }),
     segmentBytes: bytes({
       default: 28 * mib,
       min: kib,
@@ -25,7 +43,7 @@ export const sealingSettings = {
       default: 50_000,
       min: 1,
       max: 100_000,
-      description: 'Number of batches from which they are sealed although they are smaller.',
+      description: 'Number of batches from which they are sealed although they are smaller. A merged segment may have more.',
     }),
     tailBatches: integer({
       default: 100_000,

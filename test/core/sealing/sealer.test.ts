@@ -83,7 +83,7 @@ test('the batches of a segment are not kept in memory while it waits for the fol
   expect(warnings).not.toHaveBeenCalled();
 });
 
-test('many slow streams do not make files in proportion to their appends', () => {
+test('without merging, many slow streams do not make files in proportion to their appends', () => {
   const options = { segmentBytes: 2 ** 25, segmentBatches: 50_000, tailBatches: 10_000 } as SealingOptions;
   const streams = Array.from({ length: 100 }, () => ({ batches: 0, segmentCount: 0 }));
   for (let appended = 0; appended < 500_000; appended += 200) {
@@ -94,7 +94,7 @@ test('many slow streams do not make files in proportion to their appends', () =>
       isTiered: false,
       segmentCount: stream.segmentCount,
     }));
-    for (const { tail } of dueTails(tails, options)) {
+    for (const { tail } of dueTails(tails, options, { isMerging: false, smallRecords: 0 })) {
       streams[tail.streamId] = { batches: 0, segmentCount: streams[tail.streamId]!.segmentCount + 1 };
     }
   }

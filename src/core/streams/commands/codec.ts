@@ -20,6 +20,7 @@ import { decodeDeleteStream, deleteStreamType, deleteStreamVersion, encodeDelete
 import { decodeDropProducers, dropProducersType, dropProducersVersion, encodeDropProducers } from './drop-producers.js';
 import { decodeEmptyTopic, emptyTopicTypes, emptyTopicVersion, encodeEmptyTopic } from './empty-topic-commands.js';
 import * as erasure from './erasure-commands.js';
+import { decodeMergeSegments, encodeMergeSegments, mergeSegmentsType, mergeSegmentsVersion } from './merge-segments.js';
 import { decodeResetTime, encodeResetTime, resetTimeType, resetTimeVersion } from './reset-time.js';
 import { decodeSetFirstSeq, encodeSetFirstSeq, setFirstSeqType, setFirstSeqVersion } from './set-first-seq.js';
 import * as segment from './segment-commands.js';
@@ -106,6 +107,7 @@ const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   'delete-empty-topic': fourthFeatureLevel,
   'begin-segment': thirdFeatureLevel,
   'seal-segment': thirdFeatureLevel,
+  'merge-segments': fourthFeatureLevel,
   'abort-segments': thirdFeatureLevel,
   'lose-segment': fourthFeatureLevel,
   'erase-records': thirdFeatureLevel,
@@ -169,6 +171,8 @@ function historyHeaderOf(command: HistoryCommand): Header {
       return { type: segment.beginSegmentType, version: sealing, fields: segment.encodeBeginSegment(command) };
     case 'seal-segment':
       return { type: segment.sealSegmentType, version: sealing, fields: segment.encodeSealSegment(command) };
+    case 'merge-segments':
+      return { type: mergeSegmentsType, version: mergeSegmentsVersion, fields: encodeMergeSegments(command) };
     case 'abort-segments':
       return { type: segment.abortSegmentsType, version: sealing, fields: segment.encodeAbortSegments(command) };
     case 'lose-segment':
@@ -240,6 +244,7 @@ const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDec
     segment.sealSegmentType,
     { version: segment.segmentCommandVersion, hasPayload: false, decode: segment.decodeSealSegment },
   ],
+  [mergeSegmentsType, { version: mergeSegmentsVersion, hasPayload: false, decode: decodeMergeSegments }],
   [
     segment.abortSegmentsType,
     { version: segment.segmentCommandVersion, hasPayload: false, decode: segment.decodeAbortSegments },

@@ -175,6 +175,14 @@ export interface SealSegmentCommand {
   readonly segment: SealedSegment;
 }
 
+/** Seals a segment whose file a quorum has synced, in the place of the neighbouring segments that it was made from. */
+export interface MergeSegmentsCommand {
+  readonly type: 'merge-segments';
+  readonly segment: SealedSegment;
+  /** The ids of those segments, in the order of their seqs. */
+  readonly partIds: readonly number[];
+}
+
 /** Abandons begun segments, so that their files can be deleted. */
 export interface AbortSegmentsCommand {
   readonly type: 'abort-segments';
@@ -209,6 +217,7 @@ export interface ForgetErasedCommand {
 export type HistoryCommand =
   | BeginSegmentCommand
   | SealSegmentCommand
+  | MergeSegmentsCommand
   | AbortSegmentsCommand
   | LoseSegmentCommand
   | EraseRecordsCommand

@@ -111,7 +111,7 @@ export function applyAbortSegments({ ids }: AbortSegmentsCommand, context: Apply
   return { type: 'segments-aborted' };
 }
 
-function endBegun(id: number, { segments, transaction }: ApplyContext): void {
+export function endBegun(id: number, { segments, transaction }: ApplyContext): void {
   transaction.deleteIndex(begunSegmentKey(id));
   segments.setBegun(id, false);
 }

@@ -27,6 +27,9 @@ export const shortBelowBytes = 2 ** 30;
 const defaults: SealingOptions = {
   isEnabled: true,
   reindex: true,
+  merge: false,
+  mergeIntervalMs: 1000,
+  mergeFetchesPerHour: 1000,
   segmentBytes: 2 ** 20,
   segmentBatches: 2,
   tailBatches: 100_000,

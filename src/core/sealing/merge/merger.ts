@@ -1,0 +1,214 @@
+/**
+ * Merges the small segments of each stream in the background, through the rewriter. Only the leader runs it. The descriptors say
+ * what is left to do, so any leader continues the work. A process reads those of settled segments only once.
+ */
+import { backoffMs } from '../../../lib/async/backoff.js';
+import { InvariantViolation } from '../../../lib/base/assert.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { LogRate } from '../../../lib/base/log-rate.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import type { SealedSegment, StreamView } from '../../streams/index.js';
+import { HourlyBudget } from '../hourly-budget.js';
+import { inMemory, type OldFile } from '../old-batches.js';
+import type { Rewriter } from '../rewriter.js';
+import { isMerging } from '../seal-choice.js';
+import type { Tiers } from '../tiers.js';
+import type { ReplicaSealingParts } from '../types.js';
+import { UnarchivedFiles } from '../unarchived-files.js';
+import { Candidates } from './candidates.js';
+import { candidatesMax, chooseMerge, mergeLimitsOf } from './merge-choice.js';
+
+/** Segments beyond the local limits are merged only with each other, or old records would return to the disks and stay. */
+type Zone = 'cold' | 'local';
+
+interface Progress {
+  /** The stream's settings for which the rest holds. */
+  readonly settings: string;
+  /** The segments of each zone that end at or below this seq are settled. */
+  readonly settledSeqs: Record<Zone, number>;
+  /** Describes the segments as they were when nothing was left to do. */
+  doneWith: string;
+  failures: number;
+  retryAtMs: number;
+}
+
+/** Other work gets its turn after so many descriptors were read. */
+const readsPerTurn = 1024;
+const retryIntervalsMax = 60;
+const logEveryMs = 60_000;
+
+export class Merger {
+  readonly #parts: ReplicaSealingParts;
+  readonly #rewriter: Rewriter;
+  readonly #tiers: Pick<Tiers, 'coldSeqOf'>;
+  readonly #candidates: Candidates;
+  readonly #requests: HourlyBudget;
+  readonly #unarchived: UnarchivedFiles;
+  /** The key is the stream id. */
+  readonly #progress = new Map<number, Progress>();
+  readonly #logRate = new LogRate(logEveryMs);
+  /** The stream that found the budget used up. No other takes from it in this pass, and the next pass begins there. */
+  #waitingId: number | undefined;
+  #isRepositoryAway = false;
+  #passAtMs: number | undefined;
+  #reads = 0;
+
+  constructor(parts: ReplicaSealingParts, rewriter: Rewriter, tiers: Pick<Tiers, 'coldSeqOf'>) {
+    this.#parts = parts;
+    this.#rewriter = rewriter;
+    this.#tiers = tiers;
+    this.#candidates = new Candidates(parts, (streamId, requests) => this.#mayRequest(streamId, requests));
+    this.#requests = new HourlyBudget(parts.environment.clock, parts.options.mergeFetchesPerHour);
+    this.#unarchived = new UnarchivedFiles(parts);
+  }
+
+  /**
+   * Makes a pass over the streams, once in `mergeIntervalMs`. A backlog may take hours. Calls must not overlap.
+   * @throws LogboomError while the replica cannot be read
+   */
+  async round(signal: AbortSignal): Promise<void> {
+    const { replica, environment, options } = this.#parts;
+    if (!isMerging(this.#parts)) return;
+    const nowMs = environment.clock.monotonicMs();
+    this.#passAtMs ??= nowMs + options.mergeIntervalMs;
+    if (nowMs < this.#passAtMs) return;
+    this.#passAtMs = nowMs + options.mergeIntervalMs;
+    for (const id of this.#progress.keys()) if (replica.machine.streamById(id) === undefined) this.#progress.delete(id);
+    const ids = [...replica.machine.segments.streamIds()];
+    const start = Math.max(0, ids.indexOf(this.#waitingId ?? -1));
+    this.#waitingId = undefined;
+    this.#isRepositoryAway = false;
+    for (const id of [...ids.slice(start), ...ids.slice(0, start)]) {
+      if (signal.aborted) return;
+      const stream = replica.machine.streamById(id);
+      if (stream !== undefined) await this.#visit(stream, signal);
+    }
+  }
+
+  async #visit(stream: StreamView, signal: AbortSignal): Promise<void> {
+    const { replica, environment } = this.#parts;
+    const segments = replica.machine.segments.of(stream.id);
+    if (segments.length < 2) return;
+    const progress = this.#progressOf(stream);
+    const state = `${segments.length} ${segments.at(-1)?.id} ${this.#tiers.coldSeqOf(stream.id)}`;
+    if (state === progress.doneWith || environment.clock.monotonicMs() < progress.retryAtMs) return;
+    try {
+      const isLocalDone = await this.#mergeZone(stream.id, 'local', progress, signal);
+      if ((await this.#mergeZone(stream.id, 'cold', progress, signal)) && isLocalDone) progress.doneWith = state;
+      progress.failures = 0;
+    } catch (error) {
+      if (error instanceof InvariantViolation) throw error;
+      if (!signal.aborted) this.#failed(stream, progress, error);
+    }
+  }
+
+  #progressOf(stream: StreamView): Progress {
+    const settings = settingsOf(stream);
+    let progress = this.#progress.get(stream.id);
+    if (progress?.settings !== settings) {
+      progress = { settings, settledSeqs: { cold: 0, local: 0 }, doneWith: '', failures: 0, retryAtMs: 0 };
+      this.#progress.set(stream.id, progress);
+    }
+    return progress;
+  }
+
+  /** Returns false if something is left for a later pass. */
+  async #mergeZone(streamId: number, zone: Zone, progress: Progress, signal: AbortSignal): Promise<boolean> {
+    const { replica, environment, options } = this.#parts;
+    // A stream that is sealed faster than it is merged must not keep the pass from the others.
+    const endSeq = replica.machine.segments.of(streamId).at(-1)?.toSeq ?? 0;
+    while (!signal.aborted) {
+      if (this.#reads >= readsPerTurn) {
+        this.#reads = 0;
+        await sleep(environment.clock, 0, signal);
+      }
+      const stream = replica.machine.streamById(streamId);
+      if (stream === undefined || settingsOf(stream) !== progress.settings) break;
+      const segments = this.#segmentsOf(streamId, zone, progress.settledSeqs[zone], endSeq);
+      if (segments.length < 2) return true;
+      const candidates = await this.#candidates.of(stream, segments, signal);
+      const limits = mergeLimitsOf(stream.config, options.segmentBytes, zone === 'cold');
+      const { settled, run } = chooseMerge(candidates, limits);
+      if (settled > 0) progress.settledSeqs[zone] = (segments[settled - 1] as SealedSegment).toSeq;
+      if (run === undefined && candidates.length < candidatesMax) return candidates.length === segments.length;
+      if (run !== undefined && !(await this.#tryToMerge(streamId, segments.slice(run.from, run.to), signal))) break;
+    }
+    return false;
+  }
+
+  #segmentsOf(streamId: number, zone: Zone, settledSeq: number, endSeq: number): SealedSegment[] {
+    const coldSeq = this.#tiers.coldSeqOf(streamId);
+    const [fromSeq, toSeq] = zone === 'cold' ? [settledSeq, Math.min(coldSeq, endSeq)] : [Math.max(settledSeq, coldSeq), endSeq];
+    const segments: SealedSegment[] = [];
+    if (fromSeq >= toSeq) return segments;
+    for (const segment of this.#parts.replica.machine.segments.of(streamId).between(fromSeq, toSeq))
+      if (segment.toSeq > toSeq || segments.push(segment) === candidatesMax) break;
+    this.#reads += segments.length;
+    return segments;
+  }
+
+  /** Returns false if the merge has to wait. */
+  async #tryToMerge(streamId: number, run: readonly SealedSegment[], signal: AbortSignal): Promise<boolean> {
+    const { replica, space, remoteMerges } = this.#parts;
+    const { files, reads, remote, codec } = replica.segments;
+    if ((this.#rewriter.isErasing && this.#rewriter.problem === '') || (await space.isShort())) return false;
+    const absent = run.filter((segment) => !files.has(segment));
+    const olds = run.map((old): OldFile => ({ old, source: reads }));
+    if (absent.length === 0) return (await this.#merge(olds, signal)) !== undefined;
+    // The reconciler is fetching a file that the repository does not have either.
+    if (!absent.every((segment) => reads.isRemote(segment))) return false;
+    if ((await this.#unarchived.awaitedLsn()) !== undefined || !this.#mayRequest(streamId, absent.length)) return false;
+    // The files are fetched before the permits of sealing are taken, so that a repository that hangs holds none of them.
+    const release = await remoteMerges.acquire(1, signal);
+    try {
+      for (const old of absent)
+        olds[run.indexOf(old)] = { old, source: inMemory(codec, old, await remote.readWhole(old, signal)) };
+      const merged = await this.#merge(olds, signal);
+      if (merged !== undefined) this.#unarchived.add(merged);
+      return merged !== undefined;
+    } finally {
+      release();
+    }
+  }
+
+  /** Returns undefined if a part has gone meanwhile, from the state or from the disk. */
+  async #merge(olds: readonly OldFile[], signal: AbortSignal): Promise<SealedSegment | undefined> {
+    const { throttle, metrics } = this.#parts;
+    const release = await throttle.acquire(signal);
+    try {
+      const merged = await this.#rewriter.merge(olds, signal);
+      if (merged === undefined) return undefined;
+      metrics.count('merges');
+      metrics.count('mergedBytes', merged.bytesThrough - merged.bytesBefore);
+      return merged;
+    } finally {
+      release();
+    }
+  }
+
+  #mayRequest(streamId: number, requests: number): boolean {
+    if (this.#waitingId !== undefined || this.#isRepositoryAway) return false;
+    const isGranted = this.#requests.take(requests);
+    if (isGranted) this.#parts.metrics.count('mergeFetches', requests);
+    else this.#waitingId = streamId;
+    return isGranted;
+  }
+
+  #failed({ name }: StreamView, progress: Progress, error: unknown): void {
+    const { replica, environment, options, metrics } = this.#parts;
+    const nowMs = environment.clock.monotonicMs();
+    const limits = { minMs: options.mergeIntervalMs, maxMs: retryIntervalsMax * options.mergeIntervalMs };
+    this.#isRepositoryAway ||= isLogboomError(error, 'REPOSITORY_UNAVAILABLE');
+    // A single failure is usually a race with retention, an erasure or an election.
+    if (++progress.failures < 2) return;
+    progress.retryAtMs = nowMs + backoffMs(limits, progress.failures);
+    metrics.count('mergeFailures');
+    const heldBack = this.#logRate.take(nowMs);
+    if (heldBack === undefined) return;
+    const facts = { partition: replica.partitionId, stream: name, error, heldBack };
+    environment.logger.warn('small segments cannot be merged; they stay as they are until it succeeds', facts);
+  }
+}
+
+const settingsOf = ({ config }: StreamView): string =>
+  `${config.retentionAgeMs} ${config.retentionBytes} ${config.localAgeMs} ${config.localBytes}`;
