@@ -71,7 +71,7 @@ export const slow = [
   'lib/own-logs/log-file',
   'lib/platform/worker-pool',
   'lib/zstd/server-zstd',
-  'node/{corrupt-tail,given-up-history,lost-files,many-partitions,node-lifecycle,node-limits,repository-findings}',
+  'node/{corrupt-tail,given-up-history,lost-files,many-partitions,merging,node-lifecycle,node-limits,repository-findings}',
   'server/api/{admin/diagnose-without-node-ca,admin/growth,agents/simulated-cluster}',
   'server/api/streams/{rate-limits,remote-reads,sealed-appends,sealed-reads}',
   'server/api/{local-api,streams/checkpoints,topics/audit,topics/local-limits,topics/topics,wire/wire}',

@@ -293,7 +293,7 @@ function sealingSettings(plan: SealingPlan | undefined): Pick<Configuration, 'se
   if (plan === undefined) return { sealing: { ...sealing, enabled: false }, query };
   const { segmentBytes, segmentBatches, tailBatches, intervalMs, scrubIntervalMs } = plan;
   return {
-    sealing: { ...sealing, segmentBytes, segmentBatches, tailBatches, intervalMs, scrubIntervalMs },
+    sealing: { ...sealing, merge: false, segmentBytes, segmentBatches, tailBatches, intervalMs, scrubIntervalMs },
     query: { ...query, threads: plan.builds },
   };
 }

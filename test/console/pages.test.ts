@@ -121,7 +121,7 @@ test('a topic with local limits shows what is on the disk, and what only the rep
     await tiered.kill();
     rmSync(tiered.directory, { recursive: true, force: true });
   });
-  const sealing = { segmentBatches: 1, intervalMs: 20 };
+  const sealing = { merge: false, segmentBatches: 1, intervalMs: 20 };
   await tiered.start({ ...restlessSettings, partitions: 1, sealing, snapshots: { repository: directory } });
   const client = new LogboomClient({ address: `127.0.0.1:${tiered.port}` });
   onTestFinished(() => client.close());

@@ -59,6 +59,7 @@ function scaledSettings({ rate, retentionMs }: Plan, repository: string): Settin
     stateStore: { flushAgeMs: '2s', compareEveryMs: '1m' },
     sealing: {
       segmentBytes: Math.max(64 * 1024, 512 * rate),
+      mergeIntervalMs: 2000,
       segmentBatches: Math.max(100, rate >> 1),
       scrubIntervalMs: retentionMs,
     },

@@ -10,6 +10,7 @@ import { releases } from './support/releases.js';
 
 const topics = { local: {}, tiered: { localBytes: 1 } };
 const [batches, batchRecords] = [8, 16];
+const sealing = { segmentBatches: 2, intervalMs: 20 };
 const lineAt = (seq: number): string =>
   JSON.stringify({ user: `u${seq % 50}`, msg: seq === 70 ? 'OOMKilled' : 'fine' });
 const filters = ['|= "OOMKilled"', '|~ "(?i)oomkill"', '| json | user="u7"', '|= "nowhere"', ''];
@@ -33,7 +34,7 @@ test('local segments are reindexed in the background, and remote ones by the com
   const node = await ServerHost.make({
     ...fixtureSettings,
     stateStore: { flushAgeMs: 100 },
-    sealing: { segmentBatches: 2, intervalMs: 20 },
+    sealing,
     snapshots: { repository: await temporaryDirectory(), automatic: false },
   });
   const { program } = node;
@@ -60,6 +61,7 @@ test('local segments are reindexed in the background, and remote ones by the com
   await node.process.stop();
 
   node.program = program;
+  node.settings = { ...node.settings, sealing: { ...sealing, merge: false } };
   await node.start();
   client = node.client();
   const env = { LOGBOOM_ADDRESS: node.address };
@@ -93,4 +95,34 @@ test('local segments are reindexed in the background, and remote ones by the com
   expect(await answersOf(client)).toEqual(expected);
   await expect.poll(codes).not.toContain('INDEX_OUTDATED');
   expect(node.process.faults).toEqual([]);
+});
+
+test('small segments of that release are merged, also remote ones, and give the same answers', async () => {
+  const node = await ServerHost.make({
+    ...fixtureSettings,
+    stateStore: { flushAgeMs: 100 },
+    sealing: { ...sealing, segmentBatches: 1 },
+    snapshots: { repository: await temporaryDirectory(), automatic: false },
+  });
+  const { program } = node;
+  node.program = release.server;
+  await node.start();
+  let client = node.client();
+  for (const [topic, settings] of Object.entries(topics)) {
+    await client.topics.create(topic, settings);
+    for (let seq = 0; seq < batches; seq += 1) await client.append(topic, [lineAt(seq)]);
+    await expect.poll(async () => (await client.streams.get(topic)).sealedRecords).toBe(batches);
+  }
+  await client.cluster.createSnapshot((await client.streams.get('tiered')).partition);
+  await expect.poll(async () => (await client.streams.get('tiered')).diskBytes).toBe(0);
+  const expected = await answersOf(client);
+  await node.process.stop();
+
+  node.program = program;
+  await node.start({ sealing: { ...sealing, mergeIntervalMs: 20 } });
+  client = node.client();
+  await expect
+    .poll(async () => (await node.metrics()).sum('logboom_sealing_merges_total'))
+    .toBe(Object.keys(topics).length);
+  expect(await answersOf(client)).toEqual(expected);
 });

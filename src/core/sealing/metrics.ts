@@ -9,7 +9,10 @@ const counters = (metrics: Metrics) => ({
   reindexed: metrics.counter('logboom_sealing_reindexed_total', 'Segments that this node has given the newest index.'),
   merges: metrics.counter('logboom_sealing_merges_total', 'Segments that this node has merged from smaller ones.'),
   mergedBytes: metrics.counter('logboom_sealing_merged_bytes_total', 'Stored bytes of the batches in those segments.'),
-  mergeFetches: metrics.counter('logboom_sealing_merge_fetches_total', 'Requests counted against sealing.mergeFetchesPerHour.'),
+  mergeFetches: metrics.counter(
+    'logboom_sealing_merge_fetches_total',
+    'Requests counted against sealing.mergeFetchesPerHour.',
+  ),
   mergeFailures: metrics.counter('logboom_sealing_merge_failures_total', 'Merges that failed again after a failure.'),
   copies: metrics.counter('logboom_sealing_copies_total', 'Segment files that this node has fetched or built again.'),
   repairs: metrics.counter('logboom_sealing_repairs_total', 'Those of them that replaced a damaged or lost file.'),

@@ -1,6 +1,11 @@
 /** Reads the batches of a sealed file into the draft of one that replaces it. */
 import { isLogboomError } from '../../lib/base/errors.js';
-import { headerAt, type SegmentCodec, type SegmentDraft, type SegmentReader } from '../../lib/base/ports/segment-codec.js';
+import {
+  headerAt,
+  type SegmentCodec,
+  type SegmentDraft,
+  type SegmentReader,
+} from '../../lib/base/ports/segment-codec.js';
 import { indexFrom, type BatchTools, type ErasureMark, type SealedSegment } from '../streams/index.js';
 import { addErased } from './segment-loader.js';
 import type { SealedReplica } from './types.js';

@@ -7,12 +7,7 @@ import { isLogboomError } from '../../lib/base/errors.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import type { StateReader } from '../../lib/base/state-machine.js';
-import {
-  decodeSegmentValue,
-  replayRange,
-  segmentKey,
-  type SealedSegment,
-} from '../streams/index.js';
+import { decodeSegmentValue, replayRange, segmentKey, type SealedSegment } from '../streams/index.js';
 import { fetchOldBatches, lacksObject, loadOldBatches, type OldBatches } from './old-batches.js';
 import { loadSegmentRange } from './segment-loader.js';
 import type { ReplicaSealingParts } from './types.js';
@@ -57,7 +52,10 @@ export class SegmentRebuilds {
         const bytes = await this.#build(segment, archived, state);
         if (archived.length === 0) return this.#logged(segment, 'the log', bytes);
         if (bytes !== undefined) return this.#logged(segment, earlierFile, bytes);
-        belowLsn = Math.min(belowLsn, archived.reduce((lsn, { sealLsn }) => Math.max(lsn, sealLsn), 0));
+        belowLsn = Math.min(
+          belowLsn,
+          archived.reduce((lsn, { sealLsn }) => Math.max(lsn, sealLsn), 0),
+        );
       } catch (error) {
         if (isLogboomError(error, 'RECORD_TRIMMED')) break;
         if (!isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
@@ -102,7 +100,11 @@ export class SegmentRebuilds {
   }
 
   /** Takes the first batches from the objects of `olds`, and the rest from `reader`. */
-  async #build(segment: SealedSegment, olds: readonly SealedSegment[], reader: StateReader): Promise<Uint8Array | undefined> {
+  async #build(
+    segment: SealedSegment,
+    olds: readonly SealedSegment[],
+    reader: StateReader,
+  ): Promise<Uint8Array | undefined> {
     const { replica, environment, signal } = this.#parts;
     const { machine, segments } = replica;
     const stream = machine.streamById(segment.streamId);

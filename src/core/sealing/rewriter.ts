@@ -151,7 +151,8 @@ export class Rewriter {
     return this.#inTurn(signal, async () => {
       const { replica, options } = this.#parts;
       const { machine } = replica;
-      if (olds.some(({ old, source }) => machine.segments.current(old) === undefined || source.isRemote(old))) return undefined;
+      if (olds.some(({ old, source }) => machine.segments.current(old) === undefined || source.isRemote(old)))
+        return undefined;
       const isPlain = olds.every(({ old }) => old.search === undefined);
       const merged = await this.#build(olds, { blockBytes: isPlain ? undefined : options.blockBytes }, signal);
       const partIds = olds.map(({ old }) => old.id);
@@ -194,7 +195,8 @@ export class Rewriter {
     return builds.run(async () => {
       const { name, erasures } = requireStreamById(replica.machine, facts.streamId);
       const draft = replica.segments.codec.draft({ topic: topicOfStream(name), ...layout });
-      for (const file of olds) await loadOldBatches(parts.environment, { ...file, marks: erasures.marks }, draft, signal);
+      for (const file of olds)
+        await loadOldBatches(parts.environment, { ...file, marks: erasures.marks }, draft, signal);
       const intent: SealIntent = { id: undefined, afterLsn: replica.lsns.applied };
       assert(
         this.intent === undefined,
@@ -224,7 +226,10 @@ export class Rewriter {
 /** Describes the batches of one or more consecutive segments. */
 function joinedRange(segments: readonly RangeDescriptor[]): RangeDescriptor {
   return segments.reduce((range, { fromSeq, toSeq, bytesThrough, last, batchCount, appendTimeMsMax }) => {
-    assert(range.toSeq === fromSeq, () => `a segment that ends at seq ${range.toSeq} is merged with one from seq ${fromSeq}`);
+    assert(
+      range.toSeq === fromSeq,
+      () => `a segment that ends at seq ${range.toSeq} is merged with one from seq ${fromSeq}`,
+    );
     return {
       ...range,
       toSeq,

@@ -45,7 +45,8 @@ const shortLivedMs = 10 * 60_000;
 export const isMerging = ({ options, featureLevel }: Pick<SealingParts, 'options' | 'featureLevel'>): boolean =>
   options.isEnabled && options.merge && featureLevel() >= fourthFeatureLevel;
 
-export const recordsIn = (tails: readonly UnsealedTail[]): number => tails.reduce((sum, { records }) => sum + records, 0);
+export const recordsIn = (tails: readonly UnsealedTail[]): number =>
+  tails.reduce((sum, { records }) => sum + records, 0);
 
 /**
  * Returns undefined if there is nothing to seal.
@@ -126,4 +127,6 @@ export function dueTails(
 }
 
 const unmergedMin = (segmentCount: number, { segmentBatches, tailBatches }: SealingOptions): number =>
-  tailBatches === 0 ? 0 : Math.min(Math.max(unmerged.batchesMin, unmerged.batchesPerSegment * segmentCount), segmentBatches);
+  tailBatches === 0
+    ? 0
+    : Math.min(Math.max(unmerged.batchesMin, unmerged.batchesPerSegment * segmentCount), segmentBatches);

@@ -104,6 +104,10 @@ export async function commitSegment(parts: ReplicaSealingParts, segment: SealedS
   expectResult(await propose(parts, { type: 'seal-segment', segment }), 'segment-sealed');
 }
 
-export async function commitMerge(parts: ReplicaSealingParts, segment: SealedSegment, partIds: readonly number[]): Promise<void> {
+export async function commitMerge(
+  parts: ReplicaSealingParts,
+  segment: SealedSegment,
+  partIds: readonly number[],
+): Promise<void> {
   expectResult(await propose(parts, { type: 'merge-segments', segment, partIds }), 'segment-sealed');
 }

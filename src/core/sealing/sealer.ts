@@ -128,7 +128,8 @@ export class Sealer {
     const signal = this.#leadingSignal();
     while (!signal.aborted) {
       // A tail may become due without any entry: by its age, or when the feature level rises.
-      if (isMerging(this.#parts) && (await this.#overdue.look((stream) => this.#tailOf(stream)))) this.#settledLsn = undefined;
+      if (isMerging(this.#parts) && (await this.#overdue.look((stream) => this.#tailOf(stream))))
+        this.#settledLsn = undefined;
       if (signal.aborted || this.#settledLsn === replica.lsns.applied) return;
       await this.#abortOthers();
       const due = await this.#scan(signal);

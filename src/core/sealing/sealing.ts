@@ -183,7 +183,11 @@ class ReplicaSealing {
     const parts = { ...nodeParts, replica, signal, metrics, releaseNow: () => orAborted(release(), signal) };
     this.#parts = parts;
     const tiers = new Tiers(parts);
-    const [sealer, reconciler, scrub] = [new Sealer(parts, tiers), new FileReconciler(parts, tiers), new Scrub(parts, tiers)];
+    const [sealer, reconciler, scrub] = [
+      new Sealer(parts, tiers),
+      new FileReconciler(parts, tiers),
+      new Scrub(parts, tiers),
+    ];
     [this.#sealer, this.#reconciler, this.#tiers] = [sealer, reconciler, tiers];
     const rounds = [
       () => sealer.round(),

@@ -18,7 +18,7 @@ import { StreamsStateMachine } from './streams-state-machine.js';
  * @param pause is awaited now and then, to let other work run
  * @throws LogboomError as the sources of `past` do
  */
-export async function replayStream(
+async function replayStream(
   past: PastState,
   { streamId, fromSeq }: { readonly streamId: number; readonly fromSeq: number },
   pause: () => Promise<unknown>,

@@ -43,7 +43,8 @@ export const sealingSettings = {
       default: 50_000,
       min: 1,
       max: 100_000,
-      description: 'Number of batches from which they are sealed although they are smaller. A merged segment may have more.',
+      description:
+        'Number of batches from which they are sealed although they are smaller. A merged segment may have more.',
     }),
     tailBatches: integer({
       default: 100_000,

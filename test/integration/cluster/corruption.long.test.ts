@@ -124,7 +124,7 @@ test(
   { timeout: 4 * patienceMs },
   async () => {
     const repository = await temporaryDirectory();
-    const sealing = { segmentBatches: 2, intervalMs: 50 };
+    const sealing = { merge: false, segmentBatches: 2, intervalMs: 50 };
     const cluster = await ClusterHosts.make({
       ...settingsWith(repository),
       partitions: 1,

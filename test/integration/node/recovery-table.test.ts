@@ -33,7 +33,7 @@ function wayOut(symptoms: readonly string[], body: (...rows: TableRow[]) => Prom
 const settingsWith = (repository: string): Settings => ({
   ...smallSettings,
   partitions: 1,
-  sealing: { segmentBatches: 2, intervalMs: 20 },
+  sealing: { merge: false, segmentBatches: 2, intervalMs: 20 },
   retention: { checkIntervalMs: 100 },
   trim: { delayMs: 0, marginEntries: 0 },
   snapshots: { repository, maxAgeMs: '1h' },

@@ -13,7 +13,7 @@ test.runIf(process.arch === 'x64' && process.platform === 'linux')(
     const host = await ServerHost.make({
       ...smallSettings,
       partitions: 1,
-      sealing: { tailBatches: 0, segmentBatches: 2, intervalMs: 10 },
+      sealing: { tailBatches: 0, merge: false, segmentBatches: 2, intervalMs: 10 },
     });
     const preload = path.resolve(import.meta.dirname, '../support/without-simd.cjs');
     await host.spawn({}, [flag, '--require', preload, launcher, 'server']).started();

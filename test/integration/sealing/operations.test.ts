@@ -108,7 +108,7 @@ test('appends wait for sealing that is slow, but not for an old backlog or for s
 
 test('status names the records of a file that is lost, and files go with their records', async () => {
   const directory = path.join(temporaryDirectory(), 'data');
-  const sealing = { segmentBatches: 2, intervalMs: 20, scrubIntervalMs: 100 };
+  const sealing = { merge: false, segmentBatches: 2, intervalMs: 20, scrubIntervalMs: 100 };
   const before = await startLocalNode(directory, { ...settings, sealing });
   await before.client.streams.create('app');
   await appendBatches(before.client, 0, 6, 100);

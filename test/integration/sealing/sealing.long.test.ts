@@ -20,10 +20,12 @@ const steps = {
   built: { file: sealer, before: 'await copyToQuorum(parts, segment, signal);' },
   copied: { file: sealer, before: 'await commitSegment(parts, segment);' },
   sealed: { file: sealer, before: 'this.backlog.sealed();' },
+  merged: { file: 'core/sealing/rewriter.js', before: 'await commitMerge(this.#parts, merged, partIds);' },
   released: { file: 'core/retention/retention-task.js', before: 'step.done();' },
 } satisfies Record<string, Omit<DeadlyStep, 'name'>>;
 type Step = keyof typeof steps;
 const allSteps = Object.keys(steps) as Step[];
+const sealingSteps = allSteps.filter((step) => step !== 'merged');
 const stream = 'a';
 
 /** Kills whichever node comes to each step first, under load, and answers what checks the stream. */
@@ -99,8 +101,18 @@ test.runIf(isSoak)(
 test('the leader of three is killed while it seals; the scrub has lost and damaged files fetched from a peer', async () => {
   const scrubbed = { sealing: { ...smallSegments.sealing, scrubIntervalMs: 1000 } };
   const cluster = await ClusterHosts.make({ ...settings(''), ...scrubbed });
-  const check = await killAt(cluster, rounds<Step[]>(['copied', 'sealed'], times(allSteps, 4)));
+  const check = await killAt(cluster, rounds<Step[]>(['copied', 'sealed'], times(sealingSteps, 4)));
   const host = cluster.node(1);
   await harm(host, (bytes) => (bytes[bytes.length >> 1]! ^= 1))();
   for (const each of cluster.hosts) await check(each);
 });
+
+test.runIf(isSoak)(
+  'the leader of three is killed while it merges, and every node has all records afterwards',
+  async () => {
+    const sealing = { ...smallSegments.sealing, segmentBatches: 3, merge: true, mergeIntervalMs: 50 };
+    const cluster = await ClusterHosts.make({ ...settings(''), sealing });
+    const check = await killAt(cluster, times(['merged', 'sealed'], 2));
+    for (const each of cluster.hosts) await check(each);
+  },
+);

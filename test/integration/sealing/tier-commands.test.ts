@@ -12,7 +12,7 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 async function start(settings: object = {}) {
   const directory = temporaryDirectory();
   const repository = path.join(directory, 'repository');
-  const sealing = { segmentBatches: 2, intervalMs: 20 };
+  const sealing = { merge: false, segmentBatches: 2, intervalMs: 20 };
   const all = { ...restlessSettings, partitions: 1, sealing, snapshots: { repository }, ...settings };
   const { node, client } = await startLocalNode(path.join(directory, 'data'), all);
   const run = (line: string) => runHere(line.split(' '), { env: { LOGBOOM_ADDRESS: node.addresses.grpc } });

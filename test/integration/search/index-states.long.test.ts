@@ -173,7 +173,7 @@ test('after retention has cut into segments', async () => {
 
 test('with sealed segments and a derived end, while they are damaged, and after their release', async () => {
   const random = new SeededRandom(testSeed() + 4);
-  const sealing = ['--sealing-segment-bytes=16KiB', '--sealing-interval-ms=10'];
+  const sealing = ['--sealing-segment-bytes=16KiB', '--sealing-merge=false', '--sealing-interval-ms=10'];
   const metric = async (name: string): Promise<number> =>
     Number(new RegExp(`^logboom_${name}\\S* (\\S+)$`, 'm').exec(await node.metrics())?.[1] ?? 0);
   let node = await start('on', undefined, [...sealing, '--retention-check-interval-ms=24h']);

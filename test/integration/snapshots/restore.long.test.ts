@@ -88,7 +88,7 @@ test('all nodes are lost: a new cluster comes back as of the newest snapshots, a
   // Each stream has a segment in the snapshot, and gets no second one before the replicas are compared.
   const cluster = await ClusterHosts.make({
     ...settingsWith(repository),
-    sealing: { segmentBatches: 7, intervalMs: 100 },
+    sealing: { merge: false, segmentBatches: 7, intervalMs: 100 },
   });
   await cluster.start();
   const client = cluster.client(patient);

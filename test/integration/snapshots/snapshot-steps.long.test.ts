@@ -89,7 +89,7 @@ const fetching: readonly DeadlyStep[] = [
 
 /** A snapshot may take half of it. */
 const graceMs = rounds(15_000, 30_000);
-const sealing = { segmentBatches: 50, intervalMs: 200 };
+const sealing = { merge: false, segmentBatches: 50, intervalMs: 200 };
 const random = new SeededRandom(testSeed());
 
 const namesOf = (steps: readonly DeadlyStep[]): string[] => steps.map(({ name }) => name);

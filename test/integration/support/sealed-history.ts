@@ -6,7 +6,7 @@ import type { ServerHost, Settings } from './server-process.js';
 
 /** A stream under a test's load gets a segment every second or so. */
 export const smallSegments = {
-  sealing: { segmentBytes: '64KiB', segmentBatches: 20, intervalMs: 50 },
+  sealing: { segmentBytes: '64KiB', merge: false, segmentBatches: 20, intervalMs: 50 },
   retention: { checkIntervalMs: 100 },
 } as const satisfies Settings;
 

@@ -35,7 +35,7 @@ test('such an object is stored again from the disk, and without a file it is a f
   const moved = withArchiveClass();
   const directory = temporaryDirectory();
   const repository = path.join(directory, 'repository');
-  const sealing = { segmentBatches: 2, intervalMs: 20 };
+  const sealing = { merge: false, segmentBatches: 2, intervalMs: 20 };
   const trim = { delayMs: 0, marginEntries: 0 };
   const settings = { ...restlessSettings, partitions: 1, sealing, trim, snapshots: { repository } };
   const { node, client } = await startLocalNode(path.join(directory, 'data'), settings);

@@ -31,7 +31,7 @@ export async function verifyAndRestore(node: ServerHost): Promise<void> {
 }
 
 export const sealEverything = {
-  sealing: { tailBatches: 0, segmentBatches: 7, intervalMs: 20 },
+  sealing: { merge: false, tailBatches: 0, segmentBatches: 7, intervalMs: 20 },
   stateStore: { flushAgeMs: 100 },
 } as const;
 

@@ -17,7 +17,7 @@ const start = (data: string, repository: string): Promise<LocalNode> =>
   startLocalNode(data, {
     ...smallSettings,
     partitions: 1,
-    sealing: { segmentBatches: 2, intervalMs: 20 },
+    sealing: { merge: false, segmentBatches: 2, intervalMs: 20 },
     snapshots: { repository, maxAgeMs: '1h' },
   });
 const verify = (repository: string, ...more: string[]): Promise<CommandResult> =>

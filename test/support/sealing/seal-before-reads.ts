@@ -1,4 +1,4 @@
-/** Setup of the project `sealed`: a read waits until the records of its partition are in segment files, and nowhere else. */
+/** Setup of the project `sealed`: a read waits until the records of its partition are in segment files, and nowhere else. These are merged meanwhile. */
 import { afterAll, expect } from 'vitest';
 import type { StreamsResult } from '../../../src/core/streams/index.js';
 import { orAborted } from '../../../src/lib/async/abort.js';
@@ -20,6 +20,7 @@ const control = new SealingControl((replica) => {
       return propose(command);
     });
 });
+control.mergeEagerly();
 
 async function seal(replica: OwnStreamsReplica): Promise<void> {
   await control.seal(replica);

@@ -8,9 +8,11 @@ export const isTieredRun: boolean = isSealedRun && process.env['LOGBOOM_TEST_TIE
 /** Every batch is due, and a segment has a few at most. */
 export const tinySegmentFlags = ['--sealing-tail-batches=0', '--sealing-segment-batches=7', '--sealing-interval-ms=10'];
 
-/** For every node that such a file starts. */
-export const sealedRunFlags: readonly string[] = isSealedRun ? tinySegmentFlags : [];
+/** Only that run merges segments. In the others, their number must not depend on how long a test takes. */
+export const sealedRunFlags: readonly string[] = isSealedRun
+  ? [...tinySegmentFlags, '--sealing-merge-interval-ms=10']
+  : ['--sealing-merge-interval-ms=24h'];
 
-/** The same, beside the data directory so that a restarted node finds it again. */
+/** The repository is beside the data directory so that a restarted node finds it again. */
 export const tieredRunFlags = (dataDirectory: string): string[] =>
   isTieredRun ? [`--snapshots-repository=${dataDirectory}-repository`] : [];

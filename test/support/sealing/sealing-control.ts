@@ -1,9 +1,11 @@
 /** Lets a test say when the nodes of its process seal. They need `tinySegmentFlags`, and seal nothing in between. */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { setTimeout as pause } from 'node:timers/promises';
 import { RemoteReads } from '../../../src/core/partition/archive/remote-reads.js';
 import { SegmentFiles } from '../../../src/core/partition/segments/segment-files.js';
 import { RetentionSchedule } from '../../../src/core/retention/retention-schedule.js';
 import type { RetentionTask } from '../../../src/core/retention/retention-task.js';
+import { Candidates } from '../../../src/core/sealing/merge/candidates.js';
 import { Sealer } from '../../../src/core/sealing/sealer.js';
 import { Sealing } from '../../../src/core/sealing/sealing.js';
 import { Tiers, type FileFacts } from '../../../src/core/sealing/tiers.js';
@@ -23,6 +25,7 @@ export class SealingControl {
   readonly #released = new Set<string>();
   readonly #retentions = new Set<RetentionTask>();
   readonly #restores: (() => void)[] = [];
+  readonly #isInMerge = new AsyncLocalStorage<true>();
   #waiting = 0;
 
   constructor(onReplica: (replica: OwnStreamsReplica) => void = () => {}) {
@@ -36,7 +39,10 @@ export class SealingControl {
       return () => (this.replicas.delete(replica), end());
     });
     this.#wrap(RetentionSchedule.prototype, 'add', (add, task) => (this.#retentions.add(task), add(task)));
-    const counted = (path: string): string => ((this.fileReads += Number(this.#released.has(path))), path);
+    const counted = (path: string): string => {
+      if (this.#released.has(path) && !this.#isInMerge.getStore()) this.fileReads += 1;
+      return path;
+    };
     this.#wrap(SegmentFiles.prototype, 'pathOf', (pathOf, segment) => counted(pathOf(segment)));
     this.#wrap(
       Tiers.prototype,
@@ -45,6 +51,21 @@ export class SealingControl {
     );
     this.#wrap(RemoteReads.prototype, 'readRange', (read, ...args) => ((this.remoteReads += 1), read(...args)));
     this.#wrap(RemoteReads.prototype, 'readWhole', (read, ...args) => ((this.remoteReads += 1), read(...args)));
+  }
+
+  /**
+   * Has segments merged when a seal is over, and so while they are read. Few tests have enough of them for the rule, so a stream's
+   * newest segment completes the run before it. A record is merged three times at most.
+   */
+  mergeEagerly(): void {
+    this.#wrap(Sealer.prototype, 'merge', (merge) =>
+      this.#waiting > 0 ? Promise.resolve() : this.#isInMerge.run(true, merge),
+    );
+    this.#wrap(Candidates.prototype, 'of', async (of, stream, segments, signal) => {
+      const stays = (at: number): boolean => (at > 1 && at === segments.length - 1) || segments[at]!.generation > 2;
+      return (await of(stream, segments, signal)).map((one, at) => (stays(at) ? { ...one, size: Infinity } : one));
+    });
+    this.#restores.push(() => this.#isInMerge.disable());
   }
 
   restore(): void {
@@ -80,6 +101,9 @@ export class SealingControl {
     await waitUntil('released', (id) => {
       const seq = replica.machine.clearing.storedFrom(id);
       const isDue = seq < (replica.machine.segments.of(id).at(-1)?.toSeq ?? 0);
+      // A merge may have replaced the segment since the flush.
+      const sealLsn = replica.machine.segments.of(id).above(seq)?.sealLsn ?? 0;
+      if (sealLsn > replica.lsns.persisted) replica.flush().catch(() => {});
       if (isDue) for (const task of this.#retentions) task.beginRound();
       return seq;
     });

@@ -138,7 +138,8 @@ export class Merger {
 
   #segmentsOf(streamId: number, zone: Zone, settledSeq: number, endSeq: number): SealedSegment[] {
     const coldSeq = this.#tiers.coldSeqOf(streamId);
-    const [fromSeq, toSeq] = zone === 'cold' ? [settledSeq, Math.min(coldSeq, endSeq)] : [Math.max(settledSeq, coldSeq), endSeq];
+    const [fromSeq, toSeq] =
+      zone === 'cold' ? [settledSeq, Math.min(coldSeq, endSeq)] : [Math.max(settledSeq, coldSeq), endSeq];
     const segments: SealedSegment[] = [];
     if (fromSeq >= toSeq) return segments;
     for (const segment of this.#parts.replica.machine.segments.of(streamId).between(fromSeq, toSeq))

@@ -108,10 +108,18 @@ export class SealingNode {
   };
   sealing!: Sealing;
   segments!: ReplicaSegments;
+  stop!: () => Promise<void>;
   #isLeader = true;
   #onLeadership = (): void => {};
 
   static async start(options: Partial<SealingOptions> = {}): Promise<SealingNode> {
+    const node = await SealingNode.open(options);
+    onTestFinished(node.stop);
+    return node;
+  }
+
+  /** The caller must stop the node. */
+  static async open(options: Partial<SealingOptions>): Promise<SealingNode> {
     const node = new SealingNode();
     await node.#start({ ...defaults, ...options });
     return node;
@@ -189,7 +197,7 @@ export class SealingNode {
     const end = this.sealing.add(this.#replica(), async () => void (this.releases += 1));
     this.sealing.run();
     // A build may be waiting for the clock.
-    onTestFinished(async () => void (await Promise.all([end(), this.sealing.stop(), this.tick(5)])));
+    this.stop = async () => void (await Promise.all([end(), this.sealing.stop(), this.tick(5)]));
   }
 
   #pastState({ lsn, belowLsn }: PastStateRequest): PastState | undefined {

@@ -1,0 +1,77 @@
+/** A node merges the tiny segments that it has stored earlier. */
+import { readdir } from 'node:fs/promises';
+import { expect, onTestFinished, test } from 'vitest';
+import { LogboomClient } from '../../src/client/index.js';
+import { runHere } from '../cli/command-runner.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+import { startTestNode } from '../support/test-node.js';
+
+const lines = Array.from({ length: 12 }, (_, at) => `line ${at}.`);
+
+async function start(directory: string, merge: boolean) {
+  const node = await startTestNode({
+    directory: `${directory}/data`,
+    flags: [
+      '--partitions=1',
+      `--snapshots-repository=${directory}/repository`,
+      '--state-store-flush-age-ms=100',
+      '--sealing-segment-batches=1',
+      '--sealing-interval-ms=10',
+      '--sealing-merge-interval-ms=10',
+      `--sealing-merge=${merge}`,
+    ],
+  });
+  const { grpc: address } = node.node.addresses;
+  const client = new LogboomClient({ address });
+  onTestFinished(() => client.close());
+  const command = (...args: string[]) => runHere(args, { env: { LOGBOOM_ADDRESS: address } });
+  const found = async (...args: string[]) => (await command(...args)).text.match(/line \d+\./g);
+  const appendAll = async () => {
+    const answers = [];
+    for (const [firstRecordNumber, line] of lines.entries())
+      answers.push(await client.append('t', [line], { producer: { id: 'p', epoch: 1, firstRecordNumber } }));
+    return answers;
+  };
+  const segments = async () => (await client.cluster.partitions())[0]?.replicas[0]?.sealing?.segments;
+  const files = () => readdir(`${directory}/data/partitions/1.segments`);
+  await expect.poll(() => client.cluster.listSnapshots(1)).toBeDefined();
+  return { ...node, client, command, found, appendAll, segments, files };
+}
+
+async function mergedAfterRestart(limits: { localBytes?: number }) {
+  const directory = await temporaryDirectory();
+  const first = await start(directory, false);
+  await first.client.topics.create('t', limits);
+  const answers = await first.appendAll();
+  await expect.poll(first.segments).toBe(lines.length);
+  await first.client.cluster.createSnapshot(1);
+  await expect.poll(first.files).toHaveLength(limits.localBytes ? 0 : lines.length);
+  await first.stop();
+
+  const node = await start(directory, true);
+  await expect.poll(node.segments).toBe(1);
+  expect(await node.found('read', 't')).toEqual(lines);
+  expect((await node.found('search', 't', 'line'))?.sort()).toEqual(lines.toSorted());
+  expect(await node.appendAll()).toEqual(answers.map((answer) => ({ ...answer, repeated: true })));
+  const objects = async () =>
+    (await readdir(`${directory}/repository`, { recursive: true })).filter((name) => name.includes('/segments/'));
+  return { node, objects };
+}
+
+test('an erasure after a merge also deletes the files and objects of its parts', async () => {
+  const { node, objects } = await mergedAfterRestart({});
+  const before = await objects();
+  expect(before).toHaveLength(lines.length);
+  expect(await node.command('erase', '{topic="t"} |= "line 3."', '--yes', '--wait')).toMatchObject({ code: 0 });
+  expect((await objects()).map((name) => before.includes(name))).toEqual([false]);
+  expect(await node.files()).toHaveLength(1);
+  expect(await node.found('read', 't')).toEqual(lines.toSpliced(3, 1));
+});
+
+test('segments that only the repository has are merged, and the result leaves the disk', async () => {
+  const { node } = await mergedAfterRestart({ localBytes: 1 });
+  expect(await node.metrics()).toMatch(/^logboom_sealing_merge_fetches_total\{.*\} 12$/m);
+  await node.client.cluster.createSnapshot(1);
+  await expect.poll(node.files).toEqual([]);
+  expect(await node.found('read', 't')).toEqual(lines);
+});
