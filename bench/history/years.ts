@@ -1,6 +1,6 @@
 /** How many segments three years leave: docs/overview/benchmarks.md has the method. */
 import { parseArgs } from 'node:util';
-import { loadConfiguration } from '../../src/server/config/index.js';
+import { loadConfiguration } from '../../src/server/config/load.js';
 import { runQuietPartition, threeYearsMs, type QuietLoad, type QuietOutcome } from './quiet-partition.js';
 
 const usage = `usage: npm run bench:years -- [FLAGS]

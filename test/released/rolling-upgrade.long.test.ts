@@ -22,7 +22,7 @@ const nodes = [1, 2, 3];
 /** One in each partition. */
 const streams = ['events', 'payments', 'orders'];
 /** With these settings, segments are due in every stream from the start. */
-const dueSegments = { ...smallSegments, sealing: { ...smallSegments.sealing, segmentBytes: '8KiB' } };
+const dueSegments = { ...smallSegments, sealing: { segmentBytes: '8KiB', segmentBatches: 20, intervalMs: 50 } };
 /** A release that seals does so throughout the test, so it gets fewer segments. */
 const steadySegments = { ...smallSegments, sealing: { segmentBytes: '64KiB', intervalMs: 200 } };
 
