@@ -1,7 +1,10 @@
-/** A node merges the tiny segments that it has stored earlier. */
-import { readdir } from 'node:fs/promises';
+/** What a node does about the tiny segments and the tails of quiet topics. */
+import { readdir, readFile } from 'node:fs/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../src/client/index.js';
+import type { Manifest } from '../../src/core/snapshot/index.js';
+import { NamedChunks } from '../../src/core/snapshot/gc/named-chunks.js';
+import { nodeClock } from '../../src/lib/platform/node-clock.js';
 import { runHere } from '../cli/command-runner.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { startTestNode } from '../support/test-node.js';
@@ -74,4 +77,33 @@ test('segments that only the repository has are merged, and the result leaves th
   await node.client.cluster.createSnapshot(1);
   await expect.poll(node.files).toEqual([]);
   expect(await node.found('read', 't')).toEqual(lines);
+});
+
+test("a day after a tail has expired, an idle partition drops it from the chunk that another topic's tail keeps", async () => {
+  const repository = await temporaryDirectory();
+  let skippedMs = 0;
+  const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + skippedMs };
+  const flags = ['--partitions=1', `--snapshots-repository=${repository}`];
+  const { node } = await startTestNode({ flags, start: { environment: { clock } } });
+  const client = new LogboomClient({ address: node.addresses.grpc });
+  onTestFinished(() => client.close());
+  const named = new NamedChunks();
+  const newest = async () => {
+    const names = (await readdir(repository, { recursive: true })).filter((name) => name.includes('/1/manifests/'));
+    const manifests = await Promise.all(names.map(async (name) => JSON.parse(await readFile(`${repository}/${name}`, 'utf8')) as Manifest));
+    const manifest = manifests.sort((a, b) => b.lsn - a.lsn)[0]!;
+    named.add(`${manifest.lsn}`, { ...manifest, segments: [] }, 0);
+    const batches = manifest.chunks.filter(({ kind }) => kind === 'records').map(({ entries }) => entries);
+    return { batches, displacesOlder: named.hasHistoryBeyond(`${manifest.lsn}`) };
+  };
+  for (const name of ['kept', 'dead']) await client.streams.create(name);
+  for (const name of ['kept', 'dead', 'kept', 'kept']) await client.append(name, ['line']);
+  await expect.poll(() => client.cluster.createSnapshot(1)).toBeDefined();
+  await client.streams.update('dead', { retentionBytes: 1 });
+  await expect.poll(async () => (await client.streams.get('dead')).firstSeq).toBe(1);
+  await client.cluster.createSnapshot(1);
+  expect(await newest()).toEqual({ batches: [4], displacesOlder: false });
+
+  skippedMs = 86_400_000;
+  await expect.poll(newest).toEqual({ batches: [3], displacesOlder: true });
 });

@@ -183,7 +183,7 @@ export class Archiver {
     this.#inProgress = { lsn: undefined, progress: undefined };
     schedule.onBegun();
     try {
-      const archived = await this.#archiveState(signal, isOnlyLive);
+      const archived = await this.#archiveState(signal, isOnlyLive || schedule.wantsOnlyLive);
       this.#failure = undefined;
       metrics.snapshotDone((environment.clock.monotonicMs() - startedMs) / 1000);
       return archived;
@@ -231,6 +231,7 @@ export class Archiver {
       const { state, lsn, term, confState } = checkpoint;
       this.#inProgress = { lsn, progress: undefined };
       let name: string;
+      let hasDeadRecords: boolean;
       try {
         // A node that has just started may have learned only now which repository and prefix are the cluster's.
         archive = repository.archive(this.#parts.partitionId);
@@ -254,7 +255,7 @@ export class Archiver {
           sealed,
           onProgress: (progress) => (this.#inProgress = { lsn, progress }),
         });
-        name = written.name;
+        ({ name, hasDeadRecords } = written);
         metrics.uploaded(written.uploadedBytes, written.reusedBytes);
         environment.logger.info('snapshot written', {
           lsn,
@@ -272,6 +273,7 @@ export class Archiver {
       await archive.confirm(manifest, name, { signal });
       signal.throwIfAborted();
       await committed.propose({ archivedLsn: lsn, manifest: name, trimPoint: committed.state.trimPoint });
+      this.#parts.schedule.onArchived(hasDeadRecords);
       repository.noteArchived(this.#parts.partitionId, true);
       committed.onRead?.(name, manifest);
       // Ask the other replicas now whether they can read the snapshot, so that the next trim check has their reports.

@@ -31,7 +31,7 @@ export class GarbageCollection {
   /** When the next scan is due while a snapshot is in progress. */
   #nextScanMs: number;
   #inProgress: Promise<void> | undefined;
-  #keepsDeletedSegments = false;
+  #keepsDeletedHistory = false;
 
   constructor(parts: GarbageCollectionParts) {
     this.#parts = parts;
@@ -41,9 +41,9 @@ export class GarbageCollection {
     this.#nextScanMs = this.#nextMs;
   }
 
-  /** Whether the last scan found older snapshots with segments that the partition no longer has. */
-  get keepsDeletedSegments(): boolean {
-    return this.#keepsDeletedSegments;
+  /** Whether the last scan found older snapshots with segments or chunks of records that the partition no longer has. */
+  get keepsDeletedHistory(): boolean {
+    return this.#keepsDeletedHistory;
   }
 
   /** Call about once a second. */
@@ -93,7 +93,7 @@ export class GarbageCollection {
     const rule = { keep, keepHourly, graceMs, isPinned, archived: committed.state.manifest };
     const report = await archive.collect(this.#memory, { ...rule, isScanOnly, signal });
     for (const id of report.damagedSegments) this.#parts.onDamagedSegment(id);
-    this.#keepsDeletedSegments = report.keepsDeletedSegments;
+    this.#keepsDeletedHistory = report.keepsDeletedHistory;
     environment.logger.debug('snapshot garbage collection finished', { ...report });
   }
 

@@ -11,7 +11,7 @@ import type { UnarchivedAge } from './unarchived-age.js';
 export interface SnapshotScheduleParts extends ArchivingContext {
   readonly age: Pick<UnarchivedAge, 'ageMs' | 'isLowerBound'>;
   readonly pressure: Pick<SpacePressure, 'isOn'>;
-  readonly collection: Pick<GarbageCollection, 'keepsDeletedSegments'>;
+  readonly collection: Pick<GarbageCollection, 'keepsDeletedHistory'>;
 }
 
 /**
@@ -26,6 +26,8 @@ const unknownAgeShare = 0.1;
  * out.
  */
 const displaceEveryMs = 3_600_000;
+/** Otherwise the tails of quiet topics would keep a chunk in the repository for ever, with the expired records of others. */
+const deadRecordsMsMax = 86_400_000;
 
 export class SnapshotSchedule {
   readonly #parts: SnapshotScheduleParts;
@@ -38,6 +40,8 @@ export class SnapshotSchedule {
   /** How long this replica's last snapshot took, including the wait for other partitions. */
   #tookMs = 0;
   #isWanted = false;
+  /** Since when the snapshots of this replica have reused chunks with dead records. */
+  #deadSinceMs: number | undefined;
 
   constructor(parts: SnapshotScheduleParts) {
     this.#parts = parts;
@@ -89,6 +93,16 @@ export class SnapshotSchedule {
     this.#begunMs = this.#parts.environment.clock.monotonicMs();
   }
 
+  /** This replica has archived a snapshot. */
+  onArchived(hasDeadRecords: boolean): void {
+    this.#deadSinceMs = hasDeadRecords ? (this.#deadSinceMs ?? this.#parts.environment.clock.monotonicMs()) : undefined;
+  }
+
+  /** Whether the next snapshot must leave out all dead records. */
+  get wantsOnlyLive(): boolean {
+    return this.#parts.environment.clock.monotonicMs() - (this.#deadSinceMs ?? Infinity) >= deadRecordsMsMax;
+  }
+
   onLeadership(): void {
     this.#isWanted = false;
     this.#begunMs = undefined;
@@ -109,7 +123,8 @@ export class SnapshotSchedule {
    */
   get #displaces(): boolean {
     const { collection, environment } = this.#parts;
-    return collection.keepsDeletedSegments && environment.clock.monotonicMs() - this.#lastArchivedMs >= displaceEveryMs;
+    if (this.wantsOnlyLive) return true;
+    return collection.keepsDeletedHistory && environment.clock.monotonicMs() - this.#lastArchivedMs >= displaceEveryMs;
   }
 
   get #isAged(): boolean {

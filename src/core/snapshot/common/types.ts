@@ -121,6 +121,8 @@ export interface WrittenSnapshot {
   readonly uploadedBytes: number;
   /** Stored bytes of the chunks and segments that already existed. */
   readonly reusedBytes: number;
+  /** Whether a reused chunk has batches that were deleted or sealed since. */
+  readonly hasDeadRecords: boolean;
 }
 
 /** Progress is counted in bytes of content. The total is an estimate that becomes exact at the end. */

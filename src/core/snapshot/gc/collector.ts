@@ -108,7 +108,7 @@ export interface CollectionReport {
   /** Ids of the segments whose named object is damaged or could not be read. Their other objects stay. */
   readonly damagedSegments: readonly number[];
   /** Whether other snapshots may have segments that the archived one has not. */
-  readonly keepsDeletedSegments: boolean;
+  readonly keepsDeletedHistory: boolean;
 }
 
 const deletionObjects = 1000;
@@ -181,7 +181,7 @@ export async function collectGarbage(
   };
   memory.window.close(outcome, archive.tools.random);
   for (const name of archive.doubted) if (!chunks.has(name)) archive.doubted.delete(name);
-  const keepsDeletedSegments = memory.named.hasSegmentsBeyond(options.archived ?? '');
+  const keepsDeletedHistory = memory.named.hasHistoryBeyond(options.archived ?? '');
   if (memory.named.pagesRead.size > 0 && memory.named.chunks.size > cachedNamesMax) memory.named.clear();
   return {
     deletedManifests,
@@ -190,7 +190,7 @@ export async function collectGarbage(
     unreferencedChunks: useless.size,
     unreadableManifests,
     damagedSegments,
-    keepsDeletedSegments,
+    keepsDeletedHistory,
   };
 }
 

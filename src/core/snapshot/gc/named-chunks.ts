@@ -38,6 +38,9 @@ export class NamedChunks {
   /** Maps each manifest's name to its pages. Manifests share the elements, which `#pagesByName` holds. */
   readonly #pages = new Map<string, readonly SegmentPage[]>();
   readonly #pagesByName = new Map<string, SegmentPage>();
+  /** The content hashes of all records chunks, and each manifest's number of them. */
+  readonly #records = new Set<string>();
+  readonly #recordsCounts = new Map<string, number>();
   /** When the first of the manifests was read. */
   #sinceMs: number | undefined;
 
@@ -48,6 +51,9 @@ export class NamedChunks {
     this.#pages.set(name, pages);
     this.manifests.set(name, manifest.createdUnixMs);
     this.#segmentCounts.set(name, manifest.segments.length);
+    const records = manifest.chunks.filter(({ kind }) => kind === 'records');
+    for (const chunk of records) this.#records.add(contentHashOf(chunk));
+    this.#recordsCounts.set(name, records.length);
     this.#sinceMs ??= nowMs;
   }
 
@@ -68,7 +74,7 @@ export class NamedChunks {
    * Returns whether other manifests may reference a segment that this one does not; false if this one is not cached. Pages are
    * compared unread, so there any difference counts.
    */
-  hasSegmentsBeyond(manifest: string): boolean {
+  #hasSegmentsBeyond(manifest: string): boolean {
     if (this.#pagesByName.size > 0 && this.#pages.has(manifest)) {
       const own = new Set(this.pagesOf(manifest).map(contentHashOf));
       const hasOtherPage = [...this.#pagesByName.values()].some((page) => !own.has(contentHashOf(page)));
@@ -77,6 +83,11 @@ export class NamedChunks {
     let left = this.#segmentCounts.get(manifest) ?? Infinity;
     for (const name of this.chunks.keys()) if (name.startsWith(segmentsFolder)) left -= 1;
     return left < 0;
+  }
+
+  /** Returns whether other manifests reference a records chunk or a segment that this one does not. */
+  hasHistoryBeyond(manifest: string): boolean {
+    return this.#records.size > (this.#recordsCounts.get(manifest) ?? Infinity) || this.#hasSegmentsBeyond(manifest);
   }
 
   isOlderThan(ageMs: number, nowMs: number): boolean {
@@ -90,6 +101,8 @@ export class NamedChunks {
     this.pagesRead.clear();
     this.#pages.clear();
     this.#pagesByName.clear();
+    this.#records.clear();
+    this.#recordsCounts.clear();
     this.#sinceMs = undefined;
   }
 }

@@ -77,6 +77,12 @@ export class RecordsPlan {
     return steps;
   }
 
+  /** Whether the steps reuse a chunk that has values which are no longer live. */
+  reusesDead(steps: readonly RecordsStep[]): boolean {
+    const hasDead = ({ firstLsn, entries }: RecordsChunk): boolean => (this.#live[this.#elementOf(firstLsn)]?.entries ?? 0) < entries;
+    return steps.some((step) => 'reuse' in step && hasDead(step.reuse));
+  }
+
   #rewritten(isOnlyLive: boolean): boolean[] {
     const isRewritten = this.#live.map(({ entries, bytes }, element) => {
       const chunk = this.#chunkAt(element);

@@ -171,7 +171,7 @@ export class SnapshotWriter {
     // Only now is it known which segments are missing.
     await this.#paged?.writePages(segments);
     await this.#tasks.finish();
-    return this.#writeManifest(digest, segments);
+    return { ...(await this.#writeManifest(digest, segments)), hasDeadRecords: plan.reusesDead(steps) };
   }
 
   async #preparePages(usable: readonly ManifestChunk[]): Promise<void> {
@@ -462,7 +462,7 @@ export class SnapshotWriter {
     this.#progress(content.length);
   }
 
-  async #writeManifest(digest: string, segments: readonly ManifestSegment[]): Promise<WrittenSnapshot> {
+  async #writeManifest(digest: string, segments: readonly ManifestSegment[]): Promise<Omit<WrittenSnapshot, 'hasDeadRecords'>> {
     const { clusterId, partitionId, prefixes, tools } = this.#archive;
     const { facts } = this.#parts;
     const chunks = this.#chunks.filter((chunk) => chunk !== undefined);
