@@ -79,7 +79,7 @@ test('segments that only the repository has are merged, and the result leaves th
   expect(await node.found('read', 't')).toEqual(lines);
 });
 
-test("a day after a tail has expired, an idle partition drops it from the chunk that another topic's tail keeps", async () => {
+test("a day after a tail has expired, a snapshot drops it from the chunk that another topic's tail keeps", async () => {
   const repository = await temporaryDirectory();
   let skippedMs = 0;
   const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + skippedMs };
@@ -90,7 +90,9 @@ test("a day after a tail has expired, an idle partition drops it from the chunk 
   const named = new NamedChunks();
   const newest = async () => {
     const names = (await readdir(repository, { recursive: true })).filter((name) => name.includes('/1/manifests/'));
-    const manifests = await Promise.all(names.map(async (name) => JSON.parse(await readFile(`${repository}/${name}`, 'utf8')) as Manifest));
+    const manifests = await Promise.all(
+      names.map(async (name) => JSON.parse(await readFile(`${repository}/${name}`, 'utf8')) as Manifest),
+    );
     const manifest = manifests.sort((a, b) => b.lsn - a.lsn)[0]!;
     named.add(`${manifest.lsn}`, { ...manifest, segments: [] }, 0);
     const batches = manifest.chunks.filter(({ kind }) => kind === 'records').map(({ entries }) => entries);
@@ -105,5 +107,6 @@ test("a day after a tail has expired, an idle partition drops it from the chunk 
   expect(await newest()).toEqual({ batches: [4], displacesOlder: false });
 
   skippedMs = 86_400_000;
-  await expect.poll(newest).toEqual({ batches: [3], displacesOlder: true });
+  await client.cluster.createSnapshot(1);
+  expect(await newest()).toEqual({ batches: [3], displacesOlder: true });
 });

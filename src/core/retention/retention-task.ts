@@ -262,7 +262,8 @@ export class RetentionTask {
         if (!command || (await this.#keepsRestored(stream))) return;
         const firstSeq = Math.min(command.firstSeq, await this.#firstSeqHeld(stream));
         if (firstSeq <= stream.firstSeq) return;
-        const held = await firstSeqCommand(this.#history, stream, firstSeq);
+        const isComplete = firstSeq === command.firstSeq && command.bytesBefore !== undefined;
+        const held = isComplete ? command : await firstSeqCommand(this.#history, stream, firstSeq);
         // The stream's settings have changed meanwhile, so its retention may now be longer.
         if (this.#replica.machine.streamById(streamId)?.config !== stream.config) return;
         const result = await this.#propose(held);

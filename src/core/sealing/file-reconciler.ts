@@ -117,7 +117,9 @@ export class FileReconciler {
    */
   async fetchMissing(): Promise<void> {
     const { environment, signal } = this.#parts;
-    for (const missing of this.missing) {
+    // Merged and rewritten files go first, because the store still serves the batches of the others.
+    const rank = ({ segment }: MissingSegment): number => (segment.generation > 0 ? 0 : 1);
+    for (const missing of this.missing.toSorted((a, b) => rank(a) - rank(b))) {
       if (signal.aborted) return;
       if (missing.retryAtMs <= environment.clock.monotonicMs()) await this.#fetch(missing);
     }

@@ -144,10 +144,12 @@ export class Rewriter {
   }
 
   /**
-   * Seals one file in the place of consecutive segments. Returns undefined if one of them is gone, or its source has become remote.
+   * Seals one file in the place of consecutive segments. Returns undefined if one of them is gone, if its source has become remote,
+   * and during another rewrite, which may be waiting for the repository.
    * @throws LogboomError, DiskError
    */
-  merge(olds: readonly OldFile[], signal: AbortSignal): Promise<SealedSegment | undefined> {
+  async merge(olds: readonly OldFile[], signal: AbortSignal): Promise<SealedSegment | undefined> {
+    if (this.#turn.used > 0) return undefined;
     return this.#inTurn(signal, async () => {
       const { replica, options } = this.#parts;
       const { machine } = replica;

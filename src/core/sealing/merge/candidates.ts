@@ -46,7 +46,7 @@ export class Candidates {
     // A merge would keep expired records for longer.
     if (segment.isLost || segment.fromSeq < firstSeq) return Infinity;
     // Merging goes on around a loss that nobody has dealt with yet.
-    if (remote.lost.has(id) && !files.has(segment)) return Infinity;
+    if (reads.isRemote(segment) ? remote.lost.has(id) : files.problemOf(segment) !== undefined) return Infinity;
     if (search !== undefined) return sizeOf(search.weight, batchCount);
     // A remote file that may be full is not worth the requests that would tell.
     const fileBytesMax = options.segmentBytes / (reads.isRemote(segment) ? compressionMax : 2);

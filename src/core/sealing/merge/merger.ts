@@ -153,35 +153,35 @@ export class Merger {
     const { replica, space, remoteMerges } = this.#parts;
     const { files, reads, remote, codec } = replica.segments;
     if ((this.#rewriter.isErasing && this.#rewriter.problem === '') || (await space.isShort())) return false;
+    // Otherwise a long history would be rewritten faster than snapshots can upload it.
+    if (run.some((old) => remote.holds(old)) && (await this.#unarchived.awaitedLsn()) !== undefined) return false;
     const absent = run.filter((segment) => !files.has(segment));
     const olds = run.map((old): OldFile => ({ old, source: reads }));
-    if (absent.length === 0) return (await this.#merge(olds, signal)) !== undefined;
+    if (absent.length === 0) return this.#merge(olds, signal);
     // The reconciler is fetching a file that the repository does not have either.
     if (!absent.every((segment) => reads.isRemote(segment))) return false;
-    if ((await this.#unarchived.awaitedLsn()) !== undefined || !this.#mayRequest(streamId, absent.length)) return false;
+    if (!this.#mayRequest(streamId, absent.length)) return false;
     // The files are fetched before the permits of sealing are taken, so that a repository that hangs holds none of them.
     const release = await remoteMerges.acquire(1, signal);
     try {
       for (const old of absent)
         olds[run.indexOf(old)] = { old, source: inMemory(codec, old, await remote.readWhole(old, signal)) };
-      const merged = await this.#merge(olds, signal);
-      if (merged !== undefined) this.#unarchived.add(merged);
-      return merged !== undefined;
+      return await this.#merge(olds, signal);
     } finally {
       release();
     }
   }
 
-  /** Returns undefined if a part has gone meanwhile, from the state or from the disk. */
-  async #merge(olds: readonly OldFile[], signal: AbortSignal): Promise<SealedSegment | undefined> {
-    const { throttle, metrics } = this.#parts;
+  async #merge(olds: readonly OldFile[], signal: AbortSignal): Promise<boolean> {
+    const { replica, throttle, metrics } = this.#parts;
     const release = await throttle.acquire(signal);
     try {
       const merged = await this.#rewriter.merge(olds, signal);
-      if (merged === undefined) return undefined;
+      if (merged === undefined) return false;
+      if (olds.some(({ old }) => replica.segments.remote.holds(old))) this.#unarchived.add(merged);
       metrics.count('merges');
       metrics.count('mergedBytes', merged.bytesThrough - merged.bytesBefore);
-      return merged;
+      return true;
     } finally {
       release();
     }

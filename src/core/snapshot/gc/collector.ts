@@ -107,7 +107,7 @@ export interface CollectionReport {
   readonly unreadableManifests: readonly string[];
   /** Ids of the segments whose named object is damaged or could not be read. Their other objects stay. */
   readonly damagedSegments: readonly number[];
-  /** Whether other snapshots may have segments that the archived one has not. */
+  /** Whether other snapshots may have segments or records that the archived one has not. */
   readonly keepsDeletedHistory: boolean;
 }
 

@@ -79,7 +79,8 @@ export class RecordsPlan {
 
   /** Whether the steps reuse a chunk that has values which are no longer live. */
   reusesDead(steps: readonly RecordsStep[]): boolean {
-    const hasDead = ({ firstLsn, entries }: RecordsChunk): boolean => (this.#live[this.#elementOf(firstLsn)]?.entries ?? 0) < entries;
+    const hasDead = ({ firstLsn, entries }: RecordsChunk): boolean =>
+      (this.#live[this.#elementOf(firstLsn)]?.entries ?? 0) < entries;
     return steps.some((step) => 'reuse' in step && hasDead(step.reuse));
   }
 

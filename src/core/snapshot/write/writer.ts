@@ -462,7 +462,10 @@ export class SnapshotWriter {
     this.#progress(content.length);
   }
 
-  async #writeManifest(digest: string, segments: readonly ManifestSegment[]): Promise<Omit<WrittenSnapshot, 'hasDeadRecords'>> {
+  async #writeManifest(
+    digest: string,
+    segments: readonly ManifestSegment[],
+  ): Promise<Omit<WrittenSnapshot, 'hasDeadRecords'>> {
     const { clusterId, partitionId, prefixes, tools } = this.#archive;
     const { facts } = this.#parts;
     const chunks = this.#chunks.filter((chunk) => chunk !== undefined);

@@ -11,9 +11,10 @@ import { keyProducerId, Keyspace, producerKey, streamRange } from '../format/key
 import { appendTimeOf } from '../common/time-reset.js';
 import type { StreamsLimits } from '../common/limits.js';
 import type { StreamView } from '../common/types.js';
+import { MergedFront } from './merged-front.js';
 
 /** Caches each stream's oldest batch. Retention by age needs no scan until that batch expires. */
-export type OldestBatches = Map<number, { readonly firstSeq: number; readonly appendTimeMs: number }>;
+export type OldestBatches = Map<number, TimedBatch & { readonly front: MergedFront }>;
 
 /**
  * Returns the retention command that is due now; undefined if there is nothing to delete. Only whole batches are
@@ -35,10 +36,22 @@ export async function retentionCommand(
   const before = known.get(stream.id);
   const isYoung = before?.firstSeq === stream.firstSeq && timeOf(stream, before) >= nowMs - retentionAgeMs;
   if (isYoung && !isTooLarge) return undefined;
+  const kept = await before?.front.firstKept(reader, stream, nowMs);
+  if (kept === undefined) return searchedCommand(reader, stream, { nowMs, isTooLarge }, known);
+  return kept.firstSeq > stream.firstSeq ? { type: 'set-first-seq', streamId: stream.id, ...kept } : undefined;
+}
+
+async function searchedCommand(
+  reader: HistoryReader,
+  stream: StreamView,
+  { nowMs, isTooLarge }: { readonly nowMs: number; readonly isTooLarge: boolean },
+  known: OldestBatches,
+): Promise<SetFirstSeqCommand | undefined> {
+  const { retentionAgeMs, retentionBytes } = stream.config;
   const oldest = await oldestBatch(reader, stream);
   // Another first seq was set meanwhile; the next round sees it.
   if (oldest?.firstSeq !== stream.firstSeq) return undefined;
-  known.set(stream.id, { firstSeq: oldest.firstSeq, appendTimeMs: oldest.appendTimeMs });
+  known.set(stream.id, { firstSeq: oldest.firstSeq, appendTimeMs: oldest.appendTimeMs, front: new MergedFront() });
   const fromMs = nowMs - retentionAgeMs;
   // The oldest batch usually has not expired.
   const hasExpired = retentionAgeMs > 0 && timeOf(stream, oldest) < fromMs;
