@@ -183,7 +183,7 @@ function recoveryPointText(nodes: ClusterInfo['nodes'], partitions: Diagnosis['p
   const [oldestMs, unknown] = [Math.max(...ages), partitions.length - ages.length];
   const loss = oldestMs === 0 ? 'nothing' : `the last ${formatDuration(oldestMs)}`;
   const rest = unknown > 0 ? `; not known for ${plural(unknown, 'partition')}` : '';
-  return `if all disks failed, a restore would lose ${loss}${rest}`;
+  return `a restore from snapshots would lose ${loss}${rest}`;
 }
 
 function forecastRows({ diskForecast: forecast }: ClusterInfo['nodes'][number]): string[][] {

@@ -87,7 +87,7 @@ test('the command points at a mistake, explains an empty result, and leaves arit
   expect([code, ...errors.trimEnd().split('\n')]).toEqual([
     0,
     'no matches',
-    'Records match the earlier terms, but none of them matches service:payment. Values of service include payments.',
+    'Records match the earlier terms, but none of them matches service:payment. Recent values of service include payments.',
     'This search has matches: timeout service:payments',
   ]);
   expect((await run(['query', '7-2', '-o', 'raw'])).text).toBe('5\n');

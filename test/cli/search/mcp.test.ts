@@ -120,7 +120,7 @@ test('the token decides what is seen, in the newest revision of the protocol too
   expect(await call('context', { id: 'vault#0:0' }, true)).toContain('PERMISSION_DENIED');
   const owner = await connect('owner', { versionNegotiation: { mode: { pin: '2026-07-28' } } });
   onTestFinished(() => owner.close());
-  expect(await call('search', { query: 'pin:1' }, false, owner)).toContain('Values of pin include 1234');
+  expect(await call('search', { query: 'pin:1' }, false, owner)).toContain('Recent values of pin include 1234');
 });
 
 test('the command ends with its input', async () => {

@@ -142,7 +142,7 @@ function adviceOnField(
   }
   const short = values.filter(({ length }) => length <= 80);
   const shown = short.slice(0, valuesShownMax).map(valueText).join(', ');
-  const remark = shown === '' ? '' : `Values of ${name} include ${shown}.`;
+  const remark = shown === '' ? '' : `Recent values of ${name} include ${shown}.`;
   // A number that is one digit away is another number, and no typing mistake.
   if (!/^[:=]+$/.test(operator) || !/\p{L}/u.test(value)) return { remark, terms: [asText] };
   const near = nearestName(
