@@ -21,6 +21,7 @@ const suggestions = `
 Open the console at the address that the node printed, or try:
 
   logboom search ${demoTopics.shop} timeout --since 1h
+  logboom query 'status>=500 OR timeout' --reverse --limit 20
   logboom patterns ${demoTopics.shop} --since 1h
   logboom tail ${demoTopics.web}
   logboom query 'sum by (service) (count_over_time({topic="${demoTopics.shop}"} |= "error" [1h]))'

@@ -52,17 +52,26 @@ async function hitsOf(
 const search = tool(
   'Finds log records, newest first. A row has: id, time, level, source, {attributes}, line. ' +
     'The labels of a source such as s1 are given once.',
-  { ...scopeInput, limit: limitInput(30), oldest_first: z.boolean().default(false) },
+  {
+    ...scopeInput,
+    limit: limitInput(30),
+    skip: z.int().min(0).max(10_000).default(0),
+    oldest_first: z.boolean().default(false),
+  },
   async (input, call) => {
     const scope = await scopeOf(input, call);
-    const hits = await hitsOf(call, scope.logql, scope, input.limit + 1, !input.oldest_first);
+    const hits = await hitsOf(call, scope.logql, scope, input.skip + input.limit + 1, !input.oldest_first);
     if (hits.length === 0) return scope.explainEmpty();
-    const next = hits.find((hit, at) => at === input.limit || !call.answer.addHit(hit, lineCharactersMax));
+    if (hits.length <= input.skip) return call.answer.note(`There are only ${plural(hits.length, 'hit')}.`);
+    const next = hits
+      .slice(input.skip)
+      .find((hit, at) => at === input.limit || !call.answer.addHit(hit, lineCharactersMax));
     if (next === undefined) return;
-    const bound = input.oldest_first
-      ? `since=${formatTime(timeMsOf(next))}`
-      : `until=${formatTime(timeMsOf(next) + 1)}`;
-    call.answer.note(`Cut: more records match. Use count or patterns, or go on with ${bound}, which may repeat some.`);
+    // Many records may share a millisecond, so a time alone could lead to the same rows again.
+    const nextMs = timeMsOf(next);
+    const skip = hits.filter((hit) => timeMsOf(hit) === nextMs).indexOf(next);
+    const bound = input.oldest_first ? `since=${formatTime(nextMs)}` : `until=${formatTime(nextMs + 1)}`;
+    call.answer.note(`Cut: more records match. Use count or patterns, or go on with ${bound} skip=${skip}.`);
   },
 );
 
@@ -91,7 +100,8 @@ const count = tool(
       ? (await call.client.search.metrics(scope.logql, { ...scope.request, stepMs })).series
       : await countsOf(call, scope, by, stepMs, untilMs);
     if (series.length === 0) return isMetric ? answer.note('No series.') : scope.explainEmpty();
-    for (const { labels, values, timesMs } of series.slice(0, input.limit)) {
+    const sorted = /^\s*sort/i.test(scope.logql) ? series : series.toSorted((a, b) => totalOf(b) - totalOf(a));
+    for (const { labels, values, timesMs } of sorted.slice(0, input.limit)) {
       const name = `{${pairsText(Object.entries(labels).map(([key, value]) => [shownName(key), value]))}}`;
       const steps = stepMs === undefined ? 1 : Math.ceil((untilMs - sinceMs) / stepMs);
       const cells = Array.from({ length: steps }, (): number | string => (isMetric ? '-' : 0));
@@ -131,7 +141,7 @@ async function countsOf(
     if (wholeEndMs > sinceMs) await add(sinceMs, sinceMs + stepMs, wholeEndMs);
     await add(wholeEndMs, endMs);
   }
-  return [...groups.values()].sort((a, b) => totalOf(b) - totalOf(a));
+  return [...groups.values()];
 }
 
 const fields = tool(

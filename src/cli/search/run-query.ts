@@ -52,9 +52,10 @@ async function compile(run: QueryCommandRun, text: string): Promise<Pick<Compile
     return await run.client.search.compile(text, { ...run.request, preferLogql: true });
   } catch (error) {
     if (!isLogboomError(error)) throw error;
-    // A server of an earlier release knows only LogQL.
-    if (error.reason === 'UNIMPLEMENTED')
+    if (error.reason === 'UNIMPLEMENTED') {
+      if (!/[{(]/.test(text)) run.remark('this server knows only LogQL; upgrade it, or use `logboom search`');
       return { mode: isLogQuery(text) ? 'logql' : 'metric', query: text, words: [] };
+    }
     const { line, column } = error.facts;
     if (column !== undefined) setHint(error, pointAt(text, Number(line), Number(column)));
     throw error;

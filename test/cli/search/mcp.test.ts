@@ -108,6 +108,12 @@ test('long results are cut and say so, and a record stays on its row', async () 
   expect(await call('context', { id: 'demo_long#0:9' })).toContain('x'.repeat(2000));
 });
 
+test('a cut search can go on among records of the same time', async () => {
+  const input = { query: 'topic:demo_long', limit: 2 };
+  const [, until, skip] = /until=(\S+) skip=(\d+)/.exec(await call('search', input))!;
+  expect(await call('search', { ...input, until, skip: Number(skip) })).toMatch(/^demo_long#0:57 .*skip=4\.$/s);
+});
+
 test('mistakes and empty results are explained', async () => {
   expect(await call('search', { query: 'a OR' }, true)).toContain('column 3');
   expect(await call('search', { since: 'soon' }, true)).toContain('since');

@@ -344,3 +344,12 @@ describe('a receiver', () => {
     expect(new Set(receiver.taken.map(({ fingerprint }) => fingerprint)).size).toBe(29);
   });
 });
+
+test('a rule that release 0.3.0 cannot parse needs feature level 4', async () => {
+  const world = new AlertWorld();
+  const rules = [{ alert: 'A', expr: '{} | status="502" or __line__ =~ anywhere "timeout"' }];
+  world.featureLevel = 3;
+  await expect(world.apply(rules)).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
+  world.featureLevel = 4;
+  await expect(world.apply(rules)).resolves.toEqual([]);
+});

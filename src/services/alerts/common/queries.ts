@@ -31,6 +31,8 @@ export interface RuleAnalysis extends RulePlan {
   readonly pitfalls: readonly string[];
   /** Whether a series can appear because lines are missing. */
   readonly firesOnSilence?: boolean;
+  /** Whether a label filter tests the line, which release 0.3.0 cannot parse. */
+  readonly hasLineCondition?: boolean;
 }
 
 /** The position before the record `seq` of the stream that had this epoch. */

@@ -1,4 +1,5 @@
 /** Implements ApplyRuleGroups and DeleteRuleGroups, on the node that leads `@alerts`. */
+import { fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { CallContext } from '../../../server/api/common/context.js';
@@ -26,6 +27,8 @@ export async function applyRuleGroups(
   const { signal, caller } = context;
   requireNamespace(namespace);
   const groups = await planGroups(parts, { namespace, groups: given }, context);
+  if (groups.some(({ analyses }) => analyses.some(({ hasLineCondition }) => hasLineCondition)))
+    requireFeatureLevel('a rule with __line__ in a label filter', fourthFeatureLevel, parts.featureLevel());
   const application = { namespace, groups, replace, author: caller.name ?? '', starts: {} };
   const rules = groups.map((group) => unstoredRules(namespace, group, caller));
   const texts = await ruleWarnings(parts, rules.flat(), signal);

@@ -7,6 +7,7 @@ import { topicLabel } from '../../query/common/records.js';
 import type { LogQuery, MetricQuery } from '../../query/common/syntax.js';
 import { formatQuery } from '../../query/logql/format.js';
 import { leavesOf } from '../../query/logql/leaves.js';
+import { lineFiltersIn } from '../../query/pipeline/effects.js';
 import { errorLabel } from '../../query/pipeline/stage.js';
 import { planTask } from '../../query/scan/tasks.js';
 import { cutText } from '../common/labels.js';
@@ -50,6 +51,9 @@ function planOf(expr: string): RuleAnalysis {
     selectors: [...new Set(logs.map((log) => leafOf({ ...log, stages: [] }).query))],
     pitfalls: pitfallsOf(query),
     firesOnSilence: query.type !== 'log' && firesOnSilence(query),
+    hasLineCondition: logs
+      .flatMap(({ stages }) => stages)
+      .some((stage) => stage.type === 'label-filter' && lineFiltersIn(stage).length > 0),
   };
 }
 

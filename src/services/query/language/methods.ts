@@ -84,12 +84,18 @@ class EmptySearch {
       if (emptyAt === 0) return { cause: 'no_records', message: 'There are no records to search.' };
     }
     if (!emptyAt) return { cause: 'time_range', message: 'This time range has no records.' };
+    const doubt = outside === undefined ? ' That holds for this time range; other times may have matches.' : '';
     const step = steps[emptyAt - 1];
-    if (step !== undefined) return this.#blame(step, emptyAt - 1);
+    if (step !== undefined) return this.#blame(step, emptyAt - 1, doubt);
     const filterIndex = emptyAt - 1 - steps.length;
     const term = filters[filterIndex]?.replace(/^\s*(?:\|\s*(?:json|logfmt|drop \w+)\s*(?=\|))*\|\s/, '').trim();
     if (term === undefined) return unknown;
-    return { cause: 'filter', term, filterIndex, message: `The filter ${excerpt(term)} removed the last hits.` };
+    return {
+      cause: 'filter',
+      term,
+      filterIndex,
+      message: `The filter ${excerpt(term)} removed the last hits.${doubt}`,
+    };
   }
 
   /** Each query finds a subset of what the one before it finds, so a binary search applies. */
@@ -116,7 +122,7 @@ class EmptySearch {
     return { cause: 'time_range', nearestTime, message };
   }
 
-  async #blame({ start, end, sampleQueries }: tasks.Step, step: number): Promise<Explanation> {
+  async #blame({ start, end, sampleQueries }: tasks.Step, step: number, doubt: string): Promise<Explanation> {
     const { search } = this.#request;
     const term = search.slice(start, end);
     let message =
@@ -136,7 +142,7 @@ class EmptySearch {
         if ((await this.#hits(this.#filtered(guess.query), this.#period)).length > 0) return guess.search;
       return undefined;
     });
-    return { cause: 'term', message, term, termStart: start, termEnd: end, suggestion };
+    return { cause: 'term', message: message + doubt, term, termStart: start, termEnd: end, suggestion };
   }
 
   /** The query may end in a comment, so each filter gets a line. */

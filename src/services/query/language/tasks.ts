@@ -103,7 +103,7 @@ export const adviceTask: Task<
 const inOurSyntax = (search: string): string =>
   search
     .replaceAll(/(?<=^|\s)(?:or|and|not)(?=\s)/g, (word) => word.toUpperCase())
-    .replaceAll(/ ?\|\|? ?/g, ' OR ')
+    .replaceAll(/ ?\|\| ?|(?<=\w)\|(?=\w)/g, ' OR ')
     .replaceAll(' && ', ' ')
     .replaceAll(/(?<=^|\s)!(?=\w)/g, '-')
     .replaceAll(/(?<=^|\s)'([^']+)'(?=\s|$)/g, '"$1"')

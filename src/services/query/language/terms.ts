@@ -39,8 +39,10 @@ export interface WrittenField {
 /** The levels ascend in severity. */
 export const levels: readonly string[] = Object.keys(spellings);
 
-const levelAliases: ReadonlyMap<string, string> = new Map(
-  Object.entries({ information: 'info', warning: 'warn', err: 'error', crit: 'critical' }),
+const levelsBySpelling: ReadonlyMap<string, string> = new Map(
+  Object.entries(spellings).flatMap(([level, usages]) =>
+    Object.values(usages).flatMap((words) => words.split(' ').map((word) => [word, level] as const)),
+  ),
 );
 
 export const isLevelName = (name: string): boolean => name.toLowerCase() === 'level' || name === detectedLevelLabel;
@@ -69,17 +71,19 @@ export function fieldTreeOf(field: WrittenField): SearchTree | undefined {
 
 const matching = (name: string, value: string): SearchTree => ({ type: 'field', name, operator: '=~', value });
 const equal = (name: string, value: string): SearchTree => ({ type: 'field', name, operator: '=', value });
-const levelOf = (value: string): string => levelAliases.get(value.toLowerCase()) ?? value.toLowerCase();
+const levelOf = (value: string): string => levelsBySpelling.get(value.toLowerCase()) ?? value.toLowerCase();
 
 function equality({ name, value, isQuoted }: WrittenField): SearchTree {
   if (isQuoted || !value.includes('*')) return equal(name, value);
   return /^\*+$/.test(value) ? not(equal(name, '')) : matching(name, value.split(/\*+/).map(literalPattern).join('.*'));
 }
 
-/** A value that is none of Logboom's levels, such as `notice` or `30`, is compared with the record's own field. */
+/** A value that is no level, such as `audit` or `30`, is compared with the record's own field. */
 function levelEquality(field: WrittenField): SearchTree {
-  const value = levelOf(field.value);
+  const [word, value] = [field.value.toLowerCase(), levelOf(field.value)];
   if (value === '*') return not(equal(detectedLevelLabel, 'unknown'));
-  const isDetected = levels.includes(value) || value === 'unknown' || value.includes('*');
-  return equality(isDetected ? { ...field, name: detectedLevelLabel, value } : field);
+  if (!levels.includes(value) && value !== 'unknown' && !value.includes('*')) return equality(field);
+  const detected = equality({ ...field, name: detectedLevelLabel, value });
+  // `err` and `warning` name a whole level, but `notice` and `panic` only a part of one.
+  return word.startsWith(value) || value.startsWith(word) ? detected : joined('and', [detected, textOf(word)]);
 }

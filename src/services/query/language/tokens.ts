@@ -22,18 +22,22 @@ export type SearchToken = Span &
 const name = String.raw`[a-zA-Z_@][\w.@-]{0,200}`;
 const patterns = {
   space: /\s*/y,
-  keyword: /(?:AND|OR|NOT)(?=[\s()]|$)/y,
+  // `404 NOT FOUND` must not exclude the very lines that it was copied from.
+  keyword:
+    /(?:AND|OR|NOT(?! (?:FOUND|NULL|EXISTS?|ALLOWED|ACCEPTABLE|AUTHORIZED|IMPLEMENTED|MODIFIED|SUPPORTED)\b))(?=[\s()]|$)/y,
   // `-1`, `--flag` and `->` are text.
   minus: /-(?=[\p{L}"“„/(_@])/uy,
-  phrase: /"([^"]+)"|[“„”]([^“”]+)[”“]/y,
+  phrase: /"((?:\\"|[^"])+)"|[“„”]([^“”]+)[”“]/y,
   head: new RegExp(String.raw`(${name})(:?[<>]=?|[=!]~(?=["“])|!=|==?|:)`, 'y'),
   spacedHead: new RegExp(String.raw`(${name}) *([<>]=?|!=|==?(?= )) *`, 'y'),
   listHead: new RegExp(String.raw`(${name})(?::|!?=)(?=\()`, 'y'),
   quotedValue: /"((?:[^"\\]|\\[^])*)"|[“„”]([^“”]*)[”“]|'([^']*)'/y,
+  stage: /\|(?:[=~] *["`]| *(?:json|logfmt)(?=\s|$))/y,
+  nextValue: /\s+(?!(?:AND|OR|NOT)\b)[\p{L}\d"/]/uy,
   range: /\[\S+ TO \S+\]/y,
 };
 const beforeGroup = new RegExp(String.raw`(?:^|\s|\)(?=AND|OR))(?:[-(]|AND|OR|NOT)*(?:${name}(?::|!?=)\(*)?$`);
-const parenthesesAndQuotes = /[()]|(?<=^|[\s(:=~-])(?:"[^"]*"|[“„][^“”]*[”“])(?=[\s)]|$)/g;
+const parenthesesAndQuotes = /[()]|(?<=^|[\s(:=~-])(?:"(?:\\"|[^"])*"|[“„][^“”]*[”“])(?=[\s)]|$)/g;
 
 /** @throws LogboomError QUERY_INVALID */
 export const searchTokensOf = (text: string): SearchToken[] => new Scanner(text).tokens();
@@ -84,6 +88,12 @@ class Scanner {
       else this.#listNames.pop();
       return [{ kind, start, end: start + 1 }];
     }
+    if (this.#match('stage', start))
+      throw invalidQuery(
+        this.#text,
+        start,
+        'A search takes no stage of LogQL, and finds fields without a parser. Remove it.',
+      );
     const keyword = this.#match('keyword', start)?.[0] as 'AND' | 'OR' | 'NOT' | undefined;
     if (keyword !== undefined) return [{ kind: keyword, start, end: start + keyword.length }];
     if (this.#match('minus', start)) return [{ kind: 'NOT', start, end: start + 1 }];
@@ -114,6 +124,8 @@ class Scanner {
     const field = { name: listName, operator: `:${ordering}`, ...value };
     const tree = fieldTreeOf(field);
     if (tree === undefined) throw this.#notOrdered(field, start);
+    if (ordering === '' && !value.value.includes('*') && this.#text[start - 1] !== '-' && this.#match('nextValue', end))
+      throw invalidQuery(this.#text, end, `A field has one value. For either, write ${listName}:(a OR b).`);
     return { kind: 'term', start, end, tree };
   }
 
@@ -160,7 +172,8 @@ class Scanner {
     const text = this.#text;
     const [whole, plain, curly, single] = this.#match(form, start) ?? [];
     if (whole !== undefined && this.#endsWord(start + whole.length)) {
-      const value = form === 'quotedValue' && plain !== undefined ? unescaped(plain) : (plain ?? curly ?? single ?? '');
+      const body = plain && (form === 'phrase' ? plain.replaceAll('\\"', '"') : unescaped(plain));
+      const value = body ?? curly ?? single ?? '';
       return { value, end: start + whole.length, isQuoted: true };
     }
     if (/^["“„][^"“”]+$/.test(text.slice(start)))
@@ -206,6 +219,6 @@ function mayBeText({ name: fieldName, operator, value, isQuoted }: WrittenField,
   if (written[fieldName.length] === ' ' || written.endsWith("'")) return true;
   if (isQuoted) return false;
   if (/[=&,;"<\]})]/.test(value)) return true;
-  const isPlace = /[.@-]|\d$|^localhost$/.test(fieldName) && /^\d|\//.test(value);
+  const isPlace = /[@-]|(?:\d|\.[a-z]{1,5}|\.internal|^localhost)$/.test(fieldName) && /^\d|\//.test(value);
   return operator === ':' && (isPlace || value.includes(':'));
 }

@@ -55,13 +55,19 @@ test.each([
   ['a:* b:x.* c:"*" -d:*', 'and(not(a = ), b =~ x\\..*, c = *, d = )'],
   [String.raw`msg:"a \"b\"" p=~"\d+"`, String.raw`and(msg = a "b", p =~ \d+)`],
   ['status:(404 OR >=500) x', 'and(or(status = 404, status >= 500), «x»)'],
-  ['Level:WARNING level:notice', 'and(detected_level = warn, level = notice)'],
+  ['Level:WARNING level:30', 'and(detected_level = warn, level = 30)'],
+  ['level:SEVERE', 'and(detected_level = error, «severe»)'],
+  ['404 NOT FOUND NOT GET', 'and(«404», «NOT», «FOUND», not(«GET»))'],
+  ['http.status:502', 'http.status = 502'],
+  [String.raw`"user \"bob\" failed" "C:\new\"`, String.raw`and(«user "bob" failed», «C:\new\»)`],
   ['level>warn', 'detected_level =~ error|critical|fatal'],
   ['{service=checkout} x', 'and(or(service = checkout, «{service=checkout}»), «x»)'],
 ])('%s means %s', (search, meaning) => expect(meaningOf(search)).toBe(meaning));
 
 test.each([
   ['timeout OR', 9, 'needs a term after'],
+  ['level:error | json', 13, 'no stage'],
+  ['status:(500 502)', 12, 'one value'],
   ['AND a', 1, 'needs a term before'],
   ['😀 (a OR b', 3, 'not closed'],
   ['(status>=500', 1, 'not closed'],
