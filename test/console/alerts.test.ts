@@ -157,10 +157,12 @@ test('a rule takes the search language and a time to wait, and its group follows
   await page.getByLabel('Pending for').fill('1h30m');
   await button(page, 'Save the rule').click();
   await button(page.getByRole('row', { name: /^Disk for 1.5 h/ }), 'Edit').click();
+  const [expr] = (await storedRules()).flatMap((rule) => /^Disk: (.*) > 10$/.exec(rule)?.[1] ?? []);
+  await page.getByLabel('More than').fill('5');
   await page.getByLabel('Name').fill('Renamed');
   await page.keyboard.press('Enter');
   await page.getByRole('dialog').waitFor({ state: 'detached' });
   expect(await node.call('/v1/rules?namespace=console')).toMatchObject({
-    groups: [{ group: { name: 'Renamed', rules: [{ alert: 'Renamed', for_ms: 5_400_000 }] } }],
+    groups: [{ group: { name: 'Renamed', rules: [{ alert: 'Renamed', expr: `${expr} > 5`, for_ms: 5_400_000 }] } }],
   });
 });

@@ -22,7 +22,7 @@ try {
   await eventually(() => fetch(`http://127.0.0.1:${port + 3}/`));
   await promisify(execFile)(process.execPath, [launcher, 'demo', '--no-follow', '--address', `127.0.0.1:${port}`]);
   const page = await newPage(browser, { viewport: { width: 1280, height: 680 } });
-  await page.goto(`http://127.0.0.1:${port + 3}/#/explore?topic=demo_shop`);
+  await page.goto(`http://127.0.0.1:${port + 3}/#/explore?topic=demo_shop&q=level>=info&column=duration_ms`);
   await page.getByRole('img', { name: 'Records by level' }).waitFor();
   await page.waitForFunction(() => document.querySelector('.side .spinner') === null);
   await page.screenshot({ path: path.join(root, 'docs/images/console.png'), caret: 'initial' });

@@ -8,7 +8,6 @@ import { useBrowser, useNode } from './support.js';
 
 const node = useNode(() => ({
   api: { enabled: true, traceUrl: 'https://traces.test/t/{trace_id}' },
-  query: { series: 20 },
 }));
 const open = useBrowser();
 
@@ -61,8 +60,10 @@ test('fields are found in every format, a mistake is pointed at, and an empty re
   await searchFor(page, 'level:error service:Payments');
   await expect.poll(() => page.locator('.pointer mark').allTextContents()).toEqual(['service:Payments']);
   await screenshot(page, 'search-empty');
-  await page.goto(explore('q=deadlock&where=service=payments'));
-  await page.locator('.cause').first().waitFor();
+  await page.goto(explore('q=deadlock&where=service=gone'));
+  await page.getByText('The filter service = gone removes the last hits.').waitFor();
+  await button(page, 'Remove that filter').click();
+  await expectTotal(page, '1 record');
   await page.goto(`${node.url}/#/explore?q=deadlock`);
   await button(page, 'Go to 2026-01-31 12:00:07').click();
   await expectTotal(page, '1 record');
@@ -90,7 +91,7 @@ test('completion and the history work by the keyboard alone', async () => {
   await button(page, 'History').press('Enter');
   await button(page, searched).waitFor();
   await press(page, 'Tab', 'Enter');
-  await page.getByText('appear here', { exact: false }).waitFor();
+  await page.getByText('The searches that you make').waitFor();
 });
 
 test('a field becomes a column, top values and a graph, and a trace id leads to its lines', async () => {
@@ -108,11 +109,12 @@ test('a field becomes a column, top values and a graph, and a trace id leads to 
   await button(record, 'Graph of took').press('Enter');
   const plot = page.getByRole('img', { name: 'took over time' }).locator('.u-over');
   const { width } = (await plot.boundingBox())!;
-  await plot.hover({ position: { x: (width * 40) / 59, y: 20 } });
+  await plot.hover({ position: { x: (width * 40) / 59.5, y: 20 } });
   await expect
     .poll(() => page.locator('.chart-tooltip').textContent())
-    .toBe('2026-01-31 12:00:40mean40 ms95th percentile40 msmax40 ms');
+    .toBe('2026-01-31 12:00:40.000mean40 ms95th percentile40 msmax40 ms');
 
+  await screenshot(page, 'search-graph');
   await button(page, 'user_name').press('Enter');
   await press(page, 'Tab', 'Enter');
   await expect.poll(() => page.locator('.top-values li').allTextContents()).toEqual(['ann583.3%', `${markup}116.7%`]);
@@ -132,6 +134,7 @@ test
   .each([
     'q=level:error&where=service!=payments&column=user_name',
     'q=deadlock OR status>=500 -topic:shop',
+    'q=t/10 (topic:stock OR level:error)',
     `topic=shop&where=field.user_name=${encodeURIComponent(markup)}`,
     `q=${encodeURIComponent('{} | logfmt | took < 3ms # why')}`,
   ])('SQL that begins from %s has its rows', async (parameters) => {

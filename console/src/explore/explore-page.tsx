@@ -10,7 +10,7 @@ import { Empty, Notice, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
 import { useCompiled } from './compile.js';
 import { SearchError } from './gaps.js';
-import type { Compiled } from './logql.js';
+import { phraseOf, type Compiled } from './logql.js';
 import { LogsView } from './logs-view.js';
 import { MetricView } from './metric-view.js';
 import { PatternsView } from './patterns/patterns-view.js';
@@ -79,7 +79,7 @@ function Answer({ view, loaded }: { readonly view: View; readonly loaded: Loaded
         <SearchError view={view} error={error} />
         {error.reason === 'QUERY_INVALID' && (
           <div>
-            <Button small onClick={() => search(view, { text: JSON.stringify(view.text) })}>
+            <Button small onClick={() => search(view, { text: phraseOf(view.text) })}>
               Search for it as text
             </Button>
           </div>

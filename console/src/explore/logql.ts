@@ -29,6 +29,16 @@ export interface Search {
 const quote = (text: string): string => JSON.stringify(text);
 const literal = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 
+/** Writes a search for exactly this text. A phrase has no escapes, but curly quotes may hold straight ones. */
+export const phraseOf = (text: string): string =>
+  text.includes('"')
+    ? text
+        .split(/[“”]/)
+        .filter(Boolean)
+        .map((part) => `“${part}”`)
+        .join(' ')
+    : `"${text}"`;
+
 const matcherOf = ({ name, isExcluded, value }: Filter): string => `${name}${isExcluded ? '!=' : '='}${quote(value)}`;
 
 /** A line that a parser cannot read only lacks the field. */

@@ -11,6 +11,7 @@ import { Badge } from '../ui/layout.js';
 import { Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
 import { Bars } from './bars.js';
+import { shownHits } from './box/use-candidates.js';
 import { Details } from './details.js';
 import { Download } from './download.js';
 import { Facets } from './facets.js';
@@ -45,6 +46,10 @@ export function LogsView({ view, compiled }: { readonly view: View; readonly com
     void results.more();
     return () => results.close();
   }, []);
+  useLayoutEffect(() => {
+    shownHits.set(hits);
+    return () => shownHits.set([]);
+  }, [hits]);
   // Not after the paint, or a row could still come in below "Paused".
   useLayoutEffect(() => {
     const controller = new AbortController();
@@ -187,7 +192,7 @@ export function LogsView({ view, compiled }: { readonly view: View; readonly com
       {view.top !== '' && !isEmpty && (
         <TopValues
           run={{ view, nowMs: view.live === 'off' ? run.nowMs : Date.now() }}
-          field={{ name: view.top, isInLine: !hits.every(({ labels }) => Object.hasOwn(labels, view.top)) }}
+          field={{ name: view.top, isInLine: view.top !== 'topic' && view.top !== levelField }}
         />
       )}
     </div>

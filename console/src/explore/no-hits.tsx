@@ -2,7 +2,6 @@
 import type { JSX } from 'preact';
 import { formatTime } from '../lib/format.js';
 import { useLoad } from '../lib/use-load.js';
-import { Advice } from '../ui/advice.js';
 import { Button } from '../ui/controls.js';
 import { Empty, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
@@ -39,7 +38,7 @@ function Cause({ view, nowMs }: Run): JSX.Element {
       {why !== undefined && (
         <p class="cause" role="status">
           {filter === undefined ? (
-            <Advice value={why.message} />
+            <Text value={why.message} />
           ) : (
             <Text
               value={`The filter ${shownName(filter.name)} ${filter.isExcluded ? '≠' : '='} ${filter.value} removes the last hits.`}

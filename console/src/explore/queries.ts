@@ -183,9 +183,13 @@ export async function loadTopValues(run: Run, field: Field, limit: number, signa
 }
 
 /** Counts the hits that have the field. */
-export async function loadCountWith(run: Run, field: Field, signal: AbortSignal): Promise<number> {
-  const { series } = await loadWhole(run, await counting(having(run.view, field), undefined, signal), signal);
-  return Number(series[0]?.values[0] ?? 0);
+export async function loadCountWith(
+  run: Run,
+  field: Field,
+  signal: AbortSignal,
+): Promise<{ readonly total: number; readonly gaps: readonly Gap[] }> {
+  const { series, gaps } = await loadWhole(run, await counting(having(run.view, field), undefined, signal), signal);
+  return { total: Number(series[0]?.values[0] ?? 0), gaps };
 }
 
 export interface WhyEmpty {

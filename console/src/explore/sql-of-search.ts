@@ -13,24 +13,32 @@ const stringOf = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 export const identifierOf = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 const fieldOf = (name: string): string => `logql_field(line, attributes, ${stringOf(name)})`;
 
+const strings = /"(?:[^"\\]|\\.)*"/g;
+const matchers = new RegExp(String.raw`\w+\s*[=!~]+\s*${strings.source}`, 'g');
+const selector = new RegExp(String.raw`^\{\s*(?:${matchers.source}[\s,]*)*\}`);
+
+/** The tables are those that the selector has chosen. A query that still names the topic cannot use the index. */
+const withoutTopics = (query: string): string =>
+  query.replace(
+    selector,
+    (all) => `{${(all.match(matchers) ?? []).filter((each) => !/^topic\b/.test(each)).join(', ')}}`,
+  );
+
 /** What the statement leaves out stands in comments at its top. */
 export async function statementOf(run: Run, signal: AbortSignal): Promise<string> {
   const { view, nowMs } = run;
   const compiled = await compile(view.text, signal);
   if (compiled.mode === 'metric')
     throw new Error('A metric query has no records to begin from. Search for lines in the Logs tab first.');
-  const topics =
-    view.topic === ''
-      ? (await loadTopValues(run, { name: 'topic' }, topicsMax + 1, signal)).map(([topic]) => topic)
-      : [view.topic];
-  if (topics.length === 0)
-    throw new Error('No topic has hits of this search. Change it in the Logs tab, or choose a topic there.');
-  const query = logQueryOf(compiled, view.filters).trim();
+  const whole = { view: { ...view, allowsPartial: false }, nowMs };
+  const topics = (await loadTopValues(whole, { name: 'topic' }, topicsMax + 1, signal)).map(([topic]) => topic);
+  if (topics.length === 0) throw new Error('The search has no hits to begin from. Change it in the Logs tab.');
+  const query = withoutTopics(logQueryOf(compiled, view.filters).trim());
   const { fromMs, toMs } = boundsOf(view, nowMs);
   const timeOf = (timeMs = 0): string => stringOf(new Date(timeMs).toISOString());
   const selectOf = (topic: string): string => {
     // A table's attributes lack the topic.
-    const attributes = /\btopic\b/.test(query)
+    const attributes = /\btopic\b/.test(/\{\{|[#`]/.test(query) ? query : query.replace(strings, ''))
       ? `json_merge_patch(attributes, ${stringOf(JSON.stringify({ topic }))})`
       : 'attributes';
     const conditions = [
@@ -53,13 +61,13 @@ export async function statementOf(run: Run, signal: AbortSignal): Promise<string
       .filter((name) => !['topic', 'level', 'service'].includes(name))
       .map(
         (name) =>
-          `${fieldOf(name)} AS ${identifierOf(/^(time|line|attributes)$/i.test(name) ? `${name}_field` : name)}`,
+          `${fieldOf(name)} AS ${identifierOf(/^(time|line|attributes|shard|seq)$/i.test(name) ? `${name}_field` : name)}`,
       ),
   ];
   return [
     ...leftOut.map((what) => `-- Left out: ${what}.`),
     `SELECT ${columns.join(',\n  ')}, line`,
     `FROM (\n${topics.slice(0, topicsMax).map(selectOf).join('\n  UNION ALL\n')}\n)`,
-    `ORDER BY time${view.isOldestFirst ? '' : ' DESC'}`,
+    `ORDER BY ${view.isOldestFirst ? 'time, topic, shard, seq' : 'time DESC, topic DESC, shard DESC, seq DESC'}`,
   ].join('\n');
 }

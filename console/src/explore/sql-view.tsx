@@ -54,9 +54,7 @@ export function SqlView({ view, topics }: { readonly view: View; readonly topics
     <div class="explore">
       <div class="toolbar">
         <ViewTabs view={view} />
-        <Button icon="search" onClick={begin}>
-          Begin from the search
-        </Button>
+        <Button onClick={begin}>Begin from the search</Button>
         <div class="row grow examples" role="group" aria-label="Examples">
           <span class="faint wide-only">Examples:</span>
           {examples.map(([name, statement]) => (

@@ -29,6 +29,8 @@ export interface ChartProps {
   readonly height?: number;
   readonly format?: (value: number) => string;
   readonly hasLegend?: boolean;
+  /** It stands at the end of the legend. */
+  readonly note?: string;
   /** A time to highlight. */
   readonly marked?: { readonly fromMs: number; readonly toMs: number } | undefined;
   /** Called with the first and last index that the user has dragged over, or clicked. */
@@ -132,6 +134,7 @@ export function Chart(props: ChartProps): JSX.Element {
             </span>
           ))}
           {series.length > legendItemsMax && <span>and {series.length - legendItemsMax} more</span>}
+          {props.note !== undefined && <span class="faint">{props.note}</span>}
         </figcaption>
       )}
     </figure>
@@ -212,6 +215,12 @@ function drawMark(plot: uPlot, { marked }: ChartProps): void {
   ctx.restore();
 }
 
+/** A value without a neighbour has no line, so it needs a point also where uPlot finds the points too close. */
+function lonePoints({ data }: uPlot, series: number, showsAll: boolean): number[] | null {
+  const has = (at: number): boolean => typeof data[series]?.[at] === 'number';
+  return showsAll ? null : Array.from(data[0], (_, at) => at).filter((at) => has(at) && !has(at - 1) && !has(at + 1));
+}
+
 function optionsOf(current: () => ChartProps): Omit<uPlot.Options, 'width' | 'height'> {
   const { xs, series, kind } = current();
   const axis = {
@@ -233,7 +242,7 @@ function optionsOf(current: () => ChartProps): Omit<uPlot.Options, 'width' | 'he
       };
   const drawn = series.map((each, at): uPlot.Series => {
     const color = colorOf(tokenOf(each, at));
-    if (kind !== 'bars') return { stroke: color, width: 1.5, points: { size: 4, fill: color } };
+    if (kind !== 'bars') return { stroke: color, width: 1.5, points: { size: 4, fill: color, filter: lonePoints } };
     const paths = uPlot.paths.bars?.({ size: [0.84, 90] });
     return { fill: color, width: 0, points: { show: false }, ...(paths && { paths }) };
   });

@@ -1,12 +1,13 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { expressionOf } from '../../../console/src/explore/alert/expression.js';
+import { expressionOf, partsOfCount } from '../../../console/src/explore/alert/expression.js';
 import {
   countQueryOf,
   filterText,
   logQueryOf,
   markOf,
   parseFilter,
+  phraseOf,
   toggled,
   type Compiled,
   type Filter,
@@ -39,7 +40,7 @@ const anyFilter: fc.Arbitrary<Filter> = fc.record({
 
 test('whatever is searched for or clicked gives valid LogQL, and comes back from a URL', () => {
   const texts = fc.oneof(
-    anyText.map((text) => JSON.stringify(`a${text}`)),
+    anyText.map((text) => phraseOf(`a${text}`)),
     fc.constantFrom('', 'level:error', 'a OR status>=500', 'topic:a -b:*'),
     fc.constantFrom('{a="b"} # comment', '| json', '# why\n| json'),
   );
@@ -110,4 +111,14 @@ test.each([
   const expression = expressionOf(compiled(text), { filters: [], topic: 'a"$&' }, { type, threshold: 3, window: '5m' });
   expect(expression).toBe(expected);
   expect(() => parseQuery(expression)).not.toThrow();
+});
+
+test.each(['a "timed out', 'C:\\new (a:b OR', '{a="b"} |'])('%s can be searched for as text', (text) => {
+  expect(compiled(phraseOf(text)).words).toEqual([text]);
+});
+
+test('only a single count of lines is taken apart for editing', () => {
+  const count = 'sum(count_over_time({} |= "[" [5m]))';
+  expect(partsOfCount(`${count} > 3`)).toMatchObject({ text: '{} |= "["', condition: { threshold: 3 } });
+  expect(partsOfCount(`${count} / ${count} > 3`)).toBeUndefined();
 });

@@ -26,7 +26,7 @@ test('logql_matches and logql_field see a row as a search does, with the index a
   ] as const)
     for (const noPushdown of [false, true])
       expect((await rowsOf(node, `${statement} ORDER BY seq`, { noPushdown })).flat(), statement).toEqual(seqs);
-  expect((await ask(node, passing('{} |= "plain"'))).stats.recordsSkipped).toBeGreaterThan(2000);
+  expect((await ask(node, passing('{} |= "plain" != "topic"'))).stats.recordsSkipped).toBeGreaterThan(2000);
 
   const fields = ["'detected_level'", "'http.status'"].map((name) => `logql_field(line, attributes, ${name})`);
   expect(await rowsOf(node, `SELECT ${fields.join()} FROM web ORDER BY seq LIMIT 4`)).toEqual([

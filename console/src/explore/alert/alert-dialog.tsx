@@ -3,7 +3,9 @@ import './alert-dialog.css';
 import type { JSX } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import { consoleNamespace, saveRule, type Rule, type StoredRule } from '../../alerts/alerts.js';
+import { counted } from '../../lib/format.js';
 import { hrefOf, navigate } from '../../lib/router.js';
+import { session } from '../../lib/session.js';
 import { useAction } from '../../lib/use-action.js';
 import { Button, CodeBlock, Dialog, Field } from '../../ui/controls.js';
 import { ErrorNotice, Notice } from '../../ui/states.js';
@@ -13,11 +15,11 @@ import { compile, useCompiled } from '../compile.js';
 import type { Compiled } from '../logql.js';
 import type { View } from '../view.js';
 import { draftOf, requireUniqueKeys, ruleOf, type Draft } from './draft.js';
-import { expressionOf, type Condition, type Scope } from './expression.js';
+import { expressionOf, partsOfCount, windows, type Condition, type Scope } from './expression.js';
 import { PastFirings } from './past-firings.js';
 import { DurationField, PairFields } from './rule-fields.js';
 
-const windows = { '1m': '1 minute', '5m': '5 minutes', '15m': '15 minutes', '1h': '1 hour' };
+const anyLine: Condition = { type: 'any', threshold: 10, window: '5m' };
 
 export function AlertDialog({ view, onClose }: { readonly view: View; readonly onClose: () => void }): JSX.Element {
   return (
@@ -36,7 +38,12 @@ export function EditDialog({
 }): JSX.Element {
   return (
     <Dialog title="Edit the rule" onClose={onClose}>
-      <RuleForm before={stored.rule} stored={stored} scope={{ topic: '', filters: [] }} onSaved={onClose} />
+      <RuleForm
+        before={stored.rule}
+        stored={stored}
+        scope={{ topic: '', filters: [], isStored: true }}
+        onSaved={onClose}
+      />
     </Dialog>
   );
 }
@@ -49,29 +56,33 @@ interface FormProps {
 }
 
 function RuleForm({ before, stored, scope, onSaved }: FormProps): JSX.Element {
-  const [draft, setDraft] = useState(() => draftOf(before));
+  const [count] = useState(() => stored && partsOfCount(before.expr));
+  const firstText = count?.text ?? before.expr;
+  const [draft, setDraft] = useState<Draft>(() => ({ ...draftOf(before), text: firstText }));
   const change = (part: Partial<Draft>): void => setDraft({ ...draft, ...part });
   // A stored query is LogQL whatever it looks like. It stays as it is, so that the rule keeps its alerts.
   const untouched: Compiled | undefined =
-    stored && draft.text === before.expr
-      ? { mode: stored.kind === 'log' ? 'logql' : 'metric', query: before.expr, words: [], parses_lines: false }
+    stored && draft.text === firstText
+      ? { mode: count || stored.kind === 'log' ? 'logql' : 'metric', query: firstText, words: [], parses_lines: false }
       : undefined;
   const loaded = useCompiled(untouched ? '' : draft.text);
   // The last answer stays while the user types.
   const last = useRef<Compiled | undefined>(undefined);
   const compiled = (last.current = untouched ?? loaded.data ?? last.current);
   const isMetric = compiled?.mode === 'metric';
-  const [chosen, setChosen] = useState<Condition>();
-  const conditionFor = (of: Compiled | undefined): Condition =>
-    chosen ?? {
-      type: of?.mode === 'metric' && !stored ? 'above' : 'any',
-      threshold: of?.mode === 'metric' ? 0 : 10,
-      window: '5m',
-    };
+  const [chosen, setChosen] = useState(count?.condition);
+  const conditionFor = (of: Compiled | undefined): Condition => {
+    if (of?.mode !== 'metric') return chosen ?? anyLine;
+    // A stored metric query has its threshold in its text, where a second one could not lower it.
+    return stored ? anyLine : (chosen ?? { ...anyLine, type: 'above', threshold: 0 });
+  };
   const canWait = (of: Compiled | undefined): boolean => of?.mode === 'metric' || conditionFor(of).type === 'above';
   const ruleFor = (of: Compiled): Rule => {
     const condition = conditionFor(of);
-    const expr = untouched && condition.type === 'any' ? before.expr : expressionOf(of, scope, condition);
+    const expr =
+      untouched && (count ? condition === count.condition : condition.type === 'any')
+        ? before.expr
+        : expressionOf(of, scope, condition);
     return ruleOf(before, draft, expr, canWait(of));
   };
   const rule = compiled && loaded.error === undefined ? ruleFor(compiled) : undefined;
@@ -84,8 +95,10 @@ function RuleForm({ before, stored, scope, onSaved }: FormProps): JSX.Element {
     run(async (signal) => {
       requireUniqueKeys(draft);
       const saved = ruleFor(untouched ?? (await compile(draft.text, signal)));
-      if (await saveRule(saved, { stored, mayReplace: isTaken }, signal)) onSaved();
-      else setTakenName(draft.name);
+      if (!(await saveRule(saved, { stored, mayReplace: isTaken }, signal))) return setTakenName(draft.name);
+      // Closing gives the focus back.
+      (event.target as HTMLElement).closest('dialog')?.close();
+      onSaved();
     });
   };
   return (
@@ -110,7 +123,9 @@ function RuleForm({ before, stored, scope, onSaved }: FormProps): JSX.Element {
           onInput={(event) => change({ text: event.currentTarget.value })}
         />
       </Field>
-      <ConditionFields key={isMetric} isMetric={isMetric} condition={conditionFor(compiled)} onChange={setChosen} />
+      {!(stored && isMetric) && (
+        <ConditionFields key={isMetric} isMetric={isMetric} condition={conditionFor(compiled)} onChange={setChosen} />
+      )}
       {loaded.error !== undefined && (
         <>
           <ErrorNotice error={loaded.error} />
@@ -143,13 +158,13 @@ function RuleForm({ before, stored, scope, onSaved }: FormProps): JSX.Element {
       )}
       {stored !== undefined && (
         <p class="muted">
-          Saving applies the rule’s group again, which from then on reads what you may read. A new name, query or label
-          resolves the rule’s alerts.
+          A new name, query or label resolves the rule’s alerts.
           {stored.of.namespace !== consoleNamespace &&
             ' If the rule came from a file, applying that again undoes this edit.'}
         </p>
       )}
       <footer class="stack">
+        {stored && rule && <SideEffects stored={stored} rule={rule} isMetric={canWait(compiled)} />}
         {error !== undefined && <ErrorNotice error={error} />}
         {isTaken && (
           <Notice tone="warn">
@@ -170,6 +185,26 @@ function RuleForm({ before, stored, scope, onSaved }: FormProps): JSX.Element {
       </footer>
     </form>
   );
+}
+
+interface SideEffectsProps {
+  readonly stored: StoredRule;
+  readonly rule: Rule;
+  readonly isMetric: boolean;
+}
+
+/** Says what an edit does that the user may not have meant. */
+function SideEffects({ stored, rule, isMetric }: SideEffectsProps): JSX.Element | null {
+  const namesTopic = ({ expr }: Rule): boolean => /\btopic\s*=/.test(expr);
+  const effects = [
+    namesTopic(stored.rule) &&
+      !namesTopic(rule) &&
+      'The query no longer names a topic, so it watches all. Add topic:NAME.',
+    stored.kind === 'metric' && !isMetric && 'The rule now fires at once on any matching line.',
+    session.value.token !== undefined &&
+      `Saving applies the group of ${counted(stored.of.rules.length, 'rule')} again. It then watches only topics that your token may read.`,
+  ].filter(Boolean);
+  return effects.length === 0 ? null : <Notice tone="warn">{effects.join(' ')}</Notice>;
 }
 
 interface ConditionProps {

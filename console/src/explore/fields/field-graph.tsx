@@ -14,6 +14,8 @@ import type { Span } from '../time-range.js';
 import { unitOf, type Unit } from './values.js';
 
 const sampleSize = 50;
+/** None of them is the color of a warning or an error, whose counts stand above the graph. */
+const colors = ['--series-1', '--series-4', '--series-8'];
 const formats = {
   number: {},
   duration: {
@@ -22,13 +24,15 @@ const formats = {
   bytes: { format: formatBytes },
 };
 
-interface Graph extends Omit<Buckets, 'series'> {
+export interface Graph extends Omit<Buckets, 'series'> {
   readonly unit: Unit;
+  /** Sentences on what the graph lacks. */
+  readonly note: string;
   readonly series: readonly ChartSeries[];
 }
 
 /** Answers null if the field has no numbers. */
-async function loadGraph(run: Run, signal: AbortSignal): Promise<Graph | null> {
+export async function loadGraph(run: Run, signal: AbortSignal): Promise<Graph | null> {
   const name = run.view.graph;
   const view = having(run.view, { name, isInLine: true });
   const log = logQueryOf(await compile(view.text, signal), run.view.filters, true);
@@ -36,7 +40,8 @@ async function loadGraph(run: Run, signal: AbortSignal): Promise<Graph | null> {
     loadSpan(run, signal),
     loadHits({ ...run, view }, { limit: sampleSize }, signal),
   ]);
-  const unit = unitOf(hits.map((hit) => valueOf(hit, name)).filter((value) => /\d/.test(value)));
+  const sample = hits.map((hit) => valueOf(hit, name)).filter((value) => /\d/.test(value));
+  const unit = unitOf(sample);
   if (span === undefined || unit === undefined) return null;
   const samples = `${log} | unwrap ${unit === 'number' ? name : `${unit}(${name})`} | __error__=""`;
   const load = (call: string): Promise<Buckets> =>
@@ -50,16 +55,17 @@ async function loadGraph(run: Run, signal: AbortSignal): Promise<Graph | null> {
     }),
     load('max_over_time('),
   ]);
-  const series = Object.entries({ mean, '95th percentile': p95, max }).flatMap(([label, buckets]) =>
-    [...(buckets?.series.values() ?? [])].map((values) => ({ label, values })),
+  const series = Object.entries({ mean, '95th percentile': p95, max }).flatMap(([label, buckets], at) =>
+    [...(buckets?.series.values() ?? [])].map((values) => ({ label, values, color: colors[at] ?? '' })),
   );
-  return { ...mean, unit, series };
+  const note = `Only ${unit === 'bytes' ? 'size' : unit}s are drawn.${p95 ? '' : ' There are too many for a percentile.'}`;
+  return { ...mean, unit, series, note };
 }
 
 interface FieldGraphProps {
   readonly run: Run;
   /** Called with the time that the user has dragged over. */
-  readonly onSelect?: (span: Span) => void;
+  readonly onSelect?: ((span: Span) => void) | undefined;
 }
 
 export function FieldGraph({ run, onSelect }: FieldGraphProps): JSX.Element {
@@ -69,29 +75,34 @@ export function FieldGraph({ run, onSelect }: FieldGraphProps): JSX.Element {
     [view.graph, run.nowMs],
     { refreshMs: view.live === 'on' ? 10_000 : undefined },
   );
-  const chartOf = ({ xs, series, stepMs, fromMs, toMs, unit, gaps }: Graph): JSX.Element => {
-    const select = (first: number, last: number): void =>
-      onSelect?.({ fromMs: fromMs + first * stepMs, toMs: Math.min(toMs, fromMs + (last + 1) * stepMs) });
-    return (
-      <>
-        <Gaps gaps={gaps} />
-        <Chart
-          label={`${view.graph} over time`}
-          height={140}
-          {...{ xs, series, stepMs, ...formats[unit], ...(onSelect && { onSelect: select }) }}
-        />
-      </>
-    );
-  };
   return (
     <Await loaded={loaded}>
-      {(graph) =>
-        graph === null ? (
-          <Notice tone="info">In these records the field is not a number, a duration or a size.</Notice>
-        ) : (
-          chartOf(graph)
-        )
-      }
+      {(graph) => (
+        <>
+          <Gaps gaps={graph?.gaps ?? []} />
+          <GraphChart graph={graph} name={view.graph} onSelect={onSelect} />
+        </>
+      )}
     </Await>
+  );
+}
+
+interface GraphChartProps extends Pick<FieldGraphProps, 'onSelect'> {
+  readonly graph: Graph | null;
+  readonly name: string;
+}
+
+export function GraphChart({ graph, name, onSelect }: GraphChartProps): JSX.Element {
+  if (graph === null)
+    return <Notice tone="info">In these records the field is not a number, a duration or a size.</Notice>;
+  const { xs, series, stepMs, fromMs, toMs, unit, note } = graph;
+  const select = (first: number, last: number): void =>
+    onSelect?.({ fromMs: fromMs + first * stepMs, toMs: Math.min(toMs, fromMs + (last + 1) * stepMs) });
+  return (
+    <Chart
+      label={`${name} over time`}
+      height={140}
+      {...{ xs, series, stepMs, note, ...formats[unit], ...(onSelect && { onSelect: select }) }}
+    />
   );
 }

@@ -5,6 +5,7 @@ import { useLoad } from '../../lib/use-load.js';
 import { Button, Dialog } from '../../ui/controls.js';
 import { Await } from '../../ui/states.js';
 import { Text, visible } from '../../ui/text.js';
+import { Gaps } from '../gaps.js';
 import type { Field } from '../logql.js';
 import { loadCountWith, loadTopValues, type Run } from '../queries.js';
 import { adjust, toggleFilter } from '../view.js';
@@ -20,8 +21,9 @@ export function TopValues({ run, field }: { readonly run: Run; readonly field: F
   return (
     <Dialog title={`Top values of ${visible(field.name, 30)}`} onClose={() => adjust(view, { top: '' })}>
       <Await loaded={loaded}>
-        {([counts, total]) => (
+        {([counts, { total, gaps }]) => (
           <>
+            <Gaps gaps={gaps} />
             <p class="muted">
               This search has {counted(total, 'record')} with the field.
               {counts.length === shownMax && ` These are the ${shownMax} most frequent values.`}

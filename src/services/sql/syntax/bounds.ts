@@ -131,8 +131,12 @@ export function matching(regexp: string, boundsOfPieces = containing): Bounds {
 }
 
 /** Returns the bounds of `logql_matches`. The index knows the topic, which the function does not see. */
-export const passing = (query: string): Bounds =>
-  /\btopic\b|\uFFFD/.test(query) || !isValid(query) ? unbounded : { ...unbounded, search: query };
+export function passing(query: string): Bounds {
+  // A string names a label only as a template. Comments and raw strings may have quotes that begin no string.
+  const names = /\{\{|[#`]/.test(query) ? query : query.replaceAll(/"(?:[^"\\]|\\.)*"/g, '');
+  const isSame = !/\btopic\b/.test(names) && !query.includes('\uFFFD');
+  return isSame && isValid(query) ? { ...unbounded, search: query } : unbounded;
+}
 
 const anyText = '(?s:.*)';
 /** No attribute is empty. */
