@@ -32,7 +32,7 @@ if (many % few !== 0 || few % topics.length !== 0)
   throw new Error('--segments must be a multiple of 1000, and --topics must divide 1000');
 const topicRecords = many / topics.length;
 const topicSegments = Math.ceil(topicRecords / 25_000);
-const rounds = { snapshots: 10, starts: 3, queries: 21 };
+const rounds = { snapshots: 10, starts: 5, queries: 21 };
 
 const contentOf = (id: number): string => `segment ${id}`;
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);
@@ -76,11 +76,20 @@ async function probe({ pid, logFile }: ClusterNode): Promise<{ heapBytes: number
 async function fill(cluster: ClusterProcesses, client: LogboomClient): Promise<void> {
   for (const topic of topics) await client.streams.create(topic, { localBytes: 1 });
   await client.streams.create('new');
-  let sent = 0;
-  const send = async (): Promise<void> => {
-    while (sent < many) await client.append(topics[sent++ % topics.length]!, ['a line']);
-  };
-  await Promise.all(Array.from({ length: 256 }, send));
+  for (const topic of topics) {
+    const appender = await client.appender(topic, {
+      codec: 'none',
+      batchRecordsMax: 1,
+      inFlightBatchesMax: 256,
+      gatherBytes: 1,
+    });
+    for (let sent = 0; sent < topicRecords; sent += 1) {
+      if (appender.full) await appender.ready();
+      appender.enqueue('a line');
+    }
+    await appender.close();
+  }
+  say('waiting until their files have left the disks');
   const isEvicted = new RegExp(`^logboom_sealing_given_up_total\\S* ${topics.length * topicSegments}$`, 'm');
   while (!(await Promise.all(cluster.nodes.map((node) => node.metrics()))).every((text) => isEvicted.test(text))) {
     await client.cluster.createSnapshot(1);
@@ -173,9 +182,11 @@ async function measure(cluster: ClusterProcesses, client: LogboomClient): Promis
   });
   const after = await Promise.all(nodes.map(probe));
   const follower = cluster.node(((await cluster.leaderOf(1, client)) % 3) + 1);
-  const start = (): Promise<void> => {
+  const startsCpuMs: number[] = [];
+  const start = async (): Promise<void> => {
     follower.start();
-    return follower.ready();
+    await follower.ready();
+    startsCpuMs.push(1000 * follower.cpuSeconds());
   };
   const starts = await timesMs(rounds.starts, start, () => follower.end('SIGTERM'));
   if ((await termOf()) !== term) {
@@ -188,6 +199,7 @@ async function measure(cluster: ClusterProcesses, client: LogboomClient): Promis
       sum(after.map(({ requests }, at) => requests - before[at]!.requests)) / rounds.snapshots,
     'the largest heap, with typed arrays, MB': Math.max(...after.map(({ heapBytes }) => heapBytes)) / 1e6,
     "a follower's start, ms": median(starts),
+    'its CPU, ms': median(startsCpuMs),
     'a query of the last day, ms': median(queries),
   };
 }

@@ -1,5 +1,6 @@
 /** Looks for a producer's batches in a long history, where each segment that is opened is a request. */
 import { expect, test } from 'vitest';
+import { expectResult } from '../../../../src/core/streams/index.js';
 import { SealedPartition } from '../support/sealed-partition.js';
 
 const segmentCount = 200;
@@ -41,3 +42,40 @@ test("a producer's context ends with its last record, and finds those that lie f
   expect(partition.opened.size).toBe(1);
   expect(await seqsAround(93)).toEqual([1, 47, 93, 139, 185]);
 });
+
+test.each(['producer', 'stream'] as const)(
+  'the context in a %s has each record once while segments are merged under it',
+  async (scope) => {
+    const partition = await history();
+    partition.featureLevel = 4;
+    const seqsAround = async (): Promise<number[]> => {
+      const { slices } = await partition.pages.getContext(partition.history, 's', {
+        seq: 100,
+        before: 60,
+        after: 60,
+        scope,
+      });
+      return slices.map(({ firstSeq }) => firstSeq);
+    };
+    const expected = await seqsAround();
+    const { segments } = partition.machine;
+    // Each original segment is merged with both its neighbours as soon as it is opened.
+    partition.onOpen = (openedId) => {
+      const opened = segments.byId(openedId);
+      if (opened?.generation !== 0) return;
+      const parts = [...segments.of(1).between(opened.fromSeq - 1, opened.toSeq + 1)];
+      const { id } = expectResult(partition.run({ type: 'begin-segment', streamId: 1 }), 'segment-begun');
+      const batches = parts.flatMap((part) => partition.files.get(part.id)!);
+      partition.files.set(id, batches);
+      const { fromSeq, bytesBefore } = parts[0]!;
+      const generation = 1 + Math.max(...parts.map((part) => part.generation));
+      const segment = { ...parts.at(-1)!, id, fromSeq, bytesBefore, generation, batchCount: batches.length };
+      expectResult(
+        partition.run({ type: 'merge-segments', segment, partIds: parts.map((part) => part.id) }),
+        'segment-sealed',
+      );
+    };
+    expect([await seqsAround(), expected.length]).toEqual([expected, 121]);
+    expect(segments.count).toBeLessThan(100);
+  },
+);
