@@ -69,29 +69,32 @@ beforeAll(async () => {
     await node.call(`/v1/topics/${topic}/records?message_field=msg&time_field=ts&label_fields=host`, records, 'owner');
 });
 
-test('by keyboard alone, a search is saved and becomes a dashboard; the link opens it for another token', async () => {
-  const page = await openAs('owner', 'explore?q=topic:web+status>=500&where=host=web-0&column=status&from=6h');
-  await press(button(page, 'Save or open a search'));
-  await page.keyboard.insertText(markup);
-  await page.keyboard.press('Enter');
-  const link = await page.locator('dialog pre').innerText();
-  await pictures(page, 'save-search');
-  await page.keyboard.press('Escape');
-  await press(button(page, 'Add to dashboard'));
-  await page.getByRole('combobox', { name: 'Add to' }).waitFor();
-  for (const key of ['Tab', 'ArrowDown', 'Tab', 'Tab']) await page.keyboard.press(key);
-  await page.keyboard.insertText(markup);
-  await pictures(page, 'add-to-dashboard');
-  await page.keyboard.press('Enter');
-  await expect.poll(() => countsOf(page)).toEqual(['20']);
-  expect(await page.locator('h1').textContent()).toBe(markup);
+test.runIf(isSoak)(
+  'by keyboard alone, a search is saved and becomes a dashboard; the link opens it for another token',
+  async () => {
+    const page = await openAs('owner', 'explore?q=topic:web+status>=500&where=host=web-0&column=status&from=6h');
+    await press(button(page, 'Save or open'));
+    await page.keyboard.insertText(markup);
+    await page.keyboard.press('Enter');
+    const link = await page.locator('dialog pre').innerText();
+    await pictures(page, 'save-search');
+    await page.keyboard.press('Escape');
+    await press(button(page, 'Add to dashboard'));
+    await page.getByRole('combobox', { name: 'Add to' }).waitFor();
+    for (const key of ['Tab', 'ArrowDown', 'Tab', 'Tab']) await page.keyboard.press(key);
+    await page.keyboard.insertText(markup);
+    await pictures(page, 'add-to-dashboard');
+    await page.keyboard.press('Enter');
+    await expect.poll(() => countsOf(page)).toEqual(['20']);
+    expect(await page.locator('h1').textContent()).toBe(markup);
 
-  const other = await openAs('viewer', link.split('#/')[1]!);
-  await expectTotal(other, '20 records');
-  expect(other.url()).toMatch(/where=host%3Dweb-0/);
-  expect(other.url()).toMatch(/column=status/);
-  expect(other.url()).toMatch(/topic=web/);
-});
+    const other = await openAs('viewer', link.split('#/')[1]!);
+    await expectTotal(other, '20 records');
+    expect(other.url()).toMatch(/where=host%3Dweb-0/);
+    expect(other.url()).toMatch(/column=status/);
+    expect(other.url()).toMatch(/topic=web/);
+  },
+);
 
 test("panels share a time range, and run with the viewer's permissions", async () => {
   await put('Shop', [

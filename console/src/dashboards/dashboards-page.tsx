@@ -19,7 +19,7 @@ import type { Saved, SavedName, Status } from './saved.js';
 
 const sections = [
   ['dashboard', 'Dashboards', 'None yet. Search in Explore, and choose "Add to dashboard".'],
-  ['search', 'Saved searches', 'None yet. Search in Explore, and choose "Save or open a search".'],
+  ['search', 'Saved searches', 'None yet. Search in Explore, and choose "Save or open".'],
 ] as const;
 
 export function DashboardsPage(): JSX.Element {

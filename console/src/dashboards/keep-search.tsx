@@ -22,8 +22,12 @@ export function KeepSearch({ view, onOpen }: { readonly view: View; readonly onO
   };
   return (
     <>
-      <Button icon="bookmark" label="Save or open a search" onClick={() => open('Saved searches')} />
-      <Button icon="grid" label="Add to dashboard" onClick={() => open('Add to dashboard')} />
+      <Button kind="quiet" small icon="bookmark" label="Save or open" onClick={() => open('Saved searches')}>
+        <span class="wide-only">Save or open</span>
+      </Button>
+      <Button kind="quiet" small icon="grid" label="Add to dashboard" onClick={() => open('Add to dashboard')}>
+        <span class="wide-only">Add to dashboard</span>
+      </Button>
       {dialog !== undefined && (
         <Dialog title={dialog} onClose={() => setDialog(undefined)}>
           {dialog === 'Saved searches' ? <SaveSearch view={view} /> : <AddPanel view={view} />}
@@ -47,7 +51,7 @@ function useReplacing(target: string): { isAsked: boolean; confirm: (old: Panel 
 
 const audienceOf = ({ topic }: View): string =>
   topic === ''
-    ? 'Unless you choose a topic, every reader will see the query.'
+    ? 'Every reader may see the query. Choose a topic to limit that.'
     : 'Readers of this topic will see the query.';
 
 function SaveSearch({ view }: { readonly view: View }): JSX.Element {

@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { Bars } from '../explore/bars.js';
 import { compile } from '../explore/compile.js';
-import { FieldGraph } from '../explore/fields/field-graph.js';
+import { GraphChart, loadGraph } from '../explore/fields/field-graph.js';
 import { Gaps } from '../explore/gaps.js';
 import { HitList } from '../explore/hit-list.js';
 import { placeOf } from '../explore/hits.js';
@@ -60,7 +60,10 @@ async function loadContent(run: Run, show: string, zoom: (span: Span) => void, s
   await requireNamedTopics(logQueryOf(compiled, view.filters), signal);
   if (compiled.mode === 'metric') return loadMetricChart(run, zoom, signal);
   if (show === 'list') return loadList(run, markOf(compiled), signal);
-  if (show === 'chart' && view.graph !== '') return { body: <FieldGraph run={run} onSelect={zoom} />, gaps: [] };
+  if (show === 'chart' && view.graph !== '') {
+    const graph = await loadGraph(run, signal);
+    return { body: <GraphChart graph={graph} name={view.graph} onSelect={zoom} />, gaps: graph?.gaps ?? [] };
+  }
   const histogram = await loadHistogram(run, signal);
   const { levels = [], gaps = [] } = histogram ?? {};
   const total = sumOf(levels, (level) => level.total);

@@ -89,7 +89,6 @@ export function Toolbar({ view, topics, compiled, onRefresh }: ToolbarProps): JS
           <Button icon="close" label="Stop the live tail" onClick={() => submit({ live: 'off' })} />
         )}
       </div>
-      <KeepSearch view={view} onOpen={() => text.trim() !== view.text && submit()} />
       <Button icon="bell" label="Alert on this search" onClick={alertOn} />
       {isAlerting && <AlertDialog view={view} onClose={() => setAlerting(false)} />}
       {filters.length > 0 && (
@@ -113,7 +112,9 @@ export function Toolbar({ view, topics, compiled, onRefresh }: ToolbarProps): JS
           ))}
         </ul>
       )}
-      <QueryLine query={compiled && logQueryOf(compiled, filters).trim()} onSearch={(past) => submit({ text: past })} />
+      <QueryLine query={compiled && logQueryOf(compiled, filters).trim()} onSearch={(past) => submit({ text: past })}>
+        <KeepSearch view={view} onOpen={() => text.trim() !== view.text && submit()} />
+      </QueryLine>
     </div>
   );
 }

@@ -1,5 +1,5 @@
+import type { SavedView } from '../../client/index.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
-import type { SavedView } from '../../lib/proto/generated/logboom/v1/dashboards.js';
 import type { ConfigField } from '../../server/pipelines/field.js';
 import { readYamlDocuments } from '../../server/pipelines/yaml-file.js';
 import { describeView, readView } from '../../services/dashboards/written.js';

@@ -1,5 +1,5 @@
 /** The line below the search box: the LogQL that runs, the history, and help on the syntax. */
-import type { JSX } from 'preact';
+import type { ComponentChildren, JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { Button, CopyButton, Dialog } from '../../ui/controls.js';
 import { Text } from '../../ui/text.js';
@@ -19,12 +19,14 @@ const examples = [
 ] as const;
 
 interface QueryLineProps {
+  /** Further buttons. */
+  readonly children: ComponentChildren;
   /** It is undefined until the search is compiled. */
   readonly query: string | undefined;
   readonly onSearch: (text: string) => void;
 }
 
-export function QueryLine({ query, onSearch }: QueryLineProps): JSX.Element {
+export function QueryLine({ query, onSearch, children }: QueryLineProps): JSX.Element {
   const [dialog, setDialog] = useState<'history' | 'syntax'>();
   const [isWhole, setWhole] = useState(false);
   const close = (): void => setDialog(undefined);
@@ -47,6 +49,7 @@ export function QueryLine({ query, onSearch }: QueryLineProps): JSX.Element {
         </>
       )}
       <span class="grow" />
+      {children}
       <Button kind="quiet" small icon="clock" onClick={() => setDialog('history')}>
         History
       </Button>
