@@ -113,27 +113,30 @@ export class EmptyTopics {
         if (topics === undefined) return;
         [consumed, askedMs] = [new Set(topics), clock.monotonicMs()];
       }
-      if (consumed.has(first.name)) continue;
-      await this.#attempt(first, stopping, (signal) => this.#delete(first, signal));
-      this.#closing = undefined;
+      if (!consumed.has(first.name)) await this.#delete(first, stopping);
     }
   }
 
-  async #delete(first: StreamView, signal: AbortSignal): Promise<void> {
+  async #delete(first: StreamView, stopping: AbortSignal): Promise<void> {
+    // The check changes nothing, so a topic with one busy shard never has its other shards closed.
+    if (!(await this.#attempt(first, stopping, (signal) => this.#onFurtherShards('check', first, signal)))) return;
+    this.#closing = first.name;
+    const isMarked = await this.#attempt(first, stopping, (signal) => this.#closeAndMark(first, signal));
+    this.#closing = undefined;
+    if (first.sharding === undefined) return;
+    await this.#attempt<unknown>(first, stopping, (signal) =>
+      isMarked ? this.#finish(first, signal) : this.#onFurtherShards('sync', first, signal),
+    );
+  }
+
+  async #closeAndMark(first: StreamView, signal: AbortSignal): Promise<boolean> {
     const { streams, audit } = this.#parts;
     const { name, id: streamId, sharding } = first;
-    // The check changes nothing, so a topic with one busy shard never has its other shards closed.
-    if (!(await this.#onFurtherShards('check', first, signal))) return;
+    if (!(await this.#onFurtherShards('close', first, signal))) return false;
     const revision = sharding?.revision ?? 0;
     const command = { type: 'delete-empty-topic', streamId, revision, emptyMs: this.#emptyMs } as const;
     const mark = (): Promise<unknown> => (sharding ? streams.update(name, command) : streams.remove(name, command));
-    this.#closing = name;
-    const isMarked =
-      (await this.#onFurtherShards('close', first, signal)) &&
-      (await succeeds(audit.deletion(name, { caller: anyone }, mark, { cause: 'empty' })));
-    this.#closing = undefined;
-    if (sharding === undefined) return;
-    await (isMarked ? this.#finish(first, signal) : this.#onFurtherShards('sync', first, signal));
+    return succeeds(audit.deletion(name, { caller: anyone }, mark, { cause: 'empty' }));
   }
 
   async #finish(marked: StreamView, signal: AbortSignal): Promise<void> {
