@@ -16,13 +16,18 @@ function isMajority(voters: readonly number[], has: (replica: number) => boolean
 /** Whether every quorum of one configuration has a replica in common with every quorum of the other. */
 export function quorumsIntersect(one: ConfState, other: ConfState): boolean {
   const replicas = [...new Set([...votersOf(one), ...votersOf(other)])];
-  const sets = 2 ** replicas.length;
-  for (let bits = 0; bits < sets; bits += 1) {
-    const has = (replica: number): boolean => (bits & (1 << replicas.indexOf(replica))) !== 0;
-    // Two disjoint quorums exist exactly when a quorum's complement holds one, for quorums only grow with their sets.
-    if (isQuorum(one, has) && isQuorum(other, (replica) => replicas.includes(replica) && !has(replica))) return false;
+  // Replicas that vote in the same sets are interchangeable, so only their number matters. 64 voters have too many subsets.
+  const lists = [one.voters, one.votersOutgoing, other.voters, other.votersOutgoing];
+  const kindOf = (replica: number): string => lists.map((list: readonly number[]) => list.includes(replica)).join();
+  let sets: number[][] = [[]];
+  for (const kind of new Set(replicas.map(kindOf))) {
+    const alike = replicas.filter((replica) => kindOf(replica) === kind);
+    sets = sets.flatMap((set) => [set, ...alike.map((_, at) => [...set, ...alike.slice(at)])]);
   }
-  return true;
+  // Two disjoint quorums exist exactly when a quorum's complement holds one, for quorums only grow with their sets.
+  return !sets.some(
+    (set) => isQuorum(one, (replica) => set.includes(replica)) && isQuorum(other, (replica) => !set.includes(replica)),
+  );
 }
 
 export function votersOf(confState: ConfState): readonly number[] {
