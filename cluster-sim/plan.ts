@@ -16,6 +16,7 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * `groups` is `swarm` with a consumer group in place of most other clients, `exports` with an export, and `alerts` with alerting rules.
  * `sealing` is `swarm` with tiny segments and the faults that are aimed at them, and `tiering` is `sealing` with streams whose files leave the disks.
  * `erasure` is either of these with an operator who erases records, in place of most other clients.
+ * `merging` is `erasure` with slow merges of segments, and faults that are aimed at them.
  * `operator` is a short run of `tiering`, after which an operator makes mistakes with disks and the repository, and restores the cluster.
  * `large` has as many nodes as a cluster may have, a few faults, and a restore.
  */
@@ -35,13 +36,14 @@ export const profiles = [
   'sealing',
   'tiering',
   'erasure',
+  'merging',
   'operator',
   'large',
 ] as const;
 export type Profile = (typeof profiles)[number];
 
 export const isAboutSegments = (profile: Profile): boolean =>
-  ['sealing', 'tiering', 'erasure', 'operator'].includes(profile);
+  ['sealing', 'tiering', 'erasure', 'merging', 'operator'].includes(profile);
 
 /** Odds a million operations. */
 export interface DiskWeather {
@@ -354,6 +356,12 @@ export interface SealingPlan {
   readonly blockBytes: number | undefined;
   /** Files are first built with this outdated index, so the leaders reindex them. */
   readonly firstSearchVersion?: number;
+  /** Undefined: no segments are merged. */
+  readonly mergeIntervalMs?: number;
+  /** The build of a merged file takes up to so much longer. */
+  readonly mergeDelayMsMax?: number;
+  /** The chance that a merge's leader is killed or deposed. */
+  readonly mergeStrikeChance?: number;
   /** Each is struck after so long on average, when a node next takes it. */
   readonly struckSteps: readonly SealingStep[];
   readonly strikeEveryMs: number;

@@ -46,6 +46,7 @@ export const parts = {
       range('sealing', 100, '1m'),
       range('tiering', 100, '1m'),
       range('erasure', 100, '1m'),
+      range('merging', 300, '20s'),
       range('operator', 100, '10s'),
       range('large', 2, '30s'),
       range('bootstrap', 60, '1m'),

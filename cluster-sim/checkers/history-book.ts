@@ -19,6 +19,7 @@ export interface KnownBatch {
   readonly firstSeq: number;
   readonly recordCount: number;
   readonly contentCrc: number;
+  readonly textBytes?: number;
   /** The stored bytes of all batches before it. */
   readonly bytesBefore: number;
   /** As readers see it, after all resets. */
@@ -28,6 +29,7 @@ export interface KnownBatch {
 }
 
 export class KnownStream {
+  name = '';
   /** Undefined for a system stream, which its owner cuts, and after a change, because a leader may still act on the old one. */
   retention: { readonly retentionBytes: number; readonly retentionAgeMs: number } | undefined;
   /** The local limits from each LSN on, ascending. */
@@ -96,6 +98,12 @@ export class PartitionHistory {
   }
 }
 
+interface MergeWatcher {
+  follow(command: StreamsCommand, step: Step): void;
+  rewritten(segment: KnownSegment, old: KnownSegment): void;
+  merged(segment: KnownSegment, parts: readonly KnownSegment[], partIds: readonly number[], stream: KnownStream): void;
+}
+
 export interface HistoryParts {
   readonly verdict: Verdict;
   /** No wall clock jumps, so a leader's time at a proposal is not before that of its decision. */
@@ -103,6 +111,7 @@ export interface HistoryParts {
   readonly count: (what: string) => void;
   readonly onBegun: (partitionId: number) => void;
   readonly onSealed: (segment: KnownSegment) => void;
+  readonly merges?: () => MergeWatcher;
 }
 
 export interface AppliedEntry {
@@ -114,7 +123,7 @@ export interface AppliedEntry {
   readonly values: readonly Uint8Array[];
 }
 
-interface Step extends AppliedEntry {
+export interface Step extends AppliedEntry {
   readonly history: PartitionHistory;
   readonly stream: KnownStream;
   readonly timeMs: number;
@@ -149,18 +158,20 @@ export class HistoryBook {
     const { command, timeMs } = decodeCommand(entry);
     if (result.type === 'stream-created' && result.created) {
       const { id, name, config } = result.stream;
-      const created = Object.assign(new KnownStream(), { retention: isSystemStream(name) ? undefined : config });
+      const created = Object.assign(new KnownStream(), { name, retention: isSystemStream(name) ? undefined : config });
       created.noteLimits(lsn, config);
       history.streams.set(id, created);
       history.allStreams.set(id, created);
     }
     if (command.type === 'abort-segments') return this.#aborted(history, command.ids);
     const streamId =
-      command.type === 'seal-segment' ? command.segment.streamId : 'streamId' in command && command.streamId;
+      'segment' in command ? command.segment.streamId : 'streamId' in command && command.streamId;
     const stream = history.streams.get(Number(streamId));
     if (command.type === 'seal-segment' && result.type === 'refused') this.#parts.count('seals refused');
     if (stream === undefined) return;
-    this.#follow(command, { ...applied, history, stream, timeMs });
+    const step = { ...applied, history, stream, timeMs };
+    this.#parts.merges?.().follow(command, step);
+    this.#follow(command, step);
     if (result.type === 'stream-deleted') history.streams.delete(Number(streamId));
   }
 
@@ -169,6 +180,7 @@ export class HistoryBook {
     if (command.type === 'append') this.#appended(command, step);
     else if (result.type === 'refused') return;
     else if (command.type === 'seal-segment') this.#sealed(command.segment, step);
+    else if (command.type === 'merge-segments') this.#merged(command.segment, command.partIds, step);
     else if (command.type === 'erase-records') this.#erased(command.ranges, stream);
     else if (command.type === 'set-first-seq') this.#retained(command.firstSeq, step);
     else if (command.type === 'reset-time') this.#reset(Math.max(step.timeMs, command.callerTimeMs), step);
@@ -204,7 +216,8 @@ export class HistoryBook {
     if (result.repeated) return;
     const { firstSeq, appendTimeMs } = result;
     this.#require(firstSeq === stream.nextSeq, step, () => `the stream ends at seq ${stream.nextSeq}`);
-    const batch = { lsn, firstSeq, recordCount, contentCrc, appendTimeMs, bytesBefore: stream.bytesThrough };
+    const sizes = { textBytes: command.uncompressedBytes, bytesBefore: stream.bytesThrough };
+    const batch = { lsn, firstSeq, recordCount, contentCrc, appendTimeMs, ...sizes };
     stream.batches.push(batch);
     if (producer !== undefined) stream.numbered.set(number, batch);
     stream.nextSeq += recordCount;
@@ -274,24 +287,19 @@ export class HistoryBook {
   }
 
   #sealed(descriptor: SealedSegment, step: Step): void {
-    const { history, stream, partitionId, lsn, values } = step;
-    const { id, sha256, fromSeq, toSeq, generation } = descriptor;
+    const { history, stream, lsn } = step;
+    const { id, fromSeq, toSeq, generation } = descriptor;
     const tailSeq = stream.segments.at(-1)?.toSeq;
     const follows = tailSeq === undefined ? fromSeq <= stream.firstSeq : fromSeq === tailSeq;
     const old = stream.segments.find((each) => each.fromSeq === fromSeq && each.toSeq === toSeq);
     const fits = generation === 0 ? follows : old?.generation === generation - 1;
-    this.#require(history.begun.delete(id) && fits, step, () => `segment ${id} is not begun, or leaves a gap`);
-    this.#parts.verdict.require(
-      values.some((value) => Buffer.from(value).includes(sha256)),
-      'apply-needs-no-segment',
-      () => `partition ${partitionId}: entry ${lsn} seals segment ${id}, and the hashed state does not get its hash`,
-    );
-    const segment = { ...descriptor, sealLsn: lsn, partitionId };
-    history.sealed.set(id, segment);
+    this.#require(fits, step, () => `segment ${id} leaves a gap`);
+    const segment = this.#enter(descriptor, step);
     if (old === undefined) stream.segments.push(segment);
     else {
       stream.segments[stream.segments.indexOf(old)] = segment;
       history.ended.set(old.id, lsn);
+      this.#parts.merges?.().rewritten(segment, old);
       this.#parts.count('segments rewritten');
       if ((segment.search?.version ?? 0) > (old.search?.version ?? 0)) this.#parts.count('segments reindexed');
     }
@@ -299,6 +307,30 @@ export class HistoryBook {
     if (old === undefined && fromSeq < stream.firstSeq)
       this.#parts.count('segments that retention overtook while they were built');
     this.#parts.onSealed(segment);
+  }
+
+  #merged(descriptor: SealedSegment, partIds: readonly number[], step: Step): void {
+    const { history, stream, lsn } = step;
+    const segment = this.#enter(descriptor, step);
+    const parts = stream.segments.filter(({ fromSeq, toSeq }) => fromSeq < segment.toSeq && segment.fromSeq < toSeq);
+    this.#parts.merges?.().merged(segment, parts, partIds, stream);
+    stream.segments.splice(stream.segments.indexOf(parts[0] as KnownSegment), parts.length, segment);
+    for (const { id } of parts) history.ended.set(id, lsn);
+    this.#parts.onSealed(segment);
+  }
+
+  #enter(descriptor: SealedSegment, step: Step): KnownSegment {
+    const { history, partitionId, lsn, values } = step;
+    const { id, sha256 } = descriptor;
+    this.#require(history.begun.delete(id), step, () => `segment ${id} is not begun`);
+    this.#parts.verdict.require(
+      values.some((value) => Buffer.from(value).includes(sha256)),
+      'apply-needs-no-segment',
+      () => `partition ${partitionId}: entry ${lsn} seals segment ${id}, and the hashed state does not get its hash`,
+    );
+    const segment = { ...descriptor, sealLsn: lsn, partitionId };
+    history.sealed.set(id, segment);
+    return segment;
   }
 
   #aborted(history: PartitionHistory, ids: readonly number[]): void {

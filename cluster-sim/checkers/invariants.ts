@@ -100,6 +100,9 @@ export const invariants = {
     'An archived snapshot names exactly the segments of its state. Each is whole in the repository, and was uploaded once (rule 12).',
   'apply-needs-no-segment':
     'Apply touches no file and no object store, and answers alike on all replicas, whatever each has released. The hashed state has every descriptor (rule 13).',
+  'merges-stand-for-their-parts':
+    'A merged segment replaces exactly those that it was made from, on every replica, and has their seqs, bytes and times (rule 11).',
+  'merges-are-few': 'Under the same settings, no byte is merged more than seven times (rule 16).',
   'segments-go-through-the-log':
     "A replica deletes a segment's file only after it has persisted the entry that aborted or retired the segment (rule 14).",
   'needed-segments-stay':

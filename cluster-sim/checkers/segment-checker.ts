@@ -4,10 +4,11 @@ import { isLogboomError } from '../../src/lib/base/errors.js';
 import type { SeenPage } from '../clients/node-calls.js';
 import type { MachineWatcher } from '../clients/observed-machine.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
-import type { Manager, Surroundings } from '../nodes/surroundings.js';
+import type { Build, Manager, Surroundings } from '../nodes/surroundings.js';
 import type { SealingStep } from '../plan.js';
 import type { DiskFault, DiskOperation } from '../simulated-disk.js';
 import { HistoryBook, type KnownSegment } from './history-book.js';
+import { MergeChecker } from './merge-checker.js';
 import { describeConfiguration, isQuorum } from './quorums.js';
 import type { ReplicaRecord } from './replica-record.js';
 import { SegmentObjects } from './segment-objects.js';
@@ -24,6 +25,11 @@ export class SegmentChecker {
   readonly history: HistoryBook;
   readonly objects: SegmentObjects;
   readonly tiers: TierChecker;
+  readonly merges: MergeChecker;
+  /** Told of a record that is being merged. */
+  onMergeOf: (stream: string, seq: number) => void = () => {};
+  /** Told when a node builds a merged file. It returns the time that this takes. */
+  onMerge: (node: SimulatedNode, partitionId: number) => number = () => 0;
   /** Told of each step as a node takes it. It may answer a fault of the step's disk operation. */
   onStep: (step: SealingStep, node: SimulatedNode, partitionId: number) => DiskFault | undefined = () => undefined;
   /** The copies that were damaged on purpose, repaired or not. */
@@ -37,6 +43,7 @@ export class SegmentChecker {
       verdict: cluster.verdict,
       isTimeSteady: !cluster.plan.actions.some(({ kind }) => kind === 'clock-jump' || kind === 'clock-leap'),
       count: (what) => cluster.count(what),
+      merges: () => this.merges,
       onBegun: (partitionId) => this.#leaderAt('begin', partitionId),
       onSealed: (segment) => {
         this.#checkQuorum(segment);
@@ -44,6 +51,7 @@ export class SegmentChecker {
         this.#leaderAt('seal', segment.partitionId);
       },
     });
+    this.merges = new MergeChecker(cluster, this.history);
     this.objects = new SegmentObjects(cluster, this.history);
     this.tiers = new TierChecker(cluster, this.history, this.objects);
   }
@@ -83,6 +91,17 @@ export class SegmentChecker {
     return this.onStep(step, node, partitionId);
   }
 
+  builds(nodeId: number, build: Build): number {
+    const node = this.#cluster.node(nodeId) as SimulatedNode;
+    const merge = this.merges.builds(build);
+    if (merge === undefined) return 0;
+    if (merge.parts.some((part) => this.tiers.mayBeRemote(part) && !this.hasSoundFile(node, part)))
+      this.#cluster.count('merges of parts from the repository');
+    const [part] = merge.parts as [KnownSegment];
+    this.onMergeOf(this.history.of(merge.partitionId).allStreams.get(part.streamId)?.name ?? '', part.fromSeq);
+    return this.onMerge(node, merge.partitionId);
+  }
+
   /** A request to the object store. */
   request(nodeId: number, kind: string, name: string): void {
     const node = this.#cluster.node(nodeId) as SimulatedNode;
@@ -108,7 +127,7 @@ export class SegmentChecker {
       each.streamId === streamId && each.fromSeq < seq && seq <= each.toSeq;
     const segment = history.streams.get(streamId)?.segments.find(holdsSeq);
     if (segment === undefined) return;
-    // The replica may not know yet that an erasure has replaced its file.
+    // The replica may not know yet that an erasure or a merge has replaced its file.
     const generations = segment.generation === 0 ? [segment] : [...history.sealed.values()].filter(holdsSeq);
     this.#cluster.count('segments released');
     this.#cluster.verdict.require(
@@ -181,6 +200,12 @@ export class SegmentChecker {
         'sealing-changes-no-answer',
         () => `node ${node.id}, partition ${partitionId}: stream ${id} has ${found}, not ${expected}`,
       );
+      const [sealed, listed] = [known.segments, [...machine.segments.of(id)]].map((all) => all.map((each) => each.id).join(' '));
+      this.#cluster.verdict.require(
+        listed === sealed,
+        'merges-stand-for-their-parts',
+        () => `node ${node.id}, partition ${partitionId}: stream ${id} has the segments {${listed}}, not {${sealed}}`,
+      );
     }
   }
 
@@ -224,6 +249,7 @@ export class SegmentChecker {
     const liveLsn = segment !== undefined && this.tiers.mayBeRemote(segment) ? persistedLsn : appliedLsn;
     if (this.#cluster.plan.tiering !== undefined && segment !== undefined && liveLsn < endedLsn) {
       this.tiers.givesUp(node, segment, appliedLsn);
+      this.merges.meets('the giving up of a part', partitionId, (part) => part === segment);
       return 'giving up';
     }
     this.#cluster.count('files of segments deleted');

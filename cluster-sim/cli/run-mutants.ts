@@ -3,6 +3,7 @@ import { fork, type ChildProcess } from 'node:child_process';
 import { mutantDescriptions } from '../mutants/descriptions.js';
 import { alertMutants } from '../mutants/alert-mutants.js';
 import { erasureMutants } from '../mutants/erasure-mutants.js';
+import { mergingMutants } from '../mutants/merging-mutants.js';
 import { operatorMutants } from '../mutants/operator-mutants.js';
 import { sealingMutants } from '../mutants/sealing-mutants.js';
 import { isSourceMutant } from '../mutants/source-mutants.js';
@@ -41,6 +42,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
   ...Object.fromEntries(Object.keys(tieringMutants).map((name) => [name, 'tiering'])),
   ...Object.fromEntries(Object.keys(alertMutants).map((name) => [name, 'alerts'])),
   ...Object.fromEntries(Object.keys(erasureMutants).map((name) => [name, 'erasure'])),
+  ...Object.fromEntries(Object.keys(mergingMutants).map((name) => [name, 'merging'])),
   ...Object.fromEntries(Object.keys(operatorMutants).map((name) => [name, 'operator'])),
   'accept-append-below-snapshot': 'bootstrap',
   'campaign-with-unapplied-conf-change': 'churn',
@@ -87,6 +89,7 @@ const provenBy: Readonly<Record<string, string>> = {
     Object.entries({
       ...alertMutants,
       ...erasureMutants,
+      ...mergingMutants,
       ...operatorMutants,
       ...sealingMutants,
       ...tieringMutants,
@@ -123,8 +126,8 @@ const provenBy: Readonly<Record<string, string>> = {
   'fencing-token-is-optional': 'fences-hold',
 };
 
-/** The mistakes of an operator come after this time, and are as many however long it is. */
-const durationOf = (profile: Profile): number => (profile === 'operator' ? 10_000 : 120_000);
+/** The mistakes of an operator come after this time, and are as many however long it is. `merging` is made for short runs. */
+const durationOf = (profile: Profile): number => (profile === 'operator' ? 10_000 : profile === 'merging' ? 20_000 : 120_000);
 
 export function listMutants(print: (line: string) => void): void {
   for (const [name, what] of Object.entries(mutantDescriptions)) print(`${name.padEnd(44)} ${what}`);

@@ -11,6 +11,9 @@ import { TimeChecker } from '../checkers/time-checker.js';
 import type { Verdict } from '../checkers/verdict.js';
 import { valuesOf } from './records.js';
 
+/** With these sizes, a stream's few segments make several runs, and most descriptors are read from the store. */
+export const tinySegmentTable = { runSegmentsMax: 4, segmentCacheBytes: 3000 };
+
 /** Results of applied commands. All replicas answer the same, which the state hash checks: the first is kept. */
 export class AppliedCommands {
   readonly #results = new Map<number, StreamsResult>();
@@ -122,7 +125,7 @@ export class ObservedMachine extends StreamsStateMachine {
     applied: AppliedCommands,
     { forgetsProducers, notesContent, watcher }: ObservedOptions,
   ) {
-    super();
+    super(tinySegmentTable);
     this.#notesContent = notesContent;
     this.#partitionId = partitionId;
     this.#applied = applied;

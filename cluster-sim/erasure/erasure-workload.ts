@@ -41,6 +41,7 @@ export class ErasureWorkload extends ErasureActor {
       this.#every(this.#plan.eraseEveryMs, () => this.#erase()),
       this.#every(3 * this.#plan.eraseEveryMs, () => this.#deleteTopic()),
       this.#every(300, () => this.#read(this.#recordToRead())),
+      this.#eraseInMerges(),
       this.#every(4000, () => this.#repeat()),
       this.#every(200, async () => this.book.openErasures.length > 0 && this.list()),
     ]);
@@ -102,6 +103,24 @@ export class ErasureWorkload extends ErasureActor {
     book.returned(id, erased, expired);
     this.cluster.count('expired records in erasures', expired.length);
     for (const record of random.shuffled(erased).slice(0, 3)) await this.#read(record);
+  }
+
+  /** Chance alone seldom erases a record while its segment is merged. */
+  async #eraseInMerges(): Promise<void> {
+    const { book, client, cluster } = this;
+    if (cluster.plan.profile !== 'merging' || cluster.segments === undefined) return;
+    const merging: KnownRecord[] = [];
+    cluster.segments.onMergeOf = (stream, seq) => {
+      const record = book.streams.get(stream)?.get(seq);
+      if (record !== undefined && this.#streams.includes(stream) && this.random.chance(0.4)) merging.push(record);
+    };
+    await this.#every(30, async () => {
+      const record = merging.splice(0).at(-1);
+      if (record === undefined) return;
+      record.isAsked = true;
+      const { id } = await client.erasures.erase(queryOf([record.stream], [record], book), { deadlineMs });
+      book.returned(id, [record], []);
+    });
   }
 
   async #deleteTopic(): Promise<void> {

@@ -264,6 +264,7 @@ const alwaysIn: Readonly<Record<Plan['profile'], readonly ActionKind[]>> = {
   sealing: ['flush', 'delete-stream', 'clock-jump', 'replica-moves', 'node-joins', 'away', 'trim-log'],
   tiering: ['flush', 'delete-stream', 'replica-moves', 'node-joins', 'away', 'wipe', 'objects-unavailable'],
   erasure: ['flush', 'transfer-leader', 'replica-moves', 'node-joins', 'node-leaves', 'cut', 'power-loss'],
+  merging: ['flush', 'transfer-leader', 'replica-moves', 'node-joins', 'delete-stream', 'wipe', 'power-loss'],
   operator: ['flush', 'transfer-leader', 'crash'],
   wired: ['flush'],
   lease: ['cut', 'transfer-leader', 'pause'],

@@ -16,8 +16,12 @@ const aimed = new Set<ActionKind>(['objects-unavailable', 'objects-damage', 'wip
 export function withSealing(plan: Plan): Plan {
   const random = new RandomStream(plan.seed, 'sealing');
   if (!isAboutSegments(plan.profile) && (isFromBeforeSealing(plan) || random.chance(0.25))) return plan;
-  const sealing = drawSealing(random, plan);
+  const drawn = drawSealing(random, plan);
   const stored = storedSeeds.find(({ seed, profile }) => seed === plan.seed && profile === plan.profile);
+  const merges = stored === undefined || stored.merges === true;
+  // With merging, the least limit would seal each batch by itself, which makes a run slow.
+  const tailBatches = Math.max(drawn.tailBatches, 2 * drawn.segmentBatches);
+  const sealing = merges ? { ...drawn, tailBatches, mergeIntervalMs: random.pick([1000, 5000]) } : drawn;
   const isOutdated = isAboutSegments(plan.profile) && (stored ? stored.reindexes === true : plan.seed % 3 !== 0);
   return { ...plan, sealing: isOutdated ? { ...sealing, firstSearchVersion: 1 } : sealing };
 }

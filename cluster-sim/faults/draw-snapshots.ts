@@ -58,6 +58,7 @@ const oddsOf: Readonly<Record<Profile, number>> = {
   sealing: 0.8,
   tiering: 1,
   erasure: 1,
+  merging: 1,
   operator: 1,
   large: 1,
 };

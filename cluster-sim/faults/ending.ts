@@ -126,7 +126,8 @@ export class Ending {
       const version = cluster.tables.newest?.tableVersion ?? 0;
       const isAtRest = nemesis.operators.underWay.length === 0 && misplaced(cluster) === undefined;
       if (!isAtRest || version !== rest.version) rest = { version, sinceMs: nowMs };
-      return nowMs - rest.sinceMs >= restMs;
+      // The other profiles show that placement stays at rest, which would take a fifth of the time of these short runs.
+      return nowMs - rest.sinceMs >= (cluster.plan.profile === 'merging' ? 2000 : restMs);
     };
     if (this.#until(placementMsMax, 'placement at rest', isDone) !== undefined) {
       const what = misplaced(cluster) ?? `the table stays as it is (version ${cluster.tables.newest?.tableVersion})`;

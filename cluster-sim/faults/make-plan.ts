@@ -10,6 +10,7 @@ import { noStoreFaults } from '../simulated-ordered-store.js';
 import { placedByName } from '../stream-places.js';
 import { clusterPlan, ofWholeServer } from './cluster-plan.js';
 import { drawActions } from './draw-actions.js';
+import { withMerging } from './draw-merging.js';
 import {
   withCloseRetention,
   withPages,
@@ -73,6 +74,8 @@ function planOfProfile(seed: number, profile: Profile, durationMs: number): Plan
       return withTiering(withSealing(swarmPlan(seed, durationMs, profile)));
     case 'erasure':
       return withErasure(withSealing(withFewClients(swarmPlan(seed, durationMs, profile))));
+    case 'merging':
+      return withMerging(withErasure(withSealing(withFewClients(swarmPlan(seed, durationMs, profile)))));
     case 'operator':
       return withOperator(withSealing(swarmPlan(seed, durationMs, profile)));
     case 'wired':
@@ -243,6 +246,7 @@ function nodesOf(random: RandomStream, profile: Profile): number {
   if (profile === 'single') return 1;
   if (profile === 'lease' || profile === 'quiet') return random.pick([3, 5]);
   if (profile === 'bootstrap') return random.pick([3, 4, 4, 5]);
+  if (profile === 'merging') return random.pick([1, 3, 3, 3, 4]);
   if (profile === 'operator') return random.pick([1, 1, 3, 3, 3]);
   if (isAboutSegments(profile)) return random.pick([1, 2, 3, 3, 3, 4, 4, 4]);
   return random.pick(profile === 'churn' ? [4, 5] : [1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5]);

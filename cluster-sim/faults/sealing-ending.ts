@@ -6,6 +6,7 @@ import { isLogboomError } from '../../src/lib/base/errors.js';
 import { Codec } from '../../src/lib/base/ports/compressor.js';
 import { auditTopic, isSystemStream } from '../../src/lib/base/shards.js';
 import type { KnownBatch, KnownStream } from '../checkers/history-book.js';
+import { unmergedIn } from '../checkers/merge-checker.js';
 import { replicaOn, type SegmentChecker } from '../checkers/segment-checker.js';
 import { isOfSegments, segmentPath } from '../checkers/segment-places.js';
 import { recordsOf } from '../clients/records.js';
@@ -88,7 +89,7 @@ export class SealingEnding {
   #missing(): string | undefined {
     for (const member of this.#parts.members()) {
       const replica = replicaOn(member.node, member.partitionId);
-      const missing = replica ? (this.#inLog(replica) ?? this.#onDisk(member.node, replica)) : 'a replica';
+      const missing = replica ? (this.#inLog(replica) ?? this.#unmerged(replica) ?? this.#onDisk(member.node, replica)) : 'a replica';
       if (missing !== undefined) return `node ${member.node.id}, partition ${member.partitionId}: ${missing}`;
     }
     return this.#orphan();
@@ -113,6 +114,16 @@ export class SealingEnding {
       if (isPlanned && retention && storedBytes > retentionBytes) return `the retention of ${name}`;
     }
     return batches > plan.tailBatches ? `the seal of a tail of ${Math.ceil(batches)} batches or more` : undefined;
+  }
+
+  #unmerged({ partitionId }: Replica): string | undefined {
+    const { segments, plan } = this.#parts;
+    if (plan.mergeIntervalMs === undefined) return undefined;
+    for (const stream of segments.history.of(partitionId).streams.values()) {
+      const small = unmergedIn(stream, plan.segmentBytes);
+      if (small !== undefined) return `the merge of segment ${small.id} with the next`;
+    }
+    return undefined;
   }
 
   #onDisk(node: SimulatedNode, replica: Replica): string | undefined {

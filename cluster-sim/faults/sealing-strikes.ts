@@ -26,7 +26,7 @@ const blowsAt: Readonly<Record<SealingStep, readonly Blow[]>> = {
 };
 
 interface Moment {
-  readonly step: SealingStep;
+  readonly step: SealingStep | 'merge';
   readonly node: SimulatedNode;
   readonly partitionId: number;
 }
@@ -42,7 +42,9 @@ export class SealingStrikes {
     this.#random = cluster.random('sealing strikes');
   }
 
-  run(segments: SegmentChecker, { struckSteps, strikeEveryMs, copyDelayMsMax }: SealingPlan): void {
+  run(segments: SegmentChecker, plan: SealingPlan): void {
+    const { struckSteps, strikeEveryMs, copyDelayMsMax } = plan;
+    segments.onMerge = (node, partitionId) => this.#disturbMerge({ step: 'merge', node, partitionId }, plan);
     const { world } = this.#cluster;
     // Few runs install a snapshot more than once or twice.
     const nextMs = (step: SealingStep): number =>
@@ -58,6 +60,19 @@ export class SealingStrikes {
       dueMs.set(step, nextMs(step));
       return this.#strike(this.#random.pick(blowsAt[step]), { step, node, partitionId });
     };
+  }
+
+  /** Returns the time that the build takes. The blow comes during the build, or as the file is copied and sealed. */
+  #disturbMerge(moment: Moment, { mergeDelayMsMax, mergeStrikeChance = 0 }: SealingPlan): number {
+    const [random, { world, faultsOn, plan }] = [this.#random, this.#cluster];
+    if (!faultsOn || mergeDelayMsMax === undefined) return 0;
+    const delayMs = random.chance(0.5) ? random.between(0, mergeDelayMsMax) : 0;
+    if (random.chance(mergeStrikeChance)) {
+      const sealMs = 4 * (plan.disk.syncMsMax + plan.network.latencyMsMax);
+      const atMs = random.pick([0, delayMs, delayMs]) + random.between(0, sealMs);
+      world.after(atMs, () => void this.#strike(random.pick(['crash', 'depose']), moment));
+    }
+    return delayMs;
   }
 
   #strike(blow: Blow, moment: Moment): DiskFault | undefined {

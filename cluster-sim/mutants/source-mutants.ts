@@ -3,6 +3,7 @@ import { alertMutants } from './alert-mutants.js';
 import { after, before, remove, replace, type Patch } from './patches.js';
 import { sealingMutants } from './sealing-mutants.js';
 import { erasureMutants } from './erasure-mutants.js';
+import { mergingMutants } from './merging-mutants.js';
 import { operatorMutants } from './operator-mutants.js';
 import { tieringMutants } from './tiering-mutants.js';
 
@@ -310,6 +311,7 @@ export const sourceMutants = {
   ...sealingMutants,
   ...tieringMutants,
   ...erasureMutants,
+  ...mergingMutants,
   ...operatorMutants,
 } satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;
 

@@ -276,6 +276,7 @@ export class Cluster implements Surroundings {
     return {
       onLeader: (record) => {
         this.count('elections');
+        this.segments?.merges.meets('an election', record.partitionId);
         if (record.confState.votersOutgoing.length > 0) this.count('elections under a joint configuration');
         this.note(record.nodeId, `leads partition ${record.partitionId} in term ${record.term}`);
         // Clients know nothing of the metadata.
@@ -315,6 +316,7 @@ export class Cluster implements Surroundings {
         const manifest = `${this.#formedClusterId}/${record.partitionId}/manifests/${archive.manifest}`;
         this.segments?.objects.archived(record.partitionId, archive.archivedLsn, manifest);
         this.segments?.tiers.archived(record);
+        this.segments?.merges.meets('a snapshot', record.partitionId);
       },
       onInstalling: (record, lsn, isOfPeer) => {
         if (!isOfPeer) this.segments?.tiers.installs(record, lsn);
@@ -322,6 +324,7 @@ export class Cluster implements Surroundings {
       },
       onInstalled: (record, isOfPeer) => {
         this.count('snapshots installed');
+        this.segments?.merges.meets('an install', record.partitionId);
         if (isOfPeer) this.count('bootstraps from a peer');
         this.note(record.nodeId, `partition ${record.partitionId} goes on from a snapshot at ${record.applied}`);
         if (this.faultsOn)

@@ -1,8 +1,9 @@
 /** The server as it runs: `NodeServer` on simulated ports, with links, metadata, placement and services of its own. */
 import { credentials, ServerCredentials } from '@grpc/grpc-js';
 import { asPartitionId } from '../../src/lib/base/ids.js';
+import { sleep, type Clock } from '../../src/lib/base/ports/clock.js';
 import type { Environment } from '../../src/lib/base/ports/environment.js';
-import type { SegmentCodec } from '../../src/lib/base/ports/segment-codec.js';
+import type { SegmentCodec, SegmentDraft, TailBatch } from '../../src/lib/base/ports/segment-codec.js';
 import { supportedFeatureLevel, type MetadataMachine } from '../../src/core/metadata/index.js';
 import { loadConfiguration, type Configuration } from '../../src/server/config/index.js';
 import { openAuthenticator } from '../../src/server/auth/authenticator.js';
@@ -210,16 +211,32 @@ export class MemberProgram implements ServerProgram {
     this.#cluster.remark(id, `has a build of feature level ${featureLevel} now`);
   }
 
-  #segmentCodec({ disk, compressor }: Environment): SegmentCodec {
+  #segmentCodec({ disk, compressor, clock }: Environment): SegmentCodec {
     const codec = inProcessSegmentCodec({ disk, compressor });
     const { blockBytes, firstSearchVersion } = this.#cluster.plan.sealing ?? {};
     return {
       searchVersion: codec.searchVersion,
       draft: ({ searchVersion = firstSearchVersion, ...layout }) =>
-        codec.draft({ ...layout, searchVersion, blockBytes: layout.blockBytes && blockBytes }),
+        this.#watched(codec.draft({ ...layout, searchVersion, blockBytes: layout.blockBytes && blockBytes }), clock),
       table: (...args) => codec.table(...args),
       producerSpans: (...args) => codec.producerSpans(...args),
       payloads: (...args) => codec.payloads(...args),
+    };
+  }
+
+  #watched(draft: SegmentDraft, clock: Clock): SegmentDraft {
+    const headers: TailBatch['header'][] = [];
+    return {
+      add: (batches) => {
+        for (const { header } of batches) headers.push(header);
+        draft.add(batches);
+      },
+      finish: (id, signal) => {
+        const build = { id, fromSeq: headers[0]?.firstSeq ?? 0, lastLsn: headers.at(-1)?.lsn ?? 0 };
+        const buildMs = this.#cluster.segments?.builds(this.#machine.id, build) ?? 0;
+        const built = draft.finish(id, signal);
+        return buildMs === 0 ? built : built.finally(() => sleep(clock, buildMs));
+      },
     };
   }
 
@@ -291,9 +308,10 @@ export class MemberProgram implements ServerProgram {
 function sealingSettings(plan: SealingPlan | undefined): Pick<Configuration, 'sealing' | 'query'> {
   const { sealing, query } = defaults;
   if (plan === undefined) return { sealing: { ...sealing, enabled: false }, query };
-  const { segmentBytes, segmentBatches, tailBatches, intervalMs, scrubIntervalMs } = plan;
+  const { segmentBytes, segmentBatches, tailBatches, intervalMs, scrubIntervalMs, mergeIntervalMs } = plan;
+  const merging = mergeIntervalMs === undefined ? { merge: false } : { mergeIntervalMs };
   return {
-    sealing: { ...sealing, merge: false, segmentBytes, segmentBatches, tailBatches, intervalMs, scrubIntervalMs },
+    sealing: { ...sealing, ...merging, segmentBytes, segmentBatches, tailBatches, intervalMs, scrubIntervalMs },
     query: { ...query, threads: plan.builds },
   };
 }

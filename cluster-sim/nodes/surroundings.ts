@@ -33,10 +33,19 @@ import type { SharedObjects } from './shared-objects.js';
 /** The server's partitions, as one process runs them. */
 export type Manager = PartitionManager<StreamsResult, ObservedMachine>;
 
+/** The file of a segment that a node builds, with its first seq and the LSN of its last batch. */
+export interface Build {
+  readonly id: number;
+  readonly fromSeq: number;
+  readonly lastLsn: number;
+}
+
 /** Sees what nodes do to the files and objects of segments. */
 interface SegmentWatcher {
   /** It may answer a fault of the operation. */
   diskOperation(node: Machine, operation: DiskOperation): DiskFault | undefined;
+  /** Returns the time that the build takes. */
+  builds(nodeId: number, build: Build): number;
   request(nodeId: number, kind: string, name: string): void;
 }
 

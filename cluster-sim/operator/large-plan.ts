@@ -42,6 +42,7 @@ export function largePlan(calm: Plan): Plan {
       tailBatches: 100,
       intervalMs: 2000,
       scrubIntervalMs: 600_000,
+      mergeIntervalMs: 10_000,
       builds: 1,
       blockBytes: undefined,
       struckSteps: [],

@@ -8,7 +8,7 @@ import { StreamsStateMachine } from '../../src/core/streams/index.js';
 import { isLogboomError } from '../../src/lib/base/errors.js';
 import type { KnownSegment } from '../checkers/history-book.js';
 import { replicaOn } from '../checkers/segment-checker.js';
-import type { ObservedMachine } from '../clients/observed-machine.js';
+import { tinySegmentTable, type ObservedMachine } from '../clients/observed-machine.js';
 import { drawActions } from '../faults/draw-actions.js';
 import { Nemesis } from '../faults/nemesis.js';
 import type { StoredObject } from '../memory-object-store.js';
@@ -145,7 +145,7 @@ export class LaterCluster extends Cluster {
   }
 
   override createMachine(): ObservedMachine {
-    return new StreamsStateMachine() as ObservedMachine;
+    return new StreamsStateMachine(tinySegmentTable) as ObservedMachine;
   }
 
   override checkSent(): void {}

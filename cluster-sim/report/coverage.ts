@@ -320,6 +320,21 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'segments rewritten',
     'snapshots installed',
   ],
+  merging: [
+    ...['retention in a part', 'an erasure in a part', 'the giving up of a part', 'a snapshot', 'an election'].map(
+      (event) => `merges that met ${event}`,
+    ),
+    "crashes at a segment's merge",
+    'merges of merged segments',
+    'merges of parts from the repository',
+    'merges refused',
+    'merges under faults',
+    'objects of segments collected',
+    'runs ended with all erasures done',
+    'runs ended with sealing at rest',
+    'sealed streams read back',
+    'snapshots installed',
+  ],
   operator: [
     'old disks put back',
     'clones that ran beside their original',

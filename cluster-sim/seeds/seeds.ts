@@ -12,6 +12,8 @@ export interface StoredSeed {
   readonly seals?: true;
   /** It was found with files of an outdated index, which the leaders reindex. */
   readonly reindexes?: true;
+  /** It was found while segments were merged. */
+  readonly merges?: true;
   readonly found: string;
 }
 
