@@ -4,9 +4,9 @@
  */
 import { shardName } from '../../src/lib/base/shards.js';
 import { methods, type Method, type RequestOf, type ResponseOf } from '../../src/lib/proto/methods.js';
-import { DeliveryBook } from '../checkers/delivery-book.js';
-import { GroupCheckpointBook, type Reset } from '../checkers/group-checkpoint-book.js';
-import { LeaseBook } from '../checkers/lease-book.js';
+import { DeliveryBook } from './delivery-book.js';
+import { GroupCheckpointBook, type Reset } from './group-checkpoint-book.js';
+import { LeaseBook } from './lease-book.js';
 import type { StreamBooks } from '../checkers/stream-books.js';
 import type { CallWatcher } from '../network/grpc.js';
 import type { Cluster } from '../nodes/cluster.js';

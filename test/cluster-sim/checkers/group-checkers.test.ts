@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { DeliveryBook } from '../../../cluster-sim/checkers/delivery-book.js';
-import { GroupCheckpointBook, type Reset } from '../../../cluster-sim/checkers/group-checkpoint-book.js';
-import { LeaseBook } from '../../../cluster-sim/checkers/lease-book.js';
+import { DeliveryBook } from '../../../cluster-sim/groups/delivery-book.js';
+import { GroupCheckpointBook, type Reset } from '../../../cluster-sim/groups/group-checkpoint-book.js';
+import { LeaseBook } from '../../../cluster-sim/groups/lease-book.js';
 import { Verdict } from '../../../cluster-sim/checkers/verdict.js';
 
 function watched<Book>(make: (verdict: Verdict) => Book) {

@@ -1,6 +1,6 @@
 /** Checks that the members of a consumer group together get every record of one shard, and that each gets them in order. */
 import type { Reset } from './group-checkpoint-book.js';
-import type { Verdict } from './verdict.js';
+import type { Verdict } from '../checkers/verdict.js';
 
 export class DeliveryBook {
   readonly #verdict: Verdict;

@@ -1,5 +1,5 @@
 /** Checks that the checkpoint of one shard of a consumer group goes back only where a reset explains it. */
-import type { Verdict } from './verdict.js';
+import type { Verdict } from '../checkers/verdict.js';
 
 /** The checkpoint was at least `nextSeq` at some moment from `sinceMs` on. */
 export interface CheckpointFloor {

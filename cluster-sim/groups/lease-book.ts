@@ -1,5 +1,5 @@
 /** Checks who owns one shard of a consumer group, by what its members were told and which of their commits were accepted. */
-import type { Verdict } from './verdict.js';
+import type { Verdict } from '../checkers/verdict.js';
 
 export class LeaseBook {
   readonly #verdict: Verdict;
