@@ -164,8 +164,7 @@ export class HistoryBook {
       history.allStreams.set(id, created);
     }
     if (command.type === 'abort-segments') return this.#aborted(history, command.ids);
-    const streamId =
-      'segment' in command ? command.segment.streamId : 'streamId' in command && command.streamId;
+    const streamId = 'segment' in command ? command.segment.streamId : 'streamId' in command && command.streamId;
     const stream = history.streams.get(Number(streamId));
     if (command.type === 'seal-segment' && result.type === 'refused') this.#parts.count('seals refused');
     if (stream === undefined) return;

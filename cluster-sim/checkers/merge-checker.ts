@@ -33,7 +33,9 @@ export class MergeChecker {
     for (const [partitionId, history] of this.#history.partitions) {
       const live = history.begun.has(id) ? history.segmentsAt(id) : [];
       const streamId = live.find(({ last }) => last.lsn === lastLsn)?.streamId;
-      const parts = live.filter((each) => each.streamId === streamId && each.fromSeq >= fromSeq && each.last.lsn <= lastLsn);
+      const parts = live.filter(
+        (each) => each.streamId === streamId && each.fromSeq >= fromSeq && each.last.lsn <= lastLsn,
+      );
       if (parts.length < 2) continue;
       const merge = { partitionId, id, parts };
       this.#open.set(merge, new Set());
@@ -55,11 +57,16 @@ export class MergeChecker {
 
   follow(command: StreamsCommand, { partitionId, result }: Step): void {
     const meets = (event: string, touches: (part: KnownSegment) => boolean): void =>
-      this.meets(event, partitionId, (part) => 'streamId' in command && part.streamId === command.streamId && touches(part));
+      this.meets(
+        event,
+        partitionId,
+        (part) => 'streamId' in command && part.streamId === command.streamId && touches(part),
+      );
     if (result.type === 'refused') {
       if (command.type === 'merge-segments') this.#cluster.count('merges refused');
     } else if (result.type === 'stream-deleted') meets('the deletion of their stream', () => true);
-    else if (command.type === 'set-first-seq') meets('retention in a part', ({ fromSeq }) => fromSeq < command.firstSeq);
+    else if (command.type === 'set-first-seq')
+      meets('retention in a part', ({ fromSeq }) => fromSeq < command.firstSeq);
     else if (command.type === 'erase-records') {
       const starts = command.ranges.filter((_, at) => at % 2 === 0);
       meets('an erasure in a part', ({ fromSeq, toSeq }) => starts.some((seq) => fromSeq <= seq && seq < toSeq));
@@ -81,7 +88,11 @@ export class MergeChecker {
       () => `${where}, which was made from {${partIds.join(' ')}}, in the place of {${ids.join(' ')}}`,
     );
     const [found, expected] = [factsOf([segment]), factsOf(parts)];
-    verdict.require(found === expected, 'merges-stand-for-their-parts', () => `${where} with ${found}, and its parts have ${expected}`);
+    verdict.require(
+      found === expected,
+      'merges-stand-for-their-parts',
+      () => `${where} with ${found}, and its parts have ${expected}`,
+    );
     verdict.require(
       stream.batches.some(({ isErased }) => isErased) || parts.every((part) => coversEventTimes(segment, part)),
       'merges-stand-for-their-parts',
@@ -122,12 +133,17 @@ function factsOf(segments: readonly KnownSegment[]): string {
 export function unmergedIn(stream: KnownStream, segmentBytes: number): KnownSegment | undefined {
   const { retention, limits, batches, segments } = stream;
   if (retention?.retentionAgeMs !== 0 || retention.retentionBytes > 0 || stream.firstSeq > 0) return undefined;
-  if (limits.some((each) => each.localAgeMs + each.localBytes > 0) || batches.some(({ isErased }) => isErased)) return undefined;
+  if (limits.some((each) => each.localAgeMs + each.localBytes > 0) || batches.some(({ isErased }) => isErased))
+    return undefined;
   const isSmall = (segment: KnownSegment): boolean => {
     const { fromSeq, toSeq, batchCount, bytesBefore, bytesThrough, search, fileBytes } = segment;
     const own = batches.filter(({ firstSeq }) => fromSeq <= firstSeq && firstSeq < toSeq);
     const bytes = own.reduce((sum, { textBytes = 0 }) => sum + textBytes, bytesThrough - bytesBefore);
-    const size = Math.max(bytes + weights.record * (toSeq - fromSeq), weights.batch * batchCount, search ? 0 : fileBytes);
+    const size = Math.max(
+      bytes + weights.record * (toSeq - fromSeq),
+      weights.batch * batchCount,
+      search ? 0 : fileBytes,
+    );
     return size <= segmentBytes / 2;
   };
   return segments.find((_, at) => {

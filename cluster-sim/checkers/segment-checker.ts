@@ -200,7 +200,9 @@ export class SegmentChecker {
         'sealing-changes-no-answer',
         () => `node ${node.id}, partition ${partitionId}: stream ${id} has ${found}, not ${expected}`,
       );
-      const [sealed, listed] = [known.segments, [...machine.segments.of(id)]].map((all) => all.map((each) => each.id).join(' '));
+      const [sealed, listed] = [known.segments, [...machine.segments.of(id)]].map((all) =>
+        all.map((each) => each.id).join(' '),
+      );
       this.#cluster.verdict.require(
         listed === sealed,
         'merges-stand-for-their-parts',

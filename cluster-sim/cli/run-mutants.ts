@@ -127,7 +127,8 @@ const provenBy: Readonly<Record<string, string>> = {
 };
 
 /** The mistakes of an operator come after this time, and are as many however long it is. `merging` is made for short runs. */
-const durationOf = (profile: Profile): number => (profile === 'operator' ? 10_000 : profile === 'merging' ? 20_000 : 120_000);
+const durationOf = (profile: Profile): number =>
+  profile === 'operator' ? 10_000 : profile === 'merging' ? 20_000 : 120_000;
 
 export function listMutants(print: (line: string) => void): void {
   for (const [name, what] of Object.entries(mutantDescriptions)) print(`${name.padEnd(44)} ${what}`);

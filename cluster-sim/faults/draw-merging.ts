@@ -12,7 +12,14 @@ const kibibyte = 1024;
 export function withMerging({ erasure, ...plan }: Plan): Plan {
   const random = new RandomStream(plan.seed, 'merging plan');
   const erases = plan.seed % 2 === 0;
-  const clients = { appendsPerSecond: erases ? 3 : 12, recordsMax: 2, recordBytesMax: 40, walkers: 1, loss: 0, lullEveryMs: 0 };
+  const clients = {
+    appendsPerSecond: erases ? 3 : 12,
+    recordsMax: 2,
+    recordBytesMax: 40,
+    walkers: 1,
+    loss: 0,
+    lullEveryMs: 0,
+  };
   return {
     ...plan,
     ...(erases && erasure && { erasure: { ...erasure, appendEveryMs: 500, eraseEveryMs: 12_000 } }),

@@ -89,7 +89,9 @@ export class SealingEnding {
   #missing(): string | undefined {
     for (const member of this.#parts.members()) {
       const replica = replicaOn(member.node, member.partitionId);
-      const missing = replica ? (this.#inLog(replica) ?? this.#unmerged(replica) ?? this.#onDisk(member.node, replica)) : 'a replica';
+      const missing = replica
+        ? (this.#inLog(replica) ?? this.#unmerged(replica) ?? this.#onDisk(member.node, replica))
+        : 'a replica';
       if (missing !== undefined) return `node ${member.node.id}, partition ${member.partitionId}: ${missing}`;
     }
     return this.#orphan();

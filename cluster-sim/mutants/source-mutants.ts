@@ -146,7 +146,11 @@ export const sourceMutants = {
   'replicas-move-at-once': {
     description: 'a second replica of a partition is moved before the first one has arrived',
     patches: [
-      replace('src/core/metadata/commands/set-placement.ts', 'progressRefusal(partition, edit, context);', 'undefined;'),
+      replace(
+        'src/core/metadata/commands/set-placement.ts',
+        'progressRefusal(partition, edit, context);',
+        'undefined;',
+      ),
     ],
   },
   'joint-election-by-new-voters': {
