@@ -86,6 +86,16 @@ class Paged extends History {
     expectResult(this.log.run({ type: 'seal-segment', segment }), 'segment-sealed');
   }
 
+  merge(name: string, at: number, count: number): void {
+    const parts = this.segmentsOf(name).slice(at, at + count);
+    if (parts.some(({ isLost }) => isLost)) return;
+    const { streamId, fromSeq, bytesBefore } = parts[0]!;
+    const { id } = expectResult(this.log.run({ type: 'begin-segment', streamId }), 'segment-begun');
+    const segment = { ...parts.at(-1)!, ...fileFacts(id), fromSeq, bytesBefore, generation: 1 };
+    const partIds = parts.map((part) => part.id);
+    expectResult(this.log.run({ type: 'merge-segments', segment, partIds }), 'segment-sealed');
+  }
+
   async snapshot(options: Partial<WriteSnapshotParts> = {}): Promise<void> {
     this.log.run({ type: 'abort-segments', ids: [] });
     await this.stored.apply(this.log.log);
@@ -168,7 +178,8 @@ test.each(Array.from({ length: rounds(1, 30) }, (_, at) => at + 1))(
         const at = pick(Math.max(1, segments.length));
         if (segments.length === 0 || kind > 7) await paged.add(name, 1 + pick(9));
         else if (kind > 5) paged.retireThrough(name, at);
-        else if (kind > 2) paged.rewrite(name, at);
+        else if (kind > 3) paged.merge(name, at, 2 + pick(12));
+        else if (kind === 3) paged.rewrite(name, at);
         else if (kind === 2) log.run({ type: 'lose-segment', streamId, id: segments[at]!.id });
         else if (kind === 1) paged.limit(name, log.view(name).config.localBytes ? 0 : 1);
         else {
