@@ -29,7 +29,7 @@ export interface Search {
 const quote = (text: string): string => JSON.stringify(text);
 const literal = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 
-/** Writes a search for exactly this text. A phrase has no escapes, but curly quotes may hold straight ones. */
+/** Writes a search for exactly this text. Curly quotes hold straight ones without escapes. */
 export const phraseOf = (text: string): string =>
   text.includes('"')
     ? text
