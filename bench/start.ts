@@ -69,7 +69,7 @@ const compareCommand = (name: string, args: readonly string[], expected: RegExp)
 
 console.log(`Node ${process.version}, medians of ${rounds} rounds`);
 await compare('--version, to node -e 0', command(today, ['--version'], /^\d/), () => timeProcess(['-e', '0'], /^$/));
-await compareCommand('--help', ['--help'], /Commands:/);
+await compareCommand('--help', ['--help'], /^Commands.*:$/m);
 const node = await startNodeProcess({ parentDirectory: tmpdir() });
 try {
   await storeAndFind(node.address);

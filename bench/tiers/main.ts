@@ -57,7 +57,8 @@ process.once('exit', () => rmSync(directory, { recursive: true, force: true, max
 process.once('SIGINT', () => process.exit(130));
 const { origin, pieces } = readPieces();
 say(`the lines are from ${origin}`);
-const flags = values['server-flag'];
+// With merging, the local limit would have the tail sealed and uploaded while the bucket's requests are counted.
+const flags = ['--sealing-merge=false', ...values['server-flag']];
 const side: Side = { name: 'checkout', root: today.root, seals: true, flags, nodeFlags: [], figures: [] };
 const start = (name: string): Promise<Node> => startNode(side, bucket.urlOf(name), [], path.join(directory, name));
 

@@ -26,7 +26,7 @@ const leading: readonly DeadlyStep[] = [
   ),
   step('a segment is uploaded', 'core/snapshot/write/writer.js', 'this.#fresh.segments.add(segment.name);'),
   step('a chunk or the manifest is stored', 'core/snapshot/write/writer.js', 'this.#uploadedBytes += bytes.length;'),
-  step('the manifest is stored', 'core/partition/archive/archiver.js', 'name = written.name;'),
+  step('the manifest is stored', 'core/partition/archive/archiver.js', 'metrics.uploaded(written.uploadedBytes,'),
   step(
     'a quorum has agreed',
     'core/partition/archive/archiver.js',
