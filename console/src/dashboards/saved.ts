@@ -1,11 +1,11 @@
 /** The requests for dashboards and saved searches. dashboards.proto explains the fields. */
 import { compile } from '../explore/compile.js';
-import { levelField } from '../explore/hits.js';
-import { filterText, logQueryOf } from '../explore/logql.js';
+import { logQueryOf } from '../explore/logql.js';
 import type { TimeRange } from '../explore/time-range.js';
 import { viewOf, type View } from '../explore/view.js';
 import { api, asApiError, backOff } from '../lib/api.js';
 import { hrefOf, searchParamsOf } from '../lib/router.js';
+import { linkedFilter, savedFilter } from './filters.js';
 
 export interface Panel {
   readonly title: string;
@@ -65,13 +65,13 @@ export async function panelOf(view: View, title: string, show: string, signal: A
   // The panel's topic decides who sees its query. A metric query may have further selectors, without a topic.
   const [named = ''] = compiled.mode === 'metric' ? [] : selectedTopics(logQueryOf(compiled, filters));
   const topic = view.topic || named;
-  const where = filters.map(filterText);
+  const where = filters.map(savedFilter);
   return { title, show, width: 0, topic, query: text, where, columns, graph, oldest_first: isOldestFirst };
 }
 
 export function viewOfPanel(panel: Panel, { from, to }: TimeRange): View {
   const { topic, query: q, columns: column, graph, show: tab } = panel;
-  const where = panel.where.map((filter) => filter.replace(/^level(?=!?=)/, levelField));
+  const where = panel.where.map(linkedFilter);
   const view = viewOf(searchParamsOf({ topic, q, where, column, graph, tab, from, to }));
   return { ...view, isOldestFirst: panel.oldest_first };
 }
