@@ -306,7 +306,11 @@ export class SnapshotWriter {
 
   /** Resolves when the last upload has begun. An upload may still mark its element of the returned array as missing. */
   async #writeSegments(): Promise<ManifestSegment[]> {
-    if (this.#sealed.length === 0) return [];
+    if (this.#sealed.length === 0) {
+      // After a restore or a move of the repository, these are the names of all segments.
+      this.#fresh.segments.clear();
+      return [];
+    }
     const { facts, loadSegment, remoteLsn = 0 } = this.#parts;
     const { signal } = this.#abort;
     const find = await this.#findObjects();
