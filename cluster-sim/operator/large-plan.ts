@@ -18,6 +18,8 @@ export function largePlan(calm: Plan): Plan {
   const random = new RandomStream(seed, 'large plan');
   const ids = Array.from({ length: nodes }, (_, index) => index + 1);
   const founders = seed % 2 === 1 ? nodes : 7;
+  // No move may worsen a partition's spread over zones, so with zones a node that joins may stay without streams.
+  const zones = founders === nodes ? ids.map((id) => `zone-${id % 4}`) : [];
   const actions: Action[] = [
     ...ids.slice(founders).map((node): Action => ({ atMs: 0.4 * durationMs, kind: 'node-joins', node })),
     { atMs: 0.5 * durationMs, kind: 'wipe', node: random.integer(1, founders), downMs: 1000 },
@@ -30,7 +32,7 @@ export function largePlan(calm: Plan): Plan {
     nodes,
     partitions,
     initialVoters: ids.slice(0, founders),
-    membership: { replicationFactor: 3, applicationStreams: 0, zones: ids.map((id) => `zone-${id % 4}`) },
+    membership: { replicationFactor: 3, applicationStreams: 0, zones },
     segmentBytes: 256 * 1024,
     streams: ids
       .slice(0, partitions)

@@ -118,7 +118,7 @@ describe('nodes', () => {
 
   test('are up to 64 from feature level 4, and one of those can still be replaced', () => {
     const nodes = Array.from({ length: 65 }, (_, at) => describeNode(at + 1, { featureLevel: 4 }));
-    const formation = (count: number, featureLevel: number): MetadataCommand => {
+    const formation = (count: number, featureLevel: number): InitializeClusterCommand => {
       const command = initialize(nodes.slice(0, count));
       const replicas = command.nodes.map(({ id }) => ({ replicaId: id, nodeId: id }));
       return { ...command, featureLevel, partitions: command.partitions.with(0, { id: 0, replicas }) };
