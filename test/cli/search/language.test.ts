@@ -46,6 +46,7 @@ test.each([
   ['msg:failed', 'msg:failed', 'msg:*failed*'],
   ['rv:140.0', 'rv:140.0', '"rv:140.0"'],
   ['timeo*', 'timeo*', 'timeo'],
+  ['timeout -msg:*failed*', '-msg:*failed*', ''],
   ['{topic="demo_web", host="x"} |= "GET"', 'host="x"', ''],
   ['| json | status="7" |= "a"', 'status="7"', ''],
 ])('%s is empty because of %s', async (search, term, suggestion) => {
@@ -64,6 +65,14 @@ test('the time range is blamed only if another one helps', async () => {
     errorTerminal: true,
   });
   expect([code, errors]).toEqual([1, expect.stringContaining('The last match before it')]);
+});
+
+test.each([
+  ['07|Step|tick action:wake', '"07|Step|tick action:wake"'],
+  ['lock "main" held:false shared:true', '"lock \\"main\\" held:false shared:true"'],
+])('the pasted line %s is suggested in quotes', async (line, suggestion) => {
+  await fetch(`${served.node.addresses.api}/v1/topics/pasted/records`, { method: 'POST', body: line });
+  expect(await served.client.search.whyEmpty(line)).toMatchObject({ suggestion });
 });
 
 test('other causes', async () => {

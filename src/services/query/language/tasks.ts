@@ -84,20 +84,27 @@ export const adviceTask: Task<
   name: 'search-advice',
   run({ search, step, sample }) {
     if (compileText(search).mode !== 'search') return { remark: '', guesses: [] };
-    const { start, end, field } = parseSearch(search)[step] as Term;
+    const parsed = parseSearch(search);
+    const { start, end, field } = parsed[step] as Term;
     const written = search.slice(start, end);
     const { remark, terms } =
-      field === undefined
-        ? { remark: '', terms: [written.replaceAll('*', ' ').trim()] }
-        : adviceOnField(field, written, sample);
+      field === undefined ? { remark: '', terms: withoutWildcards(written) } : adviceOnField(field, written, sample);
     const searches = [
+      // Several terms that occur just as they are written were pasted from a line.
+      ...(parsed.length > 1 ? [quoted(search)] : []),
       inOurSyntax(search),
       ...terms.map((term) => search.slice(0, start) + term + search.slice(end)),
-      `"${search.trim()}"`,
+      quoted(search),
     ];
     return { remark, guesses: [...new Set(searches)].filter((each) => each !== search).flatMap(guessOf) };
   },
 };
+
+const quoted = (text: string): string => `"${text.trim().replaceAll('"', '\\"')}"`;
+
+/** A negation gets no such guess, because it would cover only the first of the words. */
+const withoutWildcards = (term: string): string[] =>
+  /^(?:-|NOT\b)/.test(term) ? [] : [term.replaceAll('*', ' ').trim()];
 
 /** Rewrites the habits that people bring from other tools. */
 const inOurSyntax = (search: string): string =>
@@ -133,7 +140,7 @@ function adviceOnField(
     .flatMap((hit) => [...hit.labels, ...hit.attributes, ...hit.parsed]);
   const wanted = nameOf(field);
   const values = [...new Set(fields.filter(({ key }) => key === wanted).map((each) => each.value))];
-  const asText = `"${written}"`;
+  const asText = quoted(written);
   if (values.length === 0) {
     const names = [...new Set(fields.map(({ key }) => key))].filter((key) => key.length <= 100);
     const near = names.find((key) => key.startsWith(`${wanted}_`)) ?? nearestName(name, names);
