@@ -6,6 +6,7 @@ import type { Manifest } from '../../src/core/snapshot/index.js';
 import { NamedChunks } from '../../src/core/snapshot/gc/named-chunks.js';
 import { nodeClock } from '../../src/lib/platform/node-clock.js';
 import { runHere } from '../cli/command-runner.js';
+import { isSoak } from '../support/rounds.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { startTestNode } from '../support/test-node.js';
 
@@ -107,6 +108,7 @@ test("a day after a tail has expired, a snapshot drops it from the chunk that an
   expect(await newest()).toEqual({ batches: [4], displacesOlder: false });
 
   skippedMs = 86_400_000;
-  await client.cluster.createSnapshot(1);
-  expect(await newest()).toEqual({ batches: [3], displacesOlder: true });
+  // An idle partition takes this snapshot by itself, but looks at its schedule only twice a minute.
+  if (!isSoak) await client.cluster.createSnapshot(1);
+  await expect.poll(newest).toEqual({ batches: [3], displacesOlder: true });
 });

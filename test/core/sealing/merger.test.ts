@@ -4,8 +4,10 @@ import { Candidates } from '../../../src/core/sealing/merge/candidates.js';
 import type { SealingOptions } from '../../../src/core/sealing/types.js';
 import {
   encodeSegmentValue,
+  firstSeqCommand,
   historyReader,
   readBatches,
+  retentionCommand,
   type StreamsCommand,
 } from '../../../src/core/streams/index.js';
 import { decodeValues } from '../streams/support/records.js';
@@ -222,4 +224,43 @@ test('sealing.tailBatches bounds a partition of many short tails', async () => {
   await upgrade();
   await node.partition.release();
   expect(node.partition.store.records.size).toBe(48);
+});
+
+test('merging goes on around a damaged file that has no other copy', async () => {
+  const { node, upgrade, read, counts } = await start(11);
+  await node.disk.removeFile(node.segments.files.pathOf(node.sealed[2]!));
+  await expect(read()).rejects.toThrow();
+  await upgrade();
+  expect(counts()).toEqual([2, 1, 8]);
+});
+
+test('archived history is not rewritten far ahead of the snapshots', async () => {
+  const { node, upgrade, evict, counts } = await start(121, { segmentBytes: 1024 });
+  await node.archive();
+  await upgrade();
+  await node.tick(10);
+  const waiting = counts().length;
+  expect(waiting).toBeGreaterThan(31);
+  await evict();
+  expect(counts().length).toBeLessThan(waiting);
+});
+
+test.each(['retentionAgeMs', 'retentionBytes'])('%s moves through a merged segment with few reads', async (limit) => {
+  const { node, upgrade, run } = await start(80);
+  await upgrade();
+  const { partition, segments } = node;
+  const reader = historyReader({ machine: partition.machine, reader: partition.store, segments });
+  const [tables, known] = [vi.spyOn(segments.reads, 'table'), new Map()];
+  let readingRounds = 0;
+  for (let left = 78; left > 0; left -= 1) {
+    run({ type: 'update-stream', [limit]: limit === 'retentionAgeMs' ? 1000 * left : partition.view('app').storedBytes - 1 });
+    const stream = partition.view('app');
+    const expected = await firstSeqCommand(reader, stream, stream.firstSeq + 1);
+    tables.mockClear();
+    const command = await retentionCommand(reader, stream, partition.timeMs, known);
+    expect(command).toEqual(stream.firstSeq === 0 ? { ...expected, bytesBefore: undefined } : expected);
+    readingRounds += Math.min(1, tables.mock.calls.length);
+    run(expected);
+  }
+  expect(readingRounds).toBe(3);
 });

@@ -10,7 +10,7 @@ export const tinySegmentFlags = ['--sealing-tail-batches=0', '--sealing-segment-
 
 /** Only that run merges segments. In the others, their number must not depend on how long a test takes. */
 export const sealedRunFlags: readonly string[] = isSealedRun
-  ? [...tinySegmentFlags, '--sealing-merge-interval-ms=10']
+  ? [...tinySegmentFlags.with(1, '--sealing-segment-batches=2'), '--sealing-merge-interval-ms=10']
   : ['--sealing-merge-interval-ms=24h'];
 
 /** The repository is beside the data directory so that a restarted node finds it again. */

@@ -9,6 +9,7 @@ import { Candidates } from '../../../src/core/sealing/merge/candidates.js';
 import { Sealer } from '../../../src/core/sealing/sealer.js';
 import { Sealing } from '../../../src/core/sealing/sealing.js';
 import { Tiers, type FileFacts } from '../../../src/core/sealing/tiers.js';
+import type { SealedSegment } from '../../../src/core/streams/index.js';
 import { isSystemStream, isUnlisted } from '../../../src/lib/base/shards.js';
 import type { OwnStreamsReplica } from '../../../src/server/cluster/common/replicas.js';
 import { patienceMs } from '../patience.js';
@@ -40,7 +41,9 @@ export class SealingControl {
     });
     this.#wrap(RetentionSchedule.prototype, 'add', (add, task) => (this.#retentions.add(task), add(task)));
     const counted = (path: string): string => {
-      if (this.#released.has(path) && !this.#isInMerge.getStore()) this.fileReads += 1;
+      // A merge's own reads do not count, and its new file takes the place of released ones.
+      if (this.#isInMerge.getStore()) this.#released.add(path);
+      else if (this.#released.has(path)) this.fileReads += 1;
       return path;
     };
     this.#wrap(SegmentFiles.prototype, 'pathOf', (pathOf, segment) => counted(pathOf(segment)));
@@ -54,15 +57,17 @@ export class SealingControl {
   }
 
   /**
-   * Has segments merged when a seal is over, and so while they are read. Few tests have enough of them for the rule, so a stream's
-   * newest segment completes the run before it. A record is merged three times at most.
+   * Has segments merged when a seal is over, and so while they are read. Few tests have enough of them for the rule, so a
+   * segment that must stay is put behind them, which completes their run. A record is merged three times at most.
    */
   mergeEagerly(): void {
     this.#wrap(Sealer.prototype, 'merge', (merge) =>
       this.#waiting > 0 ? Promise.resolve() : this.#isInMerge.run(true, merge),
     );
     this.#wrap(Candidates.prototype, 'of', async (of, stream, segments, signal) => {
-      const stays = (at: number): boolean => (at > 1 && at === segments.length - 1) || segments[at]!.generation > 2;
+      const { length } = segments;
+      (segments as SealedSegment[]).push(segments.at(-1)!);
+      const stays = (at: number): boolean => at === length || segments[at]!.generation > 2;
       return (await of(stream, segments, signal)).map((one, at) => (stays(at) ? { ...one, size: Infinity } : one));
     });
     this.#restores.push(() => this.#isInMerge.disable());
