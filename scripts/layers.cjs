@@ -276,6 +276,7 @@ const rooms = {
   metadata: ['common', 'commands', 'placement'],
   'state-store': ['common', 'leveldb', 'records', 'flush'],
   snapshot: ['common', 'format', 'read', 'write', 'restore', 'gc'],
+  sealing: ['merge'],
   transport: ['common', 'http2'],
   proto: ['generated'],
   client: ['common', 'wire', 'routing', 'read', 'search', 'sql', 'admin', 'append', 'consume'],

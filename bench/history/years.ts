@@ -5,19 +5,19 @@ import { runQuietPartition, threeYearsMs, type QuietLoad, type QuietOutcome } fr
 
 const usage = `usage: npm run bench:years -- [FLAGS]
   --parts LIST       some of shard,topics (both)
-  --line-bytes LIST  the text in each batch of the shard (100,200,1000)
-  --scale N          one batch of the shard stands for N, and the settings are divided by N (160)
+  --line-bytes LIST  the text in each batch of the shard (200,1000)
+  --scale N          one batch of the shard stands for N, and the settings are divided by N (320)
   --topics N         the topics, in 8 partitions (5000)
-  --batches N        the batches of each of them (36)`;
+  --batches N        the batches of each of them (24)`;
 
 const text = (value: string) => ({ type: 'string', default: value }) as const;
 const { values } = parseArgs({
   options: {
     parts: text('shard,topics'),
-    'line-bytes': text('100,200,1000'),
-    scale: text('160'),
+    'line-bytes': text('200,1000'),
+    scale: text('320'),
     topics: text('5000'),
-    batches: text('36'),
+    batches: text('24'),
     help: { type: 'boolean' },
   },
 });

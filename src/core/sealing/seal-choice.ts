@@ -30,11 +30,6 @@ export interface DueTail extends SizedTail {
 /** The highest compression ratio that is assumed when deciding whether a tail could fill a segment. */
 export const compressionMax = 32;
 /**
- * A segment spans at most this fraction of the retention age, and a merged one also of the other limits. A file goes only with
- * its last record, so this bounds how long the first record outlives a limit.
- */
-export const limitShareMax = 1 / 4;
-/**
  * Where nothing merges segments, a forced one needs `batchesMin` batches, and `batchesPerSegment` for each segment that its stream
  * has already. A slow stream's segments and its tail then both grow with the square root of its appends.
  */

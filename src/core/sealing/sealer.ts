@@ -11,7 +11,8 @@ import { topicOfStream } from '../../lib/base/shards.js';
 import { isMarkedForErasure, isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
 import { Backlog } from './backlog.js';
 import { loadSegmentRange, type LoadedRange, type RangeDescriptor } from './segment-loader.js';
-import { Merger } from './merge/merger.js';
+import { limitShareMax } from './merge/merge-choice.js';
+import { Merger } from './merger.js';
 import { OverdueTails } from './overdue-tails.js';
 import { Reindexer } from './reindexer.js';
 import { Rewriter } from './rewriter.js';
@@ -19,7 +20,6 @@ import {
   dueTails,
   isMerging,
   isShortLived,
-  limitShareMax,
   recordsIn,
   segmentsIn,
   tailOf,

@@ -11,7 +11,7 @@
  * So every replica can at all times read every retained record from its own disk, unless the user lets old segments
  * leave it for the repository (tiers.ts). Deleting the local file of such a segment is called eviction.
  *
- * Small segments are merged later, by the same steps (merge/merger.ts).
+ * Small segments are merged later, by the same steps (merger.ts).
  *
  * Every task retries after an operating error. An `InvariantViolation` is never retried: it stops the replica.
  */

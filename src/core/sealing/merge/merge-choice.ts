@@ -9,7 +9,6 @@
  */
 import { weightOf } from '../../../lib/base/ports/segment-codec.js';
 import type { StreamView } from '../../streams/index.js';
-import { limitShareMax } from '../seal-choice.js';
 
 export interface MergeCandidate {
   /** See `sizeOf`. It is Infinity for a segment that must stay as it is. */
@@ -36,6 +35,11 @@ export interface MergeChoice {
 
 /** One choice looks at so many segments at most, which also bounds the files that a merge reads. */
 export const candidatesMax = 256;
+/**
+ * A segment spans at most this fraction of the retention age, and a merged one also of the other limits. A file goes only with
+ * its last record, so this bounds how long the first record outlives a limit.
+ */
+export const limitShareMax = 1 / 4;
 const growthMin = 8;
 const batchWeight = weightOf({ uncompressedBytes: 0, recordCount: 0 });
 

@@ -2,21 +2,21 @@
  * Merges the small segments of each stream in the background, through the rewriter. Only the leader runs it. The descriptors say
  * what is left to do, so any leader continues the work. A process reads those of settled segments only once.
  */
-import { backoffMs } from '../../../lib/async/backoff.js';
-import { InvariantViolation } from '../../../lib/base/assert.js';
-import { isLogboomError } from '../../../lib/base/errors.js';
-import { LogRate } from '../../../lib/base/log-rate.js';
-import { sleep } from '../../../lib/base/ports/clock.js';
-import type { SealedSegment, StreamView } from '../../streams/index.js';
-import { HourlyBudget } from '../hourly-budget.js';
-import { inMemory, type OldFile } from '../old-batches.js';
-import type { Rewriter } from '../rewriter.js';
-import { isMerging } from '../seal-choice.js';
-import type { Tiers } from '../tiers.js';
-import type { ReplicaSealingParts } from '../types.js';
-import { UnarchivedFiles } from '../unarchived-files.js';
-import { Candidates } from './candidates.js';
-import { candidatesMax, chooseMerge, mergeLimitsOf } from './merge-choice.js';
+import { backoffMs } from '../../lib/async/backoff.js';
+import { InvariantViolation } from '../../lib/base/assert.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import { LogRate } from '../../lib/base/log-rate.js';
+import { sleep } from '../../lib/base/ports/clock.js';
+import type { SealedSegment, StreamView } from '../streams/index.js';
+import { HourlyBudget } from './merge/hourly-budget.js';
+import { inMemory, type OldFile } from './old-batches.js';
+import type { Rewriter } from './rewriter.js';
+import { isMerging } from './seal-choice.js';
+import type { Tiers } from './tiers.js';
+import type { ReplicaSealingParts } from './types.js';
+import { UnarchivedFiles } from './unarchived-files.js';
+import { Candidates } from './merge-candidates.js';
+import { candidatesMax, chooseMerge, mergeLimitsOf } from './merge/merge-choice.js';
 
 /** Segments beyond the local limits are merged only with each other, or old records would return to the disks and stay. */
 type Zone = 'cold' | 'local';
