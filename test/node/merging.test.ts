@@ -1,7 +1,8 @@
 /** What a node does about the tiny segments and the tails of quiet topics. */
 import { readdir, readFile } from 'node:fs/promises';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomClient } from '../../src/client/index.js';
+import { SnapshotSchedule } from '../../src/core/partition/archive/snapshot-schedule.js';
 import type { Manifest } from '../../src/core/snapshot/index.js';
 import { NamedChunks } from '../../src/core/snapshot/gc/named-chunks.js';
 import { nodeClock } from '../../src/lib/platform/node-clock.js';
@@ -107,7 +108,15 @@ test("a day after a tail has expired, a snapshot drops it from the chunk that an
   await client.cluster.createSnapshot(1);
   expect(await newest()).toEqual({ batches: [4], displacesOlder: false });
 
-  skippedMs = 86_400_000;
+  // Only the schedule sees the day pass, because the node would take it for an outage of the repository.
+  const { get } = Object.getOwnPropertyDescriptor(SnapshotSchedule.prototype, 'wantsOnlyLive')!;
+  const later = vi.spyOn(SnapshotSchedule.prototype, 'wantsOnlyLive', 'get').mockImplementation(function (this: SnapshotSchedule) {
+    skippedMs = 86_400_000;
+    const wants = get!.call(this) as boolean;
+    skippedMs = 0;
+    return wants;
+  });
+  onTestFinished(() => later.mockRestore());
   // An idle partition takes this snapshot by itself, but looks at its schedule only twice a minute.
   if (!isSoak) await client.cluster.createSnapshot(1);
   await expect.poll(newest).toEqual({ batches: [3], displacesOlder: true });
