@@ -109,10 +109,12 @@ test("a day after a tail has expired, a snapshot drops it from the chunk that an
   expect(await newest()).toEqual({ batches: [4], displacesOlder: false });
 
   // Only the schedule sees the day pass, because the node would take it for an outage of the repository.
-  const { get } = Object.getOwnPropertyDescriptor(SnapshotSchedule.prototype, 'wantsOnlyLive')!;
-  const later = vi.spyOn(SnapshotSchedule.prototype, 'wantsOnlyLive', 'get').mockImplementation(function (this: SnapshotSchedule) {
+  const original = Object.getOwnPropertyDescriptor(SnapshotSchedule.prototype, 'wantsOnlyLive')!;
+  const later = vi.spyOn(SnapshotSchedule.prototype, 'wantsOnlyLive', 'get').mockImplementation(function (
+    this: SnapshotSchedule,
+  ) {
     skippedMs = 86_400_000;
-    const wants = get!.call(this) as boolean;
+    const wants = original.get!.call(this) as boolean;
     skippedMs = 0;
     return wants;
   });

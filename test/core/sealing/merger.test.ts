@@ -253,7 +253,10 @@ test.each(['retentionAgeMs', 'retentionBytes'])('%s moves through a merged segme
   const [tables, known] = [vi.spyOn(segments.reads, 'table'), new Map()];
   let readingRounds = 0;
   for (let left = 78; left > 0; left -= 1) {
-    run({ type: 'update-stream', [limit]: limit === 'retentionAgeMs' ? 1000 * left : partition.view('app').storedBytes - 1 });
+    run({
+      type: 'update-stream',
+      [limit]: limit === 'retentionAgeMs' ? 1000 * left : partition.view('app').storedBytes - 1,
+    });
     const stream = partition.view('app');
     const expected = await firstSeqCommand(reader, stream, stream.firstSeq + 1);
     tables.mockClear();
