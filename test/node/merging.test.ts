@@ -3,11 +3,11 @@ import { readdir, readFile } from 'node:fs/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomClient } from '../../src/client/index.js';
 import { SnapshotSchedule } from '../../src/core/partition/archive/snapshot-schedule.js';
+import { RetentionTask } from '../../src/core/retention/retention-task.js';
 import type { Manifest } from '../../src/core/snapshot/index.js';
 import { NamedChunks } from '../../src/core/snapshot/gc/named-chunks.js';
 import { nodeClock } from '../../src/lib/platform/node-clock.js';
 import { runHere } from '../cli/command-runner.js';
-import { isSoak } from '../support/rounds.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { startTestNode } from '../support/test-node.js';
 
@@ -81,7 +81,7 @@ test('segments that only the repository has are merged, and the result leaves th
   expect(await node.found('read', 't')).toEqual(lines);
 });
 
-test("a day after a tail has expired, a snapshot drops it from the chunk that another topic's tail keeps", async () => {
+test("a day after a tail has expired, an idle partition drops it from the chunk that another topic's tail keeps", async () => {
   const repository = await temporaryDirectory();
   let skippedMs = 0;
   const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + skippedMs };
@@ -100,10 +100,14 @@ test("a day after a tail has expired, a snapshot drops it from the chunk that an
     const batches = manifest.chunks.filter(({ kind }) => kind === 'records').map(({ entries }) => entries);
     return { batches, displacesOlder: named.hasHistoryBeyond(`${manifest.lsn}`) };
   };
-  for (const name of ['kept', 'dead']) await client.streams.create(name);
+  // Shortening the retention later would append an audit record, with which the small chunk would be written anew.
+  const paused = vi.spyOn(RetentionTask.prototype, 'beginRound').mockReturnValue(0);
+  onTestFinished(() => paused.mockRestore());
+  await client.streams.create('kept');
+  await client.streams.create('dead', { retentionBytes: 1 });
   for (const name of ['kept', 'dead', 'kept', 'kept']) await client.append(name, ['line']);
   await expect.poll(() => client.cluster.createSnapshot(1)).toBeDefined();
-  await client.streams.update('dead', { retentionBytes: 1 });
+  paused.mockRestore();
   await expect.poll(async () => (await client.streams.get('dead')).firstSeq).toBe(1);
   await client.cluster.createSnapshot(1);
   expect(await newest()).toEqual({ batches: [4], displacesOlder: false });
@@ -119,7 +123,5 @@ test("a day after a tail has expired, a snapshot drops it from the chunk that an
     return wants;
   });
   onTestFinished(() => later.mockRestore());
-  // An idle partition takes this snapshot by itself, but looks at its schedule only twice a minute.
-  if (!isSoak) await client.cluster.createSnapshot(1);
   await expect.poll(newest).toEqual({ batches: [3], displacesOlder: true });
 });
