@@ -40,7 +40,7 @@ export class SnapshotSchedule {
   /** How long this replica's last snapshot took, including the wait for other partitions. */
   #tookMs = 0;
   #isWanted = false;
-  /** Since when the snapshots of this replica have reused chunks with dead records. */
+  /** Since when the snapshots may have reused chunks with dead records. */
   #deadSinceMs: number | undefined;
 
   constructor(parts: SnapshotScheduleParts) {
@@ -104,6 +104,8 @@ export class SnapshotSchedule {
   }
 
   onLeadership(): void {
+    // Only the writer of the newest snapshot knew whether it has dead records, so a new leader assumes that it does.
+    if (this.#parts.replica.isLeader) this.#deadSinceMs ??= this.#parts.environment.clock.monotonicMs();
     this.#isWanted = false;
     this.#begunMs = undefined;
   }
