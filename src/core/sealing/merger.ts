@@ -16,7 +16,7 @@ import type { Tiers } from './tiers.js';
 import type { ReplicaSealingParts } from './types.js';
 import { UnarchivedFiles } from './unarchived-files.js';
 import { Candidates } from './merge-candidates.js';
-import { candidatesMax, chooseMerge, mergeLimitsOf } from './merge/merge-choice.js';
+import { candidatesMax, chooseMerge, hasGrown, mergeLimitsOf } from './merge/merge-choice.js';
 
 /** Segments beyond the local limits are merged only with each other, or old records would return to the disks and stay. */
 type Zone = 'cold' | 'local';
@@ -51,6 +51,8 @@ export class Merger {
   #waitingId: number | undefined;
   #isRepositoryAway = false;
   #passAtMs: number | undefined;
+  /** The LSN of the last wait for a snapshot that was logged. */
+  #loggedLsn: number | undefined;
   #reads = 0;
 
   constructor(parts: ReplicaSealingParts, rewriter: Rewriter, tiers: Pick<Tiers, 'coldSeqOf'>) {
@@ -131,9 +133,48 @@ export class Merger {
       const { settled, run } = chooseMerge(candidates, limits);
       if (settled > 0) progress.settledSeqs[zone] = (segments[settled - 1] as SealedSegment).toSeq;
       if (run === undefined && candidates.length < candidatesMax) return candidates.length === segments.length;
-      if (run !== undefined && !(await this.#tryToMerge(streamId, segments.slice(run.from, run.to), signal))) break;
+      if (run === undefined) continue;
+      const olds = segments.slice(run.from, run.to);
+      if (await this.#waitsForSnapshot(stream, olds)) {
+        await this.#mergeNewest(stream, zone, signal);
+        break;
+      }
+      if (!(await this.#tryToMerge(streamId, olds, signal))) break;
     }
     return false;
+  }
+
+  /** Without this wait, a long history would be rewritten faster than snapshots can upload it. */
+  async #waitsForSnapshot({ name }: StreamView, run: readonly SealedSegment[]): Promise<boolean> {
+    const { replica, environment } = this.#parts;
+    if (!run.some((old) => replica.segments.remote.holds(old))) return false;
+    const lsn = await this.#unarchived.awaitedLsn();
+    if (lsn === undefined) return false;
+    const facts = { partition: replica.partitionId, stream: name, lsn };
+    if (lsn !== this.#loggedLsn) environment.logger.info('merging of archived segments waits for a snapshot', facts);
+    this.#loggedLsn = lsn;
+    return true;
+  }
+
+  /** Merges one run of the newest segments that no snapshot has, because they need not wait with the archived ones. */
+  async #mergeNewest(stream: StreamView, zone: Zone, signal: AbortSignal): Promise<void> {
+    const { replica, options } = this.#parts;
+    const all = replica.machine.segments.of(stream.id);
+    const fromSeq = all.summaryAt(all.length - candidatesMax)?.fromSeq ?? 0;
+    const newest = this.#segmentsOf(stream.id, zone, fromSeq, stream.nextSeq);
+    const segments = newest.slice(1 + newest.findLastIndex((old) => replica.segments.remote.holds(old)));
+    const candidates = await this.#candidates.of(stream, segments, signal);
+    const limits = mergeLimitsOf(stream.config, options.segmentBytes, zone === 'cold');
+    for (let start = 0; ;) {
+      const { run } = chooseMerge(candidates.slice(start), limits);
+      if (run === undefined) return;
+      const [from, to] = [start + run.from, start + run.to];
+      if (hasGrown(candidates.slice(from, to))) {
+        await this.#tryToMerge(stream.id, segments.slice(from, to), signal);
+        return;
+      }
+      start = to;
+    }
   }
 
   #segmentsOf(streamId: number, zone: Zone, settledSeq: number, endSeq: number): SealedSegment[] {
@@ -153,8 +194,6 @@ export class Merger {
     const { replica, space, remoteMerges } = this.#parts;
     const { files, reads, remote, codec } = replica.segments;
     if ((this.#rewriter.isErasing && this.#rewriter.problem === '') || (await space.isShort())) return false;
-    // Otherwise a long history would be rewritten faster than snapshots can upload it.
-    if (run.some((old) => remote.holds(old)) && (await this.#unarchived.awaitedLsn()) !== undefined) return false;
     const absent = run.filter((segment) => !files.has(segment));
     const olds = run.map((old): OldFile => ({ old, source: reads }));
     if (absent.length === 0) return this.#merge(olds, signal);

@@ -155,7 +155,9 @@ export class Rewriter {
       const { machine } = replica;
       if (olds.some(({ old, source }) => machine.segments.current(old) === undefined || source.isRemote(old)))
         return undefined;
-      const isPlain = olds.every(({ old }) => old.search === undefined);
+      const isPlain = olds.every(
+        ({ old }) => old.search === undefined || machine.streamById(old.streamId)?.config.indexDisabled === true,
+      );
       const merged = await this.#build(olds, { blockBytes: isPlain ? undefined : options.blockBytes }, signal);
       const partIds = olds.map(({ old }) => old.id);
       await copyToQuorum(this.#parts, merged, signal);

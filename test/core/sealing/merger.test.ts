@@ -1,7 +1,8 @@
 /** Merging on one node: what it keeps, what bounds it, and its races. */
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { Candidates } from '../../../src/core/sealing/merge-candidates.js';
 import type { SealingOptions } from '../../../src/core/sealing/types.js';
+import { UnarchivedFiles } from '../../../src/core/sealing/unarchived-files.js';
 import {
   encodeSegmentValue,
   firstSeqCommand,
@@ -68,6 +69,31 @@ test.each([false, true])('segments are merged from feature level 4 on (index off
   expect(node.partition.view('app')).toEqual(view);
   await node.partition.install();
   expect([counts(), await read()]).toEqual([[9], sent]);
+});
+
+test('a merge builds no index after it was switched off', async () => {
+  const { node, sent, run, append, upgrade, read } = await start(1);
+  expect(node.sealed[0]!.search).toBeDefined();
+  run({ type: 'update-stream', indexDisabled: true });
+  await append(8);
+  await upgrade();
+  expect([node.sealed.map(({ search }) => search), await read()]).toEqual([[undefined], sent]);
+});
+
+test('new segments are merged while archived ones wait for a snapshot, and the wait is logged once', async () => {
+  const { node, sent, append, upgrade, read, counts } = await start(8);
+  await node.archive();
+  await append(8);
+  const wait = vi.spyOn(UnarchivedFiles.prototype, 'awaitedLsn').mockResolvedValue(1);
+  const info = vi.spyOn(node.environment.logger, 'info');
+  onTestFinished(() => wait.mockRestore());
+  onTestFinished(() => info.mockRestore());
+  await upgrade();
+  expect(counts()).toEqual([1, 1, 1, 1, 1, 1, 1, 1, 8]);
+  expect(info.mock.calls.filter(([message]) => message.includes('waits for a snapshot'))).toHaveLength(1);
+  wait.mockRestore();
+  await node.tick(5);
+  expect([counts(), await read()]).toEqual([[8, 8], sent]);
 });
 
 test('sealing.merge switches it off', async () => {

@@ -76,6 +76,10 @@ export function chooseMerge(candidates: readonly MergeCandidate[], limits: Merge
   return { settled: candidates.length, run: undefined };
 }
 
+/** Whether merging the run multiplies the size of each part by eight, which keeps the bound on rewrites wherever the run begins. */
+export const hasGrown = (run: readonly MergeCandidate[]): boolean =>
+  run.reduce((sum, { size }) => sum + size, 0) >= growthMin * Math.max(...run.map(({ size }) => size));
+
 /** Returns the index of the first candidate that cannot join the run. */
 function endOfRun(candidates: readonly MergeCandidate[], from: number, limits: MergeLimits): number {
   const untilMs = (candidates[from] as MergeCandidate).firstMs + limits.spanMs;
