@@ -120,3 +120,16 @@ it('takes records, and administers topics', async () => {
     ).toEqual(described.sort());
   }
 });
+
+it('adds no encoding mark to the records of a producer, which may repeat what 0.3.0 stored', async () => {
+  const { node } = await startTestNode({ flags: ['--api-enabled'] });
+  const body = Buffer.from('{"message":"caf\xe9 au lait"}\n', 'latin1');
+  const append = async (query: string) =>
+    (await checkedFetch(`${node.addresses.api}/v1/topics/bar/records?${query}`, { method: 'POST', body })).body;
+  for (const format of ['lines', 'json']) {
+    expect(await append(`format=${format}`)).toMatchObject({ accepted: 1, marked: 1 });
+    const answer = await append(`format=${format}&producer_id=${format}&record_number=0`);
+    expect(answer).toMatchObject({ accepted: 1 });
+    expect(answer).not.toMatchObject({ marked: 1 });
+  }
+});

@@ -146,7 +146,7 @@ function optionsOf(query: AppendQuery, exchange: Exchange): JsonOptions {
   if (binary !== 'true' && binary !== 'false') throw badParameter('binary', 'must be true or false');
   return {
     isBinary: binary === 'true',
-    endsLinesOnlyAtLf: query.text('producer_id') !== undefined,
+    hasProducer: query.text('producer_id') !== undefined,
     recordsField: query.text('records_field') || undefined,
     encoding: encodingOf(exchange),
     labels: [...new Map(query.all('label').map(labelOf))],

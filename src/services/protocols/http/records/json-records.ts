@@ -86,7 +86,8 @@ export class JsonRecordMapper {
     const labels = this.#labels();
     this.#writeFields(message);
     if (problem !== undefined) out.mark('syntax', problem);
-    if (!this.#options.isBinary) out.markEncoding(encodingMarkOf(input, this.#start, this.#end));
+    if (!this.#options.isBinary && !this.#options.hasProducer)
+      out.markEncoding(encodingMarkOf(input, this.#start, this.#end));
     this.timeHint.sample(input, this.#start, this.#end);
     const keyBytes = key < 0 ? this.#fixedKey : this.#valueOf(key);
     const excess = out.tryEnd(labels, keyBytes);

@@ -11,14 +11,14 @@ const jsonDocument = /^\s*(?:\[\s*\{\s*"|\{\r?\n\s*")/;
 
 export const linesFormat: TextFormat<TextOptions> = {
   name: 'lines',
-  decode(body, out, { encoding: declared, isBinary, endsLinesOnlyAtLf, labels, key, piece }) {
+  decode(body, out, { encoding: declared, isBinary, hasProducer, labels, key, piece }) {
     const after = piece?.after;
     resume(out, after);
     const lineBytesMax = out.limits.records.recordBytesMax;
     const encoding = isBinary ? 'utf-8' : (after?.encoding ?? encodingOfBody(body, declared));
     // A reader that starts at a later offset does not look for a byte order mark.
     const start = { offset: after === undefined ? 0 : markBytesMax, head: noBytes };
-    const lineEnds = endsLinesOnlyAtLf ? 'lf' : after?.lineEnds;
+    const lineEnds = hasProducer ? 'lf' : after?.lineEnds;
     const reader = new LineReader({ lineBytesMax, encoding, binary: isBinary, lineEnds }, start);
     const labelSet = out.labels(labels);
     const keyBytes = key === undefined ? undefined : Buffer.from(key);
@@ -44,8 +44,8 @@ export const linesFormat: TextFormat<TextOptions> = {
       if (isCut) out.mark('syntax', 'the request broke off within this line');
       const misencoded =
         warning === 'invalid-encoding'
-          ? `the line is not valid ${encoding}, and keeps its bytes; check the charset of Content-Type`
-          : !isBinary && encodingMarkOf(buffer, start, end);
+          ? `the line is not valid ${encoding}, and keeps its bytes${hasProducer ? '' : '; check the charset of Content-Type'}`
+          : !isBinary && !hasProducer && encodingMarkOf(buffer, start, end);
       if (misencoded) out.mark('syntax', misencoded);
       if (warning === 'cr-line-ends') hints.push('the only line has a CR within it; if that is a line end, send LF');
       timeHint.sample(buffer, start, end);

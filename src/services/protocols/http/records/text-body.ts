@@ -16,8 +16,11 @@ export interface TextOptions {
   readonly encoding?: string | undefined;
   /** The body is neither converted nor checked for being text. */
   readonly isBinary?: boolean;
-  /** A sender that numbers its records counts them by their line feeds. */
-  readonly endsLinesOnlyAtLf?: boolean;
+  /**
+   * A producer counts its records by their line feeds. Its repeats must also give the records that 0.3.0 stored, so text
+   * that is not UTF-8 gets no mark.
+   */
+  readonly hasProducer?: boolean;
   readonly labels: readonly LabelPair[];
   readonly key?: string | undefined;
   /** This is set when the body is a piece of a streamed request. */
