@@ -183,7 +183,10 @@ function recoveryPointText(nodes: ClusterInfo['nodes'], partitions: Diagnosis['p
   const [oldestMs, unknown] = [Math.max(...ages), partitions.length - ages.length];
   const loss = oldestMs === 0 ? 'nothing' : `the last ${formatDuration(oldestMs)}`;
   const rest = unknown > 0 ? `; not known for ${plural(unknown, 'partition')}` : '';
-  return `a restore from snapshots would lose ${loss}${rest}`;
+  // On a single node, `snapshot create --all` leaves out the metadata partition.
+  const isOnlyMetadata = oldestMs > 0 && partitions.every((each) => each.id === 0 || unarchivedAgeOf(each) === 0);
+  const scope = isOnlyMetadata ? ' of metadata, which `logboom snapshot create 0` saves' : '';
+  return `a restore from snapshots would lose ${loss}${scope}${rest}`;
 }
 
 function forecastRows({ diskForecast: forecast }: ClusterInfo['nodes'][number]): string[][] {

@@ -66,3 +66,19 @@ test('a node near its low-water mark archives and trims while it still accepts a
   });
   expect((await host.metrics()).sum('logboom_disk_full')).toBe(0);
 });
+
+test('status says when only the metadata is in no snapshot, and how to save it', async () => {
+  const host = await ServerHost.make({ partitions: 1, snapshots: { repository: temporaryDirectory() } });
+  await host.start();
+  await host.client().topics.create('app');
+  const create = (which: string) => runHere(['snapshot', 'create', which], { env: { LOGBOOM_ADDRESS: host.address } });
+  await eventually(async () => {
+    await create('--all');
+    expect(await statusOf(host)).toContain('of metadata, which `logboom snapshot create 0` saves');
+  });
+  await eventually(async () => {
+    await create('--all');
+    await create('0');
+    expect(await statusOf(host)).toContain('would lose nothing');
+  });
+});
