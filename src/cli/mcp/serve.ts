@@ -1,13 +1,13 @@
 /** Serves the tools over standard input and output. */
-import { finished } from 'node:stream/promises';
 import { McpServer } from '@modelcontextprotocol/server';
-import { serveStdio, StdioServerTransport } from '@modelcontextprotocol/server/stdio';
+import { serveStdio } from '@modelcontextprotocol/server/stdio';
 import type { LogboomClient } from '../../client/index.js';
 import { packageVersion } from '../../lib/platform/package-files.js';
 import { failureText } from '../common/failure.js';
 import type { CommandIo } from '../common/io.js';
 import { Answer } from './answer.js';
 import { tools } from './tools.js';
+import { DrainingTransport } from './transport.js';
 
 const instructions =
   'These tools read the logs of a Logboom server. Begin with count, patterns or fields, which summarize, and then search. ' +
@@ -32,12 +32,13 @@ function serverOf(client: LogboomClient, deadlineMs: number | undefined): McpSer
   return server;
 }
 
-/** Resolves when the assistant closes the input, or the user interrupts. */
+/** Resolves when the assistant has closed the input and has its answers, or the user interrupts. */
 export async function serveTools(io: CommandIo, client: LogboomClient, deadlineMs: number | undefined): Promise<void> {
+  const transport = new DrainingTransport(io);
   const serving = serveStdio(() => serverOf(client, deadlineMs), {
-    transport: new StdioServerTransport(io.stdin, io.stdout),
+    transport,
     onerror: (error) => void io.stderr.write(failureText(error)),
   });
-  await finished(io.stdin, { signal: io.interrupted, writable: false }).catch(() => {});
+  await transport.drained();
   await serving.close();
 }

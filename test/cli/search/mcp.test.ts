@@ -34,7 +34,7 @@ beforeAll(async () => {
   const owner = new LogboomClient({ address: served.node.addresses.grpc, token: 'owner' });
   await appendShop(owner);
   for (const topic of ['vault', 'demo_long']) await owner.topics.create(topic);
-  await owner.append('vault', ['pin=1234']);
+  await owner.append('vault', ['pin=1234', '{"tags":["urgent"]}']);
   await owner.append(
     'demo_long',
     Array.from({ length: 60 }, () => `long\n# ${'x'.repeat(2000)}`),
@@ -127,8 +127,28 @@ test('the token decides what is seen, in the newest revision of the protocol too
   const owner = await connect('owner', { versionNegotiation: { mode: { pin: '2026-07-28' } } });
   onTestFinished(() => owner.close());
   expect(await call('search', { query: 'pin:1' }, false, owner)).toContain('Recent values of pin include 1234');
+  expect(await call('search', { query: 'topic:vault tags:urgent' }, false, owner)).toMatch(
+    /tags is a JSON array.*"urgent"/s,
+  );
 });
 
 test('the command ends with its input', async () => {
   expect(await served.run(['mcp'])).toMatchObject({ code: 0, text: '', errors: '' });
+});
+
+test('a call that is pending when the input ends is answered, unless it was cancelled', async () => {
+  const clientInfo = { name: 'test', version: '1' };
+  const search = { method: 'tools/call', params: { name: 'search', arguments: { query: 'pin:1234' } } };
+  const stdin = [
+    { id: 1, method: 'initialize', params: { protocolVersion: '2025-06-18', capabilities: {}, clientInfo } },
+    { method: 'notifications/initialized' },
+    { id: 2, ...search },
+    { id: 3, ...search },
+    { method: 'notifications/cancelled', params: { requestId: 3 } },
+  ]
+    .map((message) => `${JSON.stringify({ jsonrpc: '2.0', ...message })}\n`)
+    .join('');
+  const { code, text } = await served.run(['mcp'], { stdin, env: { LOGBOOM_TOKEN: 'owner' } });
+  expect(code).toBe(0);
+  expect(text).toContain('pin=1234');
 });

@@ -135,13 +135,17 @@ function adviceOnField(
   sample: readonly Uint8Array[],
 ): { remark: string; terms: string[] } {
   const { name, operator, value } = field;
-  const fields = sample
-    .map((bytes) => Hit.decode(bytes))
-    .flatMap((hit) => [...hit.labels, ...hit.attributes, ...hit.parsed]);
+  const hits = sample.map((bytes) => Hit.decode(bytes));
+  const fields = hits.flatMap((hit) => [...hit.labels, ...hit.attributes, ...hit.parsed]);
   const wanted = nameOf(field);
   const values = [...new Set(fields.filter(({ key }) => key === wanted).map((each) => each.value))];
   const asText = quoted(written);
   if (values.length === 0) {
+    const jsonKey = `"${name.slice(name.lastIndexOf('.') + 1)}":`;
+    if (hits.some(({ line }) => line.includes(`${jsonKey}[`) || line.includes(`${jsonKey} [`))) {
+      const remark = `${name} is a JSON array, whose items are not fields. Search for an item as text.`;
+      return { remark, terms: /^[:=]+$/.test(operator) ? [quoted(value)] : [] };
+    }
     const names = [...new Set(fields.map(({ key }) => key))].filter((key) => key.length <= 100);
     const near = names.find((key) => key.startsWith(`${wanted}_`)) ?? nearestName(name, names);
     const renamed = near === undefined ? [] : [near + written.slice(name.length)];

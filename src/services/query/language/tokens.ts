@@ -78,7 +78,7 @@ class Scanner {
   }
 
   #isWord({ start, end }: Span): boolean {
-    return !/^\(*[a-z_][\w.]*(?:[:=<>]|[!<>]=)[\w"*]/i.test(this.#text.slice(start, end));
+    return !/^\(*[a-z_][\w.]*(?:[:=<>][\w"*]|[!<>]=(?:[\w"*]|$))/i.test(this.#text.slice(start, end));
   }
 
   #tokensAt(start: number): SearchToken[] {

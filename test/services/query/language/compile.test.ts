@@ -71,6 +71,7 @@ test.each([
   ['AND a', 1, 'needs a term before'],
   ['😀 (a OR b', 3, 'not closed'],
   ['(status>=500', 1, 'not closed'],
+  ['(status>=', 1, 'not closed'],
   ['a OR b)', 7, 'closes nothing'],
   ['a "timed out', 3, 'quote is not closed'],
   ['status>=', 9, 'must follow'],
