@@ -34,6 +34,10 @@ export class SegmentChecker {
   onStep: (step: SealingStep, node: SimulatedNode, partitionId: number) => DiskFault | undefined = () => undefined;
   /** The copies that were damaged on purpose, repaired or not. */
   readonly damaged: { readonly node: SimulatedNode; readonly segment: KnownSegment }[] = [];
+  /** The ids of rewritten or merged files that a replica outside the quorum has tried to read before its first copy (rule 15). */
+  readonly readEarly = new Set<number>();
+  /** By node, replica, partition and id: the files that have had their name. */
+  readonly #stored = new Set<string>();
   readonly #cluster: Cluster;
   #isApplying = false;
 
@@ -76,11 +80,14 @@ export class SegmentChecker {
     const [, partition, id, isPart] = segmentPaths.exec(path) ?? [];
     if (id === undefined) return undefined;
     const partitionId = Number(partition);
+    const copy = `${node.id} ${node.replicaIdIn(partitionId)} ${partitionId} ${id}`;
     if (isPart === undefined) {
+      if (kind === 'readFile' && !this.#stored.has(copy)) this.#readsEarly(partitionId, Number(id));
       if (kind !== 'removeTree' && kind !== 'removeFile') return undefined;
       return this.onStep(this.#checkDeletion(node, { partitionId, id: Number(id), path }), node, partitionId);
     }
     if (kind === 'rename') {
+      this.#stored.add(copy);
       this.tiers.stores(node, path.slice(0, -isPart.length));
       return this.onStep('rename', node, partitionId);
     }
@@ -89,6 +96,12 @@ export class SegmentChecker {
     const step = replica?.status.bootstrap !== undefined ? 'install' : replica?.isLeader === true ? 'write' : 'copy';
     if (step === 'install' && kind === 'write') this.#cluster.count('segments fetched for a snapshot');
     return this.onStep(step, node, partitionId);
+  }
+
+  #readsEarly(partitionId: number, id: number): void {
+    if (!this.history.of(partitionId).sealed.get(id)?.generation) return;
+    this.readEarly.add(id);
+    this.#cluster.count('reads of a rewritten file before its copy');
   }
 
   builds(nodeId: number, build: Build): number {

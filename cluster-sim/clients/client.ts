@@ -124,10 +124,11 @@ export abstract class Client {
       this.cluster.count('reads refused for want of the repository');
       return this.cluster.plan.tiering !== undefined || this.#hasDamagedFiles;
     }
-    // A repeat may be overtaken by seals. A file is unavailable only after damage, or on a replica that a snapshot has not given it.
+    // A repeat may be overtaken by seals. A file is unavailable only after damage, or on a replica that a snapshot or a merge has not given it.
     if (isLogboomError(error, 'SEGMENT_UNAVAILABLE')) {
       const [{ segments }, { segment }] = [this.cluster, error.facts];
       if (segments === undefined) return false;
+      if (segments.readEarly.has(Number(segment))) return true;
       return segment === undefined || this.#hasDamagedFiles || segments.tiers.wasLeftOutEarly(Number(segment));
     }
     // A node of a cluster does not have every partition, and may not have it any more.
