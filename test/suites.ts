@@ -39,6 +39,7 @@ export const onlyInSoak = [
   'integration/cluster/{http-ingest,queries,topic-appends}.long',
   'integration/node/{bit-rot,loghub,refused-starts,tails}',
   '{cli/search/patterns,console/{alerts,patterns},server/api/streams/{remote-reads,sealed-reads}}',
+  'node/storage-together',
   '{node/purge,services/erasure/{cluster,compressed}}',
   'integration/third-party/{agent,export-pyarrow,kafka-clients,logrotate,nginx-proxy}',
   'integration/third-party/{monitoring,otlp-loki,postgres-dialect,python-client,ripgrep,s3}',
