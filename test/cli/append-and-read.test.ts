@@ -247,7 +247,7 @@ describe('append and read', () => {
     ]);
     const onTerminal = await run(['read', 'shown', '--limit', '1'], { terminal: true, env: { NO_COLOR: '1' } });
     expect(onTerminal.text).toMatch(/^0 \d{4}-\d\d-\d\dT[\d:.]+Z tab\tesc\\x1b\[31m\n$/);
-    expect(onTerminal.errors).toMatch(/^more with --page-token \S+\n$/);
+    expect(onTerminal.errors).toMatch(/^read goes by the time of the append\..*\n.*\nmore with --page-token \S+\n$/);
     const toEnd = await run(['read', 'shown', '--from', '1']);
     expect(toEnd.errors).toMatch(/^end of the stream, next seq 2; to continue: --page-token \S+\n$/);
     expect((await run(['read', 'shown', '--reverse'])).errors).toBe('that was the oldest\n');

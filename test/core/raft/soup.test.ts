@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { alertMutants } from '../../../cluster-sim/mutants/alert-mutants.js';
 import { erasureMutants } from '../../../cluster-sim/mutants/erasure-mutants.js';
+import { mergingMutants } from '../../../cluster-sim/mutants/merging-mutants.js';
 import { operatorMutants } from '../../../cluster-sim/mutants/operator-mutants.js';
 import { sealingMutants } from '../../../cluster-sim/mutants/sealing-mutants.js';
 import { sourceMutants, type SourceMutant } from '../../../cluster-sim/mutants/source-mutants.js';
@@ -100,6 +101,7 @@ describe('consensus under random schedules', () => {
         ...Object.keys({
           ...alertMutants,
           ...erasureMutants,
+          ...mergingMutants,
           ...operatorMutants,
           ...sealingMutants,
           ...tieringMutants,
