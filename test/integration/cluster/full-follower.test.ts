@@ -24,6 +24,8 @@ test(
     const settings = {
       ...restlessSettings,
       partitions: 1,
+      // The test chooses the leader, and a busy machine must not elect another.
+      cluster: { electionTimeoutMs: 3000 },
       // The WAL has room for all that is sent, so only the follower's floor of 4 MiB stops the node.
       wal: { segmentBytes: '12MiB' },
       disk: { lowWaterMarkBytes: '8MiB', checkIntervalMs: 100 },
