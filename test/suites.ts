@@ -44,7 +44,8 @@ export const onlyInSoak = [
   'integration/third-party/{agent,export-pyarrow,kafka-clients,logrotate,nginx-proxy}',
   'integration/third-party/{monitoring,otlp-loki,postgres-dialect,python-client,ripgrep,s3}',
   'services/{protocols/postgres/dialect,query/erasure/against-naive,query/in-repository,sql/limits,sql/segments}',
-  'integration/node/full-disk-deletion',
+  'integration/node/{full-disk-deletion,recovery-table}',
+  '{console/pages,integration/cluster/{corruption,growth}.long}',
   'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',
 ];
 
@@ -81,6 +82,7 @@ export const slow = [
   'server/restore/{copied-repository,largest-cluster}',
   'services/alerts/{access,cluster,erased,node}',
   'services/dashboards/{cluster,node}',
+  '{cli/search/{language,mcp},server/api/topics/empty-topics,services/sql/logql-functions}',
   'services/erasure/{access,invariants,node}',
   'services/export/{archive/earlier-records,archive/formats,archive/pagination,archive/trimmed,exporter,methods}',
   'services/groups/{expiry,lag-metrics,members,node,table}',
