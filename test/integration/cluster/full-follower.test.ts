@@ -41,7 +41,7 @@ test(
     const append = async (batches: number): Promise<void> => {
       for (let batch = 0; batch < batches; batch++) {
         const lines = Array.from({ length: 100 }, (_, at) => lineOf(sent.length + at));
-        await client.append('app', lines);
+        await client.append('app', lines, { producer: { id: 'test', firstRecordNumber: sent.length } });
         sent.push(...lines);
       }
     };

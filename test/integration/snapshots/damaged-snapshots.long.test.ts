@@ -52,7 +52,8 @@ async function expectAll(host: ServerHost, client: LogboomClient): Promise<void>
 
 test('a node on a new disk, and damage wherever it looks', async () => {
   const repository = temporaryDirectory();
-  const settings = settingsWith(repository, { logBytes: '1GiB' });
+  // A leader that notices the damage would otherwise replace the snapshot before the new node meets it.
+  const settings = settingsWith(repository, { automatic: false });
   const trim = { bootstrapHoldMs: '5s', delayMs: 0, marginEntries: 30 };
   const cluster = await ClusterHosts.make({ ...settings, partitions: 1, trim });
   await cluster.start();
