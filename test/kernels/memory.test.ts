@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
-import { freeKernelMemory, kernelBuffer } from '../../src/services/query/segment/write/kernels.js';
+import { kernelBuffer } from '../../src/services/query/segment/write/kernels.js';
 import { codecOver, seal } from '../services/query/sealed/support.js';
 import { batchOf, storedOf } from '../services/query/segment/support.js';
 import { linesBeyondCaches } from './lines.js';
@@ -19,17 +19,6 @@ it.each([1024, undefined])('frees a large memory after some small builds with bl
   await setImmediate();
   collect();
   expect(large.deref()?.byteLength).toBeUndefined();
-});
-
-it('frees a large memory on request, and builds the same file in a new one', async () => {
-  const batches = [storedOf(batchOf(0, [{ value: 'a line', labels: { app: 'shop' } }]))];
-  const { bytes } = await seal(batches, 1024);
-  const large = new WeakRef(kernelBuffer(2 ** 25).buffer);
-  freeKernelMemory();
-  await setImmediate();
-  collect();
-  expect(large.deref()?.byteLength).toBeUndefined();
-  expect((await seal(batches, 1024)).bytes).toEqual(bytes);
 });
 
 /** The digests are those of a builder in plain TypeScript. That of version 1 must never change. */

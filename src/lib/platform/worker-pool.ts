@@ -53,9 +53,9 @@ type Outcome = { readonly cpuMs?: number | undefined; readonly busyMs?: number }
  * Serves a pool's tasks in a worker. A task that throws anything but a LogboomError ends the worker, whose state may be
  * broken.
  */
-export function serveTasks(tasks: readonly Task<never, unknown>[], afterTask?: () => void): void {
+export function serveTasks(tasks: readonly Task<never, unknown>[]): void {
   const byName = new Map(tasks.map((task) => [task.name, task]));
-  const collectLater = collectInPauses();
+  const afterTask = collectInPauses();
   let startMs = 0;
   const send = (outcome: Outcome, moved: ArrayBuffer[] = []): void =>
     pool.send((cpuMs) => ({ ...outcome, cpuMs, busyMs: performance.now() - startMs }), moved);
@@ -70,8 +70,7 @@ export function serveTasks(tasks: readonly Task<never, unknown>[], afterTask?: (
       if (!(error instanceof LogboomError)) throw error;
       send({ refusal: { reason: error.reason, message: error.message, facts: error.facts } });
     }
-    collectLater();
-    afterTask?.();
+    afterTask();
   };
   const pool = connectToPool((job) => void serve(job as Job));
   send({ output: 'loaded' });

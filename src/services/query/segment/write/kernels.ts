@@ -73,13 +73,6 @@ export function endBuild(): void {
   if (current?.endBuild() === false) current = undefined;
 }
 
-/** Frees a large memory. No build may be under way. */
-export function freeKernelMemory(): void {
-  if (current === undefined || current.heap.length <= keptBytes) return;
-  current = undefined;
-  globalThis.gc?.();
-}
-
 export class Kernels {
   readonly call: KernelFunctions;
   /** The hosts of the current group, in the order of `fieldKinds`. */
