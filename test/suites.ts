@@ -44,8 +44,8 @@ export const onlyInSoak = [
   'integration/third-party/{agent,export-pyarrow,kafka-clients,logrotate,nginx-proxy}',
   'integration/third-party/{monitoring,otlp-loki,postgres-dialect,python-client,ripgrep,s3}',
   'services/{protocols/postgres/dialect,query/erasure/against-naive,query/in-repository,sql/limits,sql/segments}',
-  'integration/node/{full-disk-deletion,recovery-table}',
-  '{console/pages,integration/cluster/{corruption,growth}.long}',
+  'integration/node/full-disk-deletion',
+  'console/pages',
   'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',
 ];
 

@@ -26,13 +26,8 @@ describe('a seed takes the same course each time', () => {
     ['cluster', 5],
     ['groups', 3],
     ['sealing', 2],
-    ...rounds<[Profile, number][]>(
-      [],
-      [
-        ['tiering', 2],
-        ['operator', 4],
-      ],
-    ),
+    ['tiering', 2],
+    ['operator', 4],
   ])('%s %i', async (profile, seed) => {
     const first = await run(makePlan(seed, profile, 15_000));
     const second = await run(makePlan(seed, profile, 15_000));
