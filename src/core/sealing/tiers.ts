@@ -17,7 +17,7 @@ import type { ReplicaSealingParts } from './types.js';
 /** The fields of a descriptor that decide where its file belongs. */
 export type FileFacts = Pick<SealedSegment, 'id' | 'streamId' | 'toSeq' | 'sealLsn' | 'fileBytes'>;
 
-/** For a run, `Tiers.isRemote` holds of the result only if it holds of all the run's segments. */
+/** A run of segments gets the facts of its newest, so it counts as remote only if all its segments do. */
 export function factsOf({ idMin: id, streamId, toSeq, sealLsnMax: sealLsn, fileBytes }: SegmentSummary): FileFacts {
   return { id, streamId, toSeq, sealLsn, fileBytes };
 }

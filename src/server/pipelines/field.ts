@@ -87,7 +87,7 @@ export class ConfigField {
     return Object.fromEntries(entries) as Partial<Record<Key, ConfigField>>;
   }
 
-  /** As `fields`, but drops keys with an empty value, because tools write unset keys that way. */
+  /** This is like `fields`, but drops keys with an empty value, because tools write unset keys that way. */
   givenFields<const Key extends string>(
     known: readonly Key[],
     hints: Readonly<Record<string, string>>,

@@ -96,7 +96,7 @@ export function markedRanges({ machine }: ViewedReplica, stream: StreamView): Se
   return joinSeqRanges([...machine.segments.of(stream.id).summaries(isMarked)]);
 }
 
-/** For a run, this says only that one of its segments may be in the repository alone. */
+/** The answer is exact for one segment. A run of several counts as remote if any of them has no local file. */
 const isRemote = ({ segments: { files, cold } }: ViewedReplica, span: SegmentSummary): boolean =>
   (span.count > 1 || (span.lostCount === 0 && cold.holds({ sealLsn: span.sealLsnMax }))) &&
   someId(span, (id) => !files.hasId(id));

@@ -22,7 +22,7 @@ export const compileTask: Task<{ readonly search: string; readonly preferLogql: 
 export interface Step extends Span {
   /** The query of this term and those before it. */
   readonly query: string;
-  /** For a test of a field, these find the hits of the earlier terms with their fields: those that have it, and all. */
+  /** These queries sample the hits of the earlier terms: first those that have this term's field, then all. */
   readonly sampleQueries: readonly string[];
 }
 
