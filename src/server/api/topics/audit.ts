@@ -1,4 +1,4 @@
-/** Records erasures, deletions and changes of topics in `logboom.audit`, on the node that carries them out. */
+/** Records sign-ins, and changes of data, access and configuration, in `logboom.audit`, on the node that carries them out. */
 import { isSameConfig, type StreamView } from '../../../core/streams/index.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
@@ -25,10 +25,22 @@ export interface AuditParts {
   readonly featureLevel: () => number;
 }
 
+type AuditAction =
+  | ('erase' | 'delete' | 'delete-records' | 'configure')
+  | ('create-token' | 'change-token' | 'limit-token' | 'revoke-token' | 'set-role' | 'delete-role')
+  | ('sign-in' | 'refuse-sign-in' | 'sign-out' | 'end-sign-ins' | 'remove-person')
+  | ('apply-ingest-rules' | 'delete-ingest-rules' | 'apply-view' | 'delete-view' | 'change-owner');
+
+/** No erasure reaches an event, so its details must have neither secrets nor text that may come from records. */
 export interface AuditEvent {
-  readonly action: 'erase' | 'delete' | 'delete-records' | 'configure' | 'limit-token';
-  readonly topics: readonly string[];
+  readonly action: AuditAction;
+  readonly topics?: readonly string[];
   readonly [detail: string]: unknown;
+}
+
+/** The one who caused an event. A `CallContext` fits. */
+interface Actor {
+  readonly caller: { readonly name?: string | undefined };
 }
 
 export type Update = Pick<UpdateStreamRequest, 'name'> & Partial<UpdateStreamRequest & UpdateTopicRequest>;
@@ -97,10 +109,10 @@ export class Audit {
   }
 
   /** Recording never fails, so that a topic can be deleted on a full disk, or while the audit topic has no leader. */
-  async record({ action, ...details }: AuditEvent, { caller }: Pick<CallContext, 'caller'>): Promise<void> {
+  async record({ action, topics = [], ...details }: AuditEvent, { caller }: Actor): Promise<void> {
     const { environment, featureLevel } = this.#parts;
     const { clock, logger } = environment;
-    const event = { action, token: caller.name ?? '', ...details };
+    const event = { action, token: caller.name ?? '', topics, ...details };
     logger.info('an audited change was made', { audit: event });
     // A node of an earlier release neither takes the record nor protects the topic.
     if (featureLevel() < thirdFeatureLevel) return;
