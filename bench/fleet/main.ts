@@ -82,6 +82,8 @@ function runOfFlags(): Run {
     linesPerSecond: numberOf('rate', agents > 0 ? 20_000 : Infinity),
     asksDuringIngest: values['ask-during-ingest'] ?? false,
     quietSeconds: numberOf('quiet-seconds', 10, 0),
+    // The profiler's sampling keeps even an idle node busy.
+    quietShare: values.profile === undefined ? undefined : 0.3,
     rounds: numberOf('rounds', 5, 0),
   };
 }

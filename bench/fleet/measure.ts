@@ -21,6 +21,8 @@ export interface Run {
   readonly agents: number;
   readonly asksDuringIngest: boolean;
   readonly quietSeconds: number;
+  /** The share of a core below which a server is quiet. */
+  readonly quietShare: number | undefined;
   /** How often each question is timed. */
   readonly rounds: number;
 }
@@ -55,7 +57,7 @@ export async function measure(
       console.log(`  using the lines that are in ${directory}`);
       figures.push({
         name: 'start until quiet, CPU s',
-        value: await cpuSecondsWhenQuiet(system.pid, run.quietSeconds),
+        value: await cpuSecondsWhenQuiet(system.pid, run.quietSeconds, run.quietShare),
       });
     } else writeFileSync(contentsFile, JSON.stringify(await ingest(system, directory, run, figures)));
     figures.push({ name: 'disk without WAL, MB', value: diskBytesOf(data) / 1e6, bounds: diskBounds });
@@ -86,7 +88,7 @@ async function ingest(system: System, directory: string, run: Run, figures: Figu
   ]);
   const seconds = (performance.now() - startedMs) / 1000;
   await system.flush();
-  const cpuSeconds = (await cpuSecondsWhenQuiet(system.pid, run.quietSeconds)) - cpuBefore;
+  const cpuSeconds = (await cpuSecondsWhenQuiet(system.pid, run.quietSeconds, run.quietShare)) - cpuBefore;
   figures.push(
     { name: 'text, MB', value: (progress.sent.get('bytes') ?? 0) / 1e6 },
     { name: 'ingest, s', value: seconds },
