@@ -14,6 +14,7 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * `churn`: spare nodes, configurations that change; `single`: one node alone, which may trim; `lease`: reads by lease, clocks that drift as
  * far as is allowed, leaders that are cut off; `quiet`: long lulls, and no fault but leaders that step down unheard.
  * `groups` is `swarm` with a consumer group in place of most other clients, `exports` with an export, and `alerts` with alerting rules.
+ * `access` is `swarm` with an operator who creates and revokes tokens.
  * `sealing` is `swarm` with tiny segments and the faults that are aimed at them, and `tiering` is `sealing` with streams whose files leave the disks.
  * `erasure` is either of these with an operator who erases records, in place of most other clients.
  * `merging` is `erasure` with slow merges of segments, and faults that are aimed at them.
@@ -33,6 +34,7 @@ export const profiles = [
   'groups',
   'exports',
   'alerts',
+  'access',
   'sealing',
   'tiering',
   'erasure',

@@ -1,4 +1,5 @@
 /** One run: a cluster, clients, what is done to them, and what was found out. */
+import { AccessWorkload } from './access/access-workload.js';
 import { AlertWorkload } from './alerts/alert-workload.js';
 import { FenceBook } from './checkers/fence-book.js';
 import { StreamBooks } from './checkers/stream-books.js';
@@ -198,9 +199,10 @@ class Simulation {
     return failure() ?? { type: 'passed' };
   }
 
-  #operatorsOfServices(): (ExportWorkload | AlertWorkload | ErasureWorkload)[] {
-    const { plan, exports, alerts, erasures } = this.#cluster;
+  #operatorsOfServices(): (ExportWorkload | AlertWorkload | ErasureWorkload | AccessWorkload)[] {
+    const { plan, exports, alerts, erasures, access } = this.#cluster;
     const place = { cluster: this.#cluster, id: 1, isRunning: () => this.#clientsRun };
+    if (access) return [new AccessWorkload(place, access)];
     if (plan.export && exports) return [new ExportWorkload(place, plan.export, exports.book)];
     if (plan.erasure && erasures) return [new ErasureWorkload(place, plan.erasure, erasures)];
     return plan.alerts && alerts ? [new AlertWorkload(place, plan.alerts, alerts)] : [];

@@ -703,6 +703,139 @@ paths:
               schema: { $ref: '#/components/schemas/Group' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/whoami:
+    get:
+      operationId: whoAmI
+      summary: Describe the caller
+      responses:
+        '200':
+          description: The message WhoAmIResponse of access.proto.
+          content:
+            application/json:
+              schema: { type: object }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/tokens:
+    get:
+      operationId: listTokens
+      summary: List tokens
+      responses:
+        '200':
+          description: The message ListTokensResponse of access.proto.
+          content:
+            application/json:
+              schema: { type: object }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: createToken
+      summary: Create a token in the cluster
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { type: object, description: The message CreateTokenRequest of access.proto. }
+      responses:
+        '200':
+          description: The message CreateTokenResponse of access.proto.
+          content:
+            application/json:
+              schema: { type: object }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    delete:
+      operationId: revokeToken
+      summary: Revoke a token
+      parameters:
+        - { name: name, in: query, required: true, description: The name., schema: { type: string } }
+      responses:
+        '200':
+          description: The message RevokeTokenResponse of access.proto.
+          content:
+            application/json:
+              schema: { type: object }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/roles:
+    get:
+      operationId: listRoles
+      summary: List roles
+      responses:
+        '200':
+          description: The message ListRolesResponse of access.proto.
+          content:
+            application/json:
+              schema: { type: object }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: setRole
+      summary: Create or replace a role
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { type: object, description: The message AccessRole of access.proto. }
+      responses:
+        '200':
+          description: The message SetRoleResponse of access.proto.
+          content:
+            application/json:
+              schema: { type: object }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    delete:
+      operationId: deleteRole
+      summary: Delete a role
+      parameters:
+        - { name: name, in: query, required: true, description: The name., schema: { type: string } }
+      responses:
+        '200':
+          description: The message DeleteRoleResponse of access.proto.
+          content:
+            application/json:
+              schema: { type: object }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/users:
+    get:
+      operationId: listUsers
+      summary: List the users who have signed in
+      responses:
+        '200':
+          description: The message ListUsersResponse of access.proto.
+          content:
+            application/json:
+              schema: { type: object }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    delete:
+      operationId: removeUser
+      summary: Sign a user out and stop their rules
+      parameters:
+        - { name: name, in: query, required: true, description: The name., schema: { type: string } }
+      responses:
+        '200':
+          description: The message RemoveUserResponse of access.proto.
+          content:
+            application/json:
+              schema: { type: object }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/users/sign-ins:
+    delete:
+      operationId: signOutUser
+      summary: End the sign-ins of a user
+      parameters:
+        - { name: name, in: query, required: true, description: The name., schema: { type: string } }
+      responses:
+        '200':
+          description: The message SignOutUserResponse of access.proto.
+          content:
+            application/json:
+              schema: { type: object }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/views:
     get:
       operationId: listViews

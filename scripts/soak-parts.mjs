@@ -42,6 +42,7 @@ export const parts = {
       range('cluster', 30, '2m'),
       range('groups', 100, '2m'),
       range('exports', 100, '2m'),
+      range('access', 100, '1m'),
       range('alerts', 100, '1m'),
       range('sealing', 100, '1m'),
       range('tiering', 100, '1m'),

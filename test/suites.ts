@@ -80,6 +80,7 @@ export const slow = [
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',
   'server/restore/{after-restore,histories,lost-segments,sealed-history,tiered-history,verify-and-restore}',
   'server/restore/{copied-repository,largest-cluster}',
+  'services/access/{cluster,node}',
   'services/alerts/{access,cluster,erased,node}',
   'services/dashboards/{cluster,node}',
   '{cli/search/{language,mcp},server/api/topics/empty-topics,services/sql/logql-functions}',

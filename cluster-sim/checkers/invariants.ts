@@ -18,6 +18,9 @@ export const invariants = {
   'clients-are-answered-as-documented': 'A client gets only the errors that are documented for its situation.',
   'erased-bytes-are-gone':
     'From the moment an erasure is done, no file of a member and no object holds its records, also after a power loss. The same holds for the deleted topics and the expired records that it covers.',
+  'revoked-tokens-are-refused':
+    'A node that has confirmed a revocation neither accepts the token nor keeps its calls open. After security.cutOffMs no node does.',
+  'valid-tokens-are-not-denied': 'No node calls a token invalid between its creation and its revocation.',
   'erased-records-are-hidden': 'No read that begins after an erasure has returned gets any content of its records.',
   'erasure-changes-no-other-record':
     'A record that no erasure names is read as it was sent. A repeat of a batch with erased records gets its first answer.',

@@ -12,6 +12,8 @@ import type { Verdict } from './verdict.js';
 const entryOverheadBytes = 1024;
 /** What one change of a consumer group stores for a shard: its checkpoint, its lease and a generation. */
 const groupShardBytes = 512;
+/** A compaction stores all tokens at once, also those whose creation was never answered. */
+const accessTableBytes = 16 * 1024;
 /** What one evaluation stores at most: each of the profile's eight or so alerts takes about a kibibyte with its samples. */
 const alertStateBytes = 8 * 1024;
 const pieceBytes = 64 * 1024;
@@ -51,7 +53,11 @@ export class MemoryLimits {
   readonly #onFullReads: () => void;
 
   /** @param onFullReads told of a replica that takes no further reads */
-  constructor(verdict: Verdict, { clients, membership, group, alerts }: Plan, onFullReads: () => void = () => {}) {
+  constructor(
+    verdict: Verdict,
+    { clients, membership, group, alerts, profile }: Plan,
+    onFullReads: () => void = () => {},
+  ) {
     this.#verdict = verdict;
     this.#onFullReads = onFullReads;
     const contentBytes = Math.max(
@@ -59,6 +65,7 @@ export class MemoryLimits {
       (membership?.applicationStreams ?? 0) > 0 ? largeCheckpointBytes : 0,
       (group?.shardsMax ?? 0) * groupShardBytes,
       alerts ? alertStateBytes : 0,
+      profile === 'access' ? accessTableBytes : 0,
     );
     this.#commandBytes = contentBytes + entryOverheadBytes;
   }

@@ -1,6 +1,7 @@
 /** `mutants`: proof that the checkers find bugs. Each deliberate bug runs, seed after seed, until it is caught. */
 import { fork, type ChildProcess } from 'node:child_process';
 import { mutantDescriptions } from '../mutants/descriptions.js';
+import { accessMutants } from '../mutants/access-mutants.js';
 import { alertMutants } from '../mutants/alert-mutants.js';
 import { erasureMutants } from '../mutants/erasure-mutants.js';
 import { mergingMutants } from '../mutants/merging-mutants.js';
@@ -40,6 +41,7 @@ export const isMutant = (name: string): boolean => Object.hasOwn(mutantDescripti
 const profileOf: Readonly<Record<string, Profile>> = {
   ...Object.fromEntries(Object.keys(sealingMutants).map((name) => [name, 'sealing'])),
   ...Object.fromEntries(Object.keys(tieringMutants).map((name) => [name, 'tiering'])),
+  ...Object.fromEntries(Object.keys(accessMutants).map((name) => [name, 'access'])),
   ...Object.fromEntries(Object.keys(alertMutants).map((name) => [name, 'alerts'])),
   ...Object.fromEntries(Object.keys(erasureMutants).map((name) => [name, 'erasure'])),
   ...Object.fromEntries(Object.keys(mergingMutants).map((name) => [name, 'merging'])),
@@ -87,6 +89,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
 const provenBy: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
     Object.entries({
+      ...accessMutants,
       ...alertMutants,
       ...erasureMutants,
       ...mergingMutants,

@@ -260,6 +260,7 @@ const alwaysIn: Readonly<Record<Plan['profile'], readonly ActionKind[]>> = {
   swarm: ['flush'],
   groups: ['flush', 'transfer-leader'],
   exports: ['flush', 'transfer-leader', 'crash'],
+  access: ['flush', 'transfer-leader', 'cut', 'pause', 'crash'],
   alerts: ['flush', 'transfer-leader'],
   sealing: ['flush', 'delete-stream', 'clock-jump', 'replica-moves', 'node-joins', 'away', 'trim-log'],
   tiering: ['flush', 'delete-stream', 'replica-moves', 'node-joins', 'away', 'wipe', 'objects-unavailable'],

@@ -61,6 +61,8 @@ function planOfProfile(seed: number, profile: Profile, durationMs: number): Plan
       return withSealing(withGroup(swarmPlan(seed, durationMs, profile)));
     case 'exports':
       return withSealing(withExport(swarmPlan(seed, durationMs, profile)));
+    case 'access':
+      return withFewClients(swarmPlan(seed, durationMs, profile));
     case 'alerts':
       return withSealing(withAlerts(withFewClients(swarmPlan(seed, durationMs, profile))));
     case 'swarm':
@@ -172,7 +174,7 @@ function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, '
   const snapshots = drawSnapshots(seed, profile, { nodes, durationMs, flushMsMax: drawn.stores.flushMsMax });
   const wired = { ...drawn, ...(snapshots === undefined ? {} : { snapshots }) };
   const base =
-    ['swarm', 'groups', 'exports', 'alerts'].includes(profile) || isAboutSegments(profile)
+    ['swarm', 'groups', 'exports', 'alerts', 'access'].includes(profile) || isAboutSegments(profile)
       ? ofWholeServer(wired)
       : wired;
   return { ...base, actions: drawActions(new RandomStream(seed, 'actions'), base) };

@@ -1,4 +1,5 @@
 /** Deliberate bugs in the server's own logic, as patches that are applied to src/ while it is bundled (cli/bundle.ts). */
+import { accessMutants } from './access-mutants.js';
 import { alertMutants } from './alert-mutants.js';
 import { after, before, remove, replace, type Patch } from './patches.js';
 import { sealingMutants } from './sealing-mutants.js';
@@ -311,6 +312,7 @@ export const sourceMutants = {
     description: 'retention does not wait for exports',
     patches: [remove('src/services/groups/holds.ts', ', ...entries.exportGroups')],
   },
+  ...accessMutants,
   ...alertMutants,
   ...sealingMutants,
   ...tieringMutants,

@@ -12,6 +12,7 @@ import { Verdict } from '../checkers/verdict.js';
 import { AppliedCommands, ObservedMachine } from '../clients/observed-machine.js';
 import { RandomStream } from '../engine/random.js';
 import type { World } from '../engine/world.js';
+import { AccessBook } from '../access/access-book.js';
 import { AlertWorld } from '../alerts/alert-world.js';
 import { ErasureBook } from '../erasure/erasure-book.js';
 import { ExportWorld } from '../exports/export-world.js';
@@ -67,6 +68,7 @@ export class Cluster implements Surroundings {
   readonly objects: SharedObjects;
   readonly exports: ExportWorld | undefined;
   readonly alerts: AlertWorld | undefined;
+  readonly access: AccessBook | undefined;
   readonly erasures: ErasureBook | undefined;
   readonly fabric: LinkFabric;
   readonly sockets: Sockets;
@@ -122,6 +124,7 @@ export class Cluster implements Surroundings {
     });
     this.objects = new SharedObjects(() => world.nowMs, 'simulated://', inherited?.bucket);
     this.exports = plan.export && new ExportWorld(this, plan.export);
+    this.access = plan.profile === 'access' ? new AccessBook(this) : undefined;
     this.alerts = plan.alerts && new AlertWorld(this, plan.alerts);
     this.erasures = plan.erasure && new ErasureBook(this);
     this.segments = inherited === undefined ? plan.sealing && new SegmentChecker(this) : undefined;

@@ -15,6 +15,7 @@ import { NodeServer } from '../../src/node/node-server.js';
 import type { ClusterMember } from '../../src/server/cluster/cluster-member.js';
 import type { ManagerOptions } from '../../src/server/cluster/common/partition-options.js';
 import { inProcessSegmentCodec } from './in-process-codec.js';
+import { cutOffMs } from '../access/access-book.js';
 import { simulatedSearch } from '../erasure/simulated-search.js';
 import { exportsLocation } from '../exports/export-world.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
@@ -100,10 +101,11 @@ export class MemberProgram implements ServerProgram {
       clock: environment.clock,
       endpoint: { machine: id, inProcess: (run: () => void) => clock.inProcess(() => isAlive() && run()) },
     };
+    const authenticator = this.#cluster.access?.authenticatorOf(id, environment, grpcMachine.endpoint.inProcess);
     const node = new NodeServer({
       environment: { ...environment, disk: forgettingRemovals(disk, mutant) },
       configuration: this.#configuration(),
-      security: noSecurity,
+      security: { ...noSecurity, ...(authenticator && { authenticator }) },
       makeLinks: (_environment, { host }) =>
         new SimulatedLinks({
           fabric,
@@ -252,6 +254,7 @@ export class MemberProgram implements ServerProgram {
       host: `node-${id}`,
       advertisedAddresses: [clientAddressOf(id)],
       partitions: plan.partitions,
+      security: { ...defaults.security, cutOffMs },
       cluster: {
         ...defaults.cluster,
         // A node that begins alone listens for others only where it is told to.

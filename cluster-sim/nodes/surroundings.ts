@@ -25,6 +25,7 @@ import type { NodeSettings, OperationCrash, Plan } from '../plan.js';
 import type { DiskFault, DiskOperation } from '../simulated-disk.js';
 import type { SimulatedStoreProvider } from '../simulated-ordered-store.js';
 import type { NodeClock } from './node-clock.js';
+import type { AccessBook } from '../access/access-book.js';
 import type { AlertWorld } from '../alerts/alert-world.js';
 import type { ExportWorld } from '../exports/export-world.js';
 import type { OutagePeriod } from './object-outages.js';
@@ -103,6 +104,7 @@ export interface Surroundings {
   /** Undefined in a run without an export. */
   readonly exports: ExportWorld | undefined;
   readonly alerts: AlertWorld | undefined;
+  readonly access: AccessBook | undefined;
   /** For everybody; the last one, over or not. */
   readonly objectsOutage: OutagePeriod | undefined;
   /** One stream a subsystem: asking for it again goes on with it. */

@@ -238,6 +238,13 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'topics of exports created again',
     'topics of exports grown',
   ],
+  access: [
+    'calls ended with ACCESS_UNAVAILABLE',
+    'calls ended with TOKEN_INVALID',
+    'crashes',
+    'revocations confirmed',
+    'revocations unconfirmed',
+  ],
   alerts: [
     'alerts listed',
     'crashes',

@@ -38,7 +38,9 @@ const groups: Readonly<Record<string, readonly CommandModule[]>> = {
   ],
   'run a cluster': [
     [['cluster'], async () => (await import('./commands/cluster/cluster.js')).addClusterCommands],
-    [['token'], async () => (await import('./commands/token.js')).addTokenCommands],
+    [['token'], async () => (await import('./access/token.js')).addTokenCommands],
+    [['role'], async () => (await import('./access/roles.js')).addRoleCommands],
+    [['user'], async () => (await import('./access/users.js')).addUserCommands],
     [['snapshot'], async () => (await import('./commands/snapshot.js')).addSnapshotCommands],
     [['partition'], async () => (await import('./commands/partition.js')).addPartitionCommands],
     [['trim'], async () => (await import('./commands/trim.js')).addTrimCommands],

@@ -34,6 +34,7 @@ import { Streams } from './admin/streams.js';
 import { Agents, Pipelines } from './admin/agents.js';
 import { Alerts } from './admin/alerts.js';
 import { Erasures } from './admin/erasures.js';
+import { Access } from './admin/access.js';
 import { Views } from './admin/views.js';
 import { Exports } from './admin/exports.js';
 import { Groups } from './admin/groups.js';
@@ -138,6 +139,8 @@ export class LogboomClient {
   readonly exports: Exports;
   readonly alerts: Alerts;
   readonly erasures: Erasures;
+  /** The tokens, roles and users that the cluster stores. */
+  readonly access: Access;
   /** Dashboards and saved searches. */
   readonly views: Views;
   /** The central configuration of agents. */
@@ -190,6 +193,7 @@ export class LogboomClient {
     this.exports = new Exports(this.#connection);
     this.alerts = new Alerts(this.#connection);
     this.erasures = new Erasures(this.#connection);
+    this.access = new Access(this.#connection);
     this.views = new Views(this.#connection);
     this.pipelines = new Pipelines(this.#connection);
     this.agents = new Agents(this.#connection);

@@ -7,6 +7,8 @@ import { sleep } from '../lib/base/ports/clock.js';
 import { shuttingDown } from '../server/api/common/admission.js';
 import { openClusterAccess } from './cluster-access.js';
 import { advertisedLinkAddress } from '../server/config/index.js';
+import { AccessService } from '../services/access/access.js';
+import type { SignIns } from '../services/access/common/sign-ins.js';
 import { AlertService, type AlertPorts } from '../services/alerts/alerts.js';
 import type { ErasureSearch } from '../services/erasure/common/ports.js';
 import { DashboardService } from '../services/dashboards/dashboards.js';
@@ -88,6 +90,7 @@ export class NodeServer {
   #ingestApi: IngestApi | undefined;
   #api: Api | undefined;
   #nodeServices: NodeServices | undefined;
+  #access: AccessService | undefined;
   #groups: GroupService | undefined;
   #archives: ArchiveService | undefined;
   #sql: SqlService | undefined;
@@ -136,6 +139,10 @@ export class NodeServer {
 
   get groups(): GroupService {
     return opened(this.#groups);
+  }
+
+  get signIns(): SignIns {
+    return opened(this.#access).signIns;
   }
 
   get sql(): SqlService {
@@ -244,6 +251,7 @@ export class NodeServer {
     const { nodeId } = this.#storage.directory.identity;
     const { readBudget } = parts.services;
     const pass = new PassSharing({ ...parts.cluster, clock: parts.environment.clock, authenticator, nodeId });
+    this.#access = this.#run(new AccessService({ ...parts, authenticator, nodeId }));
     this.#groups = this.#run(new GroupService(parts));
     const exports = exportPorts && this.#run(new ExportService({ ...parts, ...this.#groups.shared, ...exportPorts }));
     this.#archives = exports && startArchives?.({ ...parts, catalog: exports.catalog, readBudget });
@@ -252,6 +260,7 @@ export class NodeServer {
     this.#sql = search && startSql && this.#run(startSql({ ...parts, archives: () => opened(this.#archives) }, search));
     const alerts = alertPorts && this.#run(new AlertService({ ...parts, ports: alertPorts, pass, authenticator }));
     return {
+      AccessService: this.#access,
       GroupService: this.#groups,
       ExportService: exports,
       QueryService: search,

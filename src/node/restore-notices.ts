@@ -21,6 +21,7 @@ export interface RestoreNotice {
     | 'GROUP_AHEAD_OF_OUTPUT'
     | 'GROUP_ROLLED_BACK'
     | 'EXPORT_ROLLED_BACK'
+    | 'ACCESS_ROLLED_BACK'
     | 'NOT_EXAMINED';
   /** The name of the stream, topic, group or export, or the number of the partition. */
   readonly subject: string;
@@ -51,6 +52,7 @@ export function noticesOf(state: RestoredState): RestoreNotice[] {
     groupsAheadOfOutput,
     groupsThatRepeat,
     exportsThatRepeat,
+    earlierAccess,
   ];
   return kinds.flatMap((kind) => kind(state).sort((one, other) => (one.subject < other.subject ? -1 : 1)));
 }
@@ -211,4 +213,13 @@ function exportsThatRepeat({ streams, groups }: RestoredState): RestoreNotice[] 
       ? `When the cluster runs, \`logboom export describe ${name}\` names their files and rows.`
       : 'The topic counts as deleted, so SQL reads both copies. To keep them apart, delete the export before senders start, and create one at another location.',
   }));
+}
+
+function earlierAccess({ streams }: RestoredState): RestoreNotice[] {
+  const table = streams.get(systemStreams.access);
+  if (table === undefined) return [];
+  const what = `tokens, roles and users are as of ${timeText(table.lastAppendMs)}: a token that was revoked later is valid again, and all sign-ins end`;
+  const action =
+    'Before clients can reach the cluster, check `logboom token list`, `role list` and `user list`, and repeat the later changes.';
+  return [{ code: 'ACCESS_ROLLED_BACK', subject: table.name, what, action }];
 }

@@ -34,6 +34,7 @@ export const packageDefinition = loadSync(
     'logboom/v1/exports.proto',
     'logboom/v1/alerts.proto',
     'logboom/v1/erasures.proto',
+    'logboom/v1/access.proto',
     'logboom/v1/dashboards.proto',
     'logboom/v1/query.proto',
     'logboom/v1/sql.proto',

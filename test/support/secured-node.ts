@@ -6,6 +6,7 @@ import type { ChannelCredentials, ServiceError } from '@grpc/grpc-js';
 import type { MethodDefinition, ServiceDefinition } from '@grpc/proto-loader';
 import { onTestFinished } from 'vitest';
 import { digestOf } from '../../src/server/auth/token-table.js';
+import type { StartOptions } from '../../src/node/index.js';
 import type { MethodName } from '../../src/lib/proto/methods.js';
 import type { StreamPermission } from '../../src/server/auth/permissions.js';
 import { packageDefinition } from './proto-codecs.js';
@@ -24,6 +25,7 @@ export const protoMethods: ReadonlyMap<string, Method> = new Map(
     'ExportService',
     'AlertService',
     'ErasureService',
+    'AccessService',
     'DashboardService',
     'QueryService',
     'SqlService',
@@ -62,13 +64,17 @@ export interface SecuredNode extends TestNode {
   readonly setTokens: (tokens: TestTokens) => Promise<void>;
 }
 
-export async function startSecuredNode(tokens: TestTokens, flags: readonly string[] = []): Promise<SecuredNode> {
+export async function startSecuredNode(
+  tokens: TestTokens,
+  flags: readonly string[] = [],
+  start: StartOptions = {},
+): Promise<SecuredNode> {
   const directory = await temporaryDirectory();
   await mkdir(directory, { recursive: true });
   const tokensFile = path.join(directory, 'tokens.json');
   const setTokens = (changed: TestTokens): Promise<void> => writeFile(tokensFile, tokensFileOf(changed));
   await setTokens(tokens);
-  const node = await startTestNode({ flags: [`--security-tokens-file=${tokensFile}`, ...flags] });
+  const node = await startTestNode({ flags: [`--security-tokens-file=${tokensFile}`, ...flags], start });
   return { ...node, tokensFile, setTokens };
 }
 

@@ -41,6 +41,7 @@ test('the table of rights in docs/operate/security.md has every call, with the r
     'cluster: admin',
     'cluster: pipelines',
     'cluster: alerts',
+    'cluster: access',
     'agentGroups',
     'any valid token',
   ];
@@ -64,7 +65,7 @@ function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'ExecuteSql' || name === 'TestRule') return ['read'];
   if (name === 'ListRuleGroups' || name === 'ListAlerts') return ['read', 'cluster: read', 'cluster: alerts'];
   if (name === 'ApplyRuleGroups' || name === 'DeleteRuleGroups') return ['cluster: admin', 'cluster: alerts'];
-  if (name === 'DescribeGrowth') return ['any valid token'];
+  if (name === 'DescribeGrowth' || name === 'WhoAmI') return ['any valid token'];
   if (['ApplyViews', 'ListViews', 'GetView', 'DeleteView'].includes(name)) return ['read'];
   if (name === 'Erase') return ['erase'];
   if (name === 'ListErasures') return ['erase', 'cluster: read'];

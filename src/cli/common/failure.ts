@@ -135,6 +135,11 @@ const hints: Readonly<Record<string, string>> = {
   TOKEN_MISSING: 'Give a token with --token-file FILE or LOGBOOM_TOKEN; `logboom token create` creates one.',
   TOKEN_INVALID:
     'Check that the token is correct and is in the tokens file of every node. See docs/operate/security.md.',
+  TOKEN_NAME_TAKEN: 'See `logboom token list`.',
+  TOKENS_OFF: 'Make the first token with `logboom token create --name admin --cluster admin,access --add-to FILE`.',
+  ACCESS_UNAVAILABLE: 'Try another node, or run `logboom status` with a token of the tokens file.',
+  ACCESS_NOT_FOUND: 'See `logboom token list`, `logboom role list` or `logboom user list`.',
+  ACCESS_LIMIT_REACHED: 'See `logboom token list` and `logboom role list` for what is no longer needed.',
   TOKEN_EXPIRED: 'Ask for a new token; `logboom token create` creates one.',
   PERMISSION_DENIED: 'Use another token, or grant this token the missing right in the tokens file of every node.',
   DEADLINE_EXCEEDED: 'The server is slow or stuck: see `logboom status`, or raise --deadline.',

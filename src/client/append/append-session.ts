@@ -281,7 +281,9 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     if (this.#queue.length === 0) return;
     // A stopping node responds to every request that it has read before it ends the call, so it never read the
     // remaining ones.
-    const neverTaken = isLogboomError(error, 'SHUTTING_DOWN') && isCertainlyNotDone(error);
+    const neverTaken =
+      (isLogboomError(error, 'SHUTTING_DOWN') || isLogboomError(error, 'ACCESS_UNAVAILABLE')) &&
+      isCertainlyNotDone(error);
     const neverSent = isClientError(error, 'UNREACHABLE') || neverTaken;
     if (!neverSent && !isRetryable(error, true) && !isRetryLater(error)) return this.#fatal(error);
     if (!neverSent && !this.#options.idempotent)

@@ -42,6 +42,7 @@ const certainlyNotDone: ReadonlySet<Reason> = new Set<Reason>([
   'QUEUE_FULL',
   'DISK_FULL',
   'SHUTTING_DOWN',
+  'ACCESS_UNAVAILABLE',
 ]);
 
 /**

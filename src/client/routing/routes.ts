@@ -114,7 +114,7 @@ export class Routes {
       return true;
     }
     if (!isLogboomError(error)) return false;
-    if (error.reason === 'SHUTTING_DOWN') this.#leave(route.address);
+    if (error.reason === 'SHUTTING_DOWN' || error.reason === 'ACCESS_UNAVAILABLE') this.#leave(route.address);
     // Another replica may be further, or have the file.
     if (['REPLICA_LAGGING', 'SEGMENT_UNAVAILABLE'].includes(error.reason) && route.address === this.#home)
       this.#moveHome();
@@ -123,7 +123,7 @@ export class Routes {
     if (error.reason === 'DEADLINE_EXCEEDED' && route.address === this.#home)
       this.#moveHome((address) => this.#given.includes(address) || this.#proven.has(address));
     if (error.reason === 'NOT_LEADER') this.#refused(route, error.facts['leader_address']);
-    return ['SHUTTING_DOWN', 'NOT_LEADER', 'LEADERSHIP_LOST'].includes(error.reason);
+    return ['SHUTTING_DOWN', 'ACCESS_UNAVAILABLE', 'NOT_LEADER', 'LEADERSHIP_LOST'].includes(error.reason);
   }
 
   /**

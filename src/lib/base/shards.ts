@@ -26,6 +26,7 @@ export const auditTopic = 'logboom.audit';
 export const systemStreams = {
   pipelines: '@pipelines',
   groups: '@groups',
+  access: '@access',
   alerts: '@alerts',
   erasures: '@erasures',
   dashboards: '@dashboards',

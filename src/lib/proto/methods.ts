@@ -1,5 +1,6 @@
 /** Every method of proto/logboom/v1 by its name, with its path and the codecs of its messages. */
 import { codecOf, requestCodecOf, type MessageCodec, type GeneratedMessage, type Init, type ValueOf } from './codec.js';
+import { AccessServiceDefinition } from './generated/logboom/v1/access.js';
 import { AgentServiceDefinition } from './generated/logboom/v1/agents.js';
 import { AlertServiceDefinition } from './generated/logboom/v1/alerts.js';
 import { ClusterServiceDefinition } from './generated/logboom/v1/cluster.js';
@@ -22,6 +23,7 @@ const services = [
   SqlServiceDefinition,
   AlertServiceDefinition,
   ErasureServiceDefinition,
+  AccessServiceDefinition,
   DashboardServiceDefinition,
   AgentServiceDefinition,
   ClusterServiceDefinition,

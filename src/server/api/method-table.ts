@@ -357,6 +357,17 @@ export const methodTable: MethodTable = {
     route: routes.erasuresLeader({ isIdempotent: true }),
   },
 
+  CreateToken: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: false }) },
+  ListTokens: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: true }) },
+  RevokeToken: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: false }) },
+  SetRole: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: true }) },
+  ListRoles: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: true }) },
+  DeleteRole: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: false }) },
+  ListUsers: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: true }) },
+  SignOutUser: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: true }) },
+  RemoveUser: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: false }) },
+  WhoAmI: { requires: anyToken, route: routes.thisNode },
+
   // A view's owner and the topics of its panels decide what these four allow.
   ApplyViews: { requires: anyToken, route: routes.dashboardsLeader({ isIdempotent: true }) },
   ListViews: { requires: anyToken, route: routes.dashboardsLeader({ isIdempotent: true }) },

@@ -4,12 +4,12 @@ import { topicOfStream } from '../../lib/base/shards.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import { NodePasses } from './node-passes.js';
 import { matchesStreamPattern } from './stream-pattern.js';
-import { digestOf } from './token-table.js';
+import { clusterTokenPrefix, digestOf, newToken } from './token-table.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Counter, Gauge } from '../../lib/base/ports/metrics.js';
 import type { ClusterPermission, Requirement, StreamPermission } from './permissions.js';
 import type { TokenTable } from './token-table.js';
-import type { TokenEntry } from './tokens-file.js';
+import type { Rights, TokenEntry } from './tokens-file.js';
 
 /** The authenticated caller of one call. */
 export interface Caller {
@@ -17,7 +17,8 @@ export interface Caller {
   readonly isUnlimited: boolean;
   /** The token's name; undefined when tokens are off. */
   readonly name?: string;
-  /** `rateLimit` and `concurrentQueries` are the token's limits in the current tokens file. */
+  readonly entry?: TokenEntry;
+  /** `rateLimit` and `concurrentQueries` are the token's current limits. */
   readonly rateLimit?: number | undefined;
   readonly concurrentQueries?: number | undefined;
   /** Whether the token has `read` on any pattern of streams; undefined when tokens are off. */
@@ -41,8 +42,10 @@ export interface Authenticator {
   /** Alerts and erasures use `passes` and `readRightsOf`. Both are absent while tokens are off. */
   readonly passes?: NodePasses;
   /**
-   * Returns a test for the topics that the named token may read now, or undefined if the token is unknown or has
+   * Returns a test for the topics that the named token or user may read now, or undefined if they are unknown or have
    * expired.
+   *
+   * @throws LogboomError ACCESS_UNAVAILABLE
    */
   readRightsOf?(name: string): ((topic: string) => boolean) | undefined;
   /** Calls back for each token whose limits a reload of the tokens file changes. */
@@ -53,10 +56,23 @@ export interface Authenticator {
    * @param authorization the value of the `authorization` header
    * @param end ends the call with an error, when its token is revoked, expires, or loses a permission that the call
    *   needs
-   * @throws LogboomError TOKEN_MISSING, TOKEN_INVALID, TOKEN_EXPIRED
+   * @throws LogboomError TOKEN_MISSING, TOKEN_INVALID, TOKEN_EXPIRED, ACCESS_UNAVAILABLE
    */
   enter(method: string, authorization: string | undefined, end: (error: LogboomError) => void): Caller;
 }
+
+/** This node's copy of the tokens and users that the cluster stores. */
+export interface ClusterTokens {
+  /** Whether the copy is too old to act on. */
+  readonly isStale: boolean;
+  findDigest(digest: Buffer): TokenEntry | undefined;
+  /** Returns the rights of a token or a user, and when they end. */
+  named(name: string): (Rights & Expiring) | undefined;
+  /** Whether a token that the copy lacks certainly does not exist. If that is open, the node goes to find out. */
+  confirmAbsence(): boolean;
+}
+
+type Expiring = Pick<TokenEntry, 'expiresUnixMs'>;
 
 export const anyone: Caller = {
   isUnlimited: true,
@@ -78,16 +94,21 @@ const shownNameMax = 300;
 
 export class TokenAuthenticator implements Authenticator {
   readonly isOpen = false;
-  readonly passes = new NodePasses();
+  readonly passes: NodePasses;
+  readonly makeToken: typeof newToken;
   readonly #environment: Pick<Environment, 'clock' | 'logger'>;
   readonly #refused: Counter;
   readonly #tokens: Gauge;
   readonly #logRates = new Map<string, LogRate>();
   readonly #callers = new Set<TokenCaller>();
   #table: TokenTable;
+  #cluster: ClusterTokens | undefined;
   #onLimitsChange: ((before: TokenEntry, after: TokenEntry) => void) | undefined;
 
-  constructor(environment: Pick<Environment, 'clock' | 'logger' | 'metrics'>, table: TokenTable) {
+  /** @param makeToken lets the simulator do without real random numbers */
+  constructor(environment: Pick<Environment, 'clock' | 'logger' | 'metrics'>, table: TokenTable, makeToken = newToken) {
+    this.makeToken = makeToken;
+    this.passes = new NodePasses(makeToken());
     this.#environment = environment;
     this.#refused = environment.metrics.counter(
       'logboom_security_refused_total',
@@ -96,6 +117,10 @@ export class TokenAuthenticator implements Authenticator {
     this.#tokens = environment.metrics.gauge('logboom_security_tokens', 'Tokens in the currently loaded tokens file.');
     this.#table = table;
     this.#tokens.set(table.size);
+  }
+
+  get fileTokens(): TokenTable {
+    return this.#table;
   }
 
   enter(method: string, authorization: string | undefined, end: (error: LogboomError) => void): Caller {
@@ -112,8 +137,11 @@ export class TokenAuthenticator implements Authenticator {
   }
 
   readRightsOf(name: string): ((topic: string) => boolean) | undefined {
-    const entry = this.#table.named(name);
-    return entry === undefined || this.#hasExpired(entry) ? undefined : (topic) => isGranted(entry, topic, ['read']);
+    if (this.#table.named(name) === undefined && this.#cluster?.isStale) throw accessUnavailable();
+    const holders = [this.#table.named(name), this.#cluster?.named(name)].filter((holder) => holder !== undefined);
+    if (holders.length === 0 || holders.some((holder) => this.#hasExpired(holder))) return undefined;
+    // If the file and the cluster both have the name, neither token may borrow the other's rights.
+    return (topic) => holders.every((holder) => isGranted(holder, topic, ['read']));
   }
 
   refusalOf(method: string, authorization: string | undefined): LogboomError | undefined {
@@ -127,9 +155,20 @@ export class TokenAuthenticator implements Authenticator {
     const token = bearerOf(authorization);
     if (token === undefined) return { refusal: tokenMissing(authorization) };
     const digest = digestOf(token);
-    const entry = this.#table.findDigest(digest) ?? this.passes.findDigest(digest);
-    if (entry === undefined) return { refusal: tokenInvalid() };
-    return this.#hasExpired(entry) ? { refusal: tokenExpired(entry) } : { digest, entry };
+    const entry = this.#lookUp(digest);
+    if (entry !== undefined) return entry instanceof LogboomError ? { refusal: entry } : { digest, entry };
+    // Senders discard their data when a token is called invalid, so a node says that only if it knows.
+    const mayExist = token.startsWith(clusterTokenPrefix) && this.#cluster?.confirmAbsence() === false;
+    return { refusal: mayExist ? accessUnavailable() : tokenInvalid() };
+  }
+
+  /** Returns undefined for an unknown token, and an error for one that cannot be used now. */
+  #lookUp(digest: Buffer): TokenEntry | LogboomError | undefined {
+    const local = this.#table.findDigest(digest) ?? this.passes.findDigest(digest);
+    const entry = local ?? this.#cluster?.findDigest(digest);
+    if (entry === undefined) return undefined;
+    if (local === undefined && this.#cluster?.isStale) return accessUnavailable();
+    return this.#hasExpired(entry) ? tokenExpired(entry) : entry;
   }
 
   watchLimits(onChange: (before: TokenEntry, after: TokenEntry) => void): void {
@@ -145,15 +184,26 @@ export class TokenAuthenticator implements Authenticator {
     }
     this.#table = table;
     this.#tokens.set(table.size);
+    this.#review();
+  }
+
+  /** Call this whenever the copy has changed. Calls in progress that it no longer allows end at once. */
+  follow(cluster: ClusterTokens): void {
+    this.#cluster = cluster;
+    this.#review();
+  }
+
+  #review(): void {
     for (const caller of this.#callers) {
-      const entry = table.findDigest(caller.digest) ?? this.passes.findDigest(caller.digest);
-      const failure = entry === undefined ? tokenInvalid() : caller.become(entry);
+      const entry = this.#lookUp(caller.digest) ?? tokenInvalid();
+      const failure = entry instanceof LogboomError ? entry : caller.become(entry);
       if (failure !== undefined) this.#end(caller, failure);
     }
   }
 
-  /** Ends the calls whose tokens have expired. Call it about once per second. */
+  /** Ends the calls whose tokens have expired, or can no longer be checked. Call it about once per second. */
   endExpired(): void {
+    if (this.#cluster?.isStale) this.#review();
     for (const caller of this.#callers) {
       if (this.#hasExpired(caller.entry)) this.#end(caller, tokenExpired(caller.entry));
     }
@@ -165,7 +215,7 @@ export class TokenAuthenticator implements Authenticator {
     caller.end(outcomeUnknown(caller.refused(error)));
   }
 
-  #hasExpired({ expiresUnixMs }: TokenEntry): boolean {
+  #hasExpired({ expiresUnixMs }: Expiring): boolean {
     return expiresUnixMs !== undefined && expiresUnixMs <= this.#environment.clock.wallMs();
   }
 
@@ -248,7 +298,7 @@ class TokenCaller implements Caller {
     return this.entry.cluster.some((right) => anyOf.includes(right));
   }
 
-  /** Switches to the token's entry in a reloaded file. Returns an error if the call is no longer allowed. */
+  /** Switches to the token's current entry. Returns an error if the call is no longer allowed. */
   become(entry: TokenEntry): LogboomError | undefined {
     this.entry = entry;
     this.#allowed.clear();
@@ -273,7 +323,7 @@ class TokenCaller implements Caller {
   }
 }
 
-function isGranted({ grants }: TokenEntry, topic: string, anyOf: readonly StreamPermission[]): boolean {
+function isGranted({ grants }: Rights, topic: string, anyOf: readonly StreamPermission[]): boolean {
   return grants.some(
     ({ streams, rights }) =>
       rights.some((right) => anyOf.includes(right)) && streams.some((pattern) => matchesStreamPattern(pattern, topic)),
@@ -293,6 +343,12 @@ function tokenMissing(authorization: string | undefined): LogboomError {
 
 function tokenInvalid(): LogboomError {
   return new LogboomError('TOKEN_INVALID', 'the node does not know the token: it is mistyped, or was revoked');
+}
+
+function accessUnavailable(): LogboomError {
+  const message =
+    "the node cannot check the cluster's tokens now, because it is starting or is cut off from a majority: retry, or use a token of the tokens file";
+  return new LogboomError('ACCESS_UNAVAILABLE', message, { retryAfterMs: 250 });
 }
 
 function tokenExpired({ name, expiresUnixMs = 0 }: TokenEntry): LogboomError {

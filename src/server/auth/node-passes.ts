@@ -3,7 +3,7 @@
  * internal token, called a pass, and sends its digest to the other nodes over the peer connections, which carry all
  * records anyway. A pass is never stored, and is lost when its process exits.
  */
-import { digestOf, newToken, TokenTable } from './token-table.js';
+import { digestOf, TokenTable } from './token-table.js';
 import type { TokenEntry } from './tokens-file.js';
 
 /** How long a peer's pass is trusted. A node renews its pass while it evaluates. */
@@ -25,8 +25,7 @@ export class NodePasses {
   readonly #others = new Map<number, TokenEntry>();
   #table: TokenTable;
 
-  constructor() {
-    const token = newToken();
+  constructor(token: string) {
     this.authorization = `Bearer ${token}`;
     this.sha256 = digestOf(token).toString('hex');
     this.#table = new TokenTable([entryOf(this.sha256, undefined)]);

@@ -16,8 +16,10 @@ export type StreamPermission = (typeof streamPermissions)[number];
  * - `pipelines` allows viewing and changing the agents' pipelines. They affect other machines, so `admin` does not
  *   include this.
  * - `alerts` allows viewing and changing alerting rules, which `admin` allows too.
+ * - `access` allows managing tokens, roles and users. Its holder can give itself any other right, so `admin` does not
+ *   include this.
  */
-export const clusterPermissions = ['read', 'admin', 'pipelines', 'alerts'] as const;
+export const clusterPermissions = ['read', 'admin', 'pipelines', 'alerts', 'access'] as const;
 export type ClusterPermission = (typeof clusterPermissions)[number];
 
 /** The permission that a call needs. */

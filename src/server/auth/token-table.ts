@@ -4,8 +4,13 @@ import type { TokenEntry } from './tokens-file.js';
 
 export const digestOf = (token: string): Buffer => hash('sha256', token, 'buffer');
 
+const tokenPrefix = 'logboom_';
+
 /** Generates a token: 256 random bits, after a prefix that secret scanners can recognize. */
-export const newToken = (): string => `logboom_${randomBytes(32).toString('base64url')}`;
+export const newToken = (prefix = tokenPrefix): string => `${prefix}${randomBytes(32).toString('base64url')}`;
+
+/** The tokens that the cluster stores begin with this, so a node can recognize one that it cannot look up now. */
+export const clusterTokenPrefix = `${tokenPrefix}cluster_`;
 
 interface Known {
   readonly entry: TokenEntry;

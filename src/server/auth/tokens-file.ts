@@ -51,6 +51,9 @@ export interface TokenEntry {
   readonly concurrentQueries?: number | undefined;
 }
 
+/** What a token or a role allows. */
+export type Rights = Omit<TokenEntry, 'name' | 'sha256' | 'expiresUnixMs'>;
+
 const formatVersion = '1';
 const tokensMax = 10_000;
 const itemsMax = 1000;

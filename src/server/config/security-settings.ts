@@ -1,11 +1,18 @@
 /** The settings of tokens and TLS. */
-import { file, someOf } from './setting-kinds.js';
+import { durationMs, file, someOf } from './setting-kinds.js';
 
 export const securitySettings = {
   security: {
     tokensFile: file({
       description:
         'File that lists the tokens and their permissions (docs/operate/security.md). Setting it makes gRPC, the HTTP API and the Kafka and PostgreSQL listeners require a token. Changes take effect within a second or two.',
+    }),
+    cutOffMs: durationMs({
+      default: 60_000,
+      min: 2000,
+      max: 86_400_000,
+      description:
+        "How long a node that is cut off from a majority still honours the cluster's tokens and sign-ins. Use the same value on all nodes.",
     }),
     allowInsecureListen: someOf(['grpc', 'http', 'links', 'api', 'kafka', 'postgres', 'syslog', 'lumberjack'], {
       default: [],

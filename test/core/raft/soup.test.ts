@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { accessMutants } from '../../../cluster-sim/mutants/access-mutants.js';
 import { alertMutants } from '../../../cluster-sim/mutants/alert-mutants.js';
 import { erasureMutants } from '../../../cluster-sim/mutants/erasure-mutants.js';
 import { mergingMutants } from '../../../cluster-sim/mutants/merging-mutants.js';
@@ -49,6 +50,7 @@ const uncaught = [
 type SoupMutant = Exclude<
   SourceMutant,
   | (typeof uncaught)[number]
+  | keyof typeof accessMutants
   | keyof typeof alertMutants
   | keyof typeof erasureMutants
   | keyof typeof sealingMutants
@@ -99,6 +101,7 @@ describe('consensus under random schedules', () => {
         ...Object.keys(caughtAt),
         ...uncaught,
         ...Object.keys({
+          ...accessMutants,
           ...alertMutants,
           ...erasureMutants,
           ...mergingMutants,

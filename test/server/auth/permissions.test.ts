@@ -102,6 +102,16 @@ const expected: Readonly<
   ListViews: 'any token',
   GetView: 'any token',
   DeleteView: 'any token',
+  CreateToken: { cluster: ['access'] },
+  ListTokens: { cluster: ['access'] },
+  RevokeToken: { cluster: ['access'] },
+  SetRole: { cluster: ['access'] },
+  ListRoles: { cluster: ['access'] },
+  DeleteRole: { cluster: ['access'] },
+  ListUsers: { cluster: ['access'] },
+  SignOutUser: { cluster: ['access'] },
+  RemoveUser: { cluster: ['access'] },
+  WhoAmI: 'any token',
   ApplyPipelines: { cluster: ['pipelines'] },
   ListPipelines: { cluster: ['pipelines'] },
   GetPipeline: { cluster: ['pipelines'] },
@@ -197,6 +207,16 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   ListViews: () => ({}),
   GetView: () => ({ kind: 'search', name: 'none' }),
   DeleteView: () => ({ kind: 'search', name: 'none' }),
+  CreateToken: () => ({ name: 'made', rights: { cluster: ['read'] } }),
+  ListTokens: () => ({}),
+  RevokeToken: () => ({ name: 'none' }),
+  SetRole: () => ({ role: { name: 'made', groups: ['a'], rights: { cluster: ['read'] } } }),
+  ListRoles: () => ({}),
+  DeleteRole: () => ({ name: 'none' }),
+  ListUsers: () => ({}),
+  SignOutUser: () => ({ name: 'none' }),
+  RemoveUser: () => ({ name: 'none' }),
+  WhoAmI: () => ({}),
   ApplyPipelines: () => ({
     pipelines: [{ groups: ['web-1'], definition: '{"name":"web","topic":"web-1","files":"/logs/*.log"}' }],
   }),
@@ -240,7 +260,7 @@ const tokens: TestTokens = {
   owner: {
     token: 'owner',
     grants: on(['append', 'read', 'admin', 'erase'], '*'),
-    cluster: ['read', 'admin', 'pipelines'],
+    cluster: ['read', 'admin', 'pipelines', 'access'],
     agentGroups: ['*'],
   },
   append: { token: 'append', grants: on(['append']) },
@@ -252,6 +272,7 @@ const tokens: TestTokens = {
   'cluster-admin': { token: 'cluster-admin', cluster: ['admin'] },
   'cluster-pipelines': { token: 'cluster-pipelines', cluster: ['pipelines'] },
   'cluster-alerts': { token: 'cluster-alerts', cluster: ['alerts'] },
+  'cluster-access': { token: 'cluster-access', cluster: ['access'] },
   'cluster-agent': { token: 'cluster-agent', agentGroups: ['web-*'] },
   nothing: { token: 'nothing' },
   expired: { token: 'expired', grants: on(['append', 'read', 'admin'], '*'), expires: '2020-01-01' },
@@ -290,6 +311,8 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
         'GROUP_NOT_FOUND',
         'RULE_GROUP_NOT_FOUND',
         'VIEW_NOT_FOUND',
+        'ACCESS_NOT_FOUND',
+        'TOKEN_NAME_TAKEN',
         'SQL_INVALID',
         'EXPORT_NOT_FOUND',
         'EXPORT_LOCATION_NOT_ALLOWED',
@@ -307,7 +330,7 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
   const metrics = await node.metrics();
   for (const reason of ['TOKEN_MISSING', 'TOKEN_INVALID', 'TOKEN_EXPIRED', 'PERMISSION_DENIED'])
     expect(metrics).toMatch(new RegExp(`logboom_security_refused_total{[^}]*reason="${reason}"[^}]*} [1-9]`));
-  expect(metrics).toMatch(/logboom_security_tokens(\{[^}]*\})? 12/);
+  expect(metrics).toMatch(/logboom_security_tokens(\{[^}]*\})? 13/);
 });
 
 test('a refusal names token, right and stream', async () => {

@@ -156,6 +156,31 @@ export const serviceReasons = {
     explanation:
       "The member's lease of the shard has ended: the shard has another owner, or was reset. The checkpoint is not stored.",
   },
+  ACCESS_UNAVAILABLE: {
+    status: GrpcStatus.unavailable,
+    retryable: true,
+    explanation: "The node's copy of the cluster's tokens is missing or too old. Tokens of the file still work.",
+  },
+  ACCESS_NOT_FOUND: {
+    status: GrpcStatus.notFound,
+    retryable: false,
+    explanation: 'The cluster stores no token, role or user of this name.',
+  },
+  ACCESS_LIMIT_REACHED: {
+    status: GrpcStatus.resourceExhausted,
+    retryable: false,
+    explanation: 'There would be too many tokens, roles, users or sign-ins, or one is too large.',
+  },
+  TOKEN_NAME_TAKEN: {
+    status: GrpcStatus.alreadyExists,
+    retryable: false,
+    explanation: 'The cluster or the tokens file has a token of this name.',
+  },
+  TOKENS_OFF: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation: 'Access cannot be managed without security.tokensFile.',
+  },
   ARCHIVE_INCOMPLETE: {
     status: GrpcStatus.dataLoss,
     retryable: false,

@@ -51,16 +51,24 @@ export class SystemRecords<Value> {
 
   /** Visits the records from `seq` on, and returns the stream's next seq. @throws LogboomError RECORD_TRIMMED */
   async read(seq: number, visit: (edit: TableEdit<Value>) => void): Promise<number> {
+    for (let next = seq; ;) {
+      const { edits, isEnd } = await this.readPage(next);
+      for (const edit of edits) visit(edit);
+      next += edits.length;
+      if (isEnd) return next;
+    }
+  }
+
+  /** A page may end inside a batch; the stream never does. @throws LogboomError RECORD_TRIMMED */
+  async readPage(seq: number): Promise<{ readonly edits: TableEdit<Value>[]; readonly isEnd: boolean }> {
     const { replica } = this;
     const pages = new PageReader({ ...this.#parts.environment, machine: replica.machine });
-    // A page may end inside a batch; the stream never does.
-    for (let next = seq; ;) {
-      const request = { start: { type: 'seq', seq: next }, direction: 'forward', maxBytes: systemChunkBytes } as const;
-      const page = await pages.readPage(historyReader(replica), this.#name, request);
-      for (const { payload } of page.slices) for (const edit of editsOf<Value>(payload)) visit(edit);
-      next += page.recordCount;
-      if (page.end === 'stream') return next;
-    }
+    const request = { start: { type: 'seq', seq }, direction: 'forward', maxBytes: systemChunkBytes } as const;
+    const { slices, end } = await pages.readPage(historyReader(replica), this.#name, request);
+    const edits = slices.flatMap(({ payload, windowOffset, windowCount }) =>
+      [...editsOf<Value>(payload)].slice(windowOffset, windowOffset + windowCount),
+    );
+    return { edits, isEnd: end === 'stream' };
   }
 
   async create(): Promise<void> {

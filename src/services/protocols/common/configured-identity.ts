@@ -1,6 +1,6 @@
 /** Supplies a token from a file, for listeners whose protocol cannot carry one, and for the node's own log. */
 import { WatchedFiles } from '../../../server/auth/watched-files.js';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { serverLogTopic } from '../../../lib/base/shards.js';
 import { decodeTextFile } from '../../../lib/base/text-file.js';
@@ -43,7 +43,8 @@ export class ConfiguredIdentity {
     } catch (error) {
       // This is not fatal, because an expired token must not keep a restarted node out of its cluster.
       const fields = { setting, topic: this.topic, cause: (error as Error).message };
-      environment.logger.error('the token of a listener may not append: its senders have to wait', fields);
+      if (!isLogboomError(error, 'ACCESS_UNAVAILABLE'))
+        environment.logger.error('the token of a listener may not append: its senders have to wait', fields);
     }
     this.#rounds = new PeriodicTask(environment.clock, checkEveryMs, async () => {
       this.context = (await file.reload()) ?? this.context;

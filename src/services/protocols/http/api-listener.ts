@@ -7,6 +7,7 @@ import { agentRoutes } from './agent-routes.js';
 import { consoleRoutes, consoleSettingsRoute } from './console-routes.js';
 import { alertRoutes } from './alert-routes.js';
 import { erasureRoutes } from './erasure-routes.js';
+import { accessRoutes } from './access-routes.js';
 import { viewRoutes } from './view-routes.js';
 import { exportRoutes } from './export-routes.js';
 import { groupRoutes } from './group-routes.js';
@@ -30,6 +31,7 @@ export function apiRoutes(parts: ListenerParts): HttpRoute[] {
     ...exportRoutes(parts.api),
     ...alertRoutes(parts.api),
     ...erasureRoutes(parts),
+    ...accessRoutes(parts.api),
     ...viewRoutes(parts.api),
     ...agentRoutes(parts),
     consoleSettingsRoute(parts),

@@ -63,6 +63,7 @@ const unreachable: ReadonlySet<Reason> = new Set([
   'PARTITION_STOPPED',
   'STATE_STORE_FAILED',
   'SHUTTING_DOWN',
+  'ACCESS_UNAVAILABLE',
 ]);
 
 /** Whether another replica, or the same one a little later, may succeed. */

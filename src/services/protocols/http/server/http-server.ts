@@ -219,6 +219,7 @@ export class HttpServer {
     refuseForeignLinks(request.headers);
     const refusal = authenticator.refusalOf(`${route.method} ${route.path}`, context.authorization);
     if (refusal === undefined) return;
+    if (refusal.retryable) throw refusal;
     // Some clients send a password only when asked for one. A browser would put up a dialog.
     const basic = request.headers['sec-fetch-site'] === undefined ? ['Basic realm="logboom"'] : [];
     response.setHeader('www-authenticate', ['Bearer realm="logboom"', ...basic]);

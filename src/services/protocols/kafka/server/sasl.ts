@@ -1,5 +1,5 @@
 /** SASL/PLAIN (RFC 4616) on one connection. The password is a token, and the user name is ignored. */
-import { LogboomError } from '../../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import { ErrorCode, errorMessageOf } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { saslAuthenticate, saslHandshake } from './messages.js';
@@ -34,6 +34,8 @@ export class Sasl {
           return {};
         } catch (error) {
           this.failure = error;
+          // Clients give up after any error code here, but connect again if the connection just closes.
+          if (isLogboomError(error, 'ACCESS_UNAVAILABLE')) throw error;
           return { errorCode: ErrorCode.saslAuthenticationFailed, errorMessage: errorMessageOf(error) };
         }
       }),

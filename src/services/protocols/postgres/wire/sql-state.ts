@@ -37,6 +37,7 @@ export const SqlState = {
   fixedSetting: '55P02',
   queryCancelled: '57014',
   shuttingDown: '57P01',
+  cannotConnectNow: '57P03',
   systemError: '58000',
   internalError: 'XX000',
   dataCorrupted: 'XX001',
@@ -71,6 +72,7 @@ const byReason: Partial<Record<LogboomError['reason'], SqlState>> = {
   QUERY_LIMIT_EXCEEDED: SqlState.limitExceeded,
   REQUEST_TOO_LARGE: SqlState.limitExceeded,
   SHUTTING_DOWN: SqlState.shuttingDown,
+  ACCESS_UNAVAILABLE: SqlState.cannotConnectNow,
 };
 
 /** The key is DuckDB's class of the error, or the limit that was reached. */

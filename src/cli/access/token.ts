@@ -1,20 +1,19 @@
-/** These commands create tokens and check a tokens file. None of them contacts a server. */
+/** `logboom token`: the cluster's tokens, and those of a tokens file, for which no server is needed. */
 import { chmod, readFile, rename, stat, writeFile } from 'node:fs/promises';
-import { InvalidArgumentError, Option } from 'commander';
+import { Option } from 'commander';
 import type { Command } from 'commander';
 import type * as tokenTable from '../../server/auth/token-table.js';
 import type * as tokensFile from '../../server/auth/tokens-file.js';
 import type { TokenEntry } from '../../server/auth/tokens-file.js';
-import type { StreamPermission } from '../../server/auth/permissions.js';
-import { agentLogTopic, ledgerTopic } from '../../lib/base/shards.js';
 import { decodeTextFile } from '../../lib/base/text-file.js';
-import { formatRate } from '../../lib/base/units.js';
-import { futureTimeArgument, makeContext, positiveArgument, rateArgument, toJsonLine } from '../common/context.js';
-import type { CommandContext, OutputFormat } from '../common/context.js';
+import { futureTimeArgument, makeContext, toJsonLine, withCommonOptions } from '../common/context.js';
+import type { CommandContext, CommonOptions, OutputFormat } from '../common/context.js';
 import { CommandError, describeFileProblem, UsageError } from '../common/failure.js';
 import { formatTable, formatTime } from '../common/format.js';
 import { expandHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
+import { change, list } from './calls.js';
+import { describeRights, rightsHelp, rightsOf, withRightsOptions, type RightsOptions } from './rights.js';
 
 // The imports are lazy, because the help does not need the server's code.
 const loadServer = async (): Promise<{
@@ -26,43 +25,33 @@ const loadServer = async (): Promise<{
 });
 
 const createHelp = `
-Prints a new token and its entry for the tokens file. The entry holds only a
-digest, so the token cannot be shown again. With --add-to, the entry is added to
-that file and only the token is printed. A running node reloads the file within
-a second or two.
+Prints a new token. Only its digest is kept, so it cannot be shown again.
 
-A grant is RIGHTS:STREAMS. The rights are append, read, admin (create, change
-and delete streams) and erase (single records). In stream names, * matches any
-characters. The rights for --cluster are read (view nodes and partitions), admin,
-pipelines (manage what agents collect) and alerts (manage alerting rules).
---agent and --agent-group make a token for agents; both add the right to append
-to the loss ledger and to the topic of the agents' own logs.
-
+With NAME, the cluster stores the token, and it works at once on every node.
+With --name, it is for a tokens file, and no server is needed: the entry is
+printed too, or added to the file of --add-to. A running node reloads that file
+within a second or two.
+${rightsHelp}
 Examples:
-  logboom token create --name shipper --grant 'append:web-*'
-  logboom token create --name ops --grant 'read,append,admin:*' --cluster admin
-  logboom token create --name web-agents --agent 'web-*' --agent-group web
-  logboom token create --name deploy --cluster pipelines
-  logboom token create --name guest --grant 'read:web-*,app-*' --expires 30d \\
-    --add-to tokens.yaml > guest.token
+  logboom token create shipper --grant 'append:web-*' > shipper.token
+  logboom token create guest --grant 'read:web-*,app-*' --expires 30d
+  logboom token create web-agents --agent 'web-*' --agent-group web
+  logboom token create --name ops --grant 'read,append,admin:*' \\
+    --cluster admin,access --add-to tokens.yaml > ops.token
 `;
 
-interface CreateOptions {
-  readonly name: string;
-  readonly grant: readonly Grant[];
-  readonly cluster?: string;
-  readonly agent?: readonly string[];
-  readonly agentGroup?: readonly string[];
-  readonly rateLimit?: number;
-  readonly concurrentQueries?: number;
+const revokeHelp = `
+Its open tails and connections end too. Nodes that do not confirm are named,
+with the time until which they may still honour the token.
+
+Examples:
+  logboom token revoke guest
+`;
+
+interface CreateOptions extends CommonOptions, RightsOptions {
+  readonly name?: string;
   readonly expires?: number;
   readonly addTo?: string;
-  readonly output: OutputFormat;
-}
-
-interface Grant {
-  readonly streams: readonly string[];
-  readonly rights: readonly string[];
 }
 
 interface FileOptions {
@@ -71,38 +60,35 @@ interface FileOptions {
 }
 
 export function addTokenCommands(program: Command, io: CommandIo): void {
-  const token = program.command('token').description('create access tokens and check a tokens file');
-  withOutput(
-    token
-      .command('create')
-      .description('create a token')
-      .requiredOption('--name <name>', 'name of the token in the tokens file, errors and logs')
-      .addOption(
-        new Option('--grant <rights:streams>', 'rights on streams; can be repeated')
-          .argParser(grantArgument)
-          .default([], 'none'),
-      )
-      .option('--cluster <rights>', 'rights on the cluster: read, admin, pipelines, alerts')
-      .option('--agent <topics>', 'for an agent that appends to these topics', listArgument)
-      .option('--agent-group <groups>', 'for an agent that gets the pipelines of these groups', listArgument)
-      .option('--rate-limit <rate>', 'what it may append on each node, such as 5MB/s', rateArgument)
-      .option('--concurrent-queries <count>', 'queries that it may have running on each node', positiveArgument)
-      .addOption(new Option('--expires <when>', 'duration from now (90d), or a time').argParser(futureTimeArgument))
-      .option('--add-to <file>', 'tokens file to add the entry to; created if missing')
-      .addHelpText('after', createHelp)
-      .action((options: CreateOptions) => createToken(io, options)),
-    io,
-  );
-  withOutput(
-    token
-      .command('list')
-      .alias('ls')
-      .description('check a tokens file, and list its tokens')
-      .argument('<file>', 'tokens file')
-      .addHelpText('after', '\nExamples:\n  logboom token list tokens.yaml\n')
-      .action((file: string, options: FileOptions) => listTokens(io, expandHome(file, io.env), options)),
-    io,
-  );
+  const token = program.command('token').description('create, list and revoke access tokens');
+  const create = token
+    .command('create')
+    .description('create a token in the cluster, or for a tokens file')
+    .argument('[name]', 'name of a token that the cluster stores')
+    .option('--name <name>', 'instead: name of a token for a tokens file')
+    .option('--add-to <file>', 'with --name: tokens file to add the entry to; created if missing');
+  withRightsOptions(create)
+    .addOption(new Option('--expires <when>', 'duration from now (90d), or a time').argParser(futureTimeArgument))
+    .addHelpText('after', createHelp)
+    .action((name: string | undefined, options: CreateOptions) => createToken(io, name, options));
+  token
+    .command('list')
+    .alias('ls')
+    .description("list the cluster's tokens, or check and list a tokens file")
+    .argument('[file]', 'tokens file')
+    .addHelpText('after', '\nExamples:\n  logboom token list\n  logboom token list tokens.yaml\n')
+    .action((file: string | undefined, options: CommonOptions) =>
+      file === undefined ? listClusterTokens(io, options) : listTokens(io, expandHome(file, io.env), options),
+    );
+  token
+    .command('revoke')
+    .description('revoke a token that the cluster stores')
+    .argument('<name>', 'name of the token')
+    .addHelpText('after', revokeHelp)
+    .action((name: string, options: CommonOptions) =>
+      change(io, options, `revoked token ${name}`, (access) => access.revokeToken(name)),
+    );
+  for (const command of token.commands) withCommonOptions(command, io, ['text', 'json']);
   withOutput(
     token
       .command('check')
@@ -123,36 +109,34 @@ function withOutput(command: Command, io: CommandIo): void {
   );
 }
 
-/** Parses a grant such as `read,append:web-*,app-*`. */
-function grantArgument(text: string, before: readonly Grant[]): readonly Grant[] {
-  const colon = text.indexOf(':');
-  if (colon < 1) throw new InvalidArgumentError('it is not RIGHTS:STREAMS, such as read,append:web-*');
-  return [...before, { streams: wordsOf(text.slice(colon + 1)), rights: wordsOf(text.slice(0, colon)) }];
+function createToken(io: CommandIo, name: string | undefined, options: CreateOptions): Promise<void> {
+  if (name === undefined && options.name !== undefined) return createFileToken(io, options.name, options);
+  if (name === undefined || (options.name ?? options.addTo) !== undefined)
+    throw new UsageError('give either NAME, for a token in the cluster, or --name NAME, for a tokens file');
+  const rights = rightsOf('token', options);
+  return change(io, options, `created token ${name} in the cluster; it is shown only once`, (access) =>
+    access.createToken(name, rights, { expiresUnixMs: options.expires }),
+  );
 }
 
-const wordsOf = (text: string): string[] => text.split(',').map((word) => word.trim());
+function listClusterTokens(io: CommandIo, options: CommonOptions): Promise<void> {
+  return list(io, options, (access) => access.listTokens(), {
+    none: 'there are no tokens, because security.tokensFile is not set',
+    head: ['NAME', 'IN', 'EXPIRES', 'MAY'],
+    rowOf: ({ name, source, expiresUnixMs, rights }) => [
+      name,
+      source,
+      expiryOf({ expiresUnixMs: expiresUnixMs || undefined }),
+      describeRights(rights).join('; '),
+    ],
+  });
+}
 
-const listArgument = (text: string, before: readonly string[] = []): string[] => [...before, ...wordsOf(text)];
-
-async function createToken(io: CommandIo, options: CreateOptions): Promise<void> {
+async function createFileToken(io: CommandIo, name: string, options: CreateOptions): Promise<void> {
   const { file, table } = await loadServer();
   const token = table.newToken();
-  const { name, cluster, agent, agentGroup: agentGroups, expires: expiresUnixMs, addTo } = options;
-  const ofAgent =
-    (agent ?? agentGroups) ? [{ streams: [...(agent ?? []), ledgerTopic, agentLogTopic], rights: ['append'] }] : [];
-  const grants = [...options.grant, ...ofAgent];
-  if (grants.length === 0 && cluster === undefined)
-    throw new UsageError('the token would have no rights: give --grant, --cluster, --agent or --agent-group');
-  const entry = {
-    name,
-    sha256: table.digestOf(token).toString('hex'),
-    expiresUnixMs,
-    grants: grants as TokenEntry['grants'],
-    cluster: (cluster === undefined ? [] : wordsOf(cluster)) as TokenEntry['cluster'],
-    agentGroups,
-    rateLimit: options.rateLimit || undefined,
-    concurrentQueries: options.concurrentQueries,
-  };
+  const { expires: expiresUnixMs, addTo } = options;
+  const entry = { name, sha256: table.digestOf(token).toString('hex'), expiresUnixMs, ...rightsOf('token', options) };
   // The entry must pass the same checks as on a node.
   const problems = file.entryProblems(entry);
   if (problems.length > 0) throw new UsageError(`the token: ${problems.join('; ')}`);
@@ -200,7 +184,7 @@ async function listTokens(io: CommandIo, path: string, options: FileOptions): Pr
     for (const entry of entries) await context.output.write(toJsonLine(entryJson(entry)));
     return;
   }
-  const rows = entries.map((entry) => [entry.name, expiryOf(entry), rightsOf(entry).join('; ')]);
+  const rows = entries.map((entry) => [entry.name, expiryOf(entry), describeRights(entry).join('; ')]);
   if (rows.length === 0) context.note('the file has no tokens, so every client is rejected');
   else await context.output.write(formatTable(['NAME', 'EXPIRES', 'MAY'], rows, context.columns));
 }
@@ -219,24 +203,13 @@ async function checkToken(io: CommandIo, path: string, options: FileOptions): Pr
 }
 
 function describe({ palette }: CommandContext, entry: TokenEntry): string {
-  const lines = rightsOf(entry).map((right) => `  ${right}\n`);
+  const lines = describeRights(entry).map((right) => `  ${right}\n`);
   const until = entry.expiresUnixMs === undefined ? 'it is revoked' : expiryOf(entry);
   return `token ${palette.bold(entry.name)}, valid until ${until}, may\n${lines.join('') || '  do nothing\n'}`;
 }
 
-const expiryOf = ({ expiresUnixMs }: TokenEntry): string =>
+const expiryOf = ({ expiresUnixMs }: Pick<TokenEntry, 'expiresUnixMs'>): string =>
   expiresUnixMs === undefined ? 'never' : formatTime(expiresUnixMs);
-
-function rightsOf({ grants, cluster, agentGroups, rateLimit, concurrentQueries }: TokenEntry): string[] {
-  const words = (rights: readonly StreamPermission[]): string => rights.join(', ');
-  return [
-    ...grants.map(({ streams, rights }) => `${words(rights)} on ${streams.join(', ')}`),
-    ...(cluster.length === 0 ? [] : [`${cluster.join(', ')} on the cluster`]),
-    ...(agentGroups === undefined ? [] : [`be an agent of ${agentGroups.join(', ')}`]),
-    ...(rateLimit === undefined ? [] : [`send at most ${formatRate(rateLimit)}`]),
-    ...(concurrentQueries === undefined ? [] : [`run at most ${concurrentQueries} of its queries at a time`]),
-  ];
-}
 
 function entryJson({ expiresUnixMs, ...entry }: TokenEntry): object {
   return { ...entry, expires: expiresUnixMs === undefined ? null : formatTime(expiresUnixMs) };

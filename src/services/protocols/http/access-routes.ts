@@ -1,0 +1,65 @@
+/** The methods of AccessService, with the field names of proto/. */
+import * as z from 'zod';
+import type { Api } from '../../../server/api/api.js';
+import type { Exchange, HttpRoute } from './server/exchange.js';
+import { parsedBody, route } from './server/json-route.js';
+
+const bodyBytesMax = 64 * 1024;
+
+const texts = z.array(z.string());
+const count = z.int().nonnegative().optional();
+
+const rights = z
+  .strictObject({
+    grants: z.array(z.strictObject({ streams: texts, rights: texts })).optional(),
+    cluster: texts.optional(),
+    agent_groups: texts.optional(),
+    rate_limit: count,
+    concurrent_queries: z.uint32().optional(),
+  })
+  .transform(
+    ({ agent_groups: agentGroups, rate_limit: rateLimit, concurrent_queries: concurrentQueries, ...same }) => ({
+      ...same,
+      agentGroups,
+      rateLimit,
+      concurrentQueries,
+    }),
+  );
+
+const token = z
+  .strictObject({ name: z.string(), rights, expires_unix_ms: count })
+  .transform(({ expires_unix_ms: expiresUnixMs, ...same }) => ({ ...same, expiresUnixMs }));
+
+const role = z.strictObject({ name: z.string(), groups: texts, rights });
+
+const textOf = async (exchange: Exchange): Promise<string> =>
+  new TextDecoder().decode(await exchange.readBody(bodyBytesMax));
+
+/** A name may have slashes, so it is a parameter and not a part of the path. */
+export function accessRoutes(api: Api): HttpRoute[] {
+  const get = (path: string, method: 'ListTokens' | 'ListRoles' | 'ListUsers' | 'WhoAmI'): HttpRoute =>
+    route('GET', path, [], async ({ context }) => [200, await api.call(method, {}, context)]);
+  const remove = (path: string, method: 'RevokeToken' | 'DeleteRole' | 'RemoveUser' | 'SignOutUser'): HttpRoute =>
+    route('DELETE', path, ['name'], async ({ context }, query) => [
+      200,
+      await api.call(method, { name: query.text('name') }, context),
+    ]);
+  return [
+    get('/v1/whoami', 'WhoAmI'),
+    get('/v1/tokens', 'ListTokens'),
+    get('/v1/roles', 'ListRoles'),
+    get('/v1/users', 'ListUsers'),
+    route('POST', '/v1/tokens', [], async (exchange) => [
+      200,
+      await api.call('CreateToken', parsedBody(await textOf(exchange), token), exchange.context),
+    ]),
+    route('POST', '/v1/roles', [], async (exchange) => [
+      200,
+      await api.call('SetRole', { role: parsedBody(await textOf(exchange), role) }, exchange.context),
+    ]),
+    remove('/v1/tokens', 'RevokeToken'),
+    remove('/v1/roles', 'DeleteRole'),
+    remove('/v1/users', 'RemoveUser'),
+    remove('/v1/users/sign-ins', 'SignOutUser'),
+  ];
+}
