@@ -836,6 +836,42 @@ paths:
               schema: { type: object }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/owned:
+    get:
+      operationId: listOwned
+      summary: List the owners of rules, exports, dashboards and saved searches
+      responses:
+        '200':
+          description: All of them.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/OwnedList' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: changeOwner
+      summary: Give what one owner has to another
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              description: The message ChangeOwnerRequest of owners.proto, which explains its fields.
+              required: [owner]
+              properties:
+                owner: { type: string }
+                new_owner: { type: string }
+                kind: { type: string }
+                name: { type: string }
+      responses:
+        '200':
+          description: What was given.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/OwnedList' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/views:
     get:
       operationId: listViews
@@ -1857,6 +1893,20 @@ components:
         from_file: { type: boolean }
         may_change: { type: boolean }
         may_delete: { type: boolean }
+    OwnedList:
+      type: object
+      required: [items]
+      properties:
+        items:
+          type: array
+          items:
+            type: object
+            required: [kind, name, owner, owner_left]
+            properties:
+              kind: { type: string, enum: [rules, export, dashboard, search] }
+              name: { type: string }
+              owner: { type: string }
+              owner_left: { type: boolean }
     ViewChange:
       type: object
       description: The message ViewChange of dashboards.proto, which explains its fields.

@@ -136,6 +136,7 @@ const areas = {
       'pipelines/yaml-file.ts',
     ],
     access: [...basics, 'proto', 'auth', 'api'],
+    owners: [...basics, 'proto', 'auth', 'api'],
     dashboards: [...basics, 'proto', 'auth', 'api', 'pipelines/field.ts'],
     erasure: [...basics, 'streams', 'proto', 'config', 'auth', 'cluster', 'api', 'query', 'sealing/sealing.ts'],
     sql: [
@@ -216,6 +217,7 @@ const areas = {
       'sql',
       'export',
       'alerts',
+      'owners',
       'erasure',
       'access',
       'dashboards',

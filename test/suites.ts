@@ -45,7 +45,7 @@ export const onlyInSoak = [
   'integration/third-party/{monitoring,otlp-loki,postgres-dialect,python-client,ripgrep,s3}',
   'services/{protocols/postgres/dialect,query/erasure/against-naive,query/in-repository,sql/limits,sql/segments}',
   'integration/node/full-disk-deletion',
-  'console/pages',
+  'console/{owners,pages}',
   'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',
 ];
 
@@ -71,6 +71,7 @@ export const slow = [
   'core/wal/{damage,purge}',
   'kernels/{twins,without-simd}',
   'lib/own-logs/log-file',
+  '{server/api/topics/read-audit,server/auth/route-permissions,services/owners/owners}',
   'lib/platform/worker-pool',
   'lib/zstd/server-zstd',
   'node/{corrupt-tail,given-up-history,lost-files,many-partitions,merging,node-lifecycle,node-limits,repository-findings}',

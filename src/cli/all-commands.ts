@@ -34,6 +34,7 @@ const groups: Readonly<Record<string, readonly CommandModule[]>> = {
     [['export'], async () => (await import('./commands/exports/export.js')).addExportCommands],
     [['alert'], async () => (await import('./alerts/commands.js')).addAlertCommands],
     [['dashboard'], async () => (await import('./dashboards/commands.js')).addDashboardCommands],
+    [['owner'], async () => (await import('./commands/owner.js')).addOwnerCommands],
     [['erase'], async () => (await import('./erase/commands.js')).addEraseCommands],
   ],
   'run a cluster': [

@@ -35,6 +35,7 @@ import { Agents, Pipelines } from './admin/agents.js';
 import { Alerts } from './admin/alerts.js';
 import { Erasures } from './admin/erasures.js';
 import { Access } from './admin/access.js';
+import { Owners } from './admin/owners.js';
 import { Views } from './admin/views.js';
 import { Exports } from './admin/exports.js';
 import { Groups } from './admin/groups.js';
@@ -143,6 +144,8 @@ export class LogboomClient {
   readonly access: Access;
   /** Dashboards and saved searches. */
   readonly views: Views;
+  /** The owners of rules, exports and dashboards. */
+  readonly owners: Owners;
   /** The central configuration of agents. */
   readonly pipelines: Pipelines;
   readonly agents: Agents;
@@ -194,6 +197,7 @@ export class LogboomClient {
     this.alerts = new Alerts(this.#connection);
     this.erasures = new Erasures(this.#connection);
     this.access = new Access(this.#connection);
+    this.owners = new Owners(this.#connection);
     this.views = new Views(this.#connection);
     this.pipelines = new Pipelines(this.#connection);
     this.agents = new Agents(this.#connection);

@@ -106,6 +106,7 @@ export type {
 } from './admin/alerts.js';
 export type { EraseOptions, Erasure, ErasurePreview, Erasures } from './admin/erasures.js';
 export type { Access, AccessChange, AccessRole, CallerInfo, Rights, TokenInfo, UserInfo } from './admin/access.js';
+export type { ChangeOwnerOptions, Owned, Owners } from './admin/owners.js';
 export type { ApplyViewsOptions, SavedView, ViewChange, Views, ViewStatus } from './admin/views.js';
 export type { Consumer } from './consume/consumer.js';
 export type { ConsumedPage, ConsumeOptions, OwnedShard, RecordLoss } from './consume/options.js';

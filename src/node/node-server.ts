@@ -17,6 +17,7 @@ import { PassSharing } from '../server/api/common/pass-sharing.js';
 import { ExportService } from '../services/export/exports.js';
 import { FreeSpaceMonitor } from './free-space-monitor.js';
 import { GroupService } from '../services/groups/groups.js';
+import { OwnerService } from '../services/owners/owners.js';
 import { Health } from './health.js';
 import { formatAddress, reachableAddress } from '../lib/platform/listen.js';
 import { NodeStorage } from './node-storage.js';
@@ -221,9 +222,10 @@ export class NodeServer {
       checkPipelines: this.#parts.checkPipelines,
     });
     this.#services = services;
+    this.#stops.push(() => services.readAudit?.stop());
     this.#run(services.streamGrowth);
     this.#stops.push(() => services.audit.stop());
-    security.authenticator.watchLimits?.((...entries) => services.audit.tokenLimits(this.#parts.name, ...entries));
+    security.authenticator.watchFile?.((...entries) => services.audit.tokensFile(this.#parts.name, ...entries));
     const encodedApi = new EncodedApi(services);
     this.#api = new LocalApi(encodedApi, clock);
     const { authenticator } = security;
@@ -259,6 +261,8 @@ export class NodeServer {
     this.#storage.addPurgedPart((lsns) => search?.purge(lsns) ?? { isDone: true, waitsFor: '' });
     this.#sql = search && startSql && this.#run(startSql({ ...parts, archives: () => opened(this.#archives) }, search));
     const alerts = alertPorts && this.#run(new AlertService({ ...parts, ports: alertPorts, pass, authenticator }));
+    const dashboards = this.#run(new DashboardService(parts));
+    const owned = [alerts, exports, dashboards].flatMap((service) => service?.owned ?? []);
     return {
       AccessService: this.#access,
       GroupService: this.#groups,
@@ -266,7 +270,8 @@ export class NodeServer {
       QueryService: search,
       SqlService: this.#sql,
       AlertService: alerts,
-      DashboardService: this.#run(new DashboardService(parts)),
+      DashboardService: dashboards,
+      OwnerService: this.#run(new OwnerService(parts, authenticator, owned)),
       ErasureService: this.#run(
         new ErasureService({
           ...parts,

@@ -23,6 +23,7 @@ export const protoMethods: ReadonlyMap<string, Method> = new Map(
     'TopicService',
     'GroupService',
     'ExportService',
+    'OwnerService',
     'AlertService',
     'ErasureService',
     'AccessService',

@@ -12,6 +12,7 @@ import { none, Table, type Column } from '../ui/table.js';
 import { Text } from '../ui/text.js';
 import { nameOf, type Cluster, type Finding, type Node } from './cluster.js';
 import { GrowthCards } from './growth-cards.js';
+import { OwnersCard } from './owners-card.js';
 import { PartitionsCard } from './partitions-card.js';
 
 export function ClusterPage(): JSX.Element {
@@ -25,6 +26,7 @@ export function ClusterPage(): JSX.Element {
         {(cluster) => (
           <div class={error === undefined ? 'cluster' : 'cluster stale'}>
             {error === undefined && <Findings findings={cluster.findings} />}
+            <OwnersCard />
             <Totals cluster={cluster} />
             <Card title="Nodes" flush>
               <Table label="Nodes" items={cluster.nodes} columns={nodeColumns(cluster)} />

@@ -201,7 +201,7 @@ function hintOf({ reason, facts }: LogboomError): string | undefined {
     return 'Try again later, or have the limit raised; see docs/operate/limits.md.';
   // A protected topic is refused to every token.
   if (reason === 'PERMISSION_DENIED' && Object.keys(facts).join() === 'stream')
-    return 'See "The audit topic" in docs/operate/erasure.md.';
+    return 'See "The audit topic" in docs/operate/audit.md.';
   return hints[reason];
 }
 

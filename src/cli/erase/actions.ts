@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError, type Erasure, type ErasurePreview, type LogboomClient } from '../../client/index.js';
 import { LogboomError } from '../../lib/base/errors.js';
-import { auditTopic } from '../../lib/base/shards.js';
+import { auditTopics } from '../../lib/base/shards.js';
 import { ask, canAsk } from '../common/ask.js';
 import { toJsonLine, type CommandContext, type CommonOptions } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
@@ -117,7 +117,7 @@ async function topicsOf(client: LogboomClient, context: CommandContext, given: s
   const names = topicNames(given);
   if (!names.some(isGlob)) return names;
   const topics = (await expandGlobs({ client, context, options: {} }, names)).filter(
-    (topic) => topic !== auditTopic || names.includes(topic),
+    (topic) => !auditTopics.includes(topic) || names.includes(topic),
   );
   // An empty list would mean all topics.
   if (topics.length === 0) throw new CommandError('STREAM_NOT_FOUND', `no topic that can be erased matches ${given}`);

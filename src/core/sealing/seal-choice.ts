@@ -1,6 +1,6 @@
 /** Decides which streams of a partition are due to be sealed. */
 import { fourthFeatureLevel } from '../../lib/base/feature-level.js';
-import { isSystemStream, isUnlisted } from '../../lib/base/shards.js';
+import { auditTopic, isSystemStream, isUnlisted } from '../../lib/base/shards.js';
 import { weightOf } from '../../lib/base/ports/segment-codec.js';
 import type { SealedSegment, StreamView } from '../streams/index.js';
 import type { UnsealedTail, TailSize } from './tail-sizes.js';
@@ -53,7 +53,9 @@ export function tailOf(
 ): UnsealedTail | undefined {
   const before = reserved !== undefined && reserved.toSeq > stream.firstSeq ? reserved : undefined;
   const fromSeq = before?.toSeq ?? stream.firstSeq;
-  if (fromSeq >= stream.nextSeq || isSystemStream(stream.name) || isUnlisted(stream)) return undefined;
+  if (fromSeq >= stream.nextSeq || isSystemStream(stream.name)) return undefined;
+  // The audit of changes has too few records to need files.
+  if (stream.name === auditTopic && isUnlisted(stream)) return undefined;
   const storedBytes = before ? stream.bytesThrough - before.bytesThrough : stream.storedBytes;
   return { streamId: stream.id, fromSeq, records: stream.nextSeq - fromSeq, storedBytes };
 }

@@ -21,6 +21,9 @@ export const alertTopic = 'logboom.alerts';
 
 /** The topic that records erasures, deletions and changes of topics. Only nodes write to it. */
 export const auditTopic = 'logboom.audit';
+/** The topic that records reads, with `security.auditReads`. Only nodes write to it. */
+export const readAuditTopic = 'logboom.audit.reads';
+export const auditTopics: readonly string[] = [auditTopic, readAuditTopic];
 
 /** Streams that hold the server's own state. No name that a user can give begins with `@`, and no call on streams reaches them. */
 export const systemStreams = {
@@ -97,9 +100,6 @@ export function gapText(gap: {
 /** The fencing token of an audit or alert topic that a node has created. Such a topic has one shard. */
 export const ownTopicMark = '@logboom';
 
-/**
- * The audit topic is created automatically and must not appear unless requested, so it is left out of lists and counts,
- * and has no files.
- */
+/** The audit topics are created automatically and must not appear unless requested, so lists and counts leave them out. */
 export const isUnlisted = (stream: { readonly name: string; readonly fencingToken: string } | undefined): boolean =>
-  stream?.name === auditTopic && stream.fencingToken === ownTopicMark;
+  stream?.fencingToken === ownTopicMark && auditTopics.includes(stream.name);

@@ -4,7 +4,7 @@
  * encoded: a batch has a RecordSet as bytes, which the caller encodes and decodes off this thread.
  */
 import type { RequestInit, ResponseOf, ServerStreamMethodName, UnaryMethodName } from '../../lib/proto/methods.js';
-import type { OwnBatch } from './common/context.js';
+import type { OnRead, OwnBatch } from './common/context.js';
 
 /** The credentials and the lifetime of a call. */
 export interface RequestContext {
@@ -16,6 +16,8 @@ export interface RequestContext {
   readonly deadlineUnixMs?: number | undefined;
   /** This field applies only to Append. A leader on another node still checks the batch. */
   readonly ownBatch?: OwnBatch | undefined;
+  /** A call that is a step of another takes this from the other's context, so that the two are audited as one. */
+  readonly onRead?: OnRead | undefined;
 }
 
 /** Every failure is a LogboomError that the caller may be shown. Facts of an error from another node are strings. */

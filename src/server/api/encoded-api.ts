@@ -2,12 +2,11 @@
  * The API in encoded messages: checks the caller's right, and carries a call out as its row of the method table says. gRPC
  * hands its bytes over as they came; api.ts has the typed form.
  */
-import type { Caller } from '../auth/authenticator.js';
 import type { Requirement } from '../auth/permissions.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { allMethods, type Method, type MethodName } from '../../lib/proto/methods.js';
 import type { AdapterCall } from './common/calls.js';
-import type { MessageSink, ResponseWriter } from './common/context.js';
+import type { CallContext, MessageSink, ResponseWriter } from './common/context.js';
 import type { NodeServiceName } from './common/service-methods.js';
 import { methodTable, type SessionRow, type StreamRow, type UnaryRow } from './method-table.js';
 import type { Services } from './services.js';
@@ -47,7 +46,7 @@ export class EncodedApi {
     const services = this.#services;
     const { requires, route, handle } = rows.get(method.name) as UnaryRow<unknown, unknown>;
     return services.calls.run(method.name, call, (context) => {
-      const request = admitted(method, requires, context.caller, bytes);
+      const request = admitted(method, requires, context, bytes);
       const local = async (): Promise<Buffer> => encoded(method, await handle(services, request, context));
       return route(services, method.name, local, request)(bytes, context);
     });
@@ -57,7 +56,7 @@ export class EncodedApi {
     const services = this.#services;
     const { requires, handle } = rows.get(method.name) as StreamRow<unknown, unknown>;
     return services.calls.run(method.name, call, (context) => {
-      const request = admitted(method, requires, context.caller, bytes);
+      const request = admitted(method, requires, context, bytes);
       return handle(services, request, sinkOf(method, writer, context.signal), context);
     });
   }
@@ -77,7 +76,7 @@ export class EncodedApi {
  * Checks the permission, and returns the request as its implementation takes it. @throws LogboomError
  * PERMISSION_DENIED, INVALID_ARGUMENT
  */
-function admitted(method: Method, requirement: Requirement, caller: Caller, bytes: Buffer): unknown {
+function admitted(method: Method, requirement: Requirement, { caller, onRead }: CallContext, bytes: Buffer): unknown {
   // A request names its group where others name their stream.
   const onStream = requirement.on !== 'token' && requirement.on !== 'cluster';
   if (!onStream) caller.require(requirement, '');
@@ -87,6 +86,8 @@ function admitted(method: Method, requirement: Requirement, caller: Caller, byte
     const stream = streamNameOf(bytes);
     if (stream === undefined) throw new LogboomError('INVALID_ARGUMENT', 'the request is malformed or names no stream');
     caller.require(requirement, stream);
+    // A method that any other permission allows too shows no records.
+    if (requirement.on === 'stream' && requirement.anyOf.every((right) => right === 'read')) onRead?.(stream);
   }
   return request;
 }

@@ -19,16 +19,18 @@ export class LocalCall implements AdapterCall {
   readonly isLocal = true;
   readonly deadlineUnixMs: number;
   readonly ownBatch: RequestContext['ownBatch'];
+  readonly onRead: RequestContext['onRead'];
   readonly #clock: Clock;
   readonly #source: AbortSignal | undefined;
   readonly #controller = new AbortController();
   #timer: Timer | undefined;
 
-  constructor(clock: Clock, { authorization, signal, deadlineUnixMs = Infinity, ownBatch }: RequestContext) {
+  constructor(clock: Clock, { authorization, signal, deadlineUnixMs = Infinity, ownBatch, onRead }: RequestContext) {
     // A value that no header could carry to the leader is not a valid token.
     this.authorization = authorization === undefined || /^[ -~]*$/.test(authorization) ? authorization : '';
     this.deadlineUnixMs = deadlineUnixMs - clock.wallMs() > deadlineMsMax ? Infinity : deadlineUnixMs;
     this.ownBatch = ownBatch;
+    this.onRead = onRead;
     this.#clock = clock;
     this.#source = signal;
     signal?.addEventListener('abort', this.end, { once: true });

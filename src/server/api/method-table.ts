@@ -347,6 +347,10 @@ export const methodTable: MethodTable = {
     route: routes.thisNode,
   },
 
+  ListOwned: { requires: onCluster('admin'), route: routes.thisNode },
+  // The method also checks the permissions on the topics of what it gives.
+  ChangeOwner: { requires: onCluster('admin'), route: routes.thisNode },
+
   Erase: {
     // The method checks the permission to erase on each topic that it covers.
     requires: anyToken,

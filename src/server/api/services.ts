@@ -35,6 +35,7 @@ import { ErrorReporter } from './common/error-reporter.js';
 import { QueryLimits } from './common/query-limits.js';
 import { Router } from './common/routing.js';
 import type { NodeServiceName, ServiceMethods } from './common/service-methods.js';
+import { AuditProofs } from './forwarding/audit-proofs.js';
 import { Forwarding } from './forwarding/forwarding.js';
 import type { RemoteCalls } from './forwarding/remote-calls.js';
 import { allStreams, type ListStreams } from './streams/all-streams.js';
@@ -53,6 +54,7 @@ import { Audit } from './topics/audit.js';
 import { LocalLimitPolicy } from './topics/local-limits.js';
 import { NewTopics } from './topics/new-topics.js';
 import { OwnTopics } from './topics/own-topics.js';
+import { ReadAudit } from './topics/read-audit.js';
 import { ReleasedLeader } from './topics/released-leader.js';
 import { ShardSync } from './topics/shard-sync.js';
 import { TopicCatalog } from './topics/topic-catalog.js';
@@ -96,7 +98,13 @@ export interface ClusterAccess {
   readonly requireSpace: (partitionId: PartitionId) => void;
 }
 
-interface SharedServices extends Pick<ServicesParts, 'methodsOf' | 'archives' | 'drain'> {
+interface AuditServices {
+  readonly ownTopics: OwnTopics;
+  readonly audit: Audit;
+  readonly readAudit: ReadAudit | undefined;
+}
+
+interface SharedServices extends AuditServices, Pick<ServicesParts, 'methodsOf' | 'archives' | 'drain'> {
   readonly calls: Calls;
   readonly router: Router;
   /** The dependencies of every `SystemTable`. */
@@ -131,8 +139,6 @@ interface TopicServices {
   readonly localLimits: LocalLimitPolicy;
   readonly shards: ShardSync;
   readonly releasedLeader: ReleasedLeader;
-  readonly ownTopics: OwnTopics;
-  readonly audit: Audit;
 }
 
 interface AdminServices {
@@ -180,8 +186,18 @@ function sharedServices(parts: ServicesParts): SharedServices {
   const isMemoryAwaited = (): boolean => readBudget.isAwaited || remoteReadBudget.isAwaited;
   const hasStreamsReplica = (id: PartitionId): boolean => partitions.replicaOf(id) !== undefined;
   const queryLimits = new QueryLimits(environment.metrics);
+  const audits = auditServices(parts, { router, admission });
   return {
-    calls: new Calls({ errors, clock, authenticator, queryLimits, sendTimeoutMs: read.sendTimeoutMs, isMemoryAwaited }),
+    ...audits,
+    calls: new Calls({
+      ...audits,
+      errors,
+      clock,
+      authenticator,
+      queryLimits,
+      sendTimeoutMs: read.sendTimeoutMs,
+      isMemoryAwaited,
+    }),
     methodsOf: parts.methodsOf,
     archives: parts.archives,
     tableParts: { environment, router, featureLevel: cluster.featureLevel, limits: streamsLimitsOf(configuration) },
@@ -203,6 +219,16 @@ function sharedServices(parts: ServicesParts): SharedServices {
     sessionError,
     requestBytesMax: limits.batchBytes + requestOverheadBytes,
   };
+}
+
+function auditServices(parts: ServicesParts, shared: Pick<SharedServices, 'router' | 'admission'>): AuditServices {
+  const { environment, configuration, cluster } = parts;
+  const own = { ...cluster, ...shared, environment, clock: environment.clock, limits: streamsLimitsOf(configuration) };
+  const ownTopics = new OwnTopics(own);
+  const readAudit = configuration.security.auditReads
+    ? new ReadAudit({ ...own, ownTopics, proofs: new AuditProofs(own) })
+    : undefined;
+  return { ownTopics, audit: new Audit({ ...own, ownTopics }), readAudit };
 }
 
 function streamServices(parts: ServicesParts, shared: SharedServices): StreamServices {
@@ -269,11 +295,7 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
   const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32 });
   const localLimits = new LocalLimitPolicy(parts.configuration, local.featureLevel);
   const changes = new TopicChanges({ streams, shards, catalog, forwarding, localLimits });
-  const own = { ...parts.cluster, ...shared, ...shared.tableParts };
-  const ownTopics = new OwnTopics(own);
   return {
-    ownTopics,
-    audit: new Audit({ ...own, ownTopics }),
     localLimits,
     shards,
     releasedLeader: new ReleasedLeader(streams, forwarding),

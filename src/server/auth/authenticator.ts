@@ -36,6 +36,8 @@ export interface Caller {
   leave(): void;
 }
 
+type OnFileChange = (before: readonly TokenEntry[], after: readonly TokenEntry[]) => void;
+
 export interface Authenticator {
   /** Whether tokens are off. */
   readonly isOpen: boolean;
@@ -48,8 +50,8 @@ export interface Authenticator {
    * @throws LogboomError ACCESS_UNAVAILABLE
    */
   readRightsOf?(name: string): ((topic: string) => boolean) | undefined;
-  /** Calls back for each token whose limits a reload of the tokens file changes. */
-  watchLimits?(onChange: (before: TokenEntry, after: TokenEntry) => void): void;
+  /** Calls back at each reload of the tokens file. */
+  watchFile?(onChange: OnFileChange): void;
   /** Returns the error for a caller with this header, or undefined if authentication succeeds. */
   refusalOf(method: string, authorization: string | undefined): LogboomError | undefined;
   /**
@@ -103,7 +105,7 @@ export class TokenAuthenticator implements Authenticator {
   readonly #callers = new Set<TokenCaller>();
   #table: TokenTable;
   #cluster: ClusterTokens | undefined;
-  #onLimitsChange: ((before: TokenEntry, after: TokenEntry) => void) | undefined;
+  #onFileChange: OnFileChange | undefined;
 
   /** @param makeToken lets the simulator do without real random numbers */
   constructor(environment: Pick<Environment, 'clock' | 'logger' | 'metrics'>, table: TokenTable, makeToken = newToken) {
@@ -171,17 +173,13 @@ export class TokenAuthenticator implements Authenticator {
     return this.#hasExpired(entry) ? tokenExpired(entry) : entry;
   }
 
-  watchLimits(onChange: (before: TokenEntry, after: TokenEntry) => void): void {
-    this.#onLimitsChange = onChange;
+  watchFile(onChange: OnFileChange): void {
+    this.#onFileChange = onChange;
   }
 
   /** Switches to a new tokens file. Calls in progress that it no longer allows end at once. */
   replace(table: TokenTable): void {
-    for (const after of table.entries) {
-      const before = this.#table.named(after.name) ?? after;
-      if (before.rateLimit !== after.rateLimit || before.concurrentQueries !== after.concurrentQueries)
-        this.#onLimitsChange?.(before, after);
-    }
+    this.#onFileChange?.([...this.#table.entries], [...table.entries]);
     this.#table = table;
     this.#tokens.set(table.size);
     this.#review();

@@ -1,5 +1,5 @@
 /** The settings of tokens and TLS. */
-import { durationMs, file, someOf } from './setting-kinds.js';
+import { durationMs, file, flag, someOf } from './setting-kinds.js';
 
 export const securitySettings = {
   security: {
@@ -13,6 +13,10 @@ export const securitySettings = {
       max: 86_400_000,
       description:
         "How long a node that is cut off from a majority still honours the cluster's tokens and sign-ins. Use the same value on all nodes.",
+    }),
+    auditReads: flag({
+      default: false,
+      description: 'Whether this node records who reads which topics, in logboom.audit.reads. Set it on every node.',
     }),
     allowInsecureListen: someOf(['grpc', 'http', 'links', 'api', 'kafka', 'postgres', 'syslog', 'lumberjack'], {
       default: [],

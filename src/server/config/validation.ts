@@ -148,6 +148,12 @@ function consoleViolations({ api: { traceUrl } }: Configuration): Violation[] {
 
 function logViolations({ log, security, dataDir }: Configuration): Violation[] {
   const found: Violation[] = [];
+  if (security.auditReads && security.tokensFile === '') {
+    found.push({
+      keys: ['security.auditReads', 'security.tokensFile'],
+      message: 'security.auditReads is set, but readers have no names without tokens: set security.tokensFile',
+    });
+  }
   if (log.topic && security.tokensFile !== '' && log.tokenFile === '') {
     found.push({
       keys: ['log.topic', 'log.tokenFile'],

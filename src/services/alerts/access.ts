@@ -13,5 +13,8 @@ export function rightsOf(authenticator: Authenticator, author: string): (topic: 
     author === ''
       ? 'The rule was applied while tokens were off.'
       : `Token ${author}, which applied the rule, is withdrawn or has expired.`;
-  throw new LogboomError('TOKEN_INVALID', `${problem} Apply the rule again with a token that may read its topics.`);
+  throw new LogboomError(
+    'TOKEN_INVALID',
+    `${problem} Apply the rule again with a token that may read its topics, or see \`logboom owner list\`.`,
+  );
 }

@@ -4,6 +4,7 @@ import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import { shuttingDown } from '../../server/api/common/admission.js';
+import type { OwnedItems } from '../../server/api/common/owned-items.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import type { PassSharing } from '../../server/api/common/pass-sharing.js';
 import type { Finding } from '../../server/api/diagnosis/finding.js';
@@ -26,6 +27,7 @@ import { AlertEngine } from './evaluation/engine.js';
 import { applyRuleGroups, deleteRuleGroups } from './methods/changes.js';
 import { alertFindings } from './methods/findings.js';
 import { listAlerts, listRuleGroups } from './methods/listing.js';
+import { ownedRuleGroups } from './methods/owned.js';
 import { testRule } from './methods/rule-test.js';
 import { serveScrubbing, type ScrubAlerts } from './scrubbing.js';
 import type { PageParts } from './search/pages.js';
@@ -48,6 +50,7 @@ const roundMs = 500;
 export class AlertService implements NodeService<'AlertService'> {
   readonly methods: ServiceMethods<'AlertService'>;
   readonly findings: FetchFindings;
+  readonly owned: OwnedItems;
   readonly scrub: ScrubAlerts;
   readonly #parts: AlertServiceParts;
   readonly #table: SystemTable<AlertTableValue, AlertEntries>;
@@ -74,6 +77,7 @@ export class AlertService implements NodeService<'AlertService'> {
       record: (changes, signal) => appendChanges(services.ownTopics, changes, signal),
     };
     this.methods = this.#methods();
+    this.owned = ownedRuleGroups(this.#table);
     this.#rounds = new PeriodicTask(environment.clock, roundMs, () => this.#round());
     this.#term = new LeaderTerm(systemStreams.alerts, parts, {
       begin: () => new AlertEngine(this.#engineParts),
@@ -105,6 +109,7 @@ export class AlertService implements NodeService<'AlertService'> {
   }
 
   #methods(): ServiceMethods<'AlertService'> {
+    const { audit } = this.#parts.services;
     const toChange = (): EngineParts => {
       requireFeatureLevel('an alerting rule', thirdFeatureLevel, this.#parts.cluster.featureLevel());
       this.#term.require();
@@ -114,9 +119,17 @@ export class AlertService implements NodeService<'AlertService'> {
       applyRuleGroups: async (request, context) => {
         const engineParts = toChange();
         await this.#parts.pass.share(context.signal);
-        return applyRuleGroups(engineParts, request, context);
+        const response = await applyRuleGroups(engineParts, request, context);
+        const { namespace, dryRun } = request;
+        const groups = response.changes.flatMap(({ name, change }) => (change === 'unchanged' ? [] : { name, change }));
+        if (!dryRun && groups.length > 0) await audit.record({ action: 'apply-rules', namespace, groups }, context);
+        return response;
       },
-      deleteRuleGroups: async (...call) => deleteRuleGroups(toChange(), ...call),
+      deleteRuleGroups: async (request, context) => {
+        const { groups } = await deleteRuleGroups(toChange(), request, context);
+        await audit.record({ action: 'delete-rules', namespace: request.namespace, groups }, context);
+        return { groups };
+      },
       listRuleGroups: async (...call) => listRuleGroups(this.#term.require(), ...call),
       listAlerts: async (...call) => listAlerts(this.#term.require(), ...call),
       testRule: (...call) => testRule(this.#engineParts, ...call),

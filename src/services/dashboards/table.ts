@@ -1,6 +1,7 @@
 /** The entries of `@dashboards`, and the pure functions that decide who sees and changes them. */
 import { LogboomError } from '../../lib/base/errors.js';
 import * as messages from '../../lib/proto/generated/logboom/v1/dashboards.js';
+import type { OwnedItem } from '../../server/api/common/owned-items.js';
 import type { TableEdits, TableState } from '../../server/api/streams/system-table.js';
 import type { Caller } from '../../server/auth/authenticator.js';
 import { describeView, normalName, requireKind, viewLimits, type ViewName } from './written.js';
@@ -64,6 +65,15 @@ function find(views: Views, caller: Caller, name: ViewName): StoredView {
   const visible = caller.isUnlimited ? '' : ` that token ${caller.name} may see`;
   throw new LogboomError('VIEW_NOT_FOUND', `there is no ${describeView(name)}${visible}`);
 }
+
+export const ownedView = ({ view, owner }: StoredView): OwnedItem => ({
+  kind: view.kind,
+  key: keyOf(view),
+  name: view.name,
+  owner,
+  topics: [],
+  isOpen: false,
+});
 
 export function listViews(views: Views, caller: Caller): messages.ViewStatus[] {
   return [...views]

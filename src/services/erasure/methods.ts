@@ -1,7 +1,7 @@
 /** Implements Erase and ListErasures, and checks which records and counts the caller may erase or see. */
 import { LogboomError } from '../../lib/base/errors.js';
 import { nextIdentity } from '../../lib/base/ports/random.js';
-import { auditTopic, isSystemStream, topicOfStream } from '../../lib/base/shards.js';
+import { auditTopics, isSystemStream, topicOfStream } from '../../lib/base/shards.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/erasures.js';
 import type { CallContext } from '../../server/api/common/context.js';
@@ -101,7 +101,8 @@ export async function listErasures(
 
 function requireErasable(caller: Caller, topic: string): void {
   if (isSystemStream(topic)) throw invalid('topics', 'Records of a system stream cannot be erased.');
-  if (topicOfStream(topic) === auditTopic) throw invalid('topics', `Records of ${auditTopic} cannot be erased.`);
+  if (auditTopics.includes(topicOfStream(topic)))
+    throw invalid('topics', `Records of ${topicOfStream(topic)} cannot be erased.`);
   caller.require(eraseRight, topic);
 }
 

@@ -2,6 +2,7 @@
 import { setMaxListeners } from 'node:events';
 import * as z from 'zod';
 import { shuttingDown } from '../../server/api/common/admission.js';
+import type { OwnedItems } from '../../server/api/common/owned-items.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import { orAborted } from '../../lib/async/abort.js';
 import { secondFeatureLevel } from '../../lib/base/feature-level.js';
@@ -22,7 +23,7 @@ import type { ExportPorts } from './common/ports.js';
 import { Catalog } from './control/catalog.js';
 import { Creation } from './control/creation.js';
 import { DrivenExports, Driver } from './control/driver.js';
-import { stepEdits } from './control/export-table.js';
+import { ownedExports, stepEdits } from './control/export-table.js';
 import { exportFindings } from './control/findings.js';
 import { ExportMethods } from './control/methods.js';
 import { ShardPoller } from './control/shard-poller.js';
@@ -36,6 +37,7 @@ const roundMs = 1000;
 export class ExportService implements NodeService<'ExportService'> {
   readonly methods: ServiceMethods<'ExportService'>;
   readonly findings: FetchFindings;
+  readonly owned: OwnedItems;
   readonly catalog: ExportCatalog;
   readonly #parts: ExportServiceParts;
   readonly #stopping = new AbortController();
@@ -79,6 +81,7 @@ export class ExportService implements NodeService<'ExportService'> {
     this.#stores = stores;
     this.#exporter = exporter;
     this.methods = new ExportMethods({ ...shared, clock, creation: new Creation(shared) });
+    this.owned = ownedExports(parts.table);
     this.catalog = new Catalog(shared);
     this.#rounds = new PeriodicTask(clock, roundMs, () => driver.round());
     this.findings = serveLeaderFindings(parts, {

@@ -26,6 +26,7 @@ import {
 } from '../../support/secured-node.js';
 import type { TestToken, TestTokens } from '../../support/secured-node.js';
 import { batchOf } from '../../support/test-node.js';
+import { allBut, byName, tokenWith } from './rights.js';
 
 type Right = 'append' | 'read' | 'admin' | 'erase';
 
@@ -77,12 +78,12 @@ const expected: Readonly<
   FlushExport: 'any token',
   DeleteExport: 'any token',
   // What these four show of topics that the token may not read is tested in test/services/query.
-  Query: 'any token',
-  FindPatterns: 'any token',
-  TailQuery: 'any token',
-  ListSources: 'any token',
+  Query: { stream: ['read'] },
+  FindPatterns: { stream: ['read'] },
+  TailQuery: { stream: ['read'] },
+  ListSources: { stream: ['read'] },
   CompileSearch: 'any token',
-  ExplainEmptySearch: 'any token',
+  ExplainEmptySearch: { stream: ['read'] },
   GetSourceContext: { stream: ['read'] },
   SearchShard: { stream: ['read'] },
   ExecuteSql: 'any token',
@@ -93,7 +94,10 @@ const expected: Readonly<
   // What these three show of topics that the token may not read is tested in test/services/alerts/access.test.ts.
   ListRuleGroups: 'any token',
   ListAlerts: 'any token',
-  TestRule: 'any token',
+  TestRule: { stream: ['read'] },
+  ListOwned: { cluster: ['admin'] },
+  // What it requires on topics is tested in test/services/owners.
+  ChangeOwner: { cluster: ['admin'] },
   // What else these two require and show is tested in test/services/erasure/access.test.ts.
   Erase: { stream: ['erase'] },
   ListErasures: 'any token',
@@ -184,12 +188,12 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   ResumeExport: () => ({ name: 'none' }),
   FlushExport: () => ({ name: 'none' }),
   DeleteExport: () => ({ name: 'none' }),
-  Query: () => ({ query: '{}' }),
-  FindPatterns: () => ({ query: '{}' }),
-  TailQuery: () => ({ query: '{}' }),
-  ListSources: () => ({}),
+  Query: (topic) => ({ query: '{}', topics: [topic] }),
+  FindPatterns: (topic) => ({ query: '{}', topics: [topic] }),
+  TailQuery: (topic) => ({ query: '{}', topics: [topic] }),
+  ListSources: (topic) => ({ topics: [topic] }),
   CompileSearch: () => ({}),
-  ExplainEmptySearch: () => ({}),
+  ExplainEmptySearch: (topic) => ({ topics: [topic] }),
   GetSourceContext: (topic) => ({ topic, seqs: [0] }),
   SearchShard: (stream) => ({ stream, query: '{}', hits: {} }),
   // Refused before a process is started for each token. Rights on tables are tested in test/services/sql/guard.test.ts.
@@ -200,7 +204,9 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   DeleteRuleGroups: () => ({ namespace: 'none' }),
   ListRuleGroups: () => ({}),
   ListAlerts: () => ({}),
-  TestRule: () => ({ group: { rules: [{ expr: 'vector(1)' }] }, startUnixMs: 1000, endUnixMs: 2000 }),
+  ListOwned: () => ({}),
+  ChangeOwner: () => ({ owner: 'nobody' }),
+  TestRule: (topic) => ({ group: { rules: [{ expr: `{topic="${topic}"}` }] }, startUnixMs: 1000, endUnixMs: 2000 }),
   Erase: (topic) => ({ query: '{}', topics: [topic], dryRun: true }),
   ListErasures: () => ({}),
   ApplyViews: () => ({}),
@@ -331,6 +337,21 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
   for (const reason of ['TOKEN_MISSING', 'TOKEN_INVALID', 'TOKEN_EXPIRED', 'PERMISSION_DENIED'])
     expect(metrics).toMatch(new RegExp(`logboom_security_refused_total{[^}]*reason="${reason}"[^}]*} [1-9]`));
   expect(metrics).toMatch(/logboom_security_tokens(\{[^}]*\})? 13/);
+});
+
+test('all other rights together do not replace the one that a method needs', async () => {
+  const cases = names.flatMap((name) => {
+    const rule = expected[name];
+    if (rule === 'any token') return [];
+    const anyOf = [...(rule.stream ?? []), ...(rule.cluster ?? []).map((right) => `cluster-${right}`)];
+    const lacking = name === 'CreateExport' ? [['read'], ['admin']] : [anyOf];
+    return lacking.map((rights) => ({ name, token: tokenWith(allBut(rights)) }));
+  });
+  const node = await startSecuredNode({ ...tokens, ...byName(cases.map(({ token }) => token)) });
+  const client = new RawClient(node.node.addresses.grpc);
+  expect(await client.reasonOf('CreateStream', { name: 'web-1' }, 'owner')).toBe('OK');
+  for (const { name, token } of cases)
+    expect.soft(await client.reasonOf(name, requests[name]('web-1'), token.token), name).toBe('PERMISSION_DENIED');
 });
 
 test('a refusal names token, right and stream', async () => {

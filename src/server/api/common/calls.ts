@@ -6,15 +6,17 @@ import type { Authenticator } from '../../auth/authenticator.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { shuttingDown } from './admission.js';
-import type { CallContext } from './context.js';
+import type { CallContext, OnRead } from './context.js';
 import type { ErrorReporter } from './error-reporter.js';
 import type { QueryLimits } from './query-limits.js';
 
 /** A call as its adapter sees it. */
 export interface AdapterCall extends Pick<
   CallContext,
-  'authorization' | 'isForwarded' | 'isLocal' | 'deadlineUnixMs' | 'ownBatch'
+  'authorization' | 'isForwarded' | 'isLocal' | 'deadlineUnixMs' | 'ownBatch' | 'onRead'
 > {
+  /** The sender's claim that it has audited the call. See audit-proofs.ts. */
+  readonly auditProof?: string | undefined;
   /** Calls back once, when the response has left or the caller is gone, with `deadlinePassed` or `callerGaveUp`. */
   onEnded(callback: (reason: LogboomError) => void): void;
   /** Cuts off a caller that does not read its response. */
@@ -26,7 +28,14 @@ export interface AdapterCall extends Pick<
 export const deadlinePassed = new LogboomError('DEADLINE_EXCEEDED', 'the deadline of the call has passed');
 export const callerGaveUp = new LogboomError('CANCELLED', 'the caller gave up');
 
+export interface CallReads {
+  readonly onRead: OnRead;
+  end(): void;
+}
+
 export interface CallsParts {
+  readonly readAudit?:
+    { begin(method: string, token: string, proof: string | undefined): CallReads | undefined } | undefined;
   readonly errors: ErrorReporter;
   readonly clock: Clock;
   readonly authenticator: Authenticator;
@@ -80,11 +89,13 @@ export class Calls {
     this.#active.add(controller);
     let caller: CallContext['caller'] | undefined;
     let endQuery: (() => void) | undefined;
+    let reads: CallReads | undefined;
     try {
       if (this.#closed) throw shuttingDown();
       const { authorization, isForwarded, isLocal, deadlineUnixMs, ownBatch } = call;
       caller = this.#parts.authenticator.enter(name, authorization, (error) => controller.abort(error));
       endQuery = this.#parts.queryLimits?.enter(name, caller);
+      if (call.onRead === undefined) reads = this.#parts.readAudit?.begin(name, caller.name ?? '', call.auditProof);
       const { signal } = controller;
       const limitSending = (): (() => void) => this.#limitSending(call);
       return await method({
@@ -97,10 +108,12 @@ export class Calls {
         isLocal,
         deadlineUnixMs,
         ownBatch,
+        onRead: call.onRead ?? reads?.onRead,
       });
     } catch (error) {
       throw this.#parts.errors.publicError(error, name);
     } finally {
+      reads?.end();
       endQuery?.();
       caller?.leave();
       this.#active.delete(controller);

@@ -10,6 +10,9 @@ export interface OwnBatch {
   readonly contentCrc: number;
 }
 
+/** Tells the audit of reads that a call reads a topic or a shard. `isPage` says that the call continues a query. */
+export type OnRead = (stream: string, isPage?: boolean) => void;
+
 export interface CallContext {
   /**
    * Aborts when the caller is gone or its deadline passed, with a LogboomError as reason. It also aborts after a call
@@ -35,6 +38,8 @@ export interface CallContext {
   /** Code in this node made the call, so the response crosses no network. */
   readonly isLocal?: boolean | undefined;
   readonly ownBatch?: OwnBatch | undefined;
+  /** A method that finds its topics itself must call this for each. It is undefined unless reads are audited. */
+  readonly onRead?: OnRead | undefined;
   /**
    * The authenticated caller. Its permission for the method and the stream is checked already, except for the streams
    * in a session's messages.

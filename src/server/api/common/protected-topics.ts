@@ -1,11 +1,17 @@
 /**
- * From feature level 3 on, only nodes write to `logboom.audit` and `logboom.alerts`, and no token may delete or shorten them. Earlier
+ * Only nodes write to the audit topics and `logboom.alerts`, and no token may delete or shorten them. Earlier
  * releases did not reserve these names, so a topic that a user has under one of them stays the user's.
  */
 import type { StreamView } from '../../../core/streams/index.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
-import { alertTopic, auditTopic, ownTopicMark } from '../../../lib/base/shards.js';
+import { fourthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
+import { alertTopic, auditTopic, ownTopicMark, readAuditTopic } from '../../../lib/base/shards.js';
+
+const protectedFromLevel: ReadonlyMap<string, number> = new Map([
+  [auditTopic, thirdFeatureLevel],
+  [alertTopic, thirdFeatureLevel],
+  [readAuditTopic, fourthFeatureLevel],
+]);
 
 /**
  * @param stream of that name, if there is one
@@ -18,7 +24,7 @@ export function requireUnprotected(
   featureLevel: number,
   what: string,
 ): void {
-  if ((name !== auditTopic && name !== alertTopic) || featureLevel < thirdFeatureLevel) return;
+  if (featureLevel < (protectedFromLevel.get(name) ?? Infinity)) return;
   if (stream !== undefined && stream.fencingToken !== ownTopicMark) return;
   const message = `Topic ${name} belongs to Logboom itself, and cannot be ${what}, whatever the token.`;
   throw new LogboomError('PERMISSION_DENIED', message, { facts: { stream: name } });

@@ -55,6 +55,7 @@ export type FindingCode =
   | 'EXPORT_GAP'
   | 'EXPORT_ROLLED_BACK'
   | 'EXPORT_PAUSED'
+  | 'OWNER_LEFT'
   | 'ERASURE_STUCK'
   | 'ALERT_RULE_FAILING'
   | 'ALERT_RULES_LATE'

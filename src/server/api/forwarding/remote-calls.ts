@@ -20,6 +20,8 @@ import type { MessageSink } from '../common/context.js';
 
 /** Says that another node sent the call, and which one. */
 export const forwardedHeader = 'logboom-forwarded-by';
+/** Has the id and the secret of a node that audits reads. See audit-proofs.ts. */
+export const auditProofHeader = 'logboom-audited-by';
 
 const passThrough = (bytes: Buffer): Buffer => bytes;
 
@@ -50,9 +52,14 @@ export interface RemoteCallsParts {
 
 export class RemoteCalls {
   readonly #parts: RemoteCallsParts;
+  #auditProof: string | undefined;
 
   constructor(parts: RemoteCallsParts) {
     this.#parts = parts;
+  }
+
+  proveAuditWith(secret: string): void {
+    this.#auditProof = `${this.#parts.nodeId} ${secret}`;
   }
 
   #client(node: RemoteNode): Client {
@@ -69,6 +76,7 @@ export class RemoteCalls {
     const metadata = new Metadata();
     metadata.set(forwardedHeader, String(this.#parts.nodeId));
     if (authorization !== undefined) metadata.set('authorization', authorization);
+    if (this.#auditProof !== undefined) metadata.set(auditProofHeader, this.#auditProof);
     return metadata;
   }
 

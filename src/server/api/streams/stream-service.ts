@@ -6,7 +6,7 @@ import {
   secondFeatureLevel,
   thirdFeatureLevel,
 } from '../../../lib/base/feature-level.js';
-import { auditTopic, isSystemStream, isUnlisted, topicOfStream } from '../../../lib/base/shards.js';
+import { auditTopic, auditTopics, isSystemStream, isUnlisted, topicOfStream } from '../../../lib/base/shards.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import {
   batchHolding,
@@ -116,11 +116,11 @@ export class StreamMethods {
       isPartitionRequested(partitionId, request),
     );
     await Promise.all(replicas.map((replica) => this.#parts.confirm(replica, signal)));
-    const hidesAudit =
-      !request.prefix.startsWith(auditTopic) &&
-      replicas.some(({ machine }) => isUnlisted(machine.streamByName(auditTopic)));
+    const hidden = request.prefix.startsWith(auditTopic)
+      ? []
+      : auditTopics.filter((name) => replicas.some(({ machine }) => isUnlisted(machine.streamByName(name))));
     const isVisible = (name: string): boolean =>
-      !isSystemStream(name) && !(hidesAudit && name === auditTopic) && caller.mayOn(name, streamPermissions);
+      !isSystemStream(name) && !hidden.includes(name) && caller.mayOn(name, streamPermissions);
     const { streams, nextPageToken } = listAllStreams(replicas, request, this.#parts.environment.crc32, isVisible);
     return {
       streams: streams.map(({ replica, stream }) => streamMessage(stream, replica, this.#parts.sealing)),

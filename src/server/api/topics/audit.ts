@@ -1,12 +1,9 @@
 /** Records sign-ins, and changes of data, access and configuration, in `logboom.audit`, on the node that carries them out. */
+import { isDeepStrictEqual } from 'node:util';
 import { isSameConfig, type StreamView } from '../../../core/streams/index.js';
-import { orAborted } from '../../../lib/async/abort.js';
-import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
-import { sleep } from '../../../lib/base/ports/clock.js';
-import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { Counter } from '../../../lib/base/ports/metrics.js';
+import { LogRate } from '../../../lib/base/log-rate.js';
 import { auditTopic, isSystemStream, topicOfStream } from '../../../lib/base/shards.js';
 import { protoFieldOf } from '../../../lib/base/topic-settings.js';
 import type { UpdateStreamRequest } from '../../../lib/proto/generated/logboom/v1/streams.js';
@@ -16,12 +13,10 @@ import type { TokenEntry } from '../../auth/tokens-file.js';
 import type { CallContext } from '../common/context.js';
 import { requireUnprotected } from '../common/protected-topics.js';
 import type { Router } from '../common/routing.js';
-import type { OwnRecord, OwnTopics } from './own-topics.js';
+import { AuditQueue, type AuditQueueParts } from './audit-queue.js';
 
-export interface AuditParts {
-  readonly environment: Environment;
+export interface AuditParts extends AuditQueueParts {
   readonly router: Router;
-  readonly ownTopics: OwnTopics;
   readonly featureLevel: () => number;
 }
 
@@ -29,7 +24,8 @@ type AuditAction =
   | ('erase' | 'delete' | 'delete-records' | 'configure')
   | ('create-token' | 'change-token' | 'limit-token' | 'revoke-token' | 'set-role' | 'delete-role')
   | ('sign-in' | 'refuse-sign-in' | 'sign-out' | 'end-sign-ins' | 'remove-person')
-  | ('apply-ingest-rules' | 'delete-ingest-rules' | 'apply-view' | 'delete-view' | 'change-owner');
+  | ('apply-ingest-rules' | 'delete-ingest-rules' | 'apply-rules' | 'delete-rules')
+  | ('apply-view' | 'delete-view' | 'change-owner');
 
 /** No erasure reaches an event, so its details must have neither secrets nor text that may come from records. */
 export interface AuditEvent {
@@ -45,28 +41,20 @@ interface Actor {
 
 export type Update = Pick<UpdateStreamRequest, 'name'> & Partial<UpdateStreamRequest & UpdateTopicRequest>;
 
-/** The caller waits this long for its record to be stored. After that, the attempts continue in the background. */
-const callerTimeoutMs = 1000;
-const attemptMs = 10_000;
-const retryMs = 1000;
-const waitingMax = 10_000;
+/** Anyone can have a sign-in refused, so such events must not be able to displace the others. */
+const strangersRefusalMs = 60_000;
 /** The other fields of an update are the configuration. */
 const notConfiguration = new Set(['name', 'fencingToken', 'expectedFencingToken', 'deleteBeforeSeq']);
 
 export class Audit {
   readonly #parts: AuditParts;
-  readonly #failures: Counter;
-  readonly #stopping = new AbortController();
-  readonly #waiting: OwnRecord[] = [];
-  #storing: Promise<void> | undefined;
-  #isFailing = false;
+  readonly #queue: AuditQueue;
+  /** The rates of strangers' refusals, by reason. */
+  readonly #refusals = new Map<unknown, LogRate>();
 
   constructor(parts: AuditParts) {
     this.#parts = parts;
-    this.#failures = parts.environment.metrics.counter(
-      'logboom_audit_failures_total',
-      'Failed attempts to store events in logboom.audit. They are tried again, and are in the log of the node too.',
-    );
+    this.#queue = new AuditQueue(auditTopic, parts);
   }
 
   /** Runs `work`, which deletes a topic or a stream. */
@@ -101,32 +89,48 @@ export class Audit {
   }
 
   /** No call makes such a change, so its `token` is empty. */
-  tokenLimits(node: string, before: TokenEntry, after: TokenEntry): void {
-    const change = (field: 'rateLimit' | 'concurrentQueries'): object | undefined =>
-      before[field] === after[field] ? undefined : { from: before[field] ?? null, to: after[field] ?? null };
-    const changes = { rate_limit: change('rateLimit'), concurrent_queries: change('concurrentQueries') };
-    void this.record({ action: 'limit-token', topics: [], node, of_token: after.name, changes }, { caller: anyone });
+  tokensFile(node: string, before: readonly TokenEntry[], after: readonly TokenEntry[]): void {
+    const record = (action: AuditAction, name: string, details: object): void =>
+      void this.record({ action, node, of_token: name, ...details }, { caller: anyone });
+    const removed = new Map(before.map((entry) => [entry.name, entry]));
+    for (const entry of after) {
+      const old = removed.get(entry.name);
+      removed.delete(entry.name);
+      if (old === undefined) {
+        record('create-token', entry.name, { ...rightsOf(entry), ...limitsOf(entry) });
+        continue;
+      }
+      const [limits, changes] = [limitsOf, rightsOf].map((fieldsOf) => differences(fieldsOf(old), fieldsOf(entry)));
+      const isReplaced = old.sha256 !== entry.sha256;
+      if (limits !== undefined) record('limit-token', entry.name, { changes: limits });
+      if (changes !== undefined || isReplaced) record('change-token', entry.name, { changes, new_secret: isReplaced });
+    }
+    for (const name of removed.keys()) record('revoke-token', name, {});
   }
 
   /** Recording never fails, so that a topic can be deleted on a full disk, or while the audit topic has no leader. */
   async record({ action, topics = [], ...details }: AuditEvent, { caller }: Actor): Promise<void> {
     const { environment, featureLevel } = this.#parts;
     const { clock, logger } = environment;
-    const event = { action, token: caller.name ?? '', topics, ...details };
+    const isOfStranger = action === 'refuse-sign-in' && caller.name === undefined;
+    const omitted = isOfStranger ? this.#rateOf(details['reason']).take(clock.monotonicMs()) : 0;
+    if (omitted === undefined) return;
+    const event = { action, token: caller.name ?? '', topics, ...details, ...(omitted > 0 && { omitted }) };
     logger.info('an audited change was made', { audit: event });
     // A node of an earlier release neither takes the record nor protects the topic.
     if (featureLevel() < thirdFeatureLevel) return;
-    if (this.#waiting.length >= waitingMax || this.#stopping.signal.aborted) return this.#giveUp(1);
-    const line = JSON.stringify({ time: new Date(clock.wallMs()).toISOString(), ...event });
-    this.#waiting.push({ line, attributes: { action, ...(caller.name !== undefined && { token: caller.name }) } });
-    const storing = (this.#storing ??= this.#store());
-    if (!this.#isFailing)
-      await ifInTime(clock, { ms: callerTimeoutMs, signal: this.#stopping.signal }, () => storing).catch(() => {});
+    this.#queue.add(event, clock.wallMs());
+    await this.#queue.settle();
   }
 
-  async stop(): Promise<void> {
-    this.#stopping.abort();
-    await this.#storing;
+  stop(): Promise<void> {
+    return this.#queue.stop();
+  }
+
+  #rateOf(reason: unknown): LogRate {
+    const rate = this.#refusals.get(reason) ?? new LogRate(strangersRefusalMs);
+    this.#refusals.set(reason, rate);
+    return rate;
   }
 
   async #recording<Result>(
@@ -163,36 +167,26 @@ export class Audit {
       return undefined;
     }
   }
+}
 
-  async #store(): Promise<void> {
-    const { clock, logger } = this.#parts.environment;
-    const { signal } = this.#stopping;
-    while (this.#waiting.length > 0 && !signal.aborted) {
-      const records = this.#waiting.slice(0, 100);
-      let error: unknown = 'no answer';
-      const isStored = await ifInTime(clock, { ms: attemptMs, signal }, (limited) =>
-        orAborted(this.#parts.ownTopics.append({ topic: auditTopic, records }, limited), limited).then(
-          () => true,
-          (failure: unknown) => void (error = failure),
-        ),
-      ).catch(() => false);
-      if (isStored) this.#waiting.splice(0, records.length);
-      else {
-        this.#failures.add(1);
-        if (!this.#isFailing)
-          logger.warn(`events cannot be stored in ${auditTopic} now; they are tried again`, { error });
-      }
-      this.#isFailing = !isStored;
-      if (!isStored) await sleep(clock, retryMs, signal);
-    }
-    if (this.#waiting.length > 0) this.#giveUp(this.#waiting.splice(0).length);
-    this.#storing = undefined;
-  }
+type Fields = Readonly<Record<string, unknown>>;
 
-  #giveUp(events: number): void {
-    this.#failures.add(1);
-    this.#parts.environment.logger.warn(`events are missing from ${auditTopic}; only this log has them`, { events });
-  }
+const limitsOf = (entry: TokenEntry): Fields => ({
+  rate_limit: entry.rateLimit,
+  concurrent_queries: entry.concurrentQueries,
+});
+
+const rightsOf = ({ grants, cluster, agentGroups, expiresUnixMs }: TokenEntry): Fields => ({
+  grants,
+  cluster,
+  agent_groups: agentGroups,
+  expires_unix_ms: expiresUnixMs,
+});
+
+function differences(from: Fields, to: Fields): Fields | undefined {
+  const changed = Object.keys(to).filter((field) => !isDeepStrictEqual(from[field], to[field]));
+  if (changed.length === 0) return undefined;
+  return Object.fromEntries(changed.map((field) => [field, { from: from[field] ?? null, to: to[field] ?? null }]));
 }
 
 /** Returns the changed fields, with the names of proto/. Whatever an update can set is covered without being named here. */

@@ -9,7 +9,7 @@ import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import { ProtobufWriter } from '../../../lib/base/protobuf.js';
-import { alertTopic, auditTopic, ownTopicMark } from '../../../lib/base/shards.js';
+import { alertTopic, auditTopic, ownTopicMark, readAuditTopic } from '../../../lib/base/shards.js';
 import type { AppendAdmission } from '../common/admission.js';
 import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../common/leader-call.js';
 import type { Router } from '../common/routing.js';
@@ -30,14 +30,14 @@ export interface OwnRecord {
 }
 
 export interface OwnRecords {
-  readonly topic: typeof alertTopic | typeof auditTopic;
+  readonly topic: typeof alertTopic | typeof auditTopic | typeof readAuditTopic;
   readonly records: readonly OwnRecord[];
 }
 
 const batchRecordsMax = 100;
 
 const batchSchema = z.object({
-  topic: z.enum([alertTopic, auditTopic]),
+  topic: z.enum([alertTopic, auditTopic, readAuditTopic]),
   records: z.array(z.object({ line: z.string(), attributes: z.record(z.string(), z.string()) })).min(1),
 });
 

@@ -111,6 +111,8 @@ export interface QueryCaller {
   readonly signal: AbortSignal;
   /** The caller's token. The default is the node's own pass. */
   readonly authorization?: string | undefined;
+  /** See `RequestContext.onRead`. */
+  readonly onRead?: ((stream: string) => void) | undefined;
   readonly mayRead: (topic: string) => boolean;
 }
 

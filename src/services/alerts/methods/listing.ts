@@ -36,6 +36,13 @@ function shownOf(caller: Caller, entries: AlertEntries, rule: Rule, alerts: read
     .map((alert) => ({ rule, alert }));
 }
 
+/** An alert's labels and annotations are made of records. */
+function noteReads(entries: AlertEntries, shown: readonly RuleAlert[], onRead: CallContext['onRead']): void {
+  if (onRead === undefined) return;
+  for (const id of new Set(shown.map(({ rule }) => rule.id)))
+    for (const topic of entries.stateOf(id)?.topics ?? []) onRead(topic);
+}
+
 const fits = (filter: string, name: string): boolean => filter === '' || filter === name;
 
 function groupsFor(
@@ -66,7 +73,7 @@ async function present(
 export async function listAlerts(
   engine: AlertEngine,
   request: messages.ListAlertsRequest,
-  { caller, signal }: CallContext,
+  { caller, signal, onRead }: CallContext,
 ): Promise<messages.ListAlertsResponse> {
   const { entries } = await engine.parts.table.read(signal);
   let count = 0;
@@ -82,6 +89,7 @@ export async function listAlerts(
       count += request.fingerprint === '' ? alerts.length : visible.length;
       return visible;
     });
+  noteReads(entries, shown, onRead);
   const alerts = (await present(engine, shown, request.withLines ? withLinesMax : 0, signal)).map(([, alert]) => alert);
   return { alerts, hiddenAlerts: count - alerts.length };
 }
@@ -89,7 +97,7 @@ export async function listAlerts(
 export async function listRuleGroups(
   engine: AlertEngine,
   request: messages.ListRuleGroupsRequest,
-  { caller, signal }: CallContext,
+  { caller, signal, onRead }: CallContext,
 ): Promise<messages.ListRuleGroupsResponse> {
   const { entries } = await engine.parts.table.read(signal);
   const groups = groupsFor(caller, entries, request);
@@ -99,6 +107,7 @@ export async function listRuleGroups(
   const shown = request.withoutAlerts
     ? []
     : [...own].flatMap(([rule, alerts]) => shownOf(caller, entries, rule, alerts));
+  noteReads(entries, shown, onRead);
   const presented = new Map([...own.keys()].map((rule): [Rule, messages.Alert[]] => [rule, []]));
   for (const [{ rule }, alert] of await present(engine, shown, 0, signal)) presented.get(rule)?.push(alert);
   const statusOf = (rule: Rule, definition: messages.AlertRule | undefined): messages.RuleStatus => {

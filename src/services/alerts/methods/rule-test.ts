@@ -37,8 +37,8 @@ export async function testRule(
   const [checked] = (await planGroups(parts, { namespace, groups: [named] }, context)) as [CheckedGroup];
   const [warned] = unstoredRules(namespace, checked, context.caller) as [WarnedRule];
   const { rule } = warned;
-  const { signal, authorization } = context;
-  const queryCaller = { signal, authorization, mayRead: (topic: string) => reaches(rule, topic) };
+  const { signal, authorization, onRead } = context;
+  const queryCaller = { signal, authorization, onRead, mayRead: (topic: string) => reaches(rule, topic) };
   const request = replayOf(rule, startUnixMs, endMs);
   const { firings, total, stepsOverLimit, skipped } = await parts.queries.replay(request, queryCaller);
   const { stepMs } = request;

@@ -80,10 +80,10 @@ export function nodeQueries(parts: Parts): AlertQueries {
 
 async function asCall<Result>(
   parts: Parts,
-  { signal, authorization = parts.authorization() }: Pick<QueryCaller, 'signal' | 'authorization'>,
+  { signal, authorization = parts.authorization(), onRead }: Omit<QueryCaller, 'mayRead'>,
   work: (context: CallContext) => Promise<Result>,
 ): Promise<Result> {
-  const call = new LocalCall(parts.environment.clock, { signal, authorization });
+  const call = new LocalCall(parts.environment.clock, { signal, authorization, onRead });
   try {
     return await orAborted(parts.services.calls.run('Query', call, work), call.signal);
   } finally {

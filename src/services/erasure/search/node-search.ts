@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import { fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
-import { auditTopic, topicOfStream } from '../../../lib/base/shards.js';
+import { auditTopics, topicOfStream } from '../../../lib/base/shards.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import type { EraseRequest } from '../../../lib/proto/generated/logboom/v1/erasures.js';
 import type { QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
@@ -93,7 +93,7 @@ async function readPages(
 const readerFor = (caller: Caller): Caller => ({
   ...anyone,
   isUnlimited: false,
-  mayOn: (stream) => topicOfStream(stream) !== auditTopic && caller.mayOn(stream, ['read', 'erase']),
+  mayOn: (stream) => !auditTopics.includes(topicOfStream(stream)) && caller.mayOn(stream, ['read', 'erase']),
 });
 
 /** Returns the page's last message. */

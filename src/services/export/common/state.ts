@@ -27,6 +27,8 @@ export const definitionSchema = z.object({
   holdBytes: z.int(),
   isPaused: z.boolean(),
   createdUnixMs: z.int(),
+  /** The owner is missing if the export was created without tokens, or below feature level 4. */
+  owner: z.string().optional(),
   /** The initial `tableEpoch` of each shard's progress, or 0 if the export has adopted objects. */
   tableEpoch: z.int(),
 });

@@ -2,10 +2,11 @@
  * Stores exports as entries of `@groups`. Each is a consumer group that no request can name. Its positions are the
  * group's checkpoints, so retention waits for an export just as it does for a group.
  */
+import { requireAsListed, type OwnedItem, type OwnedItems } from '../../../server/api/common/owned-items.js';
 import type { TableEdits } from '../../../server/api/streams/system-table.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { shardIndexOf, shardName } from '../../../lib/base/shards.js';
-import type { GroupsState } from '../../groups/table/draft.js';
+import { shardIndexOf, shardName, systemStreams } from '../../../lib/base/shards.js';
+import type { GroupsState, GroupTable } from '../../groups/table/draft.js';
 import {
   exportGroupOf,
   groupKeyOf,
@@ -95,4 +96,24 @@ export function stepEdits(
   const group = exportGroupOf(name);
   if (state.position !== undefined) edits.set(groupKeyOf('checkpoint', stream, group), { ...state.position, timeMs });
   return edits.set(groupKeyOf('progress', stream, group), state.progress);
+}
+
+export function ownedExports(table: GroupTable): OwnedItems {
+  const itemOf = ({ name, topic, owner = '' }: Definition): OwnedItem => ({
+    kind: 'export',
+    key: name,
+    name,
+    owner,
+    topics: [topic],
+    isOpen: false,
+  });
+  return {
+    stream: systemStreams.groups,
+    list: async (signal) => exportDefinitionsOf(await table.read(signal)).map(itemOf),
+    give: (item, owner, signal) =>
+      table.change(signal, (state) => {
+        const definition = requireAsListed(item, definitionOf(state, item.key), itemOf);
+        return { edits: new Map([definitionEdit({ ...definition, owner })]), result: undefined };
+      }),
+  };
 }

@@ -3,7 +3,7 @@ import type { CallContext } from '../../../server/api/common/context.js';
 import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { requireFeatureLevel, secondFeatureLevel } from '../../../lib/base/feature-level.js';
+import { fourthFeatureLevel, requireFeatureLevel, secondFeatureLevel } from '../../../lib/base/feature-level.js';
 import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
 import { requireOnTopics, rightsToSee } from '../../groups/access.js';
 import { seqIn } from '../../groups/shards/positions.js';
@@ -70,7 +70,9 @@ export class ExportMethods implements ServiceMethods<'ExportService'> {
     requireOnTopics(context.caller, [requested.topic], 'admin');
     requireFeatureLevel('an export', secondFeatureLevel, this.#parts.featureLevel());
     this.#parts.requireCoordinator();
-    await this.#parts.creation.create(requested, how, context.signal);
+    const owner = this.#parts.featureLevel() < fourthFeatureLevel ? undefined : context.caller.name;
+    await this.#parts.creation.create({ ...requested, ...(owner !== undefined && { owner }) }, how, context.signal);
+    context.onRead?.(requested.topic);
     return this.#summary(requested.name, context);
   }
 

@@ -12,6 +12,7 @@ import { viewRoutes } from './view-routes.js';
 import { exportRoutes } from './export-routes.js';
 import { groupRoutes } from './group-routes.js';
 import { openApiRoute } from './openapi-route.js';
+import { ownerRoutes } from './owner-routes.js';
 import { appendRoutes } from './records/append-route.js';
 import { readRoutes } from './records/read-routes.js';
 import { searchRoutes } from './search/search-routes.js';
@@ -29,6 +30,7 @@ export function apiRoutes(parts: ListenerParts): HttpRoute[] {
     ...adminRoutes(parts.api),
     ...groupRoutes(parts.api),
     ...exportRoutes(parts.api),
+    ...ownerRoutes(parts.api),
     ...alertRoutes(parts.api),
     ...erasureRoutes(parts),
     ...accessRoutes(parts.api),

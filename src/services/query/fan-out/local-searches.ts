@@ -103,7 +103,10 @@ export class LocalSearches {
     return withTimeLimit(this.#parts, outer, async ({ signal }) => {
       const shards = pinnedShardsOf(request);
       // The method table checks only the first shard.
-      for (const { stream } of request.furtherShards) outer.caller.require(readPermission, stream);
+      for (const { stream } of request.furtherShards) {
+        outer.caller.require(readPermission, stream);
+        outer.onRead?.(stream);
+      }
       const search = shardSearchOf(request, configuration.query);
       const write = (message: Init<ResponseOf<'SearchShard'>>): Promise<void> =>
         orAborted(sink.write(methods.SearchShard.response.encode(message)), signal);

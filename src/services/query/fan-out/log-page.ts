@@ -95,8 +95,10 @@ async function firstStart(parts: QueryParts, run: QueryRun, request: QueryReques
 function laterStart(run: QueryRun, scope: PageScope, { pageToken, allowPartial }: QueryRequest): Start {
   const position = decodeQueryPageToken(scope, pageToken);
   // The token may be another caller's.
-  for (const topic of new Set(position.shards.map((shard) => shard.topic)))
+  for (const topic of new Set(position.shards.map((shard) => shard.topic))) {
     run.context.caller.require(readPermission, topic);
+    run.context.onRead?.(topic, true);
+  }
   if (!position.isPartial) return position;
   if (!allowPartial) {
     const message = 'The page token is of a partial result. Allow partial results, or begin without a token.';

@@ -39,8 +39,18 @@ export interface MatchingShards extends ShardListing {
   readonly byLeaf: readonly (readonly PinnedShard[])[];
 }
 
-/** Lists shards like `listShards`, but omits the topics that the query cannot match. */
+/** Lists shards like `listShards`, but omits the topics that the query cannot match. The others count as read. */
 export async function matchingShards(
+  parts: PlanParts & ListingParts,
+  request: ListingRequest & { readonly text: string },
+  context: CallContext,
+): Promise<MatchingShards> {
+  const matching = await listMatching(parts, request, context);
+  if (context.onRead !== undefined) for (const { topic } of matching.shards) context.onRead(topic);
+  return matching;
+}
+
+async function listMatching(
   parts: PlanParts & ListingParts,
   { text, ...request }: ListingRequest & { readonly text: string },
   context: CallContext,

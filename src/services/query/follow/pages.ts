@@ -35,7 +35,8 @@ export function sliceOf({ firstSeq, batch, windowOffset, windowCount, ...slice }
  * Returns a context for calling the node's own API with the caller's token, so that each call checks the caller's
  * permission.
  */
-export const onBehalfOf = ({ authorization }: CallContext, signal: AbortSignal): RequestContext => ({
+export const onBehalfOf = ({ authorization, onRead }: CallContext, signal: AbortSignal): RequestContext => ({
   authorization,
+  onRead,
   signal,
 });

@@ -82,6 +82,9 @@ export class Tables {
   async *scan(request: TableScanRequest): AsyncGenerator<ScanPage, void, void> {
     const table = this.#tables[request.table];
     if (table === undefined) throw new Error(`there is no table ${request.table}`);
+    // All tables are noted at the first scan, so that a statement is one event, and its mere description is none.
+    for (const each of this.#tables)
+      for (const { topic } of 'archive' in each ? [each.archive] : each.shards) this.#context.onRead?.(topic);
     const pages =
       'archive' in table ? this.#archivePages(table.archive, request.filter) : this.#topicPages(table.shards, request);
     for await (const page of pages) {

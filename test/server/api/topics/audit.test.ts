@@ -72,6 +72,22 @@ test('changes are recorded with the name of the token, in a topic that no token 
   );
 });
 
+test('changes of the tokens file are recorded, without digests', async () => {
+  const ops = { token: 'ops', grants: [{ streams: '*', rights: ['read'] }] } as const;
+  const { node, setTokens } = await startSecuredNode({ ops, a: { token: 'a' }, b: { token: 'b' }, c: { token: 'c' } });
+  await setTokens({ ops, a: { token: 'a', cluster: ['admin'] }, b: { token: 'new' }, d: { token: 'd' } });
+  await eventually(async () => {
+    const lines = await search(node.api, query, { authorization: 'Bearer ops' });
+    expect(lines.join()).not.toMatch(/[0-9a-f]{64}/);
+    expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([
+      { action: 'change-token', of_token: 'a', changes: { cluster: { from: [], to: ['admin'] } }, new_secret: false },
+      { action: 'change-token', of_token: 'b', new_secret: true },
+      { action: 'create-token', of_token: 'd', grants: [] },
+      { action: 'revoke-token', of_token: 'c' },
+    ]);
+  });
+});
+
 test("a topic of that name from a release stays the user's, until it is deleted", async () => {
   const level = vi.spyOn(ClusterView.prototype, 'featureLevel', 'get').mockReturnValue(2);
   onTestFinished(() => level.mockRestore());

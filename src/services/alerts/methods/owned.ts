@@ -1,0 +1,24 @@
+/** A group of rules is owned by its author. With a new one it keeps its ids, and so its alerts and positions. */
+import { systemStreams } from '../../../lib/base/shards.js';
+import { requireAsListed, type OwnedItem, type OwnedItems } from '../../../server/api/common/owned-items.js';
+import { keys, type AlertTable } from '../state/entries.js';
+import type { StoredRuleGroup } from '../state/rule.js';
+
+const itemOf = ({ namespace, group, author, rules }: StoredRuleGroup): OwnedItem => ({
+  kind: 'rules',
+  key: keys.group(namespace, group.name),
+  name: `${namespace}/${group.name}`,
+  owner: author,
+  topics: [...new Set(rules.flatMap(({ plan }) => plan.topics))],
+  isOpen: rules.some(({ plan }) => plan.isOpen),
+});
+
+export const ownedRuleGroups = (table: AlertTable): OwnedItems => ({
+  stream: systemStreams.alerts,
+  list: async (signal) => [...(await table.read(signal)).entries.groups.values()].map(itemOf),
+  give: (item, author, signal) =>
+    table.change(signal, ({ entries }) => {
+      const stored = requireAsListed(item, entries.groups.get(item.key), itemOf);
+      return { edits: new Map([[item.key, { ...stored, author }]]), result: undefined };
+    }),
+});

@@ -1,0 +1,168 @@
+/** Finds the rules, exports and dashboards whose owners have left, and gives them to others. See docs/operate/audit.md. */
+import * as z from 'zod';
+import { LogboomError } from '../../lib/base/errors.js';
+import { fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
+import type { ChangeOwnerRequest, Owned } from '../../lib/proto/generated/logboom/v1/owners.js';
+import type { CallContext } from '../../server/api/common/context.js';
+import { serveLeaderCall } from '../../server/api/common/leader-call.js';
+import type { OwnedItem, OwnedItems } from '../../server/api/common/owned-items.js';
+import type { ServiceMethods } from '../../server/api/common/service-methods.js';
+import { finding, type Finding } from '../../server/api/diagnosis/finding.js';
+import {
+  serveLeaderFindings,
+  type FetchFindings,
+  type NodeService,
+  type NodeServiceParts,
+} from '../../server/api/node-service.js';
+import type { Authenticator, Caller } from '../../server/auth/authenticator.js';
+
+const itemSchema = z.object({
+  kind: z.string(),
+  key: z.string(),
+  name: z.string(),
+  owner: z.string(),
+  topics: z.array(z.string()).readonly(),
+  isOpen: z.boolean(),
+});
+const changeSchema = z.object({ item: itemSchema, to: z.string(), by: z.string() });
+
+/** One service's items, as any node reaches them. */
+interface Source {
+  readonly findings: FetchFindings;
+  list(signal: AbortSignal): Promise<OwnedItem[]>;
+  give(change: z.infer<typeof changeSchema>, signal: AbortSignal): Promise<unknown>;
+}
+
+const kinds = ['rules', 'export', 'dashboard', 'search'];
+
+/** A dashboard works as well without its owner, so it is no finding. */
+const consequences = [
+  { kind: 'rules', severity: 'degraded', what: 'rules are not evaluated, because their owner has left' },
+  { kind: 'export', severity: 'note', what: 'exports go on, although their owner has left' },
+] as const;
+const namedMax = 3;
+
+const invalid = (field: string, message: string): LogboomError =>
+  new LogboomError('INVALID_ARGUMENT', message, { facts: { field } });
+
+export class OwnerService implements NodeService<'OwnerService'> {
+  readonly methods: ServiceMethods<'OwnerService'> = {
+    listOwned: async (_, { signal }) => ({ items: (await this.#list(signal)).map(({ item }) => this.#shown(item)) }),
+    changeOwner: async (...call) => ({ items: await this.#change(...call) }),
+  };
+
+  readonly #parts: NodeServiceParts;
+  readonly #authenticator: Authenticator;
+  readonly #sources: readonly Source[];
+
+  constructor(parts: NodeServiceParts, authenticator: Authenticator, owned: readonly OwnedItems[]) {
+    this.#parts = parts;
+    this.#authenticator = authenticator;
+    this.#sources = owned.map((items) => this.#serve(items));
+  }
+
+  readonly findings: FetchFindings = async (context) =>
+    this.#authenticator.isOpen ? [] : (await Promise.all(this.#sources.map((each) => each.findings(context)))).flat();
+
+  /** The service has no background work. */
+  stop(): void {}
+
+  #serve(items: OwnedItems): Source {
+    const { cluster, services, drain } = this.#parts;
+    const { stream } = items;
+    const prefix = stream.slice(1);
+    const list = serveLeaderCall<null, OwnedItem[]>(cluster, {
+      name: `${prefix}-owned`,
+      request: z.null(),
+      answer: z.array(itemSchema),
+      handle: (_, signal) => items.list(signal),
+    });
+    const give = serveLeaderCall(cluster, {
+      name: `${prefix}-give`,
+      request: changeSchema,
+      answer: z.null(),
+      handle: async ({ item, to, by }, signal) => {
+        const { kind, name, topics, owner: from } = item;
+        await items.give(item, to, signal);
+        await services.audit.record({ action: 'change-owner', topics, kind, name, from, to }, { caller: { name: by } });
+        return null;
+      },
+    });
+    return {
+      list: (signal) => list(services.router.partitionOf(stream), null, signal),
+      give: (change, signal) => give(services.router.partitionOf(stream), change, signal),
+      findings: serveLeaderFindings(this.#parts, {
+        stream,
+        name: `${prefix}-owner-findings`,
+        featureLevel: fourthFeatureLevel,
+        collect: async () => findingsOf((await items.list(drain)).map((item) => this.#shown(item))),
+      }),
+    };
+  }
+
+  async #list(signal: AbortSignal): Promise<{ readonly item: OwnedItem; readonly source: Source }[]> {
+    requireFeatureLevel('managing owners', fourthFeatureLevel, this.#parts.cluster.featureLevel());
+    const lists = this.#sources.map(async (source) => (await source.list(signal)).map((item) => ({ item, source })));
+    const orderOf = ({ kind, name }: OwnedItem): string => `${kind} ${name}`;
+    return (await Promise.all(lists)).flat().sort((a, b) => (orderOf(a.item) < orderOf(b.item) ? -1 : 1));
+  }
+
+  /** A node whose copy of the tokens is stale cannot tell who has left, so `readRightsOf` throws there. */
+  #shown({ kind, name, owner }: OwnedItem): Owned {
+    // Of what was made without an owner, only a rule needs one.
+    const needsOwner = !this.#authenticator.isOpen && (owner !== '' || kind === 'rules');
+    return { kind, name, owner, ownerLeft: needsOwner && this.#authenticator.readRightsOf?.(owner) === undefined };
+  }
+
+  async #change(
+    { owner, newOwner, kind, name }: ChangeOwnerRequest,
+    { caller, signal }: CallContext,
+  ): Promise<Owned[]> {
+    if (caller.name === undefined)
+      throw invalid('new_owner', 'there are no owners without tokens; set security.tokensFile');
+    if (kind !== '' && !kinds.includes(kind)) throw invalid('kind', `the kind must be one of ${kinds.join(', ')}`);
+    const to = newOwner || caller.name;
+    const mayRead = this.#authenticator.readRightsOf?.(to);
+    if (mayRead === undefined)
+      throw invalid(
+        'new_owner',
+        'the new owner is unknown; name a valid token, or a person who has signed in as user=NAME',
+      );
+    const chosen = (await this.#list(signal)).filter(
+      ({ item }) => item.owner === owner && item.kind === (kind || item.kind) && item.name === (name || item.name),
+    );
+    for (const { item } of chosen) requireGivable(item, caller, to, mayRead);
+    for (const { item, source } of to === owner ? [] : chosen) await source.give({ item, to, by: caller.name }, signal);
+    return chosen.map(({ item }) => ({ kind: item.kind, name: item.name, owner: to, ownerLeft: false }));
+  }
+}
+
+/** The caller must be allowed all that the item will do. Otherwise it could write a rule, and have it read with another's rights. */
+function requireGivable(item: OwnedItem, caller: Caller, to: string, mayRead: (topic: string) => boolean): void {
+  const what = `${item.kind} ${JSON.stringify(item.name)}`;
+  for (const topic of item.topics) {
+    caller.require({ on: 'stream', anyOf: ['read'] }, topic);
+    if (item.kind === 'export') caller.require({ on: 'stream', anyOf: ['admin'] }, topic);
+    if (!mayRead(topic)) throw invalid('new_owner', `${to} cannot own the ${what} without the read right on ${topic}`);
+  }
+  // Only a pattern that matches every topic matches `*`.
+  if (!item.isOpen || to === caller.name || caller.mayOn('*', ['read'])) return;
+  const message = `the ${what} read every topic that their owner may, so giving them to another needs the read right on *`;
+  throw new LogboomError('PERMISSION_DENIED', message, {
+    facts: { token: caller.name ?? '', right: 'read', stream: '*' },
+  });
+}
+
+function findingsOf(items: readonly Owned[]): Finding[] {
+  return consequences.flatMap(({ kind, severity, what }) => {
+    const names = items.filter((item) => item.ownerLeft && item.kind === kind).map(({ name }) => name);
+    if (names.length === 0) return [];
+    return finding({
+      code: 'OWNER_LEFT',
+      severity,
+      what: `${what}: ${names.slice(0, namedMax).join(', ')}${names.length > namedMax ? ', ...' : ''}`,
+      action: '`logboom owner list` shows them, and `logboom owner change OLD NEW` gives them to another.',
+      details: { kind, count: String(names.length) },
+    });
+  });
+}

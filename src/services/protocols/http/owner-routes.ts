@@ -1,0 +1,21 @@
+/** `/v1/owned`: the methods of OwnerService, with the field names of proto/. */
+import * as z from 'zod';
+import type { Api } from '../../../server/api/api.js';
+import type { HttpRoute } from './server/exchange.js';
+import { parsedBody, route } from './server/json-route.js';
+
+const bodyBytesMax = 16 * 1024;
+const text = z.string().optional();
+const change = z
+  .strictObject({ owner: z.string(), new_owner: text, kind: text, name: text })
+  .transform(({ new_owner: newOwner, ...same }) => ({ ...same, newOwner }));
+
+export function ownerRoutes(api: Api): HttpRoute[] {
+  return [
+    route('GET', '/v1/owned', [], async ({ context }) => [200, await api.call('ListOwned', {}, context)]),
+    route('POST', '/v1/owned', [], async (exchange) => {
+      const request = parsedBody(new TextDecoder().decode(await exchange.readBody(bodyBytesMax)), change);
+      return [200, await api.call('ChangeOwner', request, exchange.context)];
+    }),
+  ];
+}
