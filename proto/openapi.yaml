@@ -1383,6 +1383,100 @@ paths:
               schema: { $ref: '#/components/schemas/Growth' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/sign-in:
+    get:
+      operationId: getSignIn
+      summary: Whether people can sign in with an identity provider
+      security: []
+      responses:
+        '200':
+          description: Sign-in is enabled by oidc.issuer.
+          content:
+            application/json:
+              schema: { type: object, required: [enabled], properties: { enabled: { type: boolean } } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/sign-in/callback:
+    get:
+      operationId: returnFromProvider
+      summary: The redirect URI
+      security: []
+      responses:
+        '303':
+          description: Passes the provider's response to the console.
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/sign-in/start:
+    post:
+      operationId: startSignIn
+      summary: Begin a sign-in
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/SignInStep' }
+      responses:
+        '200':
+          description: The provider's page to open.
+          content:
+            application/json:
+              schema:
+                { type: object, required: [url], properties: { url: { type: string }, flow_token: { type: string } } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Retry' }
+  /v1/sign-in/finish:
+    post:
+      operationId: finishSignIn
+      summary: Exchange the provider's response for a token
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/SignInStep' }
+      responses:
+        '200':
+          description: The person has signed in.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/SignIn' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Retry' }
+  /v1/sign-in/renew:
+    post:
+      operationId: renewSignIn
+      summary: Get a sign-in's current token
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/SignInStep' }
+      responses:
+        '200':
+          description: The token is new if half of the last one's life was over.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/SignIn' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Retry' }
+  /v1/sign-in/end:
+    post:
+      operationId: endSignIn
+      summary: Sign out
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/SignInStep' }
+      responses:
+        '200':
+          description: The sign-in and its tokens have ended.
+          content:
+            application/json:
+              schema: { type: object }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Retry' }
   /v1/console:
     get:
       operationId: getConsoleSettings
@@ -1604,6 +1698,34 @@ components:
         application/json:
           schema: { $ref: '#/components/schemas/Failure' }
   schemas:
+    SignInStep:
+      type: object
+      description: A request with Origin sends and gets flow_token and renewal_token only as cookies.
+      required: [console_url]
+      properties:
+        console_url: { type: string, description: One of oidc.consoleUrls. }
+        port: { type: integer, description: For start. The loopback port that awaits the response. }
+        flow_token: { type: string, description: For finish. }
+        response: { type: string, description: For finish. The query with which the provider returned. }
+        renewal_token: { type: string, description: For renew and end. }
+    SignIn:
+      type: object
+      required: [name, roles, token, renew_in_ms, expires_in_ms, ends_in_ms]
+      properties:
+        name: { type: string }
+        roles: { type: array, items: { type: string } }
+        token: { type: string }
+        renew_in_ms: { type: integer }
+        expires_in_ms: { type: integer }
+        ends_in_ms: { type: integer }
+        renewal_token: { type: string, description: Replaces the last one. Using that a minute later ends the sign-in. }
+        cluster:
+          type: object
+          description: Where a command may use the sign-in. Only finish sends it.
+          properties:
+            addresses: { type: array, items: { type: string } }
+            console_urls: { type: array, items: { type: string } }
+            tls: { type: boolean }
     Failure:
       type: object
       required: [error]

@@ -26,6 +26,7 @@ import * as faultTools from './services/fault-tools.mjs';
 import * as goLumber from './services/go-lumber.mjs';
 import * as promtool from './services/promtool.mjs';
 import * as kafka from './services/kafka-programs.mjs';
+import { keycloak } from './services/keycloak.mjs';
 import * as kubernetes from './services/kubernetes.mjs';
 import * as logrotate from './services/logrotate.mjs';
 import { nodeVersions } from './services/node-versions.mjs';
@@ -74,6 +75,7 @@ const services = new Map([
   ['psycopg', postgres.psycopg],
   ['postgresjs', postgres.postgresJs],
   ['jdbc', postgres.jdbc],
+  ['keycloak', keycloak],
   ['helm', kubernetes.helm],
   ['apiserver', kubernetes.apiServer],
   ['kubenode', kubernetes.node],

@@ -132,6 +132,12 @@ export const parts = {
     services: ['flink', 'pyspark', 'sparkkafka'],
     commands: [`${fullRounds} --project engines`],
   },
+  keycloak: {
+    about: 'signing in with Keycloak',
+    lane: 'rest',
+    services: ['keycloak', 'chromium'],
+    commands: [`${fullRounds} --project keycloak`],
+  },
   jdbc: {
     about: "PostgreSQL's JDBC driver: queries, cursors and metadata",
     lane: 'rest',

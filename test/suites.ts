@@ -11,6 +11,7 @@ export const projects = {
   collector: 'integration/third-party/otel-collector',
   kafka: 'integration/third-party/kafka-{failover,franz-go,tools}',
   engines: 'integration/third-party/kafka-engines',
+  keycloak: 'console/keycloak',
   jdbc: 'integration/third-party/postgres-jdbc',
   exports: 'integration/{exports/*.long,third-party/export-spark}',
   everything: 'everything/everything',
@@ -31,6 +32,7 @@ export const onlyInSoak = [
   projects.kafka,
   projects.engines,
   projects.jdbc,
+  projects.keycloak,
   projects.exports,
   projects.everything,
   'integration/cluster/{cluster-formation,cluster-local,divergence,rolling-restart,rolling-upgrade}.long',
@@ -99,6 +101,7 @@ export const slow = [
   'services/query/{columns/against-rows,scan/anywhere,segment/round-trip,segment/segment-file}',
   'services/query/{columns/all-stages,columns/line-filters,columns/many-values,filter/index,filter/index-mutants}',
   'services/sql/{against-duckdb,archive,container-memory,garbage-collection,guard,limits,segments,tables}',
+  'services/access/sign-in/*',
   'tooling/{build,layers,lint}',
   '{console,integration,kubernetes,released}/**',
 ];

@@ -11,6 +11,7 @@ const groups: Readonly<Record<string, readonly CommandModule[]>> = {
   'get started': [
     [['dev', 'server'], async () => (await import('./commands/node.js')).addNodeCommands],
     [['demo'], async () => (await import('./commands/demo/demo.js')).addDemoCommand],
+    [['login', 'logout', 'whoami'], async () => (await import('./sign-in/commands.js')).addSignInCommands],
     [['status'], async () => (await import('./commands/status.js')).addStatusCommand],
   ],
   'send logs': [

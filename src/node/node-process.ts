@@ -23,7 +23,7 @@ import { alertPortsOf } from './alert-ports.js';
 import { exportPortsOf } from './export-ports.js';
 import { kafkaCluster } from './kafka-cluster.js';
 import { BatchVerifier } from '../services/ingest/batch-verifier.js';
-import { Listeners } from './listeners.js';
+import { Listeners, type ListenersParts } from './listeners.js';
 import { NodeLogTopic } from './log-topic.js';
 import { NodeServer } from './node-server.js';
 import { connectRepository } from './snapshots.js';
@@ -347,6 +347,7 @@ class NodeProcess implements RunningNode {
       sql: server.sql,
       queryWorkers: this.#queryWorkers,
       authenticator: security.authenticator,
+      signIn: await this.#signInFlow(),
       tls,
       isReady: () => server.health.readiness.healthy,
       featureLevel: () => opened(server.storage.member).view.featureLevel,
@@ -357,6 +358,14 @@ class NodeProcess implements RunningNode {
     this.#stops.push(() => listeners.stop());
     await listeners.run();
     return listeners.grpcHandlers();
+  }
+
+  async #signInFlow(): Promise<ListenersParts['signIn']> {
+    const settings = this.#configuration.oidc;
+    if (settings.issuer === '') return undefined;
+    const { SignInFlow } = await import('../services/access/sign-in/flow.js');
+    const { signIns, audit } = this.#started;
+    return new SignInFlow({ environment: this.#environment, settings, signIns, audit });
   }
 
   #countDrops(log: OwnLog): void {

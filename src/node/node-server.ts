@@ -142,6 +142,10 @@ export class NodeServer {
     return opened(this.#groups);
   }
 
+  get audit(): Services['audit'] {
+    return opened(this.#services).audit;
+  }
+
   get signIns(): SignIns {
     return opened(this.#access).signIns;
   }

@@ -10,7 +10,7 @@ import { ExplorePage } from '../explore/explore-page.js';
 import { asApiError, isReachable } from '../lib/api.js';
 import { useKeys } from '../lib/keys.js';
 import { hrefOf, navigate, useRoute } from '../lib/router.js';
-import { session, setToken } from '../lib/session.js';
+import { session } from '../lib/session.js';
 import { useStore } from '../lib/store.js';
 import { theme, toggleTheme } from '../lib/theme.js';
 import { FileDrop } from '../topics/file-drop.js';
@@ -20,6 +20,7 @@ import { Icon } from '../ui/icon.js';
 import { Badge } from '../ui/layout.js';
 import { Empty, ErrorNotice } from '../ui/states.js';
 import logo from './logo.svg';
+import { ProviderResponse, signOut } from './provider.js';
 import { Shortcuts } from './shortcuts.js';
 import { SignIn } from './sign-in.js';
 
@@ -34,18 +35,19 @@ const pages = [
 
 export function Shell(): JSX.Element {
   const [path = 'explore'] = useRoute().segments;
-  const { token, refusal } = useStore(session);
+  const { token, person, refusal } = useStore(session);
   const isDark = useStore(theme) === 'dark';
   const isConnected = useStore(isReachable);
   const [showsKeys, setShowsKeys] = useState(false);
   const page = pages.find((each) => each.path === path);
   useEffect(() => {
-    document.title = `${page?.title ?? 'Not found'} · Logboom`;
-  }, [page]);
+    document.title = `${page?.title ?? (path === 'sign-in' ? 'Sign in' : 'Not found')} · Logboom`;
+  }, [path]);
   useKeys({
     '?': () => setShowsKeys(true),
     ...Object.fromEntries(pages.map((each, at) => [String(at + 1), () => navigate(hrefOf([each.path]))])),
   });
+  if (path === 'sign-in') return <ProviderResponse />;
   if (refusal !== undefined) return <SignIn refusal={refusal} />;
   return (
     <div class="shell">
@@ -73,12 +75,13 @@ export function Shell(): JSX.Element {
           label={isDark ? 'Light theme' : 'Dark theme'}
           onClick={toggleTheme}
         />
-        {token !== undefined && (
-          <Button kind="quiet" icon="signOut" label="Sign out" onClick={() => setToken(undefined)} />
+        {person !== undefined && <span class="person wide-only muted">{person}</span>}
+        {(person ?? token) !== undefined && (
+          <Button kind="quiet" icon="signOut" label="Sign out" onClick={() => void signOut()} />
         )}
       </header>
-      {/* With another token a page begins anew, and keeps nothing that the last one could see. */}
-      <Main key={`${path} ${token}`} Component={page?.Component ?? NotFound} />
+      {/* With another person or pasted token a page begins anew, and keeps nothing that the last one could see. */}
+      <Main key={`${path} ${person ?? token}`} Component={page?.Component ?? NotFound} />
       <FileDrop />
       {showsKeys && <Shortcuts onClose={() => setShowsKeys(false)} />}
     </div>

@@ -105,6 +105,11 @@ export class Results {
       } catch (thrown) {
         if (connection.signal.aborted) continue;
         const tailError = asApiError(thrown);
+        // A tail ends with its token. The next request has the renewed one, or asks the person to sign in.
+        if (tailError.status === 200 && tailError.reason.startsWith('TOKEN_')) {
+          await backOff(failures++, signal);
+          continue;
+        }
         this.#update({ tailError });
         if (!tailError.retryable) return;
         await backOff(++failures, signal);

@@ -1,6 +1,6 @@
 /** Calls the node's public HTTP API (docs/reference/http-api.md). Nothing else in the console touches the network. */
 import { searchParamsOf, type Params } from './router.js';
-import { session } from './session.js';
+import { session, setPerson, setToken } from './session.js';
 import { Store } from './store.js';
 
 export interface ErrorJson {
@@ -35,6 +35,8 @@ export interface RequestOptions {
   /** Sent as it is, such as a file. */
   readonly body?: BodyInit;
   readonly signal?: AbortSignal;
+  /** Whether the request outlives the page. */
+  readonly keepalive?: boolean;
 }
 
 /** False from a request that got no answer to the next that gets one. */
@@ -68,8 +70,27 @@ export const urlOf = (path: string): URL => new URL(`.${path}`, document.baseURI
  * @throws ApiError, or the AbortError of `signal`
  */
 export async function request(path: string, options: RequestOptions = {}): Promise<Response> {
-  const { params = {}, json, signal = null } = options;
-  const { token } = session.value;
+  if (session.value.token === undefined) await renew();
+  for (let isRepeated = false; ; isRepeated = true) {
+    const { token, person } = session.value;
+    try {
+      return await send(path, options, token);
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.status !== 401) throw error;
+      if (person !== undefined && !isRepeated) {
+        await renew();
+        // A change that was cut off when its token expired may have been made.
+        if (error.facts['outcome'] === 'unknown' || session.value.person !== person) throw error;
+        continue;
+      }
+      if (session.value.token === token) session.set({ refusal: error, ...session.value });
+      throw error;
+    }
+  }
+}
+
+async function send(path: string, options: RequestOptions, token?: string): Promise<Response> {
+  const { params = {}, json, signal = null, keepalive = false } = options;
   const url = urlOf(path);
   url.search = searchParamsOf(params).toString();
   const headers = new Headers();
@@ -77,14 +98,65 @@ export async function request(path: string, options: RequestOptions = {}): Promi
   if (json !== undefined) headers.set('content-type', 'application/json');
   const body = json === undefined ? (options.body ?? null) : JSON.stringify(json);
   const method = options.method ?? (body === null ? 'GET' : 'POST');
-  const response = await fetch(url, { method, headers, body, signal }).catch((error: unknown) => {
+  const response = await fetch(url, { method, headers, body, signal, keepalive }).catch((error: unknown) => {
     throw lostConnection(error);
   });
   isReachable.set(true);
   if (response.ok) return response;
-  const error = await errorOf(response);
-  if (error.status === 401 && session.value.token === token) session.set({ token, refusal: error });
-  throw error;
+  throw await errorOf(response);
+}
+
+export interface SessionJson {
+  readonly name: string;
+  readonly token: string;
+  readonly renew_in_ms: number;
+}
+
+const signInTimeoutMs = 30_000;
+const renewalRetryMs = 10_000;
+let renewing: Promise<void> | undefined;
+let renewalTimer: ReturnType<typeof setTimeout> | undefined;
+
+/** A new cookie must arrive even if the page is closed, because the old one soon ends the sign-in. */
+export async function signInStep<Answer>(step: string, fields: object = {}): Promise<Answer> {
+  const json = { console_url: urlOf('/').href, ...fields };
+  const signal = AbortSignal.timeout(signInTimeoutMs);
+  return (await (await send(`/v1/sign-in/${step}`, { json, signal, keepalive: true })).json()) as Answer;
+}
+
+/** Uses a sign-in's token from now on, and renews it in time. */
+export function adopt({ name, token, renew_in_ms: renewInMs }: SessionJson): void {
+  setPerson(name, token);
+  renewIn(renewInMs);
+}
+
+function renewIn(delayMs: number): void {
+  clearTimeout(renewalTimer);
+  // Requests report the failure once the token has expired.
+  renewalTimer = setTimeout(() => void renew().catch(() => undefined), delayMs);
+}
+
+/** Gets the current token of the person who has signed in, if anybody has. */
+async function renew(): Promise<void> {
+  const { person } = session.value;
+  if (person === undefined) return;
+  renewing ??= renewFor(person).finally(() => (renewing = undefined));
+  return renewing;
+}
+
+async function renewFor(person: string): Promise<void> {
+  try {
+    const answer = await signInStep<SessionJson>('renew');
+    if (session.value.person === person) adopt(answer);
+  } catch (thrown) {
+    const error = asApiError(thrown);
+    if (error.retryable || error.reason === '') renewIn(renewalRetryMs);
+    else if (session.value.person === person) {
+      setToken(undefined);
+      session.set({ token: undefined, refusal: error });
+    }
+    throw error;
+  }
 }
 
 /** As `request`, and answers the parsed JSON: undefined after 204. */

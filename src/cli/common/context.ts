@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { parseBytes, parseDurationMs, parseRate } from '../../lib/base/units.js';
@@ -8,6 +9,7 @@ import { completeAddresses, defaultAddress } from './address.js';
 import { makePalette } from './format.js';
 import type { Palette } from './format.js';
 import { hasOwnHint, setHint, UsageError } from './failure.js';
+import { stateHome } from './home-paths.js';
 import { Output } from './io.js';
 import type { CommandIo } from './io.js';
 import { suggestName } from './stream-names.js';
@@ -29,6 +31,8 @@ export interface CommonOptions {
   readonly allowPlaintextToken?: boolean;
   /** The value of LOGBOOM_TOKEN. There is no flag for it, because every user of a machine can see command lines. */
   readonly token?: string;
+  /** The directory of `logboom login`, which follows from the environment. */
+  readonly signInDirectory?: string | undefined;
 }
 
 export interface CommandContext {
@@ -79,6 +83,7 @@ function withCredentialOptions(command: Command, { env }: CommandIo): Command {
   };
   const token = env['LOGBOOM_TOKEN'] || undefined;
   if (token !== undefined) command.setOptionValueWithSource('token', token, 'env');
+  command.setOptionValueWithSource('signInDirectory', stateHome(env, 'sign-ins'), 'default');
   const tokenFile = '--token-file <file>';
   const aboutTokenFile = 'file with the access token (or set LOGBOOM_TOKEN)';
   return command
@@ -126,13 +131,30 @@ export function makeContext(io: CommandIo, format: OutputFormat): CommandContext
   };
 }
 
-/** Runs `action` with a client, which is closed afterwards. */
+const optionsWithSignIn = new WeakSet<CommonOptions>();
+
+/** Whether `withClient` has sent a token for these options, so that a list may lack what the token may not see. */
+export const hasSentToken = (options: CommonOptions): boolean =>
+  (options.token ?? options.tokenFile) !== undefined || optionsWithSignIn.has(options);
+
+/** Runs `action` with a client, which is closed afterwards. Without a token it uses the cluster's stored sign-in. */
 export async function withClient<Result>(
   options: CommonOptions,
   action: (client: LogboomClient) => Promise<Result>,
   more: ClientOptions = {},
   ports?: ClientPorts,
 ): Promise<Result> {
+  const { token, tokenFile, signInDirectory = '' } = options;
+  if ((token ?? tokenFile) === undefined && existsSync(signInDirectory)) {
+    const { StoredSignIn } = await import('./stored-sign-in.js');
+    const signIn = (await StoredSignIn.list(signInDirectory)).find((each) => each.covers(options.address));
+    if (signIn !== undefined) {
+      optionsWithSignIn.add(options);
+      const { tls, tlsFiles } = signIn.cluster;
+      const signedIn = { ...(tls && tlsFiles), ...options, ...(tls && { tls }), tokenFile: signIn.tokenFile };
+      return signIn.renewDuring(() => withClient(signedIn, action, more, ports));
+    }
+  }
   // The import is lazy, because the help does not need gRPC.
   const { isLogboomError, LogboomClient } = await import('../../client/index.js');
   const open = (): LogboomClient => {

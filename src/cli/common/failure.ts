@@ -132,7 +132,8 @@ const hints: Readonly<Record<string, string>> = {
   STATE_DIVERGED:
     'In a cluster, the replica is rebuilt automatically. See `logboom cluster status`, and docs/operate/recovery.md for possible causes.',
   STATE_DISPUTED: 'Keep all data directories, and see docs/operate/recovery.md.',
-  TOKEN_MISSING: 'Give a token with --token-file FILE or LOGBOOM_TOKEN; `logboom token create` creates one.',
+  TOKEN_MISSING:
+    'Give a token with --token-file FILE or LOGBOOM_TOKEN; `logboom token create` creates one. Or run `logboom login URL`.',
   TOKEN_INVALID:
     'Check that the token is correct and is in the tokens file of every node. See docs/operate/security.md.',
   TOKEN_NAME_TAKEN: 'See `logboom token list`.',
@@ -140,7 +141,8 @@ const hints: Readonly<Record<string, string>> = {
   ACCESS_UNAVAILABLE: 'Try another node, or run `logboom status` with a token of the tokens file.',
   ACCESS_NOT_FOUND: 'See `logboom token list`, `logboom role list` or `logboom user list`.',
   ACCESS_LIMIT_REACHED: 'See `logboom token list` and `logboom role list` for what is no longer needed.',
-  TOKEN_EXPIRED: 'Ask for a new token; `logboom token create` creates one.',
+  TOKEN_EXPIRED:
+    'Ask for a new token; `logboom token create` creates one. If you have signed in, see `logboom whoami`.',
   PERMISSION_DENIED: 'Use another token, or grant this token the missing right in the tokens file of every node.',
   DEADLINE_EXCEEDED: 'The server is slow or stuck: see `logboom status`, or raise --deadline.',
   UNREACHABLE:

@@ -15,6 +15,19 @@ export function expandHome(given: string, env: CommandIo['env']): string {
   throw new UsageError(`${given}: only ~/ stands for a home directory; write the whole path`);
 }
 
+/** Returns where commands keep what they remember, or undefined for a user without a home directory. */
+export function stateHome(env: CommandIo['env'], ...below: readonly string[]): string | undefined {
+  try {
+    return path.join(
+      env['XDG_STATE_HOME'] || path.join(env['HOME'] || homedir(), '.local', 'state'),
+      'logboom',
+      ...below,
+    );
+  } catch {
+    return undefined;
+  }
+}
+
 /** Expands every option of the command that takes a path. */
 export function expandHomeInOptions(command: Command, { env }: CommandIo): void {
   for (const option of command.options) {

@@ -1,6 +1,4 @@
 /** Opens the local checkpoints of `append --producer`, and handles failures to write them. */
-import { homedir } from 'node:os';
-import path from 'node:path';
 import type { LogboomClient } from '../../client/index.js';
 import { CheckpointFile, noCheckpoints, removeObsolete } from '../../collect/tailer/checkpoints.js';
 import type { LocalCheckpoints } from '../../collect/tailer/checkpoints.js';
@@ -8,6 +6,7 @@ import { TakenOverError } from '../../collect/tailer/common/events.js';
 import { isStreamGone } from '../../collect/tailer/stream-sink.js';
 import type { SinkKey } from '../../collect/tailer/stream-sink.js';
 import { CommandError } from '../common/failure.js';
+import { stateHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
 
 export interface StateOptions {
@@ -34,13 +33,9 @@ export async function openCheckpoints(
     if (!isTold) onNotice(`${problem}; without a --state-dir the next run relies on what the server remembers`);
     isTold = true;
   };
-  let directory: string;
-  try {
-    directory =
-      stateDir ?? path.join(env['XDG_STATE_HOME'] || path.join(env['HOME'] || homedir(), '.local', 'state'), 'logboom');
-  } catch (error) {
-    // The user has no home directory.
-    onFailure(error);
+  const directory = stateDir ?? stateHome(env);
+  if (directory === undefined) {
+    onFailure(new Error('the user has no home directory'));
     return noCheckpoints;
   }
   const file = new CheckpointFile(directory, key);

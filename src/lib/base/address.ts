@@ -22,3 +22,14 @@ export const isEverywhere = (host: string): boolean => ['0.0.0.0', '::'].include
 /** The host for Node's `listen`. Without one, Node listens on `::`, or on `0.0.0.0` where the kernel has no IPv6. */
 export const listenHost = (host: string): string | undefined =>
   withoutBrackets(host) === '::' ? undefined : withoutBrackets(host);
+
+/**
+ * Returns the URL with a final slash, or undefined unless secrets may be sent to paths below it: it must use TLS or
+ * loopback, and have no user, query or fragment.
+ */
+export function secureBaseUrl(text: string): string | undefined {
+  if (!URL.canParse(text)) return undefined;
+  const { protocol, hostname, origin, pathname, href } = new URL(text);
+  const isSecure = protocol === 'https:' || (protocol === 'http:' && isLoopback(hostname));
+  return isSecure && href === origin + pathname ? href.replace(/\/?$/, '/') : undefined;
+}

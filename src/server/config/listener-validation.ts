@@ -1,5 +1,5 @@
 /** Derives the addresses of the protocol listeners, and validates their settings against each other. */
-import { isLoopback } from '../../lib/base/address.js';
+import { isLoopback, secureBaseUrl } from '../../lib/base/address.js';
 import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
 import { validateStreamName } from '../../core/streams/index.js';
 import { listenerPortOffsets } from './listener-settings.js';
@@ -30,6 +30,7 @@ export function listenerViolations(configuration: Configuration, taken: Readonly
     ...topicViolations(configuration),
     ...zoneViolations(configuration),
     ...kafkaViolations(configuration),
+    ...signInViolations(configuration),
   ];
   const ports = new Map(taken);
   for (const name of Object.keys(listenerPortOffsets) as ListenerName[]) {
@@ -70,6 +71,23 @@ function kafkaViolations({ kafka: { advertisedAddress } }: Configuration): Viola
   if (advertisedAddress === '' || isAddress(advertisedAddress)) return [];
   const message = `kafka.advertisedAddress holds ${JSON.stringify(advertisedAddress)}, which is not HOST:PORT`;
   return [{ keys: ['kafka.advertisedAddress'], message }];
+}
+
+function signInViolations({ oidc, security, api }: Configuration): Violation[] {
+  if (oidc.issuer === '' && oidc.clientId === '') return [];
+  const isSet = {
+    'oidc.issuer': oidc.issuer !== '',
+    'oidc.clientId': oidc.clientId !== '',
+    'oidc.consoleUrls': oidc.consoleUrls.length > 0,
+    'security.tokensFile': security.tokensFile !== '',
+    'api.enabled': api.enabled !== false,
+  };
+  const keys = Object.entries(isSet).flatMap(([key, value]) => (value ? [] : [key]));
+  if (keys.length > 0)
+    return [{ keys, message: `sign-in also needs ${keys.join(' and ')}; see docs/operate/sign-in.md` }];
+  return Object.entries({ 'oidc.issuer': [oidc.issuer], 'oidc.consoleUrls': oidc.consoleUrls })
+    .filter(([, urls]) => urls.some((url) => secureBaseUrl(url) === undefined))
+    .map(([key]) => ({ keys: [key], message: `${key}: write https://HOST[:PORT][/PATH]; http is only for loopback` }));
 }
 
 /** Returns the reasons why the listener would not be secured. */

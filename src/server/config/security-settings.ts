@@ -1,5 +1,5 @@
-/** The settings of tokens and TLS. */
-import { durationMs, file, flag, someOf } from './setting-kinds.js';
+/** The settings of tokens, TLS and sign-in. */
+import { durationMs, file, flag, locations, someOf, text } from './setting-kinds.js';
 
 export const securitySettings = {
   security: {
@@ -38,6 +38,47 @@ export const securitySettings = {
       defaultText: 'the CAs that Node.js trusts',
       description:
         "PEM CA certificates for verifying another node's gRPC certificate when a request is forwarded to it.",
+    }),
+  },
+  oidc: {
+    issuer: text({
+      default: '',
+      defaultText: 'none',
+      description:
+        'Issuer URL of an OpenID Connect provider. Setting it lets people sign in (docs/operate/sign-in.md).',
+    }),
+    clientId: text({ default: '', defaultText: 'none', description: "Logboom's client id at the provider." }),
+    clientSecretFile: file({ description: 'File with the client secret. Changes take effect at once.' }),
+    caFile: file({
+      defaultText: 'the CAs that Node.js trusts',
+      description: 'PEM CA certificates for verifying the provider.',
+    }),
+    consoleUrls: locations({
+      default: [],
+      description: 'URLs at which people open the console. Each, followed by /v1/sign-in/callback, is a redirect URI.',
+    }),
+    scopes: text({
+      default: 'openid email profile',
+      lengthMax: 1024,
+      description: 'Scopes to request. Some providers need groups, or offline_access for a refresh token.',
+    }),
+    groupsClaim: text({
+      default: 'groups',
+      min: 1,
+      description: 'Claim with the groups, in the ID token or userinfo. Dots lead into objects.',
+    }),
+    nameClaim: text({ default: 'email', min: 1, description: 'Claim that names a person.' }),
+    tokenLifetimeMs: durationMs({
+      default: 15 * 60_000,
+      min: 2000,
+      max: 24 * 3_600_000,
+      description: "How long a sign-in's token is valid. It is renewed with the provider after half of that.",
+    }),
+    maxAgeMs: durationMs({
+      default: 12 * 3_600_000,
+      min: 60_000,
+      max: 30 * 24 * 3_600_000,
+      description: 'Time after which a person must sign in again.',
     }),
   },
 } as const;

@@ -52,6 +52,10 @@ const changesRules = ['cluster-alerts', 'cluster-admin'];
 const rows: readonly Row[] = [
   ['GET', ['/', '/ready', '/v1/openapi.json'], 'public'],
   ['GET', '/assets/:name', 'public', { status: 404 }],
+  ['GET', '/v1/sign-in', 'public'],
+  ['GET', '/v1/sign-in/callback', 'public', { status: 303 }],
+  // This node has no provider. test/services/access/sign-in checks the secrets that guard these.
+  ['POST', ['start', 'finish', 'renew', 'end'].map((step) => `/v1/sign-in/${step}`), 'public', { status: 404 }],
   ['GET', ['/v1/console', '/v1/whoami'], 'any token'],
   ['GET', ['/v1/tokens', '/v1/roles', '/v1/users'], ['cluster-access']],
   ['POST', '/v1/tokens', ['cluster-access'], { body: { name, rights: { cluster: ['read'] } } }],

@@ -2,6 +2,7 @@ import { Option, type Command } from 'commander';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { CreateExportOptions, LogboomClient } from '../../../client/index.js';
 import {
+  hasSentToken,
   durationArgument,
   describeDefaultDeadline,
   givenDeadline,
@@ -143,12 +144,12 @@ Examples:
 `;
 
 const list: Action = async (client, context, _, command) => {
-  const { topic, token, tokenFile } = command.opts<CommonOptions & { readonly topic?: string }>();
+  const { topic } = command.opts<CommonOptions & { readonly topic?: string }>();
   const exports = await client.exports.list({ topic, signal: context.signal });
   if (context.format === 'json') return context.output.write(exports.map(toJsonLine).join(''));
   if (exports.length > 0) return context.output.write(exportTable(exports, context.columns));
   const which = topic === undefined ? '' : ` of topic ${topic}`;
-  const isLimited = token !== undefined || tokenFile !== undefined;
+  const isLimited = hasSentToken(command.opts<CommonOptions>());
   context.note(`no exports${which}${isLimited ? ' that this token may see' : '; `logboom export create` creates one'}`);
 };
 

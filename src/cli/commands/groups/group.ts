@@ -1,6 +1,7 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { GroupInfo, LogboomClient, ResetGroupOptions } from '../../../client/index.js';
 import {
+  hasSentToken,
   countArgument,
   makeContext,
   sizeArgument,
@@ -103,17 +104,14 @@ Examples:
   logboom group list --topic web --output json
 `;
 
-async function list(
-  client: LogboomClient,
-  context: CommandContext,
-  { topic, token, tokenFile }: GroupOptions,
-): Promise<void> {
+async function list(client: LogboomClient, context: CommandContext, options: GroupOptions): Promise<void> {
+  const { topic } = options;
   const groups: GroupInfo[] = [];
   for await (const group of client.groups.list({ topic, withLag: true, signal: context.signal })) groups.push(group);
   if (context.format === 'json') return context.output.write(groups.map(toJsonLine).join(''));
   if (groups.length > 0) return context.output.write(groupTable(groups, context.columns));
   const which = topic === undefined ? '' : ` of topic ${topic}`;
-  const isLimited = token !== undefined || tokenFile !== undefined;
+  const isLimited = hasSentToken(options);
   context.note(
     `no groups${which}${isLimited ? ' that this token may see' : '; `logboom consume TOPIC --group NAME` creates one'}`,
   );

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { hasAnySetting, streamSettingNames } from '../../../lib/base/topic-settings.js';
 import type { LogboomClient, StreamInfo } from '../../../client/index.js';
 import { asksBeforeDeleting, confirmDeletion } from '../../common/ask.js';
-import { makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
+import { hasSentToken, makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
 import type { CommandContext, CommonOptions } from '../../common/context.js';
 import {
   formatBytes,
@@ -130,13 +130,9 @@ Examples:
 }
 
 /** Returns the note for an empty list. A token sees only the names on which it has a permission. */
-export function noneText(
-  noun: 'stream' | 'topic',
-  prefix: string | undefined,
-  { token, tokenFile }: CommonOptions,
-): string {
+export function noneText(noun: 'stream' | 'topic', prefix: string | undefined, options: CommonOptions): string {
   const named = prefix === undefined ? '' : ` with names that begin with "${prefix}"`;
-  if (token !== undefined || tokenFile !== undefined) return `no ${noun}s${named} that this token may see`;
+  if (hasSentToken(options)) return `no ${noun}s${named} that this token may see`;
   return named === '' ? `no ${noun}s yet; create one with \`logboom ${noun} create NAME\`` : `no ${noun}s${named}`;
 }
 

@@ -150,6 +150,16 @@ export const serviceReasons = {
     retryable: false,
     explanation: 'An erasure has begun, but some of its matches may still be readable. Ask again.',
   },
+  SIGN_IN_REFUSED: {
+    status: GrpcStatus.unauthenticated,
+    retryable: false,
+    explanation: 'A sign-in was refused or has ended. The fact `cause` says why.',
+  },
+  SIGN_IN_UNAVAILABLE: {
+    status: GrpcStatus.unavailable,
+    retryable: true,
+    explanation: 'The identity provider cannot be used now. Tokens still work.',
+  },
   MEMBER_FENCED: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,

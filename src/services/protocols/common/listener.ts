@@ -4,6 +4,7 @@ import type { Api } from '../../../server/api/api.js';
 import type { Authenticator } from '../../../server/auth/authenticator.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Configuration } from '../../../server/config/index.js';
+import type { SignInFlow } from '../../access/sign-in/flow.js';
 import type { ExternalGroups } from '../../groups/external-groups.js';
 import type { Sink } from '../../ingest/sink.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
@@ -20,6 +21,8 @@ export interface ListenerParts {
   /** The pool that renders query results. It is separate, so that rendering does not delay senders. */
   readonly queryWorkers: Workers;
   readonly authenticator: Authenticator;
+  /** This is undefined without `oidc.issuer`. */
+  readonly signIn?: SignInFlow | undefined;
   /** The node's certificate (`tls.*`); undefined when it has none. */
   readonly tls: ListenerTls | undefined;
   readonly isReady: () => boolean;

@@ -18,6 +18,7 @@ import { readRoutes } from './records/read-routes.js';
 import { searchRoutes } from './search/search-routes.js';
 import type { HttpRoute } from './server/exchange.js';
 import { HttpServer } from './server/http-server.js';
+import { signInRoutes } from './sign-in-routes.js';
 import { sqlRoute } from './sql-route.js';
 
 /** Returns the routes that proto/openapi.yaml describes. */
@@ -36,6 +37,7 @@ export function apiRoutes(parts: ListenerParts): HttpRoute[] {
     ...accessRoutes(parts.api),
     ...viewRoutes(parts.api),
     ...agentRoutes(parts),
+    ...signInRoutes(parts),
     consoleSettingsRoute(parts),
     openApiRoute(),
   ];

@@ -1,0 +1,65 @@
+import { readdirSync, statSync } from 'node:fs';
+import path from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { runHere, runProcess } from '../../../cli/command-runner.js';
+import { freeDevPorts } from '../../../integration/support/free-ports.js';
+import { eventually } from '../../../support/patience.js';
+import { temporaryDirectory } from '../../../support/temporary-directory.js';
+import { TestProvider } from './provider.js';
+import { addRoleAndRecords, administer, consoleUrlAt, login, startSignInNode, statusOfRead } from './support.js';
+
+test('commands use and renew a sign-in made over SSH, for its cluster only', async () => {
+  const port = await freeDevPorts();
+  const url = consoleUrlAt(port);
+  const provider = await TestProvider.start([url]);
+  const node = await startSignInNode(port, [...provider.flags, '--oidc-token-lifetime-ms=8s']);
+  await addRoleAndRecords(node);
+  const env = { XDG_STATE_HOME: await temporaryDirectory(), LOGBOOM_ADDRESS: `127.0.0.1:${port}`, SSH_CONNECTION: '1' };
+  const run = (line: string, more = {}) => runHere(line.split(' '), { env: { ...env, ...more } });
+  const signIn = () => login(url, env, async (link) => `half a code\n${await provider.visit(link)}\n`);
+  const freshToken = async () => (await run('whoami --print-token')).text.trim();
+  expect((await run('read web')).errors).toContain('logboom login');
+  expect((await run(`login ${url}`)).errors).toContain('not completed');
+  expect((await run('login ftp://127.0.0.1')).code).toBe(2);
+
+  const { text, errors } = await signIn();
+  expect(errors).toContain('not the code of this sign-in');
+  expect(text).toContain('as dev@example.com\nroles: readers\n');
+  const directory = path.join(env.XDG_STATE_HOME, 'logboom/sign-ins');
+  expect(readdirSync(directory).map((name) => statSync(path.join(directory, name)).mode & 0o777)).toEqual([
+    0o600, 0o600,
+  ]);
+  expect((await run('read billing')).errors).toContain('PERMISSION_DENIED');
+  expect((await run('topic list bill')).errors).toContain('that this token may see');
+  expect((await run(`read web --address ${port},localhost:${port}`)).errors).toContain('TOKEN_MISSING');
+  expect((await run('whoami', { LOGBOOM_TOKEN: 'ops-secret' })).text).toBe('using the token ops\n');
+
+  const stop = new AbortController();
+  onTestFinished(() => stop.abort());
+  const printed = ['', ''];
+  const tails = printed.map((_, index) =>
+    runHere(['tail', 'web', '--from', '0', '-o', 'raw'], {
+      env,
+      signal: stop.signal,
+      onOutput: (more) => (printed[index] += more),
+    }),
+  );
+  await eventually(() => expect(printed).toEqual(Array(2).fill('line of web\n')));
+  const token = await freshToken();
+  expect(await statusOfRead(url, token)).toBe(200);
+  await eventually(async () => expect(await statusOfRead(url, token)).toBe(401));
+  await administer(node, 'append web', 'later\n');
+  await eventually(() => expect(printed).toEqual(Array(2).fill('line of web\nlater\n')));
+  expect((await runProcess(['read', 'web'], env)).text).toContain('later');
+  stop.abort();
+  expect(await Promise.all(tails)).toMatchObject([{ code: 0 }, { code: 0 }]);
+
+  const last = await freshToken();
+  expect((await run('logout')).text).toBe(`signed out of ${url}/\n`);
+  expect(await statusOfRead(url, last)).toBe(401);
+  expect(readdirSync(directory)).toEqual([]);
+  await signIn();
+  await administer(node, 'user sign-out dev@example.com');
+  expect((await run('whoami')).errors).toContain(`Run \`logboom login ${url}/\``);
+  expect(readdirSync(directory)).toEqual([]);
+});
