@@ -32,7 +32,7 @@ const behindPorts = [
 const adapters = [
   'src/client/**/{credentials,tls-credentials,ports}.ts',
   'src/server/api/wire/descriptors.ts',
-  'src/core/object-store/gcs-{http,tokens}.ts',
+  'src/core/object-store/{http,gcs-tokens,azure,azure-credentials}.ts',
 ];
 
 /** The parts of the simulator that run while time is simulated: all but its command line and its engine room. */

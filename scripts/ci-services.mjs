@@ -8,6 +8,7 @@
 //
 //   SERVICE         a key of `services` below; .ci/services lists those that `npm run test:all` uses
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
+import * as azurite from './services/azurite.mjs';
 import * as chromium from './services/chromium.mjs';
 import { actionlint, grpcurl } from './services/conda-programs.mjs';
 import * as containerEngine from './services/container-engine.mjs';
@@ -42,6 +43,7 @@ import * as victoriaLogs from './services/victoria-logs.mjs';
 const services = new Map([
   ['victoria-logs', victoriaLogs],
   ['s3', s3Server],
+  ['azurite', azurite],
   ['python', pythonClient],
   ['jssenders', npmSenders],
   ['pysenders', pythonSenders],

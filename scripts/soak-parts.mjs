@@ -103,7 +103,7 @@ export const parts = {
     services: [
       ...servicesOfCi,
       ...['python', 'jssenders', 'pysenders', 'rsyslog', 'syslogng', 'lumber', 'logrotate', 'nginx', 'ripgrep'],
-      ...['kafkago', 'kafkajs', 'kafkapython', 'postgresql', 'psycopg', 'postgresjs', 'pyarrow'],
+      ...['kafkago', 'kafkajs', 'kafkapython', 'postgresql', 'psycopg', 'postgresjs', 'pyarrow', 'azurite'],
       ...['node20', 'node22', 'node24'],
     ],
     commands: [`${fullRounds} --project third-party --maxWorkers 2`],

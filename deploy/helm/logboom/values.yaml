@@ -40,7 +40,7 @@ tokens:
 
 # Without a repository, a cluster never trims its Raft log.
 snapshots:
-  # s3://bucket/prefix?region=... or gs://bucket/prefix
+  # s3://bucket/prefix?region=..., gs://bucket/prefix or azure://account/container/prefix
   repository: ''
   # A Secret whose keys become variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
   credentialsSecret: ''

@@ -21,7 +21,7 @@ export type ExportDescription = ExportInfo & { readonly shards: readonly ExportS
 
 export interface CreateExportOptions extends Omit<Init<ExportDefinition>, 'name'>, CallOptions {
   readonly topic: string;
-  /** An absolute path of the servers, or a bucket's `s3://` or `gs://` URL, at or below one of their `export.allowedLocations`. */
+  /** An absolute path of the servers, or a bucket's `s3://`, `gs://` or `azure://` URL, at or below one of their `export.allowedLocations`. */
   readonly location: string;
   /** The default is `parquet`. */
   readonly format?: 'parquet' | 'csv' | 'json' | undefined;

@@ -1,34 +1,19 @@
 /** Maps the errors of Google Cloud Storage to the error codes of the object store port. */
-import { documentOf, type HttpResponse } from './gcs-http.js';
-import type { ObjectStoreErrorCode } from './types.js';
-
-export interface GcsErrorMeaning {
-  readonly code: ObjectStoreErrorCode;
-  /** Whether the same request may succeed when it is sent again. */
-  readonly isTransient: boolean;
-  readonly isThrottled?: true;
-  readonly advice?: string;
-}
+import { Refusal, type RefusalMeaning } from './http-bucket.js';
+import { documentOf, type HttpResponse } from './http.js';
 
 const bucketAdvice = 'create the bucket first, or correct its name in the URL; Logboom does not create it';
 const roleAdvice =
   'the account needs the role roles/storage.objectUser on the bucket, and a token whose scope may write';
 
-export class GcsRefusal extends Error {
-  readonly status: number;
-  readonly meaning: GcsErrorMeaning;
-
-  constructor(response: HttpResponse) {
-    const { error } = documentOf<{ error: { message?: string; errors?: { reason?: string }[] } }>(response);
-    // The error response to a download is plain text, not JSON.
-    const said = error?.message ?? new TextDecoder().decode(response.body?.subarray(0, 300)).trim();
-    super(`${said} (HTTP ${response.status})`.trim());
-    this.status = response.status;
-    this.meaning = meaningOf(response.status, error?.errors?.[0]?.reason ?? '', said);
-  }
+export function gcsRefusal(response: HttpResponse): Refusal {
+  const { error } = documentOf<{ error: { message?: string; errors?: { reason?: string }[] } }>(response);
+  // The error response to a download is plain text, not JSON.
+  const said = error?.message ?? new TextDecoder().decode(response.body?.subarray(0, 300)).trim();
+  return new Refusal(response.status, said, meaningOf(response.status, error?.errors?.[0]?.reason ?? '', said));
 }
 
-function meaningOf(status: number, reason: string, said: string): GcsErrorMeaning {
+function meaningOf(status: number, reason: string, said: string): RefusalMeaning {
   if (status === 404 && /bucket does not exist/i.test(said))
     return { code: 'INVALID', isTransient: false, advice: bucketAdvice };
   if (status === 404) return { code: 'NOT_FOUND', isTransient: false };

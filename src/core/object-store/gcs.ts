@@ -6,18 +6,16 @@
  * not exist. The store verifies and keeps the CRC-32C of an upload, and every get of a whole object verifies it again.
  */
 import { crc32c } from '@node-rs/crc32';
-import { inParallel } from '../../lib/async/in-parallel.js';
-import type { Clock } from '../../lib/base/ports/clock.js';
 import { nextIdentity, type Random } from '../../lib/base/ports/random.js';
-import { Attempts, defaultAttemptLimits, type AttemptLimits, type AttemptFailure } from './attempts.js';
-import { GcsRefusal } from './gcs-errors.js';
-import { documentOf, HttpClient, type HttpResponse, type HttpRequest } from './gcs-http.js';
-import { GoogleTokens, type Variables } from './gcs-tokens.js';
+import { AccessTokens } from './access-tokens.js';
+import { gcsRefusal } from './gcs-errors.js';
+import { googleTokenRequest } from './gcs-tokens.js';
+import { HttpBucket, Refusal, type HttpStoreOptions } from './http-bucket.js';
+import { documentOf, HttpClient, type HttpResponse, type HttpRequest } from './http.js';
 import type { GcsLocation } from './location.js';
 import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
 import { totalBytes } from './parts.js';
 import {
-  isObjectStoreError,
   ObjectStoreError,
   type GetOptions,
   type ObjectEntry,
@@ -28,17 +26,6 @@ import {
 } from './types.js';
 
 const namesPerPage = 1000;
-/** Each object is deleted by a request of its own. */
-const deletionsAtOnce = 16;
-
-export interface GcsOptions {
-  readonly location: GcsLocation;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly limits?: Partial<AttemptLimits>;
-  /** The environment variables that select the source of tokens. The default is the environment of the process. */
-  readonly variables?: Variables;
-}
 
 interface Item {
   readonly name: string;
@@ -61,19 +48,27 @@ export class GcsObjectStore implements ObjectStore {
   readonly description: string;
   /** A page after the first begins with the last name of the page before. */
   readonly pageObjects: number = namesPerPage - 1;
-  readonly #options: GcsOptions;
+  readonly #random: Random;
   readonly #http = new HttpClient();
-  readonly #tokens: GoogleTokens;
+  readonly #bucket: HttpBucket;
   readonly #objectsUrl: string;
   readonly #uploadUrl: string;
   /** The prefix of this store's names in the bucket. It is empty or ends with `/`. */
   readonly #namePrefix: string;
 
-  constructor(options: GcsOptions) {
-    const { bucket, prefix, endpoint = 'https://storage.googleapis.com' } = options.location;
+  constructor(location: GcsLocation, options: HttpStoreOptions) {
+    const { bucket, prefix, endpoint = 'https://storage.googleapis.com' } = location;
     this.description = `gs://${bucket}${prefix === '' ? '' : `/${prefix}`}`;
-    this.#options = options;
-    this.#tokens = new GoogleTokens(this.#http, options.clock, options.variables);
+    this.#random = options.random;
+    this.#bucket = new HttpBucket(options, {
+      description: this.description,
+      http: this.#http,
+      credentials: new AccessTokens(this.#http, options.clock, () =>
+        googleTokenRequest(options.clock, options.variables),
+      ),
+      refusalOf: gcsRefusal,
+      verify,
+    });
     this.#objectsUrl = `${endpoint}/storage/v1/b/${bucket}/o`;
     this.#uploadUrl = `${endpoint}/upload/storage/v1/b/${bucket}/o`;
     this.#namePrefix = prefix === '' ? '' : `${prefix}/`;
@@ -84,49 +79,35 @@ export class GcsObjectStore implements ObjectStore {
     parts: readonly Uint8Array[],
     { signal, isRepair = false }: PutOptions = {},
   ): Promise<'created' | 'exists'> {
-    const attempts = this.#begin(signal);
+    const attempts = this.#bucket.begin(signal);
     checkObjectName(name);
     const resource = JSON.stringify({ name: this.#namePrefix + name, crc32c: checksumOf(parts) });
     return attempts.run(
       async (abortSignal, transfers) => {
         transfers(totalBytes(parts));
         try {
-          await this.#send(this.#upload(resource, parts, isRepair), abortSignal);
+          await this.#bucket.send(this.#upload(resource, parts, isRepair), abortSignal);
           return 'created';
         } catch (error) {
-          if (!(error instanceof GcsRefusal) || error.status !== 412 || isRepair) throw error;
+          if (!(error instanceof Refusal) || error.status !== 412 || isRepair) throw error;
           // A policy of the organization refuses with the same status, and nothing is stored then.
-          if (await this.#ask('GET', name, abortSignal)) return 'exists';
+          if (await this.#bucket.ask('GET', this.#urlOf(name), abortSignal)) return 'exists';
           throw new ObjectStoreError('UNAVAILABLE', `it was refused, though there is no such object: ${error.message}`);
         }
       },
-      (error) => this.#judge(`put ${name}`, error),
+      (error) => this.#bucket.judge(`put ${name}`, error),
     );
   }
 
-  async get(name: string, { signal, bytesMax, offset }: GetOptions): Promise<Uint8Array> {
-    const attempts = this.#begin(signal);
-    checkObjectName(name);
-    const url = `${this.#urlOf(name)}?alt=media`;
-    const headers = offset === undefined ? {} : { range: `bytes=${offset}-${offset + bytesMax - 1}` };
-    return attempts.run(
-      async (abortSignal, onLength) => {
-        const request = { method: 'GET', url, headers, bytesMax, onLength } as const;
-        const response = await this.#send(request, abortSignal).catch((error: unknown) => {
-          // The range begins beyond the object's end.
-          if (offset === undefined || !(error instanceof GcsRefusal) || error.status !== 416) throw error;
-        });
-        return response === undefined ? new Uint8Array(0) : contentOf(response, bytesMax, offset);
-      },
-      (error) => this.#judge(`get ${name}`, error),
-    );
+  async get(name: string, options: GetOptions): Promise<Uint8Array> {
+    return this.#bucket.get(name, `${this.#urlOf(name)}?alt=media`, options);
   }
 
   async list(
     prefix: string,
     { signal, after = '', limit }: ObjectOptions & { readonly after?: string; readonly limit: number },
   ): Promise<ObjectEntry[]> {
-    const attempts = this.#begin(signal);
+    const attempts = this.#bucket.begin(signal);
     checkNameBeginning('prefix', prefix);
     checkNameBeginning('after', after);
     checkListLimit(limit);
@@ -141,7 +122,7 @@ export class GcsObjectStore implements ObjectStore {
     for (;;) {
       const { items = [], nextPageToken } = await attempts.run(
         (abortSignal) => this.#page(query, abortSignal),
-        (error) => this.#judge(`list ${prefix}`, error),
+        (error) => this.#bucket.judge(`list ${prefix}`, error),
       );
       for (const item of items) {
         const name = item.name.slice(this.#namePrefix.length);
@@ -154,15 +135,8 @@ export class GcsObjectStore implements ObjectStore {
     }
   }
 
-  async delete(names: readonly string[], { signal }: ObjectOptions = {}): Promise<void> {
-    signal?.throwIfAborted();
-    for (const name of names) checkObjectName(name);
-    await inParallel(names, { width: deletionsAtOnce, ...(signal && { signal }) }, (name, laneSignal) =>
-      this.#begin(laneSignal).run(
-        (abortSignal) => this.#ask('DELETE', name, abortSignal),
-        (error) => this.#judge(`delete ${name}`, error),
-      ),
-    );
+  delete(names: readonly string[], { signal }: ObjectOptions = {}): Promise<void> {
+    return this.#bucket.deleteAll(names, (name) => this.#urlOf(name), signal);
   }
 
   async oldVersions(folder: string, { signal }: ObjectOptions = {}): Promise<OldVersion[]> {
@@ -185,14 +159,9 @@ export class GcsObjectStore implements ObjectStore {
     return Promise.resolve();
   }
 
-  #begin(signal: AbortSignal | undefined): Attempts {
-    signal?.throwIfAborted();
-    return new Attempts({ ...this.#options, limits: { ...defaultAttemptLimits, ...this.#options.limits }, signal });
-  }
-
   async #page(query: URLSearchParams, signal: AbortSignal): Promise<Partial<Page>> {
     const url = `${this.#objectsUrl}?${query.toString()}`;
-    const page = documentOf<Page>(await this.#send({ method: 'GET', url }, signal));
+    const page = documentOf<Page>(await this.#bucket.send({ method: 'GET', url }, signal));
     // Without this check, any other response would look like an empty bucket.
     if (page.kind !== 'storage#objects') throw new Error('the answer is not a list of objects');
     return page;
@@ -205,13 +174,13 @@ export class GcsObjectStore implements ObjectStore {
       fields: 'kind,items(name,generation,timeDeleted,hardDeleteTime),nextPageToken',
     });
     for (;;) {
-      const page = await this.#begin(signal).run(
+      const page = await this.#bucket.begin(signal).run(
         (abortSignal) =>
           this.#page(query, abortSignal).catch((error: unknown) => {
             // A bucket without a policy of soft delete refuses that list.
-            if (kind !== 'softDeleted' || !(error instanceof GcsRefusal) || error.status !== 400) throw error;
+            if (kind !== 'softDeleted' || !(error instanceof Refusal) || error.status !== 400) throw error;
           }),
-        (error) => this.#judge(`list the old versions in ${folder}`, error),
+        (error) => this.#bucket.judge(`list the old versions in ${folder}`, error),
       );
       yield* page?.items ?? [];
       if (!page?.nextPageToken) return;
@@ -220,10 +189,7 @@ export class GcsObjectStore implements ObjectStore {
   }
 
   async #discardVersion(name: string, generation: string, signal: AbortSignal | undefined): Promise<void> {
-    await this.#begin(signal).run(
-      (abortSignal) => this.#ask('DELETE', name, abortSignal, `?generation=${generation}`),
-      (error) => this.#judge(`delete an old version of ${name}`, error),
-    );
+    await this.#bucket.delete(`an old version of ${name}`, `${this.#urlOf(name)}?generation=${generation}`, signal);
   }
 
   #urlOf(name: string): string {
@@ -231,7 +197,7 @@ export class GcsObjectStore implements ObjectStore {
   }
 
   #upload(resource: string, parts: readonly Uint8Array[], isRepair: boolean): HttpRequest {
-    const { random } = this.#options;
+    const random = this.#random;
     // If the content happens to contain the boundary, the upload is cut short, fails its checksum, and is retried with
     // a new boundary.
     const boundary = `logboom-${nextIdentity(random).toString(36)}${nextIdentity(random).toString(36)}`;
@@ -244,47 +210,11 @@ export class GcsObjectStore implements ObjectStore {
       body: [Buffer.from(before), ...parts, Buffer.from(`\r\n--${boundary}--\r\n`)],
     };
   }
-
-  /** @returns whether there was such an object */
-  async #ask(method: 'GET' | 'DELETE', name: string, signal: AbortSignal, query = ''): Promise<boolean> {
-    try {
-      await this.#send({ method, url: this.#urlOf(name) + query }, signal);
-      return true;
-    } catch (error) {
-      if (error instanceof GcsRefusal && error.meaning.code === 'NOT_FOUND') return false;
-      throw error;
-    }
-  }
-
-  /** @throws GcsRefusal if the response is not a success */
-  async #send(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
-    const authorization = `Bearer ${await this.#tokens.get(signal)}`;
-    const response = await this.#http.send({ ...request, headers: { ...request.headers, authorization } }, signal);
-    if (response.status >= 300) throw new GcsRefusal(response);
-    return response;
-  }
-
-  #judge(what: string, error: unknown): AttemptFailure {
-    const text = `${this.description}: ${what}: ${(error as Error).message}`;
-    if (!(error instanceof GcsRefusal)) {
-      const code = isObjectStoreError(error) ? error.code : 'UNAVAILABLE';
-      return { error: new ObjectStoreError(code, text), isTransient: code === 'UNAVAILABLE' || code === 'CORRUPT' };
-    }
-    const { code, advice, ...how } = error.meaning;
-    const failure = { ...how, error: new ObjectStoreError(code, advice === undefined ? text : `${text}; ${advice}`) };
-    return code === 'DENIED' ? { ...failure, remedy: async () => this.#tokens.forget() } : failure;
-  }
 }
 
-function contentOf({ status, headers, body }: HttpResponse, bytesMax: number, offset: number | undefined): Uint8Array {
-  if (offset !== undefined && offset > 0 && status !== 206)
-    throw new ObjectStoreError('INVALID', 'the store ignored the range, as it does for an object that it decompresses');
-  if (body === undefined) {
-    const bytes = headers['content-length'] ?? `over ${bytesMax}`;
-    throw new ObjectStoreError('TOO_LARGE', `it has ${bytes} bytes, more than ${bytesMax}`);
-  }
+function verify(body: Uint8Array, headers: HttpResponse['headers']): void {
   const stored = /crc32c=([^,\s]+)/.exec(String(headers['x-goog-hash']))?.[1];
-  if (offset !== undefined || stored === undefined || stored === checksumOf([body])) return body;
+  if (stored === undefined || stored === checksumOf([body])) return;
   throw new ObjectStoreError('CORRUPT', `its bytes have the CRC-32C ${checksumOf([body])}, not the stored ${stored}`);
 }
 

@@ -1,4 +1,4 @@
-/** Parses the location of a store: a path, `file:///path`, `s3://bucket/prefix?region=...` or `gs://bucket/prefix`. */
+/** Parses the location of a store: a path or a URL. */
 import path from 'node:path/posix';
 import { LogboomError } from '../../lib/base/errors.js';
 
@@ -27,21 +27,37 @@ export interface GcsLocation extends Pick<S3Location, 'bucket' | 'prefix'> {
   readonly endpoint?: string;
 }
 
-export type ObjectStoreLocation = FileLocation | S3Location | GcsLocation;
+export interface AzureLocation extends Pick<S3Location, 'prefix'> {
+  readonly kind: 'azure';
+  readonly account: string;
+  readonly container: string;
+  /** The URL of the account. The default is that of the connection string, or else the one in Azure's public cloud. */
+  readonly endpoint?: string;
+}
 
-/** The bucket names and URL parameters that each scheme allows. */
+export type ObjectStoreLocation = FileLocation | S3Location | GcsLocation | AzureLocation;
+
+export const urlForms = 'file:///path, s3://bucket/prefix, gs://bucket/prefix or azure://account/container/prefix';
+
+/** The names of buckets or accounts, and the URL parameters that each scheme allows. */
 const schemes = {
   s3: {
-    bucketPattern: /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/,
-    bucketRule: '3 to 63 characters of a-z 0-9 . -',
+    hostPattern: /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/,
+    hostRule: 'bucket name: use 3 to 63 characters of a-z 0-9 . -',
     parameters: ['region', 'endpoint', 'path-style'],
   },
   gs: {
-    bucketPattern: /^[a-z0-9][a-z0-9._-]{1,220}[a-z0-9]$/,
-    bucketRule: '3 to 222 characters of a-z 0-9 . _ -',
+    hostPattern: /^[a-z0-9][a-z0-9._-]{1,220}[a-z0-9]$/,
+    hostRule: 'bucket name: use 3 to 222 characters of a-z 0-9 . _ -',
+    parameters: ['endpoint'],
+  },
+  azure: {
+    hostPattern: /^[a-z0-9]{3,24}$/,
+    hostRule: 'account name: use 3 to 24 characters of a-z 0-9, as in azure://account/container/prefix',
     parameters: ['endpoint'],
   },
 };
+const containerPattern = /^(?=.{3,63}$)[a-z0-9]+(-[a-z0-9]+)*$/;
 const prefixPattern = /^([A-Za-z0-9_-][A-Za-z0-9._-]*\/)*[A-Za-z0-9_-][A-Za-z0-9._-]*$/;
 const prefixCharactersMax = 256;
 const regionPattern = /^[a-z0-9-]{1,64}$/;
@@ -54,6 +70,10 @@ const regionPattern = /^[a-z0-9-]{1,64}$/;
 export function parseObjectStoreLocation(field: string, value: string, baseDirectory: string): ObjectStoreLocation {
   const scheme = /^([A-Za-z][A-Za-z0-9+.-]*):\/\//.exec(value)?.[1];
   if (value.trim() === '') throw invalid(field, value, 'is empty');
+  if (/(AccountKey|SharedAccessSignature)=|[?&]sig=/i.test(value)) {
+    const advice = 'put it in AZURE_STORAGE_CONNECTION_STRING or AZURE_STORAGE_SAS_TOKEN';
+    throw invalid(field, undefined, `holds a secret; ${advice}, and write azure://account/container/prefix`);
+  }
   if (value.includes('\0')) throw invalid(field, value, 'has a NUL in it');
   switch (scheme) {
     case undefined:
@@ -66,13 +86,27 @@ export function parseObjectStoreLocation(field: string, value: string, baseDirec
       const { bucket, prefix, endpoint } = parseBucketUrl(field, value, scheme);
       return { kind: 'gcs', bucket, prefix, ...(endpoint === undefined ? {} : { endpoint }) };
     }
+    case 'azure':
+      return parseAzureUrl(field, value);
     default:
-      throw invalid(
-        field,
-        `${scheme}://...`,
-        'is neither a path, nor file:///path, nor s3://bucket/prefix, nor gs://bucket/prefix',
-      );
+      throw invalid(field, `${scheme}://...`, `is neither a path nor one of ${urlForms}`);
   }
+}
+
+function parseAzureUrl(field: string, value: string): AzureLocation {
+  const { bucket: account, prefix: rest, endpoint } = parseBucketUrl(field, value, 'azure');
+  const [container = '', ...folders] = rest.split('/');
+  if (!containerPattern.test(container)) {
+    const problem = 'needs a container after the account: 3 to 63 characters of a-z 0-9 and single hyphens';
+    throw invalid(field, `azure://${account}/${rest}`, problem);
+  }
+  return {
+    kind: 'azure',
+    account,
+    container,
+    prefix: folders.join('/'),
+    ...(endpoint === undefined ? {} : { endpoint }),
+  };
 }
 
 function pathOfFileUrl(field: string, value: string): string {
@@ -93,7 +127,7 @@ function pathOfFileUrl(field: string, value: string): string {
 }
 
 function parseBucketUrl(field: string, value: string, scheme: keyof typeof schemes): Omit<S3Location, 'kind'> {
-  const { bucketPattern, bucketRule, parameters } = schemes[scheme];
+  const { hostPattern, hostRule, parameters } = schemes[scheme];
   // Error messages leave out the parameters, because a user may have put a secret in one.
   const shown = value.split(/[?#]/)[0] as string;
   if (value.includes('@'))
@@ -104,8 +138,8 @@ function parseBucketUrl(field: string, value: string, scheme: keyof typeof schem
     );
   const url = parseUrl(field, value, shown);
   const bucket = url.host;
-  if (!bucketPattern.test(bucket) || !value.startsWith(`${scheme}://${bucket}`))
-    throw invalid(field, shown, `has an invalid bucket name: use ${bucketRule}`);
+  if (!hostPattern.test(bucket) || !value.startsWith(`${scheme}://${bucket}`))
+    throw invalid(field, shown, `has an invalid ${hostRule}`);
   if (url.hash !== '') throw invalid(field, shown, 'has a fragment (#)');
   const prefix = url.pathname.replace(/^\/+|\/+$/g, '');
   if (prefix !== '' && (!prefixPattern.test(prefix) || prefix.length > prefixCharactersMax))
@@ -114,13 +148,16 @@ function parseBucketUrl(field: string, value: string, scheme: keyof typeof schem
       shown,
       `has a bad prefix: parts of A-Z a-z 0-9 . _ - that do not begin with a dot, up to ${prefixCharactersMax} characters`,
     );
-  return { bucket, prefix, ...parseParameters(field, url.searchParams, parameters) };
+  // An emulator of Azure has the account in its path.
+  const endpointPath = scheme === 'azure' ? `/${bucket}` : '';
+  return { bucket, prefix, ...parseParameters(field, url.searchParams, parameters, endpointPath) };
 }
 
 function parseParameters(
   field: string,
   given: URLSearchParams,
   parameters: readonly string[],
+  endpointPath: string,
 ): Pick<S3Location, 'region' | 'endpoint' | 'pathStyle'> {
   for (const name of given.keys()) {
     if (!parameters.includes(name))
@@ -136,19 +173,23 @@ function parseParameters(
     throw invalid(`${field}, parameter path-style`, pathStyle, 'is neither true nor false');
   return {
     ...(region === undefined ? {} : { region }),
-    ...(endpoint === undefined ? {} : { endpoint: checkedEndpoint(`${field}, parameter endpoint`, endpoint) }),
+    ...(endpoint === undefined
+      ? {}
+      : { endpoint: checkedEndpoint(`${field}, parameter endpoint`, endpoint, endpointPath) }),
     pathStyle: pathStyle === 'true',
   };
 }
 
-function checkedEndpoint(field: string, value: string): string {
+function checkedEndpoint(field: string, value: string, allowedPath: string): string {
   const problem = 'is not a URL of a host, such as https://objects.example.org:9000';
   if (value.includes('@')) throw invalid(field, undefined, 'holds credentials or an @');
-  if (!URL.canParse(value)) throw invalid(field, value, problem);
+  const shown = value.replace(/\?.*/s, '?...');
+  if (!URL.canParse(value)) throw invalid(field, shown, problem);
   const { protocol, pathname, search, hash, origin } = new URL(value);
-  if ((protocol !== 'http:' && protocol !== 'https:') || pathname !== '/' || search !== '' || hash !== '')
-    throw invalid(field, value, problem);
-  return origin;
+  const givenPath = pathname.replace(/\/$/, '');
+  if (!/^https?:$/.test(protocol) || !['', allowedPath].includes(givenPath) || search !== '' || hash !== '')
+    throw invalid(field, shown, problem);
+  return origin + givenPath;
 }
 
 function parseUrl(field: string, value: string, shown = value): URL {

@@ -1,8 +1,16 @@
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { FileObjectStore } from './file.js';
-import { GcsObjectStore, type GcsOptions } from './gcs.js';
-import type { FileLocation, GcsLocation, ObjectStoreLocation, S3Location } from './location.js';
-import { probeName, probePutIfAbsent } from './probe.js';
+import { GcsObjectStore } from './gcs.js';
+import type { HttpStoreOptions } from './http-bucket.js';
+import {
+  urlForms,
+  type AzureLocation,
+  type FileLocation,
+  type GcsLocation,
+  type ObjectStoreLocation,
+  type S3Location,
+} from './location.js';
+import { defaultProbePrefix, probeName, probePutIfAbsent } from './probe.js';
 import type { S3Options } from './s3-bucket.js';
 import type { S3ObjectStore } from './s3.js';
 import { isObjectStoreError, ObjectStoreError, type ObjectOptions, type ObjectStore } from './types.js';
@@ -18,7 +26,8 @@ export interface OpeningOptions extends ObjectOptions {
   /** The prefix of the names that the probe uses. */
   readonly probePrefix?: string;
   readonly s3?: Pick<S3Options, 'limits' | 'client'>;
-  readonly gcs?: Pick<GcsOptions, 'limits' | 'variables'>;
+  readonly gcs?: Pick<HttpStoreOptions, 'limits' | 'variables'>;
+  readonly azure?: Pick<HttpStoreOptions, 'limits' | 'variables'>;
 }
 
 /**
@@ -32,12 +41,7 @@ export async function openObjectStore(
   environment: ObjectStoreEnvironment,
   options: OpeningOptions = {},
 ): Promise<ObjectStore> {
-  const { store, probe } =
-    location.kind === 's3'
-      ? await makeS3(location, environment, options)
-      : location.kind === 'gcs'
-        ? makeGcs(location, environment, options)
-        : await openDirectory(location, environment, options);
+  const { store, probe } = await makeStore(location, environment, options);
   if (options.withoutProbe === true) return store;
   try {
     await probe(options.signal === undefined ? {} : { signal: options.signal });
@@ -61,6 +65,23 @@ interface ProbedStore {
   readonly probe: (options: ObjectOptions) => Promise<void>;
 }
 
+function makeStore(
+  location: ObjectStoreLocation,
+  environment: ObjectStoreEnvironment,
+  options: OpeningOptions,
+): ProbedStore | Promise<ProbedStore> {
+  switch (location.kind) {
+    case 'file':
+      return openDirectory(location, environment, options);
+    case 's3':
+      return makeS3(location, environment, options);
+    case 'gcs':
+      return makeGcs(location, environment, options);
+    case 'azure':
+      return makeAzure(location, environment, options);
+  }
+}
+
 async function openDirectory(
   { directory }: FileLocation,
   environment: ObjectStoreEnvironment,
@@ -74,7 +95,7 @@ async function openDirectory(
 }
 
 /** The path up to a part such as `s3:` of a URL that lacks a slash, `host:` of an NFS export, `~` or `$BACKUP`. */
-const mistypedPattern = /^.*?\/(~|\$[^/]+|[^/]+:|(?:s3|gs|file):[^/]+)(?=\/|$)/i;
+const mistypedPattern = /^.*?\/(~|\$[^/]+|[^/]+:|(?:s3|gs|azure|file):[^/]+)(?=\/|$)/i;
 
 /**
  * Such a location is a valid relative path, so the objects would silently go to the node's own disk. A directory that
@@ -86,7 +107,7 @@ async function refuseMistyped(directory: string, { disk }: ObjectStoreEnvironmen
   throw new ObjectStoreError(
     'INVALID',
     `${directory} looks mistyped, because "${part}" would be the name of a local directory. Write a full path, ` +
-      'file:///path, s3://bucket/prefix or gs://bucket/prefix. If you do mean this directory, create it first.',
+      `${urlForms}. If you do mean this directory, create it first.`,
   );
 }
 
@@ -95,8 +116,23 @@ function makeGcs(
   { clock, random }: ObjectStoreEnvironment,
   options: OpeningOptions,
 ): ProbedStore {
-  const store = new GcsObjectStore({ location, clock, random, ...options.gcs });
+  const store = new GcsObjectStore(location, { clock, random, ...options.gcs });
   return { store, probe: (request) => probePutIfAbsent(store, random, request, options.probePrefix) };
+}
+
+async function makeAzure(
+  location: AzureLocation,
+  { clock, random }: ObjectStoreEnvironment,
+  { azure, probePrefix = defaultProbePrefix }: OpeningOptions,
+): Promise<ProbedStore> {
+  const { AzureObjectStore } = await import('./azure.js');
+  const store = new AzureObjectStore(location, { clock, random, ...azure });
+  const probe = async (request: ObjectOptions): Promise<void> => {
+    await probePutIfAbsent(store, random, request, probePrefix);
+    // An account with a hierarchical namespace now has the probe's folder, and a list that shows a folder is refused.
+    await store.list(probePrefix.slice(0, -1), { ...request, limit: 1 });
+  };
+  return { store, probe };
 }
 
 /** Preloads the SDK, for a caller that will open an S3 store later and cannot wait for the import then. */

@@ -4,8 +4,9 @@ import { nextIdentity } from '../../lib/base/ports/random.js';
 import { ObjectStoreError, type ObjectOptions, type ObjectStore } from './types.js';
 
 const racers = 4;
+export const defaultProbePrefix = 'logboom-probe/';
 
-export const probeName = (random: Random, prefix = 'logboom-probe/'): string =>
+export const probeName = (random: Random, prefix: string = defaultProbePrefix): string =>
   `${prefix}${nextIdentity(random).toString(36)}${nextIdentity(random).toString(36)}`;
 
 /**

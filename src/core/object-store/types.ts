@@ -1,5 +1,5 @@
 /**
- * A store of named objects: a file system, S3, Google Cloud Storage, or a simulated store that injects their faults.
+ * A store of named objects: a file system, a bucket of S3, Google or Azure, or a simulated store that injects their faults.
  * Its contract is the suite in test/contracts/object-store.ts, which every implementation passes.
  *
  * A name is relative to the store's location, and has 1 to 512 characters of `A-Z a-z 0-9 . _ = - /`. No part between

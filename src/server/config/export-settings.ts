@@ -6,7 +6,7 @@ export const exportSettings = {
     allowedLocations: locations({
       default: [],
       description:
-        'Directories and prefixes of buckets at or below which exports may write: absolute paths, file:///path, gs://bucket/prefix or s3://bucket/prefix?region=... Give every node the same list. Without any, no export can be created.',
+        'Directories and prefixes of buckets at or below which exports may write: absolute paths, file:///path, gs://bucket/prefix, azure://account/container/prefix or s3://bucket/prefix?region=... Give every node the same list. Without any, no export can be created.',
     }),
     concurrentFiles: integer({
       default: 2,

@@ -37,7 +37,7 @@ export const snapshotSettings = {
       lengthMax: 2048,
       isPath: true,
       description:
-        'Snapshot repository: a directory that all nodes can access, file:///path, gs://bucket/prefix, or s3://bucket/prefix?region=...&endpoint=...&path-style=true. Use the same repository on every node. Empty disables snapshots.',
+        'Snapshot repository: a directory that all nodes can access, file:///path, gs://bucket/prefix, azure://account/container/prefix, or s3://bucket/prefix?region=...&endpoint=...&path-style=true. Use the same repository on every node. Empty disables snapshots.',
     }),
     automatic: flag({
       default: true,

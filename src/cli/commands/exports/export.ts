@@ -33,7 +33,7 @@ interface CreateOptions extends Pick<CreateExportOptions, Defined> {
 type Action = (client: LogboomClient, context: CommandContext, name: string, command: Command) => Promise<void>;
 
 const overview = `
-An export copies the records of a topic into files in a directory or in S3. Each
+An export copies the records of a topic into files in a directory or bucket. Each
 record is in exactly one file. \`logboom read --archive NAME\` reads them back.
 
 Examples:
@@ -84,7 +84,10 @@ function withDefinitionOptions(command: Command): Command {
     new Option(flags, description).choices(choices);
   return command
     .addOption(new NameOption('--topic <name>', 'the topic', 'topic').makeOptionMandatory())
-    .requiredOption('--to <location>', 'an absolute path on the servers, s3://BUCKET/PREFIX or gs://BUCKET/PREFIX')
+    .requiredOption(
+      '--to <location>',
+      'an absolute path on the servers, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or azure://ACCOUNT/CONTAINER/PREFIX',
+    )
     .addOption(choice('--format <format>', 'file format', 'parquet', 'csv', 'json').default('parquet'))
     .addOption(
       choice('--compression <codec>', 'compression (default: depends on the format)', 'none', 'gzip', 'snappy', 'zstd'),

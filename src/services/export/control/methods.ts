@@ -69,6 +69,9 @@ export class ExportMethods implements ServiceMethods<'ExportService'> {
     requireOnTopics(context.caller, [requested.topic], 'read');
     requireOnTopics(context.caller, [requested.topic], 'admin');
     requireFeatureLevel('an export', secondFeatureLevel, this.#parts.featureLevel());
+    // A node of 0.3.0 could not parse the stored location.
+    if (requested.location.startsWith('azure://'))
+      requireFeatureLevel('an export to Azure', fourthFeatureLevel, this.#parts.featureLevel());
     this.#parts.requireCoordinator();
     const owner = this.#parts.featureLevel() < fourthFeatureLevel ? undefined : context.caller.name;
     await this.#parts.creation.create({ ...requested, ...(owner !== undefined && { owner }) }, how, context.signal);

@@ -1,7 +1,7 @@
 /** Decides whether a location is within `export.allowedLocations`. Only parsed forms are compared, and only they are opened. */
 import { isDeepStrictEqual } from 'node:util';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { parseObjectStoreLocation, type ObjectStoreLocation } from '../../../core/object-store/location.js';
+import { parseObjectStoreLocation, urlForms, type ObjectStoreLocation } from '../../../core/object-store/location.js';
 
 export interface AllowedLocation {
   readonly location: ObjectStoreLocation;
@@ -13,8 +13,18 @@ const locationCharactersMax = 1024;
 
 /** Paths are compared by whole components, so that `/logs` does not contain `/logs-old`. */
 function partsOf(location: ObjectStoreLocation): string[] {
-  const path = location.kind === 'file' ? location.directory : `${location.bucket}/${location.prefix}`;
-  return [location.kind, ...path.split('/').filter((part) => part !== '')];
+  return [
+    location.kind,
+    ...pathOf(location)
+      .split('/')
+      .filter((part) => part !== ''),
+  ];
+}
+
+function pathOf(location: ObjectStoreLocation): string {
+  if (location.kind === 'file') return location.directory;
+  if (location.kind === 'azure') return `${location.account}/${location.container}/${location.prefix}`;
+  return `${location.bucket}/${location.prefix}`;
 }
 
 /** Endpoints are not compared, because one store can have several. */
@@ -31,9 +41,7 @@ export function parseLocation(text: string): ObjectStoreLocation {
   const invalid = (message: string): LogboomError =>
     new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'location' } });
   if (text.length > locationCharactersMax || !/^(\/|[a-z0-9]+:\/\/)/i.test(text)) {
-    throw invalid(
-      `location must be an absolute path, file:///path, s3://bucket/prefix or gs://bucket/prefix, of at most ${locationCharactersMax} characters`,
-    );
+    throw invalid(`location must be an absolute path, ${urlForms}, of at most ${locationCharactersMax} characters`);
   }
   let location: ObjectStoreLocation;
   try {

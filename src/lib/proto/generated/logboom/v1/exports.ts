@@ -9,7 +9,7 @@ export interface ExportDefinition {
   readonly name: string;
   readonly topic: string;
   /**
-   * An absolute path, file:///path or s3://bucket/prefix, at or below an entry of the setting export.allowedLocations. An S3
+   * An absolute path, or a URL (file, s3, gs or azure), at or below an entry of the setting export.allowedLocations. A bucket's
    * URL takes its options from that entry.
    */
   readonly location: string;
@@ -1757,7 +1757,7 @@ export const DeleteExportResponse: MessageFns<DeleteExportResponse> = {
 };
 
 /**
- * Exports copy the records of a topic into files in a directory or in S3 (docs/read/export.md). Any node answers. Changes need
+ * Exports copy the records of a topic into files in a directory or a bucket (docs/read/export.md). Any node answers. Changes need
  * feature level 2.
  */
 export type ExportServiceDefinition = typeof ExportServiceDefinition;

@@ -1,11 +1,11 @@
-/** The HTTP client for Google Cloud Storage and for the servers that issue its access tokens. */
+/** The HTTP client for the stores of Google and Azure, and for the servers that issue their access tokens. */
 import http from 'node:http';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { joined, totalBytes } from './parts.js';
 
 export interface HttpRequest {
-  readonly method: 'GET' | 'POST' | 'DELETE';
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
   readonly url: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: readonly Uint8Array[];
@@ -59,7 +59,7 @@ export class HttpClient {
 
   #open({ method, url, headers, body = [] }: HttpRequest, signal: AbortSignal): Promise<IncomingMessage> {
     const isSecure = url.startsWith('https:');
-    const length = method === 'POST' ? { 'content-length': totalBytes(body) } : {};
+    const length = method === 'POST' || method === 'PUT' ? { 'content-length': totalBytes(body) } : {};
     const options = {
       method,
       signal,
