@@ -3,7 +3,18 @@ import type { AccessChange } from '../../src/client/index.js';
 import type { Environment } from '../../src/lib/base/ports/environment.js';
 import { anyone, TokenAuthenticator, type Caller, type ClusterTokens } from '../../src/server/auth/authenticator.js';
 import { TokenTable } from '../../src/server/auth/token-table.js';
-import type { Cluster } from '../nodes/cluster.js';
+import type { TableChecker } from '../checkers/table-checker.js';
+import type { Verdict } from '../checkers/verdict.js';
+import type { World } from '../engine/world.js';
+import type { Plan } from '../plan.js';
+
+interface Cluster {
+  readonly world: World;
+  readonly plan: Plan;
+  readonly verdict: Verdict;
+  readonly tables: TableChecker;
+  count(what: string): void;
+}
 
 /** Many cuts last longer than this. */
 export const cutOffMs = 2000;

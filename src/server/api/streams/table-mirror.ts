@@ -58,7 +58,7 @@ export class TableMirror<Value> {
   constructor(parts: TableMirrorParts<Value>) {
     const { name, tableParts, cluster } = parts;
     this.#parts = parts;
-    this.table = new SystemTable(name, tableParts, { newEntries: () => new Map(), waitingMax: 1000 });
+    this.table = new SystemTable<Value>(name, tableParts, { newEntries: () => new Map(), waitingMax: 1000 });
     this.#records = new SystemRecords(name, tableParts);
     this.#askLeader = serveLeaderCall(cluster, {
       name: `${name.slice(1)}-changes`,
