@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { MirroredTokens } from '../../../src/services/access/mirrored-tokens.js';
 import { freePorts } from '../../integration/support/free-ports.js';
 import { eventually } from '../../support/patience.js';
 import { startSecuredNode, type TestToken } from '../../support/secured-node.js';
@@ -110,4 +111,23 @@ test('what an owner has left is listed and given to another, with its state, and
       { action: 'delete-view', token: 'ops', ...view },
     ]);
   });
+});
+
+test("a token of the cluster has left once it is revoked, and not while the node's copy is stale", async () => {
+  const { node } = await startSecuredNode({ ops: { ...admin('ops', '*'), cluster: ['admin', 'access'] } });
+  const as = (token: string): Call => callsOf(() => node.api, { authorization: `Bearer ${token}` });
+  const ops = as('ops');
+  const { token } = await ops('CreateToken', { name: 'ci', rights: { cluster: ['alerts'] } });
+  await eventually(() => apply(as(token), { alert: 'Always', expr: 'vector(1)' }));
+  const codes = async (): Promise<string[]> => (await ops('Diagnose', {})).findings.map(({ code }) => code);
+  expect((await ops('ListOwned', {})).items).toMatchObject([{ owner: 'ci', ownerLeft: false }]);
+
+  const stale = vi.spyOn(MirroredTokens.prototype, 'isStale', 'get').mockReturnValue(true);
+  onTestFinished(() => stale.mockRestore());
+  await expect(ops('ListOwned', {})).rejects.toMatchObject({ reason: 'ACCESS_UNAVAILABLE' });
+  expect(await codes()).not.toContain('OWNER_LEFT');
+  stale.mockRestore();
+
+  await ops('RevokeToken', { name: 'ci' });
+  await eventually(async () => expect(await codes()).toContain('OWNER_LEFT'));
 });
