@@ -177,7 +177,8 @@ export class Provider {
       // Other answers come from an outage or a proxy, and must not end anybody's sign-in.
       const type = response.headers.get('content-type') ?? 'no content';
       const isOAuth = /json|jwt/.test(type) || response.headers.has('www-authenticate');
-      if (!isOAuth || ![200, 400, 401, 403].includes(response.status)) throw new Error(`status ${response.status}, ${type}`);
+      if (!isOAuth || ![200, 400, 401, 403].includes(response.status))
+        throw new Error(`status ${response.status}, ${type}`);
       return response;
     } catch (error) {
       const { message, code } = error as NodeJS.ErrnoException;

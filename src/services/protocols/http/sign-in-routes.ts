@@ -99,7 +99,11 @@ function forBrowser({ renewalToken, ...session }: Session, cookies: Cookies): Se
 
 /** Returns the only places to which a command may send its sign-in. */
 async function clusterOf(parts: ListenerParts, { token }: Session, signal: AbortSignal): Promise<object> {
-  const { nodes } = await parts.api.call('DescribeCluster', { ownView: true }, { authorization: `Bearer ${token}`, signal });
+  const { nodes } = await parts.api.call(
+    'DescribeCluster',
+    { ownView: true },
+    { authorization: `Bearer ${token}`, signal },
+  );
   const addresses = nodes.flatMap(({ advertisedAddresses }) => advertisedAddresses);
   return { addresses, tls: parts.tls !== undefined, consoleUrls: consoleUrlsOf(parts) };
 }

@@ -1,9 +1,11 @@
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { runHere, runProcess } from '../../../cli/command-runner.js';
+import { exitOf, runHere, runProcess, startProcess } from '../../../cli/command-runner.js';
 import { freeDevPorts } from '../../../integration/support/free-ports.js';
+import { TestAuthority } from '../../../support/certificates.js';
 import { eventually } from '../../../support/patience.js';
+import { isSoak } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { TestProvider } from './provider.js';
 import { addRoleAndRecords, administer, consoleUrlAt, login, startSignInNode, statusOfRead } from './support.js';
@@ -62,4 +64,35 @@ test('commands use and renew a sign-in made over SSH, for its cluster only', asy
   await administer(node, 'user sign-out dev@example.com');
   expect((await run('whoami')).errors).toContain(`Run \`logboom login ${url}/\``);
   expect(readdirSync(directory)).toEqual([]);
+});
+
+test.runIf(isSoak)('a sign-in remembers its CA, and takes only its own response on the loopback port', async () => {
+  const [port, directory, authority] = [await freeDevPorts(), await temporaryDirectory(), new TestAuthority()];
+  const { certificate, key } = authority.issue('node', { hosts: ['127.0.0.1'] });
+  for (const [name, text] of Object.entries({ certificate, key, ca: authority.certificate }))
+    writeFileSync(path.join(directory, name), text);
+  const url = consoleUrlAt(port).replace('http', 'https');
+  const provider = await TestProvider.start([url]);
+  const tls = ['certificate', 'key'].map((name) => `--tls-${name}-file=${directory}/${name}`);
+  const node = await startSignInNode(port, [...provider.flags, ...tls]);
+  const ca = `--tls-ca=${directory}/ca`;
+  await eventually(() => administer(node, `role set readers --group developers --grant read:web ${ca}`));
+  await administer(node, `append web ${ca}`, 'line of web\n');
+  const env = { XDG_STATE_HOME: directory, BROWSER: 'true', SSH_CONNECTION: '' };
+  expect((await runHere(['login', url], { env })).errors).toContain('needs --tls-ca');
+
+  const child = startProcess(['login', url, ca], env);
+  onTestFinished(() => void child.kill());
+  const exited = exitOf(child);
+  let shown = '';
+  child.stderr?.on('data', (chunk: Buffer) => (shown += chunk.toString()));
+  await eventually(() => expect(shown).toContain('Waiting for the browser'));
+  const response = await provider.visit(/http\S+/.exec(shown)![0]);
+  const listener = `http://127.0.0.1:${/state=cli\.(\d+)/.exec(response)![1]}`;
+  expect((await fetch(`${listener}/?code=a&state=b`)).status).toBe(400);
+  expect((await fetch(`${listener}/?${response}`)).status).toBe(200);
+  expect((await exited).code).toBe(0);
+  expect(shown).toContain(`export LOGBOOM_ADDRESS=127.0.0.1:${port}`);
+  expect((await runHere(['read', 'web', '--address', String(port)], { env })).text).toContain('line of web');
+  expect((await runHere(['logout'], { env })).code).toBe(0);
 });

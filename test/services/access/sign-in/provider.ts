@@ -133,7 +133,8 @@ export class TestProvider {
 
   readonly #serve: http.RequestListener = (request, response) => {
     const { url = '', method } = request;
-    if (this.outage !== undefined && url.startsWith(this.outage)) response.writeHead(this.outageStatus).end('A proxy says no.');
+    if (this.outage !== undefined && url.startsWith(this.outage))
+      response.writeHead(this.outageStatus).end('A proxy says no.');
     else if (!url.startsWith('/interaction')) this.#library.callback()(request, response);
     else if (method === 'POST') void this.#admit(request, response);
     else response.setHeader('content-type', 'text/html').end('<form method="post"><button>Allow</button></form>');
