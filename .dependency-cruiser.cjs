@@ -109,12 +109,12 @@ module.exports = {
     },
     {
       name: 'no-dev-package',
-      comment: 'What ships may import only "dependencies" of package.json. The MCP server ships only within a bundle.',
+      comment: 'What ships may import only "dependencies" of package.json. The exceptions ship only within a bundle.',
       severity: 'error',
       from: { path: '^src/' },
       to: {
         dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'],
-        pathNot: 'node_modules/(@types|@modelcontextprotocol/server)/',
+        pathNot: 'node_modules/(@types|@modelcontextprotocol/server|jose|openid-client)/',
       },
     },
     {

@@ -147,7 +147,7 @@ export class Provider {
     const config = await client.discovery(new URL(issuer), clientId, undefined, this.#identify, {
       [client.customFetch]: (url, { method, headers, body }) =>
         this.#fetch(url, method, headers, (body as URLSearchParams | undefined)?.toString()),
-      // oxlint-disable-next-line typescript/no-deprecated -- the settings allow plain HTTP only on loopback
+      // The settings allow plain HTTP only on loopback.
       execute: new URL(issuer).protocol === 'http:' ? [client.allowInsecureRequests] : [],
     });
     const { issuer: named, jwks_uri: keysUrl = '' } = config.serverMetadata();

@@ -30,7 +30,7 @@ const clientSecret = 'the client: 100% secret';
 
 export function newKey(): JWK {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  return { ...privateKey.export({ format: 'jwk' }), kid: randomUUID() } as JWK;
+  return { ...privateKey.export({ format: 'jwk' }), kid: randomUUID() };
 }
 
 export class TestProvider {

@@ -106,7 +106,9 @@ it('takes records, and administers topics', async () => {
   expect((await call('GET', '/cluster')).body).toMatchObject({ answered_by: 1, nodes: [{ id: 1, state: 'ok' }] });
   expect((await call('GET', '/openapi.json')).body).toEqual(openApi);
 
-  for (const { method, path, parameters = [] } of operations.filter(({ path }) => path !== '/v1/openapi.json')) {
+  // A provider may add parameters of its own to the callback (RFC 6749, section 4.1.2).
+  const lenient = ['/v1/openapi.json', '/v1/sign-in/callback'];
+  for (const { method, path, parameters = [] } of operations.filter(({ path }) => !lenient.includes(path))) {
     const { body } = await call(method, `${path.slice('/v1'.length).replace('{topic}', 'web')}?misspelt=1`);
     const { message } = (body as { error: { message: string } }).error;
     const described = parameters.filter((parameter) => parameter.in === 'query').map(({ name }) => name);
