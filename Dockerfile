@@ -42,7 +42,7 @@ RUN ln -s ../../../opt/logboom/bin/logboom.cjs /usr/local/bin/logboom \
 WORKDIR /var/lib/logboom
 VOLUME /var/lib/logboom
 USER node
-EXPOSE 7400 7401 7402 7403 7404 7405 7406 7406/udp 7407
+EXPOSE 7400 7401 7402 7403 7404 7405 7406 7406/udp 7407 7408
 # Whether a restart would help; whether a node serves is another question, see the compose file.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=5m --retries=3 \
   CMD ["node", "/opt/logboom/docker/health-check.cjs", "/healthz"]

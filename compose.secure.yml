@@ -7,6 +7,7 @@ x-settings: &settings
   # Their senders show no token, so they would need client certificates: docs/send/ingest.md.
   LOGBOOM_SYSLOG_ENABLED: 'false'
   LOGBOOM_LUMBERJACK_ENABLED: 'false'
+  LOGBOOM_FLUENT_ENABLED: 'false'
   LOGBOOM_SECURITY_TOKENS_FILE: /secrets/tokens.yaml
   # The agent's token may only append, and its topic does not exist at first.
   LOGBOOM_NEW_TOPICS_RIGHT: append

@@ -26,14 +26,17 @@ x-node: &node
 
 x-settings: &settings
   LOGBOOM_HOST: 0.0.0.0
-  LOGBOOM_SECURITY_ALLOW_INSECURE_LISTEN: grpc,links,api,kafka,postgres,syslog,lumberjack
-  # Kafka (7404), PostgreSQL (7405), syslog (7406) and Lumberjack (7407) are reached from containers on this network.
+  LOGBOOM_SECURITY_ALLOW_INSECURE_LISTEN: grpc,links,api,kafka,postgres,syslog,lumberjack,fluent
+  # Kafka (7404), PostgreSQL (7405), syslog (7406), Lumberjack (7407) and Fluent Forward (7408) are reached from containers on this network.
   LOGBOOM_API_ENABLED: 'true'
   LOGBOOM_OTLP_GRPC: 'true'
   LOGBOOM_KAFKA_ENABLED: 'true'
   LOGBOOM_POSTGRES_ENABLED: 'true'
   LOGBOOM_SYSLOG_ENABLED: 'true'
   LOGBOOM_LUMBERJACK_ENABLED: 'true'
+  LOGBOOM_FLUENT_ENABLED: 'true'
+  LOGBOOM_ELASTICSEARCH_ENABLED: 'true'
+  LOGBOOM_HEC_ENABLED: 'true'
   LOGBOOM_CLUSTER_NODES: 1@n1:7402,2@n2:7402,3@n3:7402
   # A volume that all nodes see. Or s3://bucket/prefix?region=..., with credentials: see docs/operate/deploy.md.
   LOGBOOM_SNAPSHOTS_REPOSITORY: /snapshots

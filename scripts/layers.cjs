@@ -312,7 +312,7 @@ const rooms = {
   access: ['common', 'sign-in'],
   erasure: ['common', 'search', 'removal'],
   sql: ['common', 'postgres', 'catalog', 'syntax', 'dialect', 'encoding', 'child', 'feed'],
-  protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack', 'kafka', 'postgres'],
+  protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack', 'shippers', 'kafka', 'postgres'],
   tailer: ['common', 'tracking'],
   agent: [
     'common',

@@ -9,8 +9,8 @@ import { cachedProgram } from './cached-program.mjs';
 const filesOf = (name) => path.join(cache, `${name}-debian-${process.arch}-files`);
 
 /** The program is a script that runs `command` with the unpacked libraries; `$root` is their directory. */
-function unpackedDaemon(name, what, packages, command) {
-  const program = cachedProgram(name, 'debian', (run, directory) => {
+function unpackedDaemon(name, what, packages, command, version = 'debian') {
+  const program = cachedProgram(name, version, (run, directory) => {
     // A fresh machine has no package lists yet. One that may not update them can have good ones.
     spawnSync('apt-get', ['update', '-qq'], { stdio: 'ignore', timeout: 120_000 });
     const plan = spawnSync('apt-get', ['install', '--simulate', '--no-install-recommends', ...packages], {
@@ -39,8 +39,9 @@ function unpackedDaemon(name, what, packages, command) {
 export const rsyslog = unpackedDaemon(
   'rsyslog',
   'syslog',
-  ['rsyslog', 'rsyslog-openssl'],
+  ['rsyslog', 'rsyslog-openssl', 'rsyslog-elasticsearch'],
   '"$root/usr/sbin/rsyslogd" -M "$root/usr/lib/$lib/rsyslog"',
+  'debian-elasticsearch',
 );
 
 export const syslogNg = unpackedDaemon(

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { cachedProgram } from './cached-program.mjs';
 
 export const name = 'OpenTelemetry Collector';
-export const consequence = 'OTLP is tested with the SDKs only';
+export const consequence = 'OTLP and HEC are tested with libraries only';
 
 const version = '0.165.0';
 const core = 'go.opentelemetry.io/collector';
@@ -15,12 +15,15 @@ const manifest = {
   dist: { name: 'otelcol', output_path: './build' },
   receivers: modules(`${contrib}/receiver/filelogreceiver`),
   processors: modules(`${core}/processor/batchprocessor`),
-  exporters: modules(`${core}/exporter/otlpexporter`, `${core}/exporter/otlphttpexporter`),
+  exporters: [
+    ...modules(`${core}/exporter/otlpexporter`, `${core}/exporter/otlphttpexporter`),
+    { gomod: `${contrib}/exporter/splunkhecexporter v0.164.1` },
+  ],
 };
 
 export const { where, install } = cachedProgram(
   'otelcol',
-  version,
+  `${version}-hec`,
   (run, directory) => {
     writeFileSync(path.join(directory, 'manifest.yaml'), JSON.stringify(manifest));
     run('go', 'run', `${core}/cmd/builder@v${version}`, '--config', 'manifest.yaml');

@@ -1,9 +1,9 @@
-// The OpenTelemetry SDK for Python.
+// The OpenTelemetry SDK for Python, and clients of Elasticsearch and Fluentd.
 import path from 'node:path';
 import { pythonEnvironment } from './python-environment.mjs';
 
 export const name = 'Python senders';
-export const consequence = 'OTLP is not tested with the SDK for Python';
+export const consequence = 'the ingest protocols are not tested with senders from PyPI';
 
 const requirements = path.resolve(
   import.meta.dirname,

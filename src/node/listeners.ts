@@ -19,7 +19,8 @@ const makers: Record<ListenerName, (parts: ListenerParts & KafkaNode) => Promise
     const { apiListener } = await import('../services/protocols/http/api-listener.js');
     const { otlpRoutes } = await import('../services/protocols/otlp/routes.js');
     const { lokiRoutes } = await import('../services/protocols/loki/routes.js');
-    return apiListener(parts, [...otlpRoutes(parts.sink), ...lokiRoutes(parts)]);
+    const { shipperRoutes } = await import('../services/protocols/shippers/routes.js');
+    return apiListener(parts, [...otlpRoutes(parts.sink), ...lokiRoutes(parts), ...(await shipperRoutes(parts))]);
   },
   kafka: async (parts) => {
     const { KafkaListener } = await import('../services/protocols/kafka/server/kafka-listener.js');
@@ -36,6 +37,10 @@ const makers: Record<ListenerName, (parts: ListenerParts & KafkaNode) => Promise
   lumberjack: async (parts) => {
     const { LumberjackListener } = await import('../services/protocols/lumberjack/lumberjack-listener.js');
     return nodeReceiver(parts, 'lumberjack', (receiver) => new LumberjackListener(receiver));
+  },
+  fluent: async (parts) => {
+    const { FluentListener } = await import('../services/protocols/shippers/fluent/fluent-listener.js');
+    return nodeReceiver(parts, 'fluent', (receiver, identity) => new FluentListener(receiver, identity, parts));
   },
 };
 

@@ -11,6 +11,10 @@ import { otlpJson } from '../services/protocols/otlp/json-format.js';
 import { otlpProtobuf } from '../services/protocols/otlp/protobuf-format.js';
 import { lumberjackFormat } from '../services/protocols/lumberjack/format.js';
 import { countEvents } from '../services/protocols/lumberjack/frames.js';
+import { splitTask } from '../services/protocols/shippers/common/split-task.js';
+import { bulkFormat } from '../services/protocols/shippers/elasticsearch/format.js';
+import { fluentFormat } from '../services/protocols/shippers/fluent/format.js';
+import { hecFormat } from '../services/protocols/shippers/hec/format.js';
 import { syslogFormat } from '../services/protocols/syslog/format.js';
 import { ownLogFormat } from './log-topic-format.js';
 import type { Format } from '../services/ingest/format.js';
@@ -24,7 +28,10 @@ const formats: readonly Format<never>[] = [
   lokiJson,
   syslogFormat,
   lumberjackFormat,
+  bulkFormat,
+  hecFormat,
+  fluentFormat,
   ownLogFormat,
 ];
 
-serveTasks([decodeTask(formats), renderTask, countEvents, produceTask, fetchTask]);
+serveTasks([decodeTask(formats), renderTask, countEvents, splitTask([bulkFormat, hecFormat]), produceTask, fetchTask]);

@@ -13,9 +13,9 @@ const devExamples = `
 Runs a single node until Ctrl-C, with gRPC and OTLP on PORT, metrics and health
 checks on PORT + 1, peer connections on PORT + 2, the HTTP API (including OTLP
 and Loki) on PORT + 3, Kafka on PORT + 4, PostgreSQL on PORT + 5, syslog on
-PORT + 6 and Lumberjack on PORT + 7. It accepts every setting that
-\`logboom server --help\` lists, as a flag or as a LOGBOOM_... environment
-variable.
+PORT + 6, Lumberjack on PORT + 7 and Fluent Forward on PORT + 8. It accepts
+every setting that \`logboom server --help\` lists, as a flag or as a LOGBOOM_...
+environment variable.
 
 Examples:
   logboom dev
@@ -157,7 +157,7 @@ function banner(context: CommandContext, node: RunningNode, configuration: Confi
   const append = existsSync('README.md')
     ? `${command} append hello README.md${address}`
     : `echo 'hello, log' | ${command} append hello${address}`;
-  const { grpc, http, links, api, kafka, postgres, syslog, lumberjack } = node.addresses;
+  const { grpc, http, links, api, kafka, postgres, syslog, lumberjack, fluent } = node.addresses;
   const rows = {
     gRPC: configuration.otlp.grpc ? `${grpc}, also for OTLP` : grpc,
     API: api && `${api}, also for OTLP and Loki push`,
@@ -165,6 +165,7 @@ function banner(context: CommandContext, node: RunningNode, configuration: Confi
     SQL: postgres,
     syslog,
     Beats: lumberjack,
+    Fluent: fluent,
     HTTP: `${http}/metrics, ${http}/readyz`,
     peers: links && `${links}, for other nodes that join`,
     data: node.isNewDirectory ? `${node.dataDirectory} (new)` : node.dataDirectory,

@@ -6,7 +6,10 @@ const settings = {
   'postgres-enabled': 'auto',
   'syslog-enabled': 'auto',
   'lumberjack-enabled': 'auto',
+  'fluent-enabled': 'auto',
   'otlp-grpc': 'true',
+  'elasticsearch-enabled': 'true',
+  'hec-enabled': 'true',
 };
 
 /** @param isGiven returns whether the user has set a flag, which is named without its leading dashes */

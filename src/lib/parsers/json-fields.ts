@@ -40,10 +40,26 @@ export class JsonFields {
    * @throws JsonError
    */
   read(): void {
+    this.clear();
+    this.addObject();
+  }
+
+  clear(): void {
     this.count = 0;
     this.#used = 0;
     this.#flattenedKeyBytes = 0;
+  }
+
+  /** Adds the fields of the object at the scanner's position. @throws JsonError */
+  addObject(): void {
     this.#readObject(0, 0, -1);
+  }
+
+  /** Adds the value whose key the scanner has just read as one field, even if it is an object. @throws JsonError */
+  addMember(): void {
+    const { bytes, start, end, input } = this.scanner;
+    if (bytes === input) this.#readValue(start, end, 0);
+    else this.#readValue(this.#used, this.#copy(bytes, start, end), keyIsCopy);
   }
 
   keyBytes(index: number): Buffer {
@@ -76,11 +92,11 @@ export class JsonFields {
   }
 
   hasKey(index: number, key: Buffer): boolean {
-    return isSame(this.keyBytes(index), this.keyStart(index), this.keyEnd(index), key);
+    return rangeEquals(this.keyBytes(index), this.keyStart(index), this.keyEnd(index), key);
   }
 
   hasValue(index: number, value: Buffer): boolean {
-    return isSame(this.valueBytes(index), this.valueStart(index), this.valueEnd(index), value);
+    return rangeEquals(this.valueBytes(index), this.valueStart(index), this.valueEnd(index), value);
   }
 
   keyText(index: number): string {
@@ -119,11 +135,16 @@ export class JsonFields {
         if (this.count === count) this.#add(keyStart, keyEnd, position, scanner.position, flags);
         continue;
       }
-      if (scanner.readValue() === 'null') flags |= valueIsNull;
-      const { bytes, start, end } = scanner;
-      if (bytes === input) this.#add(keyStart, keyEnd, start, end, flags);
-      else this.#add(keyStart, keyEnd, this.#used, this.#copy(bytes, start, end), flags | valueIsCopy);
+      this.#readValue(keyStart, keyEnd, flags);
     }
+  }
+
+  #readValue(keyStart: number, keyEnd: number, keyFlags: number): void {
+    const { scanner } = this;
+    const flags = scanner.readValue() === 'null' ? keyFlags | valueIsNull : keyFlags;
+    const { bytes, start, end, input } = scanner;
+    if (bytes === input) this.#add(keyStart, keyEnd, start, end, flags);
+    else this.#add(keyStart, keyEnd, this.#used, this.#copy(bytes, start, end), flags | valueIsCopy);
   }
 
   #copyParent(bytes: Buffer, start: number, end: number): void {
@@ -189,7 +210,8 @@ export function jsonFields(nestingMax: number): FieldParser {
   };
 }
 
-function isSame(bytes: Buffer, start: number, end: number, other: Buffer): boolean {
+/** Whether `[start, end)` of `bytes` equals `other`. A loop beats the native comparison on short ranges. */
+export function rangeEquals(bytes: Buffer, start: number, end: number, other: Buffer): boolean {
   if (end - start !== other.length) return false;
   for (let at = 0; at < other.length; at += 1) if (bytes[start + at] !== other[at]) return false;
   return true;

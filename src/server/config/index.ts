@@ -9,7 +9,7 @@ export {
   trimModeOf,
 } from './validation.js';
 export { exposureViolations, listenerAddress } from './listener-validation.js';
-export type { ListenerName } from './listener-settings.js';
+export type { ListenerName, TokenlessListener } from './listener-settings.js';
 export { loadConfiguration } from './load.js';
 export type { ConfigurationSources } from './load.js';
 export { settingEntries } from './setting-entries.js';

@@ -4,8 +4,10 @@ import type { Setting } from './setting-kinds.js';
 import { gib, kib, mib, minuteMs, secondMs } from './setting-units.js';
 
 /** The default port of each listener, as an offset from the gRPC port. */
-export const listenerPortOffsets = { api: 3, kafka: 4, postgres: 5, syslog: 6, lumberjack: 7 } as const;
+export const listenerPortOffsets = { api: 3, kafka: 4, postgres: 5, syslog: 6, lumberjack: 7, fluent: 8 } as const;
 export type ListenerName = keyof typeof listenerPortOffsets;
+/** The senders of these listeners cannot present a token. */
+export type TokenlessListener = 'syslog' | 'lumberjack' | 'fluent';
 
 type AddressSettings = Readonly<{
   enabled: Setting<boolean | 'auto'>;
@@ -65,6 +67,13 @@ export const listenerSettings = {
   },
   otlp: {
     grpc: flag({ default: false, description: 'Accepts OTLP logs on the gRPC port. "logboom dev" enables it.' }),
+  },
+  elasticsearch: {
+    enabled: flag({ default: false, description: 'Accepts bulk requests under /elasticsearch, if api.enabled is set too. "logboom dev" enables it.' }),
+    version: text({ default: '8.19.0', min: 1, description: 'Version of Elasticsearch that senders are told.' }),
+  },
+  hec: {
+    enabled: flag({ default: false, description: 'Accepts Splunk HEC under /services/collector, if api.enabled is set too. "logboom dev" enables it.' }),
   },
   kafka: {
     ...addressSettings('kafka', 'Kafka clients'),
@@ -131,6 +140,13 @@ export const listenerSettings = {
     topic: text({ default: '', defaultText: 'ingest.topic', description: 'Topic that Lumberjack events go to.' }),
     tokenFile: identitySetting('Lumberjack'),
     tls: tlsSetting('Lumberjack'),
+  },
+  fluent: {
+    ...addressSettings('fluent', 'Fluent Forward'),
+    topic: text({ default: '', defaultText: 'ingest.topic', description: 'Topic that Fluent Forward events go to.' }),
+    tokenFile: identitySetting('Fluent Forward'),
+    tls: tlsSetting('Fluent Forward'),
+    sharedKeyFile: file({ description: 'File with the shared key that senders of Fluent Forward must know. A change applies to new connections.' }),
   },
   ingest: {
     topic: text({ default: 'logs', min: 1, description: 'Default topic, for senders that do not name one.' }),

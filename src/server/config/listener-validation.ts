@@ -4,7 +4,7 @@ import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
 import { validateStreamName } from '../../core/streams/index.js';
 import { listenerPortOffsets } from './listener-settings.js';
 import { isAddress } from './setting-kinds.js';
-import type { ListenerName } from './listener-settings.js';
+import type { ListenerName, TokenlessListener } from './listener-settings.js';
 import type { Configuration } from './settings.js';
 
 export interface Violation {
@@ -50,8 +50,8 @@ export function listenerViolations(configuration: Configuration, taken: Readonly
   return found;
 }
 
-function topicViolations({ ingest, syslog, lumberjack }: Configuration): Violation[] {
-  return Object.entries({ ingest, syslog, lumberjack }).flatMap(([name, { topic }]) => {
+function topicViolations({ ingest, syslog, lumberjack, fluent }: Configuration): Violation[] {
+  return Object.entries({ ingest, syslog, lumberjack, fluent }).flatMap(([name, { topic }]) => {
     try {
       if (topic !== '') validateStreamName(topic);
       return [];
@@ -98,10 +98,10 @@ export function exposureViolations(configuration: Configuration, name: ListenerN
   ];
 }
 
-const isTokenless = (name: ListenerName): name is 'syslog' | 'lumberjack' => name === 'syslog' || name === 'lumberjack';
+const isTokenless = (name: ListenerName): name is TokenlessListener => name === 'syslog' || name === 'lumberjack' || name === 'fluent';
 
 /** Checks a listener whose senders show no token. */
-function tokenlessViolations(configuration: Configuration, name: 'syslog' | 'lumberjack'): Violation[] {
+function tokenlessViolations(configuration: Configuration, name: TokenlessListener): Violation[] {
   const { security, syslog } = configuration;
   const found: Violation[] = [];
   if (security.tokensFile !== '' && configuration[name].tokenFile === '') {
@@ -128,14 +128,15 @@ function tokenlessViolations(configuration: Configuration, name: 'syslog' | 'lum
 
 /**
  * A listener beyond loopback must encrypt, and authenticate its senders. Senders of syslog and Lumberjack can present
- * only a certificate.
+ * only a certificate, and those of Fluent Forward also a shared key.
  */
 function certificateViolations(configuration: Configuration, name: ListenerName): Violation[] {
   const { security, tls } = configuration;
   const { host } = listenerAddress(configuration, name);
   if (isLoopback(host) || security.allowInsecureListen.includes(name)) return [];
   const takesTokens = !isTokenless(name);
-  const knowsSenders = tls.clientCaFile !== '' || (takesTokens && security.tokensFile !== '');
+  const hasSharedKey = name === 'fluent' && configuration.fluent.sharedKeyFile !== '';
+  const knowsSenders = hasSharedKey || tls.clientCaFile !== '' || (takesTokens && security.tokensFile !== '');
   const missing = [
     ...(tls.certificateFile === '' ? ['tls.certificateFile'] : []),
     ...(knowsSenders ? [] : [takesTokens ? 'security.tokensFile' : 'tls.clientCaFile']),

@@ -18,16 +18,16 @@ export const securitySettings = {
       default: false,
       description: 'Whether this node records who reads which topics, in logboom.audit.reads. Set it on every node.',
     }),
-    allowInsecureListen: someOf(['grpc', 'http', 'links', 'api', 'kafka', 'postgres', 'syslog', 'lumberjack'], {
+    allowInsecureListen: someOf(['grpc', 'http', 'links', 'api', 'kafka', 'postgres', 'syslog', 'lumberjack', 'fluent'], {
       default: [],
       description:
-        'Listeners that may use a non-loopback address without being secured. Anyone who reaches grpc, api, kafka or links can then read, write, delete or replace all data. Anyone who reaches postgres can read all records. Anyone who reaches syslog or lumberjack can write records, and http exposes metrics.',
+        'Listeners that may use a non-loopback address without being secured. Anyone who reaches grpc, api, kafka or links can then read, write, delete or replace all data. Anyone who reaches postgres can read all records. Anyone who reaches syslog, lumberjack or fluent can write records, and http exposes metrics.',
     }),
   },
   tls: {
     certificateFile: file({
       description:
-        'PEM certificate chain (leaf first, then intermediates). Setting it enables TLS for gRPC, the HTTP API and the Kafka and PostgreSQL listeners, and by default for syslog over TCP and Lumberjack. Changes take effect within a second or two.',
+        'PEM certificate chain (leaf first, then intermediates). Setting it enables TLS for gRPC, the HTTP API and the Kafka and PostgreSQL listeners, and by default for syslog over TCP, Lumberjack and Fluent Forward. Changes take effect within a second or two.',
     }),
     keyFile: file({ description: 'PEM private key for tls.certificateFile.' }),
     clientCaFile: file({

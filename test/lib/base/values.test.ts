@@ -127,7 +127,7 @@ test.each([
     'security',
     'allowInsecureListen',
     'yes',
-    ['grpc', 'http', 'links', 'api', 'kafka', 'postgres', 'syslog', 'lumberjack'],
+    ['grpc', 'http', 'links', 'api', 'kafka', 'postgres', 'syslog', 'lumberjack', 'fluent'],
   ],
   ['log', 'level', 'DEBUG', 'debug'],
   ['log', 'level', 'Warning', 'warn'],

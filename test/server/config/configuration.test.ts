@@ -91,6 +91,16 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'lumberjack.port': ['5514', 5514],
   'lumberjack.topic': ['hosts', 'hosts'],
   'lumberjack.tokenFile': ['/etc/lumberjack.token', '/etc/lumberjack.token'],
+  'fluent.enabled': ['yes', true],
+  'fluent.host': ['127.0.0.2', '127.0.0.2'],
+  'fluent.port': ['24224', 24_224],
+  'fluent.topic': ['hosts', 'hosts'],
+  'fluent.tls': ['false', false],
+  'fluent.tokenFile': ['/etc/fluent.token', '/etc/fluent.token'],
+  'fluent.sharedKeyFile': ['/etc/fluent.key', '/etc/fluent.key'],
+  'elasticsearch.enabled': ['true', true],
+  'elasticsearch.version': ['7.17.0', '7.17.0'],
+  'hec.enabled': ['true', true],
   'otlp.grpc': ['true', true],
   'ingest.topic': ['all', 'all'],
   'newTopics.right': ['append', 'append'],
@@ -333,6 +343,7 @@ describe('precedence', () => {
       'postgres',
       'syslog',
       'lumberjack',
+      'fluent',
     ]);
     const off = ['--security-allow-insecure-listen', 'false', '--port', '1'];
     expect(loadConfiguration({ flags: off }).configuration.security.allowInsecureListen).toEqual([]);

@@ -19,7 +19,8 @@ const examples = `
 Runs a trial cluster of local processes on loopback, until Ctrl-C. The nodes
 have gRPC on PORT, PORT + 10, PORT + 20 and so on. Relative to its gRPC port,
 each node has metrics and health checks on +1, peer connections on +2, the HTTP
-API on +3, Kafka on +4, PostgreSQL on +5, syslog on +6 and Lumberjack on +7.
+API on +3, Kafka on +4, PostgreSQL on +5, syslog on +6, Lumberjack on +7 and
+Fluent Forward on +8.
 
 DIR/nodes.json lists each node's name, pid, addresses and state, and
 DIR/NAME/log is the node's log. Started again with the same DIR, the cluster
@@ -91,7 +92,7 @@ async function runLocal(io: CommandIo, options: LocalOptions, settings: readonly
   });
   if (nodes === undefined) return context.note('stopped while starting');
   const hasUsualListeners = !settings.some((flag) =>
-    /^--(api|kafka|postgres|syslog|lumberjack|tls|security)-/.test(flag),
+    /^--(api|kafka|postgres|syslog|lumberjack|fluent|tls|security)-/.test(flag),
   );
   await context.output.write(
     readyText(context, nodes, file.directory, performance.now() - startedMs, hasUsualListeners),

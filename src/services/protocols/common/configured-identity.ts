@@ -5,6 +5,7 @@ import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { serverLogTopic } from '../../../lib/base/shards.js';
 import { decodeTextFile } from '../../../lib/base/text-file.js';
 import type { RequestContext } from '../../../server/api/api.js';
+import type { TokenlessListener } from '../../../server/config/index.js';
 import type { ListenerParts } from './listener.js';
 
 const checkEveryMs = 1000;
@@ -14,10 +15,10 @@ export class ConfiguredIdentity {
   context: RequestContext = {};
   readonly topic: string;
   readonly #parts: ListenerParts;
-  readonly #name: 'syslog' | 'lumberjack' | 'log';
+  readonly #name: TokenlessListener | 'log';
   #rounds: PeriodicTask | undefined;
 
-  constructor(parts: ListenerParts, name: 'syslog' | 'lumberjack' | 'log') {
+  constructor(parts: ListenerParts, name: TokenlessListener | 'log') {
     this.#parts = parts;
     this.#name = name;
     this.topic = name === 'log' ? serverLogTopic : parts.configuration[name].topic || parts.configuration.ingest.topic;

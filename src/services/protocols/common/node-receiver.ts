@@ -1,14 +1,14 @@
-/** Runs the listener for syslog or Lumberjack in a node: with the node's settings, its sink and a configured token. */
+/** Runs a listener whose senders show no token: with the node's settings, its sink and a configured token. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { listenerAddress } from '../../../server/config/index.js';
+import { listenerAddress, type TokenlessListener } from '../../../server/config/index.js';
 import { ConfiguredIdentity } from './configured-identity.js';
 import type { Listener, ListenerParts } from './listener.js';
 import type { ReceiverParts, ReceiverSink } from './receiver.js';
 
 export function nodeReceiver(
   parts: ListenerParts,
-  protocol: 'syslog' | 'lumberjack',
-  make: (parts: ReceiverParts) => Listener,
+  protocol: TokenlessListener,
+  make: (parts: ReceiverParts, identity: ConfiguredIdentity) => Listener,
 ): Listener {
   const { environment, configuration, sink, workers } = parts;
   const identity = new ConfiguredIdentity(parts, protocol);
@@ -24,7 +24,7 @@ export function nodeReceiver(
     refused: (error, peer) => sink.refused(protocol, withPeer(error, peer)),
     dropped: (messages, _bytes, error) => sink.dropped(protocol, messages, error),
   };
-  const listener = make({
+  const receiver: ReceiverParts = {
     ...listenerAddress(configuration, protocol),
     clock: environment.clock,
     sink: receiverSink,
@@ -33,7 +33,8 @@ export function nodeReceiver(
     connections: configuration.ingest.connections,
     receiveTimeoutMs: configuration.ingest.receiveTimeoutMs,
     drainMs: configuration.shutdown.drainMs,
-  });
+  };
+  const listener = make(receiver, identity);
   return {
     run: () => identity.run().then(() => listener.run()),
     drain: () => listener.drain(),

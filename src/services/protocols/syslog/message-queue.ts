@@ -1,9 +1,7 @@
 /** Gathers the messages of all senders into few writes. One write is in flight at a time, which keeps their order. */
-import { backoffMs } from '../../../lib/async/backoff.js';
-import { isLogboomError } from '../../../lib/base/errors.js';
-import { sleep } from '../../../lib/base/ports/clock.js';
+import { persist } from '../common/persist.js';
 import { entryBytes, writeSyslogEntry } from './format.js';
-import type { LogboomError, Reason } from '../../../lib/base/errors.js';
+import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { SyslogEntry } from './format.js';
 
@@ -24,14 +22,6 @@ interface Batch {
   /** The size of the messages without their entry headers. */
   messageBytes: number;
 }
-
-const retryBackoff = { minMs: 50, maxMs: 5000 };
-/**
- * The batch itself may be the cause of these errors, and would then block every sender for ever. All other failures (no
- * leader, a full disk, an expired token) are transient or can be repaired, so the batch waits.
- */
-const batchFaults: readonly Reason[] = ['WORKER_FAILED', 'REQUEST_TOO_LARGE', 'BATCH_TOO_LARGE', 'RECORD_TOO_LARGE'];
-const batchFaultsMax = 3;
 
 export class MessageQueue {
   /** The size of the entries that are not stored yet. */
@@ -100,17 +90,8 @@ export class MessageQueue {
 
   async #write({ bytes, length, messages, messageBytes }: Batch): Promise<void> {
     const { clock, write, onDropped } = this.#parts;
-    const { signal } = this.#stopping;
-    for (let failures = 1, faults = 0; !signal.aborted; failures += 1) {
-      try {
-        await write(bytes.subarray(0, length));
-        return;
-      } catch (error) {
-        if (isLogboomError(error) && batchFaults.includes(error.reason) && ++faults === batchFaultsMax)
-          return onDropped(messages, messageBytes, error);
-      }
-      await sleep(clock, backoffMs(retryBackoff, failures), signal);
-    }
+    const fault = await persist(clock, this.#stopping.signal, () => write(bytes.subarray(0, length)));
+    if (fault !== undefined) onDropped(messages, messageBytes, fault);
   }
 
   #release(bytes: number): void {

@@ -136,12 +136,15 @@ function isJson(query: AppendQuery, mediaType: string): boolean {
   return format === 'json';
 }
 
+/** Returns the fields that a parameter names. */
+export function fieldNames<Name extends string>(query: UrlParameters<Name>, parameter: Name): string[] {
+  const list = query.list(parameter);
+  if (list.length > namedFieldsMax) throw badParameter(parameter, `names more than ${namedFieldsMax} fields`);
+  return list;
+}
+
 function optionsOf(query: AppendQuery, exchange: Exchange): JsonOptions {
-  const names = (parameter: (typeof fieldParameters)[number]): string[] => {
-    const list = query.list(parameter);
-    if (list.length > namedFieldsMax) throw badParameter(parameter, `names more than ${namedFieldsMax} fields`);
-    return list;
-  };
+  const names = (parameter: (typeof fieldParameters)[number]): string[] => fieldNames(query, parameter);
   const binary = query.text('binary') ?? 'false';
   if (binary !== 'true' && binary !== 'false') throw badParameter('binary', 'must be true or false');
   return {

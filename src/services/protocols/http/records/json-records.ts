@@ -1,9 +1,10 @@
 /** Turns one JSON object into one record, by the names of its fields. */
 import { namesUtc } from '../../../../lib/parsers/common/log-clock.js';
 import type { LabelPair, EncodedLabelSet } from '../../../ingest/label-sets.js';
-import type { RecordWriter } from '../../../ingest/record-writer.js';
+import type { RecordProblem, RecordWriter } from '../../../ingest/record-writer.js';
 import { JsonFields } from '../../../../lib/parsers/json-fields.js';
 import type { JsonScanner } from '../../../../lib/parsers/common/json-scanner.js';
+import { senderTextMarkOf } from '../../../../lib/parsers/common/valid-text.js';
 import { writeFittingValue } from '../../common/fitting.js';
 import { causeBytes, keepUnread } from '../../common/malformed.js';
 import { encodingMarkOf, TimeHint, type TextOptions } from './text-body.js';
@@ -17,6 +18,24 @@ export interface JsonOptions extends TextOptions {
   readonly labelFields: readonly string[];
   /** The field of each object in the body that holds the list of records. */
   readonly recordsField?: string | undefined;
+  /** The sender speaks another server's protocol. It has promised no time field, and cannot name an encoding. */
+  readonly isShipped?: boolean;
+  /** The sender cannot be told that one record is too large, so such a record is cut. */
+  readonly cutsRecords?: boolean;
+}
+
+/** Describes a document around which its protocol has put fields of its own. The format has read both into `fields`. */
+export interface Envelope {
+  /** The document is this range of the scanner's input. */
+  start: number;
+  end: number;
+  /** These fields are the document's. The others cannot be the message, and are stored even if there is none. */
+  firstField: number;
+  endField: number;
+  /** Whether this field keeps its meaning when a later one has the same name. */
+  hasPriority?(index: number): boolean;
+  /** Gives the open record a time that is in no field. */
+  writeTime?(): void;
 }
 
 interface KnownLabels {
@@ -43,10 +62,12 @@ export class JsonRecordMapper {
   readonly #found: Int32Array;
   /** A cache of label sets, indexed by a hash of their values. */
   readonly #knownLabels = new Map<number, KnownLabels>();
-  readonly #fixedLabels: EncodedLabelSet;
   readonly #fixedKey: Buffer | undefined;
   readonly #hasUtcField: boolean;
+  #fixedPairs: readonly LabelPair[];
+  #fixedLabels: EncodedLabelSet;
   #lastLabels: KnownLabels | undefined;
+  #envelope: Envelope | undefined;
   #start = 0;
   #end = 0;
 
@@ -54,7 +75,8 @@ export class JsonRecordMapper {
     const { messageFields, timeFields, keyFields, labelFields, labels, key } = options;
     this.#out = out;
     this.#options = options;
-    this.timeHint = new TimeHint(out, timeFields.length === 0 && options.piece?.after === undefined);
+    const wantsHint = timeFields.length === 0 && options.piece?.after === undefined && !options.isShipped;
+    this.timeHint = new TimeHint(out, wantsHint);
     this.#fields = new JsonFields(out.limits.nesting);
     this.scanner = this.#fields.scanner;
     this.#names = [...messageFields, ...timeFields, ...keyFields, ...labelFields].map((name) => Buffer.from(name));
@@ -64,8 +86,28 @@ export class JsonRecordMapper {
     for (const [slot, { length }] of this.#names.entries()) (this.#slotsByLength[length] ??= []).push(slot);
     this.#found = new Int32Array(this.#names.length);
     this.#hasUtcField = timeFields.some(namesUtc);
+    this.#fixedPairs = labels;
     this.#fixedLabels = out.labels(labels);
     this.#fixedKey = key === undefined ? undefined : Buffer.from(key);
+  }
+
+  get fields(): JsonFields {
+    return this.#fields;
+  }
+
+  /** Replaces the labels of the options for the following records. */
+  setLabels(labels: readonly LabelPair[]): void {
+    this.#fixedPairs = labels;
+    this.#fixedLabels = this.#out.labels(labels);
+    this.#knownLabels.clear();
+    this.#lastLabels = undefined;
+  }
+
+  /** A format that fills `fields` itself calls this in place of `read`. */
+  unwrap(envelope: Envelope): void {
+    this.#envelope = envelope;
+    this.#start = envelope.start;
+    this.#end = envelope.end;
   }
 
   /** Reads the object that the scanner is at. @throws JsonError */
@@ -76,8 +118,12 @@ export class JsonRecordMapper {
     this.#end = this.scanner.position;
   }
 
-  /** Writes the object that was read last. Without a message field it is the value, as it was written. */
-  write(problem?: string): void {
+  /**
+   * Writes the object that was read last. Without a message field it is the value, as it was written.
+   *
+   * @returns the reason, if the record was rejected
+   */
+  write(problem?: string): RecordProblem | undefined {
     const out = this.#out;
     const { input } = this.scanner;
     this.#findNamedFields();
@@ -86,21 +132,31 @@ export class JsonRecordMapper {
     const labels = this.#labels();
     this.#writeFields(message);
     if (problem !== undefined) out.mark('syntax', problem);
-    if (!this.#options.isBinary && !this.#options.hasProducer)
+    if (this.#options.isShipped) out.markEncoding(senderTextMarkOf(input, this.#start, this.#end));
+    else if (!this.#options.isBinary && !this.#options.hasProducer)
       out.markEncoding(encodingMarkOf(input, this.#start, this.#end));
     this.timeHint.sample(input, this.#start, this.#end);
     const keyBytes = key < 0 ? this.#fixedKey : this.#valueOf(key);
     const excess = out.tryEnd(labels, keyBytes);
-    if (excess === undefined) return;
-    // An object with too many fields is stored as one value. So is an oversized object of a streamed request, whose
-    // sender may never learn of a rejection.
-    if (excess.reason !== 'ATTRIBUTES_TOO_LARGE' && this.#options.piece === undefined)
-      return out.reject(excess.reason, excess.message);
+    const rejection = excess && this.#writeWhole(excess, message, labels, keyBytes);
+    if (rejection !== undefined) out.reject(rejection.reason, rejection.message);
+    return rejection;
+  }
+
+  /**
+   * An object with too many fields is stored as one value. So is an oversized object whose sender may never learn of a
+   * rejection, as that of a streamed request.
+   */
+  #writeWhole(excess: RecordProblem, message: number, own: EncodedLabelSet, key?: Buffer): RecordProblem | undefined {
+    const out = this.#out;
+    const { piece, cutsRecords } = this.#options;
+    if (excess.reason !== 'ATTRIBUTES_TOO_LARGE' && piece === undefined && !cutsRecords) return excess;
     out.begin();
+    const labels = cutsRecords && out.problemWith(own) !== undefined ? this.#fixedLabels : own;
     out.mark('size', `its fields are not taken apart: ${excess.message}`);
-    writeFittingValue(out, input.subarray(this.#start, this.#end), causeBytes + labels.encoded.length);
+    writeFittingValue(out, this.scanner.input.subarray(this.#start, this.#end), causeBytes + labels.encoded.length);
     this.#writeTime(message);
-    out.end(labels, keyBytes);
+    return out.tryEnd(labels, key);
   }
 
   /** Stores text that is not a JSON object as a marked record. */
@@ -115,8 +171,10 @@ export class JsonRecordMapper {
     if (message < 0) out.value(this.scanner.input, this.#start, this.#end);
     else out.value(fields.valueBytes(message), fields.valueStart(message), fields.valueEnd(message));
     const time = this.#writeTime(message);
-    for (let index = 0; message >= 0 && index < fields.count; index += 1) {
+    if (message < 0 && this.#envelope === undefined) return;
+    for (let index = 0; index < fields.count; index += 1) {
       if (index === message || index === time || this.#isLabel(index)) continue;
+      if (message < 0 && this.#isInDocument(index)) continue;
       out.rawAttribute(
         fields.keyBytes(index),
         fields.keyStart(index),
@@ -136,8 +194,19 @@ export class JsonRecordMapper {
     for (let index = 0; index < fields.count; index += 1) {
       const slots = this.#slotsByLength[fields.keyEnd(index) - fields.keyStart(index)];
       if (slots === undefined || fields.isNull(index)) continue;
-      for (const slot of slots) if (fields.hasKey(index, this.#names[slot] as Buffer)) found[slot] = index;
+      for (const slot of slots) if (fields.hasKey(index, this.#names[slot] as Buffer) && this.#mayFill(slot, index)) found[slot] = index;
     }
+  }
+
+  #mayFill(slot: number, index: number): boolean {
+    if (slot < this.#firstTimeSlot) return this.#isInDocument(index);
+    const earlier = this.#found[slot] as number;
+    return earlier < 0 || this.#envelope?.hasPriority?.(earlier) !== true;
+  }
+
+  #isInDocument(index: number): boolean {
+    const envelope = this.#envelope;
+    return envelope === undefined || (index >= envelope.firstField && index < envelope.endField);
   }
 
   #firstFound(fromSlot: number, toSlot: number): number {
@@ -159,6 +228,10 @@ export class JsonRecordMapper {
    * record.
    */
   #writeTime(message: number): number {
+    if (this.#envelope?.writeTime !== undefined) {
+      this.#envelope.writeTime();
+      return -1;
+    }
     const out = this.#out;
     const fields = this.#fields;
     const { times } = out;
@@ -171,9 +244,9 @@ export class JsonRecordMapper {
     }
     const written = index < 0 ? undefined : times.ofWrittenDate(fields.valueText(index));
     if (written !== undefined) out.timestamp(written);
-    const { timeFields } = this.#options;
+    const { timeFields, isShipped } = this.#options;
     if (index >= 0) out.mark('time', `field ${fields.keyText(index)}: ${times.problem}`);
-    else if (!this.#findTime(message) && timeFields.length > 0)
+    else if (!this.#findTime(message) && timeFields.length > 0 && !isShipped)
       out.mark('time', `the time field ${timeFields.join(' or ')} is missing`);
     return -1;
   }
@@ -204,12 +277,12 @@ export class JsonRecordMapper {
     const hash = this.#hashLabels();
     const known = this.#knownLabels.get(hash);
     if (known !== undefined && this.#hasLabels(known.values)) return known;
-    const { labels, labelFields } = this.#options;
+    const { labelFields } = this.#options;
     const values = Array.from(this.#found.subarray(this.#firstLabelSlot), (index) =>
       index < 0 ? undefined : Buffer.from(this.#valueOf(index)),
     );
     const own = labelFields.flatMap((name, at): LabelPair[] => (values[at] ? [[name, values[at].toString()]] : []));
-    const set = this.#out.labels(new Map([...labels, ...own]));
+    const set = this.#out.labels(new Map([...this.#fixedPairs, ...own]));
     if (this.#knownLabels.size === knownLabelsMax) this.#knownLabels.clear();
     const made = { values, set };
     this.#knownLabels.set(hash, made);

@@ -10,7 +10,7 @@ import { restOfBody, type BodyReader, type BodyRequest, type BodyStart, type Buf
 import { jsonBody, type ResponseBody } from './errors.js';
 
 export interface HttpRoute {
-  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE' | 'HEAD' | 'OPTIONS';
   /** The path may have parameters, as in `/v1/topics/:topic`, or end in `*`. */
   readonly path: string;
   /**
@@ -28,6 +28,8 @@ export interface HttpRoute {
    * caller.
    */
   handle(exchange: Exchange): Promise<void> | void;
+  /** Returns the token of an `Authorization` in the protocol's own scheme. */
+  tokenOf?(authorization: string): string | undefined;
   /** Formats an error in place of the API's JSON format. */
   errorBody?(error: LogboomError, exchange: Exchange): ResponseBody;
 }
@@ -95,7 +97,9 @@ export class Exchange {
       if (!response.writableFinished) controller.abort(callerGaveUp);
     });
     this.signal = controller.signal;
-    this.context = { authorization: asBearer(request.headers.authorization), signal: this.signal };
+    const { authorization } = request.headers;
+    const token = authorization && route?.tokenOf?.(authorization);
+    this.context = { authorization: token ? `Bearer ${token}` : asBearer(authorization), signal: this.signal };
     // Node writes headers faster when they come all at once.
     if (this.#takesRecords) return;
     for (const [name, value] of Object.entries(safetyHeaders())) response.setHeader(name, value as string);
