@@ -6,7 +6,7 @@ import { freePorts } from '../../test/integration/support/free-ports.js';
 import { corpusUsage, megabytesOption, prepareCorpus } from '../corpus/corpus.js';
 import { ClusterProcesses } from '../support/cluster-process.js';
 import { anonymousBytesOf, peakResidentBytesOf, watchCpu } from '../support/proc.js';
-import { loadOf, protocols, send } from './requests.js';
+import { loadOf, protocols, send, shipperProtocols } from './requests.js';
 import { countRecords, logboomUrl, requireProgram, startLogboom, startVictoriaLogs, topic } from './servers.js';
 import type { Load, Protocol } from './requests.js';
 import type { Server } from './servers.js';
@@ -96,10 +96,20 @@ async function measureCluster(load: Load): Promise<void> {
   }
 }
 
-async function measureSingle(load: Load): Promise<void> {
+let jsonLinesRate: number | undefined;
+/** The protocols of shippers may take this many times the CPU of JSON Lines. */
+const shipperCostMax = 1.3;
+
+async function measureSingle(load: Load, isShipper: boolean): Promise<void> {
   const nodeFlags = values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`];
   const own = await measure('Logboom', await startLogboom(values.directory, nodeFlags), load);
-  if (!values['no-peer']) {
+  if (load.protocol === 'json-lines') jsonLinesRate = own;
+  if (isShipper && jsonLinesRate !== undefined) {
+    const cost = jsonLinesRate / own;
+    console.log(`  CPU           ${cost.toFixed(2)} times that of json-lines, at most ${shipperCostMax}`);
+    if (cost > shipperCostMax) process.exitCode = 1;
+  }
+  if (!values['no-peer'] && !isShipper) {
     const peer = await measure('VictoriaLogs', await startVictoriaLogs(values.directory), load);
     console.log(`  ratio         ${(own / peer).toFixed(2)}`);
   }
@@ -109,6 +119,7 @@ for (const protocol of values.protocol as Protocol[]) {
   console.log(`${protocol}: making the requests`);
   const load = loadOf(protocol, corpus);
   console.log(`  ${load.lines} lines, ${(load.textBytes / 1e6).toFixed(0)} MB of text, ${load.bodies.length} requests`);
-  if (!values['no-single']) await measureSingle(load);
-  if (!values['no-cluster']) await measureCluster(load);
+  const isShipper = shipperProtocols.some((name) => name === protocol);
+  if (!values['no-single']) await measureSingle(load, isShipper);
+  if (!values['no-cluster'] && !isShipper) await measureCluster(load);
 }

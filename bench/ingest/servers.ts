@@ -21,6 +21,9 @@ export interface Server {
 export const topic = 'logs';
 
 export function logboomUrl(apiPort: number, protocol: Protocol): string {
+  if (protocol === 'fluent') return `tcp://127.0.0.1:${apiPort + 5}`;
+  if (protocol === 'hec') return `http://127.0.0.1:${apiPort}/services/collector/event`;
+  if (protocol === 'elasticsearch') return `http://127.0.0.1:${apiPort}/elasticsearch/_bulk`;
   const records = `/v1/topics/${topic}/records?message_field=message&time_field=time&label_fields=app,host`;
   return `http://127.0.0.1:${apiPort}${protocol === 'json-lines' ? records : '/v1/logs'}`;
 }

@@ -111,6 +111,10 @@ export class Sender {
     return sender;
   }
 
+  get received(): Buffer {
+    return this.#received;
+  }
+
   get acks(): number[] {
     return Array.from({ length: Math.floor(this.#received.length / 6) }, (_, index) =>
       this.#received.toString('latin1', index * 6, index * 6 + 2) === '2A'

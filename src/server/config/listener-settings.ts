@@ -69,11 +69,17 @@ export const listenerSettings = {
     grpc: flag({ default: false, description: 'Accepts OTLP logs on the gRPC port. "logboom dev" enables it.' }),
   },
   elasticsearch: {
-    enabled: flag({ default: false, description: 'Accepts bulk requests under /elasticsearch, if api.enabled is set too. "logboom dev" enables it.' }),
+    enabled: flag({
+      default: false,
+      description: 'Accepts bulk requests under /elasticsearch, if api.enabled is set too. "logboom dev" enables it.',
+    }),
     version: text({ default: '8.19.0', min: 1, description: 'Version of Elasticsearch that senders are told.' }),
   },
   hec: {
-    enabled: flag({ default: false, description: 'Accepts Splunk HEC under /services/collector, if api.enabled is set too. "logboom dev" enables it.' }),
+    enabled: flag({
+      default: false,
+      description: 'Accepts Splunk HEC under /services/collector, if api.enabled is set too. "logboom dev" enables it.',
+    }),
   },
   kafka: {
     ...addressSettings('kafka', 'Kafka clients'),
@@ -146,7 +152,10 @@ export const listenerSettings = {
     topic: text({ default: '', defaultText: 'ingest.topic', description: 'Topic that Fluent Forward events go to.' }),
     tokenFile: identitySetting('Fluent Forward'),
     tls: tlsSetting('Fluent Forward'),
-    sharedKeyFile: file({ description: 'File with the shared key that senders of Fluent Forward must know. A change applies to new connections.' }),
+    sharedKeyFile: file({
+      description:
+        'File with the shared key that senders of Fluent Forward must know. A change applies to new connections.',
+    }),
   },
   ingest: {
     topic: text({ default: 'logs', min: 1, description: 'Default topic, for senders that do not name one.' }),

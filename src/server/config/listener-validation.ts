@@ -98,7 +98,8 @@ export function exposureViolations(configuration: Configuration, name: ListenerN
   ];
 }
 
-const isTokenless = (name: ListenerName): name is TokenlessListener => name === 'syslog' || name === 'lumberjack' || name === 'fluent';
+const isTokenless = (name: ListenerName): name is TokenlessListener =>
+  name === 'syslog' || name === 'lumberjack' || name === 'fluent';
 
 /** Checks a listener whose senders show no token. */
 function tokenlessViolations(configuration: Configuration, name: TokenlessListener): Violation[] {

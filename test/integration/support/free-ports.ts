@@ -22,7 +22,7 @@ export function freeNodePorts(): Promise<number> {
 
 /** The same for a node with the listeners for senders, as `logboom dev` has them. */
 export function freeDevPorts(): Promise<number> {
-  return freePorts(8);
+  return freePorts(9);
 }
 
 /** The first of `count` free ports, one after another. */

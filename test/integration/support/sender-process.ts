@@ -48,7 +48,12 @@ export interface Endpoints {
 export async function withSenderPorts(cluster: ClusterHosts): Promise<(node: number) => Endpoints> {
   const first = await freePorts(cluster.hosts.length);
   for (const [index, host] of cluster.hosts.entries()) {
-    host.settings = { ...host.settings, api: { enabled: true, port: first + index }, otlp: { grpc: true } };
+    host.settings = {
+      ...host.settings,
+      api: { enabled: true, port: first + index },
+      otlp: { grpc: true },
+      hec: { enabled: true },
+    };
   }
   return (node) => ({ grpc: cluster.node(node).address, api: `http://127.0.0.1:${first + node - 1}` });
 }

@@ -6,8 +6,12 @@ import type { HttpRoute } from '../http/server/exchange.js';
 export async function shipperRoutes(parts: ListenerParts): Promise<HttpRoute[]> {
   const { elasticsearch, hec } = parts.configuration;
   return [
-    ...(elasticsearch.enabled ? (await import('./elasticsearch/routes.js')).elasticsearchRoutes(parts) : disabled('/elasticsearch', 'elasticsearch.enabled')),
-    ...(hec.enabled ? (await import('./hec/routes.js')).hecRoutes(parts) : disabled('/services/collector', 'hec.enabled')),
+    ...(elasticsearch.enabled
+      ? (await import('./elasticsearch/routes.js')).elasticsearchRoutes(parts)
+      : disabled('/elasticsearch', 'elasticsearch.enabled')),
+    ...(hec.enabled
+      ? (await import('./hec/routes.js')).hecRoutes(parts)
+      : disabled('/services/collector', 'hec.enabled')),
   ];
 }
 

@@ -5,7 +5,7 @@ import type { RecordProblem, RecordWriter } from '../../../ingest/record-writer.
 import { JsonFields } from '../../../../lib/parsers/json-fields.js';
 import type { JsonScanner } from '../../../../lib/parsers/common/json-scanner.js';
 import { senderTextMarkOf } from '../../../../lib/parsers/common/valid-text.js';
-import { writeFittingValue } from '../../common/fitting.js';
+import { fieldOverheadBytes, fieldsFit, writeFittingValue } from '../../common/fitting.js';
 import { causeBytes, keepUnread } from '../../common/malformed.js';
 import { encodingMarkOf, TimeHint, type TextOptions } from './text-body.js';
 
@@ -32,6 +32,8 @@ export interface Envelope {
   /** These fields are the document's. The others cannot be the message, and are stored even if there is none. */
   firstField: number;
   endField: number;
+  /** Returns the text of the document together with the protocol's fields. */
+  whole(): Buffer;
   /** Whether this field keeps its meaning when a later one has the same name. */
   hasPriority?(index: number): boolean;
   /** Gives the open record a time that is in no field. */
@@ -151,12 +153,28 @@ export class JsonRecordMapper {
     const out = this.#out;
     const { piece, cutsRecords } = this.#options;
     if (excess.reason !== 'ATTRIBUTES_TOO_LARGE' && piece === undefined && !cutsRecords) return excess;
+    if (cutsRecords && message >= 0 && this.#tryCutMessage(message, own, key)) return undefined;
     out.begin();
     const labels = cutsRecords && out.problemWith(own) !== undefined ? this.#fixedLabels : own;
     out.mark('size', `its fields are not taken apart: ${excess.message}`);
-    writeFittingValue(out, this.scanner.input.subarray(this.#start, this.#end), causeBytes + labels.encoded.length);
+    const whole = this.#envelope?.whole() ?? this.scanner.input.subarray(this.#start, this.#end);
+    writeFittingValue(out, whole, causeBytes + labels.encoded.length);
     this.#writeTime(message);
     return out.tryEnd(labels, key);
+  }
+
+  /** A record keeps its fields if only its message is too long, so that searches and routes still find it by them. */
+  #tryCutMessage(message: number, labels: EncodedLabelSet, key: Buffer | undefined): boolean {
+    const fields = this.#fields;
+    const value = this.#valueOf(message);
+    let bytes = labels.encoded.length - value.length;
+    for (let index = 0; index < fields.count; index += 1)
+      bytes += fields.keyEnd(index) - fields.keyStart(index) + this.#valueOf(index).length + fieldOverheadBytes;
+    if (!fieldsFit(this.#out, fields.count, bytes)) return false;
+    this.#out.begin();
+    writeFittingValue(this.#out, value, bytes);
+    this.#writeOthers(message);
+    return this.#out.tryEnd(labels, key) === undefined;
   }
 
   /** Stores text that is not a JSON object as a marked record. */
@@ -170,6 +188,13 @@ export class JsonRecordMapper {
     out.begin();
     if (message < 0) out.value(this.scanner.input, this.#start, this.#end);
     else out.value(fields.valueBytes(message), fields.valueStart(message), fields.valueEnd(message));
+    this.#writeOthers(message);
+  }
+
+  /** Writes the time and the attributes. */
+  #writeOthers(message: number): void {
+    const out = this.#out;
+    const fields = this.#fields;
     const time = this.#writeTime(message);
     if (message < 0 && this.#envelope === undefined) return;
     for (let index = 0; index < fields.count; index += 1) {
@@ -194,7 +219,8 @@ export class JsonRecordMapper {
     for (let index = 0; index < fields.count; index += 1) {
       const slots = this.#slotsByLength[fields.keyEnd(index) - fields.keyStart(index)];
       if (slots === undefined || fields.isNull(index)) continue;
-      for (const slot of slots) if (fields.hasKey(index, this.#names[slot] as Buffer) && this.#mayFill(slot, index)) found[slot] = index;
+      for (const slot of slots)
+        if (fields.hasKey(index, this.#names[slot] as Buffer) && this.#mayFill(slot, index)) found[slot] = index;
     }
   }
 

@@ -19,5 +19,7 @@ export const usualFields: JsonOptions = {
 /** Describes a JsonError in a document that begins at `start`, and throws any other error. */
 export function jsonProblemOf(error: unknown, start: number): string {
   if (!(error instanceof JsonError)) throw error;
-  return error.kind === 'limit' ? error.message : `invalid JSON at byte ${error.position - start + 1}: ${error.message}`;
+  return error.kind === 'limit'
+    ? error.message
+    : `invalid JSON at byte ${error.position - start + 1}: ${error.message}`;
 }

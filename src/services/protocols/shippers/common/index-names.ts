@@ -8,7 +8,8 @@ const day = String.raw`(?:0[1-9]|[12]\d|3[01])`;
 const dates = [
   String.raw`${year}(?:[-._]w?|w)[0-5]?\d(?:[-._][0-3]?\d){0,2}`,
   String.raw`${year}${month}(?:${day}(?:[-._]?[0-2]\d)?)?`,
-  `${day}[-._]${day}[-._]${year}`,
+  // Elsewhere than at the end, this would match a version and a year, as in `filebeat-7.17.10-2026.01.31`.
+  `${day}[-._]${day}[-._]${year}$`,
 ].join('|');
 const date = new RegExp(`(?:(?:^|[-._])(?:${dates})|(?<=[a-z])${year}[-._]${month}[-._]${day})(?=$|[-._])`, 'gi');
 const rollover = /-00\d{4}$/;
@@ -23,6 +24,9 @@ export function topicOfIndex(index: string | undefined, defaultTopic: string): s
   if (index === undefined) return defaultTopic;
   if (index.length > indexCharactersMax) return index.slice(0, indexCharactersMax + 1);
   const name = /^<(.*)>$/.exec(index)?.[1]?.replace(dateMath, '') ?? index;
-  const stem = name.replace(/^\.ds-/, '').replace(rollover, '').replace(date, '');
+  const stem = name
+    .replace(/^\.ds-/, '')
+    .replace(rollover, '')
+    .replace(date, '');
   return (/^\d/.test(name) ? stem.replace(/^[-._]/, '') : stem) || defaultTopic;
 }

@@ -60,10 +60,15 @@ export class ItemWriter {
     return { split, failures };
   }
 
-  async #split({ encodings, signal }: Exchange, body: Buffer, defaultTopic: string): Promise<{ split: Split; release?: () => void }> {
+  async #split(
+    { encodings, signal }: Exchange,
+    body: Buffer,
+    defaultTopic: string,
+  ): Promise<{ split: Split; release?: () => void }> {
     const { workers, sink } = this.#parts;
     const { length } = body;
-    if (length <= inPlaceBytesMax && encodings.length === 0) return { split: splitBody(this.#format, body, defaultTopic) };
+    if (length <= inPlaceBytesMax && encodings.length === 0)
+      return { split: splitBody(this.#format, body, defaultTopic) };
     // The permit is kept until the parts have their memory, so that no further bodies are decompressed meanwhile.
     const releasePermit = await this.#workerPermits.acquire(1, signal);
     try {
@@ -85,14 +90,16 @@ export class ItemWriter {
       try {
         const request = { protocol: format.name, topic, format, options: { fields, ranges }, body, givesBody: true };
         const { report } = await sink.write(request, exchange.context);
-        for (const [place, message] of report) failures[items[place] as number] = { reason: 'RECORD_TOO_LARGE', message };
+        for (const [place, message] of report)
+          failures[items[place] as number] = { reason: 'RECORD_TOO_LARGE', message };
       } catch (error) {
         if (!isLogboomError(error) || !statusesOfItems.includes(httpStatusOf(error))) throw error;
         for (const item of items) failures[item] = error;
       }
     };
     // Throttled topics go first. Otherwise each request that one of them refuses would store the other topics' items again.
-    const throttled = split.parts.length > 1 ? split.parts.filter(({ topic }) => this.#isThrottled(exchange, topic)) : [];
+    const throttled =
+      split.parts.length > 1 ? split.parts.filter(({ topic }) => this.#isThrottled(exchange, topic)) : [];
     for (const parts of [throttled, split.parts.filter((part) => !throttled.includes(part))]) {
       // All writes must end before the request gives up its memory.
       const outcomes = await Promise.allSettled(parts.map(write));
@@ -111,4 +118,3 @@ export class ItemWriter {
     }
   }
 }
-

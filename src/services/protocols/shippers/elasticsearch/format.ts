@@ -40,7 +40,10 @@ export const bulkFormat: ItemFormat = {
       if (kind !== remove && !isMissing) lines.next();
     }
     if (!hasAction)
-      throw new LogboomError('INVALID_ARGUMENT', `${expectedAction} on a line of its own before each document, in UTF-8`);
+      throw new LogboomError(
+        'INVALID_ARGUMENT',
+        `${expectedAction} on a line of its own before each document, in UTF-8`,
+      );
   },
 
   decode(body, out, { fields, ranges }) {
@@ -125,7 +128,7 @@ class BulkLines {
     const kind = scanner.nextKey() ? actionKeys.findIndex(isKey) : -1;
     if (kind < 0) return expectedAction;
     let index: string | undefined;
-    for (scanner.enterObject(); scanner.nextKey(); ) {
+    for (scanner.enterObject(); scanner.nextKey();) {
       const isIndex = isKey(indexKey);
       if (scanner.readValue() !== 'null' && isIndex) index = scanner.text();
     }

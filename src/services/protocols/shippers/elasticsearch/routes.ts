@@ -14,7 +14,15 @@ import type { Exchange, HttpRoute } from '../../http/server/exchange.js';
 /** The official clients and Logstash refuse a response without this header. */
 const productHeader = { 'x-elastic-product': 'Elasticsearch' };
 /** Senders install these before they write. A topic needs none of them, so they seem to exist, and changes are ignored. */
-const setupPaths = ['_ilm/policy', '_index_template', '_component_template', '_template', '_ingest/pipeline', '_data_stream', '_alias'];
+const setupPaths = [
+  '_ilm/policy',
+  '_index_template',
+  '_component_template',
+  '_template',
+  '_ingest/pipeline',
+  '_data_stream',
+  '_alias',
+];
 const errorTypes: Partial<Record<Reason, string>> = {
   INVALID_ARGUMENT: 'illegal_argument_exception',
   RECORD_TOO_LARGE: 'illegal_argument_exception',
@@ -30,7 +38,11 @@ export function elasticsearchRoutes(parts: ListenerParts): HttpRoute[] {
   const writer = new ItemWriter(parts, bulkFormat);
   const bulk = async (exchange: Exchange): Promise<void> => {
     const startedMs = clock.monotonicMs();
-    const written = await writer.write(exchange, topicOfIndex(exchange.params['index'], exchange.topic), fieldsOf(exchange));
+    const written = await writer.write(
+      exchange,
+      topicOfIndex(exchange.params['index'], exchange.topic),
+      fieldsOf(exchange),
+    );
     const content = bulkResponse(written, Math.round(clock.monotonicMs() - startedMs));
     exchange.send(200, { type: 'application/json', content }, productHeader);
   };
@@ -41,7 +53,9 @@ export function elasticsearchRoutes(parts: ListenerParts): HttpRoute[] {
   const bulkRoutes = routes(['POST', 'PUT'], ['/_bulk', '/:index/_bulk', '/:index/:type/_bulk'], bulk);
   return [
     ...bulkRoutes.map((route) => ({ ...route, protocol: bulkFormat.name })),
-    ...Object.entries(probeAnswers(parts.configuration.elasticsearch.version)).flatMap(([path, value]) => routes(['GET', 'HEAD'], [path], answer(value))),
+    ...Object.entries(probeAnswers(parts.configuration.elasticsearch.version)).flatMap(([path, value]) =>
+      routes(['GET', 'HEAD'], [path], answer(value)),
+    ),
     ...routes(['GET', 'HEAD'], setup, answer({})),
     ...routes(['PUT', 'POST'], setup, answer({ acknowledged: true })),
     ...routes(['PUT', 'HEAD'], ['/:index'], ofIndex),
@@ -50,7 +64,9 @@ export function elasticsearchRoutes(parts: ListenerParts): HttpRoute[] {
 }
 
 function routes(methods: HttpRoute['method'][], paths: string[], handle: HttpRoute['handle']): HttpRoute[] {
-  return paths.flatMap((path) => methods.map((method) => ({ method, path: `/elasticsearch${path}`, handle, tokenOf, errorBody })));
+  return paths.flatMap((path) =>
+    methods.map((method) => ({ method, path: `/elasticsearch${path}`, handle, tokenOf, errorBody })),
+  );
 }
 
 function probeAnswers(number: string): Record<string, object> {
@@ -68,8 +84,14 @@ function probeAnswers(number: string): Record<string, object> {
 }
 
 function unsupported({ request, path }: Exchange): never {
-  const advice = path.includes('/_nodes') ? "turn off the sender's sniffing" : 'send documents to /elasticsearch/_bulk, and find them with `logboom search`';
-  throw new HttpError(400, 'INVALID_ARGUMENT', `Logboom does not serve ${request.method} ${path.slice(0, 300)}: ${advice}`);
+  const advice = path.includes('/_nodes')
+    ? "turn off the sender's sniffing"
+    : 'send documents to /elasticsearch/_bulk, and find them with `logboom query`';
+  throw new HttpError(
+    400,
+    'INVALID_ARGUMENT',
+    `Logboom does not serve ${request.method} ${path.slice(0, 300)}: ${advice}`,
+  );
 }
 
 /** Beats encode `ID:KEY` in base64, and the official clients also pass a key on as they are given it. */
@@ -78,7 +100,10 @@ function tokenOf(authorization: string): string | undefined {
   return key && (/^[ -9;-~]*:([!-~]+)$/.exec(Buffer.from(key, 'base64').toString('latin1'))?.[1] ?? key);
 }
 
-const errorOf = ({ reason, message }: ItemFailure): object => ({ type: errorTypes[reason] ?? reason.toLowerCase(), reason: message });
+const errorOf = ({ reason, message }: ItemFailure): object => ({
+  type: errorTypes[reason] ?? reason.toLowerCase(),
+  reason: message,
+});
 
 function errorBody(error: LogboomError, { response }: Exchange): ResponseBody {
   for (const [name, value] of Object.entries(productHeader)) response.setHeader(name, value);
@@ -95,7 +120,9 @@ function bulkResponse({ split: { parts, kinds }, failures }: WrittenItems, tookM
     while (kinds[end] === kind && partOf[end] === place && failures[end] === failure) end += 1;
     const detailed = itemText(kind, parts[place]?.topic ?? '', failure);
     const fits = text.length + detailed.length * (end - item) <= detailedCharactersMax;
-    text += (fits ? detailed : itemText(kind, '', failure && { reason: failure.reason, message: failure.reason })).repeat(end - item);
+    text += (
+      fits ? detailed : itemText(kind, '', failure && { reason: failure.reason, message: failure.reason })
+    ).repeat(end - item);
   }
   return `{"took":${tookMs},"errors":${failures.some(Boolean)},"items":[${text.slice(1)}]}`;
 }

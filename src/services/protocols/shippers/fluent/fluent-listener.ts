@@ -83,7 +83,8 @@ export class FluentListener implements Listener {
         stallWatch.count(chunk?.length ?? 0);
         return chunk;
       },
-      reserve: (bytes) => persist(clock, this.#stopping.signal, () => memory.reserve(bytes)).then(() => stallWatch.start()),
+      reserve: (bytes) =>
+        persist(clock, this.#stopping.signal, () => memory.reserve(bytes)).then(() => stallWatch.start()),
     });
     // This is a function of its own, so that an idle connection keeps no reference to its last messages.
     const storeNext = async (): Promise<boolean> => {
@@ -105,7 +106,14 @@ export class FluentListener implements Listener {
 
   async #store({ bytes: body, ends }: Messages, socket: Socket): Promise<void> {
     const { clock, sink } = this.#parts;
-    const request = { protocol, topic: this.#identity.topic, format: fluentFormat, options: undefined, body, isPaced: true };
+    const request = {
+      protocol,
+      topic: this.#identity.topic,
+      format: fluentFormat,
+      options: undefined,
+      body,
+      isPaced: true,
+    };
     let isStored = false;
     const fault = await persist(clock, this.#stopping.signal, async () => {
       const { report: acks } = await this.#sink.write(request, this.#identity.context);
@@ -113,7 +121,8 @@ export class FluentListener implements Listener {
       if (acks !== '' && socket.writable && socket.writableLength <= unreadAckBytesMax) socket.write(acks, 'latin1');
     });
     if (isStored) return;
-    if (fault === undefined || ends.length === 1) return sink.dropped(ends.length, body.length, fault ?? shuttingDown());
+    if (fault === undefined || ends.length === 1)
+      return sink.dropped(ends.length, body.length, fault ?? shuttingDown());
     // Each message is tried alone, so that only the one at fault goes unacknowledged.
     for (const [place, end] of ends.entries()) {
       const bytes = body.subarray(ends[place - 1] ?? 0, end);

@@ -26,7 +26,7 @@ export const fluentFormat: Format<undefined, RecordWriter, string> = {
   name: 'fluent',
   decode(body, out) {
     const messages = new MessageWriter(out);
-    for (const reader = new PackReader(body); !reader.isAtEnd; ) messages.write(reader);
+    for (const reader = new PackReader(body); !reader.isAtEnd;) messages.write(reader);
     return messages.acks;
   },
 };
@@ -87,7 +87,8 @@ class MessageWriter {
       const [start, kind] = [reader.position, reader.peek()];
       const value = reader.nextBytes();
       if (reader.position === start) break;
-      if (key === 'chunk' && kind !== Kind.nil) this.acks += ackHead + reader.bytes.toString('latin1', start, reader.position);
+      if (key === 'chunk' && kind !== Kind.nil)
+        this.acks += ackHead + reader.bytes.toString('latin1', start, reader.position);
       else if (key === 'compressed') options.compressed = value?.toString('latin1', 0, 20);
       else if (key === 'fluent_signal') options.isOtherSignal = kind === Kind.number && Number(reader.number()) !== 0;
     }
@@ -98,10 +99,13 @@ class MessageWriter {
   #writePacked(packed: Buffer, { compressed = 'text', isOtherSignal }: MessageOptions): void {
     if (isOtherSignal) return this.#out.reject('INVALID_ARGUMENT', 'it has metrics or traces; send only logs');
     if (compressed !== 'text' && compressed !== 'gzip')
-      throw new LogboomError('CODEC_NOT_SUPPORTED', `events are compressed with ${JSON.stringify(compressed)}: use gzip`);
+      throw new LogboomError(
+        'CODEC_NOT_SUPPORTED',
+        `events are compressed with ${JSON.stringify(compressed)}: use gzip`,
+      );
     const content = compressed === 'gzip' ? this.#gunzip(packed) : packed;
     if (content === undefined) return;
-    for (const reader = new PackReader(content); !reader.isAtEnd; ) this.#entries.write(reader);
+    for (const reader = new PackReader(content); !reader.isAtEnd;) this.#entries.write(reader);
   }
 
   #gunzip(packed: Buffer): Buffer | undefined {
@@ -177,11 +181,16 @@ class EntryWriter implements Envelope {
     this.#records.keep(reader.bytes.subarray(start, reader.position), cause);
   }
 
+  whole(): Buffer {
+    return this.#writer.json.written;
+  }
+
   writeTime(): void {
     const time = this.#time;
     const out = this.#out;
     if (!Number.isFinite(this.#seconds)) out.mark('time', 'the time is neither a number nor an EventTime');
-    else if (time.set(this.#seconds, this.#nanos) && out.times.isUsual(time.high)) out.timestampWords(time.low, time.high);
+    else if (time.set(this.#seconds, this.#nanos) && out.times.isUsual(time.high))
+      out.timestampWords(time.low, time.high);
     // A sender writes 0 to leave the time to the server. A count beyond 32 bits is in a smaller unit.
     else if (this.#seconds >= 2 ** 32) out.statedTime(BigInt(this.#seconds));
     else if (this.#seconds !== 0) out.statedTime(BigInt(this.#seconds) * 1_000_000_000n + BigInt(this.#nanos));

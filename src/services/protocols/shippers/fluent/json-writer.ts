@@ -60,7 +60,7 @@ export class JsonWriter {
     const { bytes, view } = json;
     let to = json.length;
     bytes[to++] = quote;
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       // This is the test of `JsonScanner` for a quote, a backslash or a control character among four bytes.
       for (; at + 4 <= end; at += 4, to += 4) {
         const word = source.getInt32(at, true);

@@ -62,7 +62,8 @@ export class MessageReader {
     if (chunk === undefined) throw new LogboomError('INVALID_ARGUMENT', 'the connection ended within a message');
     const { bytes } = held;
     const needed = held.length + chunk.length;
-    if (needed > Math.max(bytes.length, unreservedBytes)) await this.#parts.reserve(Math.max(bytes.length, chunk.length));
+    if (needed > Math.max(bytes.length, unreservedBytes))
+      await this.#parts.reserve(Math.max(bytes.length, chunk.length));
     held.reserve(chunk.length);
     held.length += chunk.copy(held.bytes, held.length);
     if (held.bytes !== bytes && bytes !== first) freeBytes(bytes);
@@ -73,7 +74,10 @@ const isAtMessage = (reader: PackReader): boolean => reader.peek() === Kind.arra
 
 function notForward({ bytes, position }: PackReader): LogboomError {
   const found = bytes.toString('hex', position, position + 1);
-  return new LogboomError('INVALID_ARGUMENT', `unexpected byte 0x${found}: the sender must speak Fluent Forward in MessagePack`);
+  return new LogboomError(
+    'INVALID_ARGUMENT',
+    `unexpected byte 0x${found}: the sender must speak Fluent Forward in MessagePack`,
+  );
 }
 
 function tooLarge(max: number): LogboomError {

@@ -28,7 +28,9 @@ export class SharedKey {
     const parse = ([bytes]: readonly Buffer[]): string => {
       const key = String(bytes).trim();
       if (key !== '') return key;
-      throw new LogboomError('CONFIGURATION_INVALID', `${setting}: ${path} is empty`, { facts: { setting, file: path } });
+      throw new LogboomError('CONFIGURATION_INVALID', `${setting}: ${path} is empty`, {
+        facts: { setting, file: path },
+      });
     };
     this.#file = new WatchedFiles(environment, { what: 'fluent', files: [{ setting, path }], parse });
   }
@@ -68,4 +70,5 @@ export class SharedKey {
   }
 }
 
-const noKey = (): LogboomError => new LogboomError('TOKEN_MISSING', `the sender has no shared key: give it the one in ${setting}`);
+const noKey = (): LogboomError =>
+  new LogboomError('TOKEN_MISSING', `the sender has no shared key: give it the one in ${setting}`);

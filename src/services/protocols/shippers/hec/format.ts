@@ -17,7 +17,17 @@ export const hecFields: JsonOptions = {
 };
 
 /** The codes that senders know from Splunk. */
-export const hecCodes = { success: 0, noToken: 2, badToken: 4, noData: 5, malformed: 6, badIndex: 7, busy: 9, noEvent: 12, healthy: 17 } as const;
+export const hecCodes = {
+  success: 0,
+  noToken: 2,
+  badToken: 4,
+  noData: 5,
+  malformed: 6,
+  badIndex: 7,
+  busy: 9,
+  noEvent: 12,
+  healthy: 17,
+} as const;
 
 const eventKey = Buffer.from('event');
 const indexKey = Buffer.from('index');
@@ -35,7 +45,7 @@ export const hecFormat: ItemFormat = {
   name: 'hec',
   split(body, from, items) {
     const events = new EventFinder(body);
-    for (let at = from; at < body.length; ) {
+    for (let at = from; at < body.length;) {
       if (separators[body[at] as number] === 1) at += 1;
       else {
         const end = events.endOf(at);
@@ -94,7 +104,7 @@ class EventFinder {
     let hasEvent = false;
     try {
       scanner.reset(this.#body, start);
-      for (scanner.enterObject(); scanner.nextKey(); ) {
+      for (scanner.enterObject(); scanner.nextKey();) {
         const isIndex = isAt(scanner, indexKey);
         hasEvent ||= isAt(scanner, eventKey);
         if (scanner.readValue() !== 'null' && isIndex) index = this.#indexName();
@@ -142,23 +152,32 @@ class EventEnvelope implements Envelope {
   /** The range of the members of `fields`. */
   #firstIndexed = 0;
   #endIndexed = 0;
+  #wholeStart = 0;
 
   constructor(fields: JsonFields) {
     this.#fields = fields;
   }
 
+  whole(): Buffer {
+    const { input, position } = this.#fields.scanner;
+    return input.subarray(this.#wholeStart, position);
+  }
+
   hasPriority(index: number): boolean {
-    return (index < this.firstField || index >= this.endField) && (index < this.#firstIndexed || index >= this.#endIndexed);
+    return (
+      (index < this.firstField || index >= this.endField) && (index < this.#firstIndexed || index >= this.#endIndexed)
+    );
   }
 
   /** Returns the cause if the text is no event. */
   read(body: Buffer, start: number, end: number): string | undefined {
     const { scanner } = this.#fields;
     this.#fields.clear();
+    this.#wholeStart = start;
     this.end = this.#endIndexed = 0;
     try {
       scanner.reset(body, start, end);
-      for (scanner.enterObject(); scanner.nextKey(); ) this.#readMember();
+      for (scanner.enterObject(); scanner.nextKey();) this.#readMember();
       scanner.finish();
     } catch (error) {
       return jsonProblemOf(error, start);

@@ -20,7 +20,11 @@ export function hecRoutes(parts: ListenerParts): HttpRoute[] {
   const succeed = (exchange: Exchange): void => {
     const hasChannel = exchange.header('x-splunk-request-channel') !== undefined || exchange.query.has('channel');
     // Some senders compare the whole text, so it has no line end.
-    const content = JSON.stringify({ text: 'Success', code: hecCodes.success, ...(hasChannel && { ackId: nextAckId++ }) });
+    const content = JSON.stringify({
+      text: 'Success',
+      code: hecCodes.success,
+      ...(hasChannel && { ackId: nextAckId++ }),
+    });
     exchange.send(200, { type: 'application/json', content });
   };
   const events = async (exchange: Exchange): Promise<void> => {
@@ -45,19 +49,27 @@ export function hecRoutes(parts: ListenerParts): HttpRoute[] {
     exchange.json(400, { text: partlyStored(rejected, accepted, problems[0].message), code: hecCodes.malformed });
   };
   const health = (exchange: Exchange): void =>
-    isReady() ? exchange.json(200, { text: 'HEC is healthy', code: hecCodes.healthy }) : exchange.json(503, { text: 'the node is not ready', code: hecCodes.busy });
+    isReady()
+      ? exchange.json(200, { text: 'HEC is healthy', code: hecCodes.healthy })
+      : exchange.json(503, { text: 'the node is not ready', code: hecCodes.busy });
   return [
     ...routes(['', '/event'], { method: 'POST', protocol, handle: events }),
     ...routes(['/raw'], { method: 'POST', protocol, handle: raw }),
     ...routes(['/ack'], { method: 'POST', handle: confirmAcks }),
     ...routes(['/health'], { method: 'GET', isPublic: true, handle: health }),
     // Docker starts no container unless this request, which has no token, gets exactly 200.
-    ...routes(['', '/event', '/raw'], { method: 'OPTIONS', isPublic: true, handle: (exchange) => exchange.send(200, undefined, { allow: 'POST, OPTIONS' }) }),
+    ...routes(['', '/event', '/raw'], {
+      method: 'OPTIONS',
+      isPublic: true,
+      handle: (exchange) => exchange.send(200, undefined, { allow: 'POST, OPTIONS' }),
+    }),
   ];
 }
 
 function routes(paths: readonly string[], route: Omit<HttpRoute, 'path'>): HttpRoute[] {
-  return paths.flatMap((path) => [path, `${path}/1.0`]).map((path) => ({ ...route, path: `/services/collector${path}`, tokenOf, errorBody }));
+  return paths
+    .flatMap((path) => [path, `${path}/1.0`])
+    .map((path) => ({ ...route, path: `/services/collector${path}`, tokenOf, errorBody }));
 }
 
 const tokenOf = (authorization: string): string | undefined => /^Splunk +(\S+) *$/i.exec(authorization)?.[1];

@@ -1,0 +1,186 @@
+/** Replays requests in the shapes of senders that the tests cannot run. */
+import { createHash } from 'node:crypto';
+import { gzipSync } from 'node:zlib';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { LogboomError } from '../../../../src/lib/base/errors.js';
+import { exposureViolations, loadConfiguration } from '../../../../src/server/config/index.js';
+import { Sink } from '../../../../src/services/ingest/sink.js';
+import { portOf, Sender } from '../../../support/tcp-listeners.js';
+import { startTestNode } from '../../../support/test-node.js';
+import { fieldsOf, ndjson, pack, sharedKey, startShipperNode, token, unpackAll } from './support.js';
+
+function spyOnWrites() {
+  const spy = vi.spyOn(Sink.prototype, 'write');
+  onTestFinished(() => spy.mockRestore());
+  return spy;
+}
+
+test('Elasticsearch: probes, a status for each item, and whole-request errors for what may pass', async () => {
+  const { api, textsOf } = await startShipperNode();
+  const call = async (method: string, path: string, body?: string | Buffer, more = {}): Promise<[number, string]> => {
+    const headers = { authorization: `ApiKey ${btoa(`id:${token}`)}`, ...more };
+    const response = await fetch(`${api}/elasticsearch${path}`, { method, body, headers });
+    expect(response.headers.get('x-elastic-product'), path).toBe('Elasticsearch');
+    return [response.status, await response.text()];
+  };
+  expect(await call('GET', '')).toEqual([200, expect.stringContaining('"number":"8.19.0"')]);
+  expect(await call('GET', '/_license')).toEqual([200, expect.stringContaining('"status":"active"')]);
+  for (const path of ['/', '/_cluster/health', '/_ilm/policy/filebeat', '/_index_template/filebeat-8.15.0', '/shop'])
+    expect(await call('HEAD', path)).toEqual([200, '']);
+  expect(await call('PUT', '/_template/logstash', '{}')).toEqual([200, '{"acknowledged":true}\n']);
+  expect(await call('POST', '/shop/_search', '{}')).toEqual([400, expect.stringContaining('does not serve')]);
+  expect((await call('GET', '/', undefined, { authorization: 'ApiKey wrong' }))[0]).toBe(401);
+
+  const item = (index: string, log: string): string => ndjson({ create: { _index: index, _type: '_doc' } }, { log });
+  const days = gzipSync(item('shop-2026.01.30', 'a') + item('shop-2026.01.31', 'b'));
+  expect(await call('POST', '/_bulk?filter_path=errors', days, { 'content-encoding': 'gzip' })).toEqual([
+    200,
+    expect.stringMatching(
+      /^\{"took":\d+,"errors":false,"items":\[(,?\{"create":\{"_index":"shop","status":201\}\}){2}\]\}$/,
+    ),
+  ]);
+
+  const items = [
+    ['index 201', ndjson({ index: {} }, { message: 'of the path' })],
+    ['delete 400', ndjson({ delete: { _id: '1' } })],
+    ['create 403', item('secret', 'x')],
+    ['update 400', ndjson({ update: { _id: '1' } }, { doc: {} })],
+    ['create 400', item('no name', 'x')],
+    ['index 400', ndjson('{"index":', { log: 'x' })],
+    ['create 400', item('shop', 'x'.repeat(2 ** 21))],
+    ['index 201', ndjson({ index: {} }, '{"broken')],
+    ['create 201', item('shop', 'c')],
+    ['index 400', ndjson({ index: {} })],
+  ];
+  const [status, text] = await call('PUT', '/shop-b-000001/_bulk', items.map(([, lines]) => lines).join(''));
+  expect([status, text]).toEqual([200, expect.stringContaining('"errors":true')]);
+  const answers = (JSON.parse(text) as { items: Record<string, { status: number }>[] }).items.flatMap((each) =>
+    Object.entries(each),
+  );
+  expect(answers.map(([action, answer]) => `${action} ${answer.status}`)).toEqual(items.map(([expected]) => expected));
+  await call('POST', '/_bulk?message_field=text', ndjson({ index: {} }, { text: 'd' }));
+  expect([await textsOf('shop'), await textsOf('shop-b')]).toEqual([
+    ['a', 'b', 'c', 'd'],
+    ['of the path', '{"broken'],
+  ]);
+  expect((await call('POST', '/_bulk', item('secret', 'x')))[0]).toBe(403);
+
+  const writes = spyOnWrites();
+  const both = item('shop-b', 'e') + item('shop', 'e');
+  writes.mockRejectedValueOnce(new LogboomError('DEADLINE_EXCEEDED', 'no leader'));
+  expect((await call('POST', '/_bulk', both))[0]).toBe(503);
+  // A throttled topic refuses the request before the other one has stored anything.
+  (writes.mock.contexts[0] as Sink).throttled('shop', 'sender', 60_000);
+  writes.mockRejectedValueOnce(new LogboomError('QUEUE_FULL', 'too fast'));
+  expect((await call('POST', '/_bulk', both))[0]).toBe(429);
+  expect(writes.mock.calls.slice(2).map(([{ topic }]) => topic)).toEqual(['shop']);
+});
+
+test('HEC: events, raw lines, acknowledgements and the codes of errors', async () => {
+  const { api, textsOf, recordsOf } = await startShipperNode();
+  const root = `${api}/services/collector`;
+  const post = async (path: string, body: string | Buffer, more = {}): Promise<Record<string, unknown>> => {
+    const headers = { authorization: `Splunk ${token}`, ...more };
+    const response = await fetch(root + path, { method: 'POST', body: Buffer.from(body), headers });
+    return { status: response.status, ...((await response.json()) as object) };
+  };
+  const success = { status: 200, text: 'Success', code: 0 };
+  expect((await fetch(`${root}/event/1.0`, { method: 'OPTIONS' })).status).toBe(200);
+  await expect.poll(async () => (await fetch(`${root}/health`)).json()).toMatchObject({ code: 17 });
+  expect(
+    await post('/event/1.0', gzipSync('{"event":{"line":"a"}}{"event":"b"}'), { 'content-encoding': 'gzip' }),
+  ).toEqual(success);
+  const { ackId } = await post('', '{"event":"c"}', { 'x-splunk-request-channel': 'one' });
+  expect(await post('/ack', JSON.stringify({ acks: [ackId] }))).toEqual({
+    status: 200,
+    acks: { [Number(ackId)]: true },
+  });
+  expect(await post('', '{"event":"d"}{"event":"x","index":"secret"}{"event":"e"}')).toMatchObject({
+    status: 400,
+    code: 7,
+    'invalid-event-number': 1,
+  });
+  expect(await post('/raw?index=shop-raw&host=web', 'one\ntwo')).toEqual(success);
+  expect([await textsOf('shop'), await textsOf('shop-raw')]).toEqual([[...'abcde'], ['one', 'two']]);
+  expect(fieldsOf((await recordsOf('shop-raw'))[0])).toEqual({ host: 'web' });
+
+  for (const [body, code] of [
+    ['', 5],
+    ['plain text', 6],
+    ['{}'.repeat(5000), 12],
+  ] as const)
+    expect(await post('', body)).toMatchObject({ status: 400, code });
+  expect(await post('', '{}', { authorization: 'Splunk wrong' })).toMatchObject({ status: 401, code: 4 });
+  spyOnWrites().mockRejectedValueOnce(new LogboomError('DEADLINE_EXCEEDED', 'no leader'));
+  expect(await post('', '{"event":"x"}')).toMatchObject({ status: 503, code: 9 });
+});
+
+test('Fluent Forward: the shared key, and acknowledgements only for what is stored', async () => {
+  const { fluent, textsOf } = await startShipperNode({ hasSharedKey: true, flags: ['--ingest-body-bytes=1MiB'] });
+  const message = (log: string): Buffer => pack(['app', 0, { log }, { chunk: log }]);
+  const greet = async (key: string, ...following: Buffer[]) => {
+    const sender = await Sender.connect(portOf(fluent));
+    const answers = (): unknown[] => unpackAll(sender.received);
+    await expect.poll(answers).toHaveLength(1);
+    const [, { nonce }] = answers()[0] as [string, { nonce: string }];
+    // Fluent Bit sends its random salt as a string.
+    const salt = Buffer.alloc(16, 0xfe);
+    const digestOf = (name: string): string =>
+      createHash('sha512')
+        .update(salt)
+        .update(name + nonce + key)
+        .digest('hex');
+    await sender.send(
+      Buffer.of(0x96),
+      pack('PING', 'web'),
+      Buffer.of(0xb0),
+      salt,
+      pack(digestOf('web'), '', ''),
+      ...following,
+    );
+    await expect.poll(() => answers()[1]).toBeDefined();
+    return { sender, digestOf, pong: answers()[1], acks: () => answers().slice(2) };
+  };
+  const keyless = await Sender.connect(portOf(fluent));
+  await keyless.send(message('no key'));
+  const wrong = await greet('wrong', message('wrong key'));
+  expect(wrong.pong).toEqual(['PONG', false, expect.stringContaining('fluent.sharedKeyFile'), '', '']);
+  await Promise.all([keyless.closed, wrong.sender.closed]);
+
+  const writes = spyOnWrites().mockRejectedValue(new LogboomError('DEADLINE_EXCEEDED', 'no leader'));
+  const { sender, pong, digestOf, acks } = await greet(sharedKey, message('a'));
+  expect(pong).toEqual(['PONG', true, '', 'logboom-server', digestOf('logboom-server')]);
+  await expect.poll(() => writes.mock.calls.length).toBeGreaterThan(1);
+  expect(acks()).toEqual([]);
+  writes.mockRestore();
+  const oversized = pack(['app', gzipSync(Buffer.alloc(2 ** 21)), { compressed: 'gzip', chunk: 'oversized' }]);
+  await sender.send(message('b'), oversized, message('c'), 'garbage');
+  await sender.closed;
+  expect(acks()).toEqual([{ ack: 'a' }, { ack: 'b' }, { ack: 'c' }]);
+  expect(await textsOf('shop')).toEqual(['a', 'b', 'c']);
+});
+
+test('all three are off until they are enabled', async () => {
+  const { node } = await startTestNode({ flags: ['--api-enabled'] });
+  expect(node.addresses.fluent).toBeUndefined();
+  for (const [path, setting] of [
+    ['/elasticsearch/_bulk', 'elasticsearch.enabled'],
+    ['/services/collector', 'hec.enabled'],
+  ] as const) {
+    const response = await fetch(`${node.addresses.api}${path}`, { method: 'POST' });
+    expect([response.status, await response.text()]).toEqual([404, expect.stringContaining(setting)]);
+  }
+});
+
+test('beyond loopback, Fluent Forward needs TLS, and a shared key or client certificates', () => {
+  const isSecured = (...flags: string[]): boolean =>
+    exposureViolations(loadConfiguration({ flags: ['--fluent-host=0.0.0.0', ...flags] }).configuration, 'fluent')
+      .length === 0;
+  const [key, tls] = ['--fluent-shared-key-file=/key', ['--tls-certificate-file=/a', '--tls-key-file=/b']];
+  expect([isSecured(key), isSecured(...tls), isSecured(key, ...tls, '--fluent-tls=false')]).toEqual([
+    false,
+    false,
+    false,
+  ]);
+  expect([isSecured(key, ...tls), isSecured(...tls, '--tls-client-ca-file=/c')]).toEqual([true, true]);
+});
