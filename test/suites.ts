@@ -45,7 +45,7 @@ export const onlyInSoak = [
   '{node/purge,services/erasure/{cluster,compressed}}',
   'integration/third-party/{agent,export-pyarrow,kafka-clients,logrotate,nginx-proxy}',
   'integration/third-party/{monitoring,otlp-loki,postgres-dialect,python-client,ripgrep}',
-  'integration/third-party/stores/*',
+  'integration/third-party/{shippers,stores}/*',
   'services/{protocols/postgres/dialect,query/erasure/against-naive,query/in-repository,sql/limits,sql/segments}',
   'integration/node/full-disk-deletion',
   'console/{owners,pages}',

@@ -1,4 +1,4 @@
-import { LogboomError } from '../../../lib/base/errors.js';
+import { LogboomError, type Reason } from '../../../lib/base/errors.js';
 import type { EncodedLabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { writeFittingValue } from './fitting.js';
@@ -11,16 +11,13 @@ const counts = new WeakMap<RecordWriter, number>();
  * Counts a part of a request that could not be parsed. Each costs an exception and may be two bytes long, so that a body full
  * of them would occupy a worker until its time is up, and its sender would then be told to send it again.
  *
- * @throws LogboomError INVALID_ARGUMENT
+ * @throws LogboomError with that reason
  */
-export function countMalformed(out: RecordWriter): void {
+export function countMalformed(out: RecordWriter, reason: Reason = 'INVALID_ARGUMENT'): void {
   const count = (counts.get(out) ?? 0) + 1;
   counts.set(out, count);
   if (count <= malformedMax) return;
-  throw new LogboomError(
-    'INVALID_ARGUMENT',
-    `more records are malformed than the limit of ${malformedMax}; nothing was stored`,
-  );
+  throw new LogboomError(reason, `more records are malformed than the limit of ${malformedMax}; nothing was stored`);
 }
 
 /** A truncated value leaves this much space for the cause in `parse_error`. */

@@ -132,6 +132,11 @@ describe('HEC', () => {
     ]);
   });
 
+  test("a malformed event goes to the index that it names, and never to its neighbour's", () => {
+    const { parts } = decodeItems(hecFormat, '{"event":"a","index":"a"}{"event":oops,"index":"b"}{"event":oops}');
+    expect(parts.map(({ topic }) => topic)).toEqual(['a', 'b', 'logs']);
+  });
+
   test('malformed events are marked, and a huge one is cut', () => {
     const body = '{"event":"a"}{"event":oops}{"event":"b"}{"x":1}{"event":\n{"event":"c"}';
     expect(byMark(decodeItems(hecFormat, body))).toEqual([

@@ -48,6 +48,7 @@ test('Elasticsearch: probes, a status for each item, and whole-request errors fo
     ['create 400', item('no name', 'x')],
     ['index 400', ndjson('{"index":', { log: 'x' })],
     ['create 400', item('shop', 'x'.repeat(2 ** 21))],
+    ['index 400', ndjson({ index: {} })],
     ['index 201', ndjson({ index: {} }, '{"broken')],
     ['create 201', item('shop', 'c')],
     ['index 400', ndjson({ index: {} })],
@@ -64,6 +65,8 @@ test('Elasticsearch: probes, a status for each item, and whole-request errors fo
     ['of the path', '{"broken'],
   ]);
   expect((await call('POST', '/_bulk', item('secret', 'x')))[0]).toBe(403);
+
+  expect([403, 404]).toContain((await call('POST', '/_bulk', item('uncreated', 'x')))[0]);
 
   const writes = spyOnWrites();
   const both = item('shop-b', 'e') + item('shop', 'e');

@@ -23,7 +23,15 @@ export async function startShipperNode({ hasSharedKey = false, flags = [] as str
   await writeFile(`${directory}/token`, token);
   await writeFile(`${directory}/key`, `${sharedKey}\n`);
   const { node } = await startSecuredNode(
-    { sender: { token, grants: [{ streams: 'shop*', rights: ['admin', 'append', 'read'] }] } },
+    {
+      sender: {
+        token,
+        grants: [
+          { streams: 'shop*', rights: ['admin', 'append', 'read'] },
+          { streams: 'uncreated', rights: ['append'] },
+        ],
+      },
+    },
     [
       ...['--api-enabled', '--elasticsearch-enabled', '--hec-enabled', '--fluent-enabled', '--ingest-topic=shop'],
       `--fluent-token-file=${directory}/token`,

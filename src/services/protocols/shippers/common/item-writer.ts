@@ -55,8 +55,9 @@ export class ItemWriter {
     for (const [item, message] of split.refused) failures[item] = { reason, message };
     const [first] = split.refused;
     if (first !== undefined) sink.dropped(protocol, split.refused.length, new LogboomError(reason, first[1]));
-    // A sender whose token is not set up yet would drop refused items, but most keep a refused request.
-    if (failures.every((failure) => isLogboomError(failure, 'PERMISSION_DENIED'))) throw failures[0] as LogboomError;
+    // A sender whose token or topic is not set up yet would drop refused items, but most keep a refused request.
+    if (failures.every((failure) => failure?.reason === 'PERMISSION_DENIED' || failure?.reason === 'STREAM_NOT_FOUND'))
+      throw failures[0] as LogboomError;
     return { split, failures };
   }
 

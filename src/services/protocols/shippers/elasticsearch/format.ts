@@ -33,7 +33,8 @@ export const bulkFormat: ItemFormat = {
       }
       hasAction = true;
       const { kind, index } = action;
-      const isMissing = !lines.hasLine || (lines.number > number + 1 && typeof lines.action() !== 'string');
+      const isMissing =
+        !lines.hasLine || lines.repeatsAction || (lines.number > number + 1 && typeof lines.action() !== 'string');
       if (kind >= update) items.refuse(kind, appendOnly);
       else if (isMissing) items.refuse(kind, `line ${number}: the action has no document on the next line`);
       else items.add(index, lines.start, lines.end, kind);
@@ -94,6 +95,10 @@ class BulkLines {
     return this.start < this.#body.length;
   }
 
+  get repeatsAction(): boolean {
+    return this.#last !== undefined && rangeEquals(this.#body, this.start, this.end, this.#last.line);
+  }
+
   next(): void {
     const body = this.#body;
     let at = this.end;
@@ -110,7 +115,7 @@ class BulkLines {
   /** Returns the action of the current line, or why it is none. */
   action(): Action | string {
     const { start, end } = this;
-    if (this.#last !== undefined && rangeEquals(this.#body, start, end, this.#last.line)) return this.#last.action;
+    if (this.#last !== undefined && this.repeatsAction) return this.#last.action;
     try {
       const action = this.#readAction();
       if (typeof action !== 'string') this.#last = { line: this.#body.subarray(start, end), action };

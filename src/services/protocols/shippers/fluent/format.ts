@@ -9,6 +9,7 @@ import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import { TimeParser } from '../../../../lib/parsers/time/time.js';
 import { decompressBody } from '../../../ingest/content-encoding.js';
 import { bodyTooLarge } from '../../../ingest/errors.js';
+import { countMalformed } from '../../common/malformed.js';
 import { JsonRecordMapper, type Envelope } from '../../http/records/json-records.js';
 import { jsonProblemOf, usualFields } from '../common/documents.js';
 import { JsonWriter } from './json-writer.js';
@@ -168,7 +169,7 @@ class EntryWriter implements Envelope {
       fields.addObject();
       this.endField = fields.count;
     } catch (error) {
-      return this.#records.keep(json.written, jsonProblemOf(error, 0));
+      return this.#keepText(json.written, jsonProblemOf(error, 0));
     }
     this.#records.unwrap(this);
     this.#records.write();
@@ -178,7 +179,13 @@ class EntryWriter implements Envelope {
   keep(reader: PackReader, start: number, count: number, cause: string): void {
     reader.position = start;
     if (reader.skip(count) > 0) reader.position = reader.bytes.length;
-    this.#records.keep(reader.bytes.subarray(start, reader.position), cause);
+    this.#keepText(reader.bytes.subarray(start, reader.position), cause);
+  }
+
+  #keepText(text: Buffer, cause: string): void {
+    // This reason tells the listener that the message is at fault, so that it stops retrying.
+    countMalformed(this.#out, 'REQUEST_TOO_LARGE');
+    this.#records.keep(text, cause);
   }
 
   whole(): Buffer {

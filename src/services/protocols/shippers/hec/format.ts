@@ -80,6 +80,7 @@ export const hecFormat: ItemFormat = {
   },
 };
 
+const namedIndex = /"index" ?: ?"([^"\\]{1,255})"/;
 const noEvent = 'the object has no field event';
 
 class EventFinder {
@@ -112,11 +113,14 @@ class EventFinder {
     } catch (error) {
       const cause = jsonProblemOf(error, 0);
       this.problem ??= [hecCodes.malformed, cause];
-      // Malformed text stays with the event before it, unless it has named an index.
-      this.index = index ?? this.index;
       // An event that is cut off may have swallowed the next one. Going back for that every time could take quadratic time.
       this.#failedBytes += scanner.position - start;
-      return this.#nextEvent(this.#failedBytes > 2 * this.#body.length ? Math.max(start, scanner.position - 1) : start);
+      const end = this.#nextEvent(
+        this.#failedBytes > 2 * this.#body.length ? Math.max(start, scanner.position - 1) : start,
+      );
+      // The index mostly follows the event, and so the fault. The text belongs with that topic's readers and masks.
+      this.index = index ?? namedIndex.exec(this.#body.toString('utf8', start, end))?.[1];
+      return end;
     }
     this.index = index;
     if (hasEvent) this.hasEvent = true;
