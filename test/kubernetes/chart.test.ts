@@ -326,6 +326,23 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     });
   });
 
+  const oidc = { issuer: 'https://id.localhost', clientId: '0123', consoleUrls: ['https://logs.localhost'] };
+
+  test("with sign-in, the servers get the provider's secrets, and the administrator may set roles", async () => {
+    const chart = await renderChart({
+      ...ownTls,
+      signIn: { ...oidc, existingSecret: 'id', existingCaSecret: 'id-ca' },
+    });
+    const sources = serversOf(chart).spec.template.spec.volumes?.find(({ name }) => name === 'secrets')?.projected
+      ?.sources;
+    const [clientSecretFile, caFile] = ['id', 'id-ca'].map(
+      (name) => `/etc/logboom/secrets/${sources?.find(({ secret }) => secret?.name === name)?.secret?.items[0]?.path}`,
+    );
+    expect(configurationOf(chart, 1).oidc).toMatchObject({ ...oidc, clientSecretFile, caFile });
+    for (const each of [chart, await renderChart({ ...ownTls, signIn: null, tokens: { adminManagesAccess: true } })])
+      expect(parseTokensFile('', secretOf(each, 'logboom-tokens', 'tokens.yaml'))[0]?.cluster).toContain('access');
+  });
+
   test('every pod listens on IPv6 too', async () => {
     const chart = await renderChart({ ...ownTls, operator: { enabled: true } });
     expect(configurationOf(chart, 1)).toMatchObject({ host: '::', httpHost: '::' });
@@ -367,6 +384,8 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     [{ tls: { existingSecret: 'own', certManager: { enabled: true } } }, 'not both'],
     [{ tiering: { localAge: '2d' } }, 'tiering needs snapshots.repository'],
     [{ tiering: { localBytes: '10Gi' } }, '/tiering/localBytes'],
+    [{ signIn: { issuer: oidc.issuer } }, 'sign-in needs'],
+    [{ signIn: oidc, secure: false }, 'secure must be true'],
     [{ fullnameOverride: 'a'.repeat(41) }, 'at most 40 characters'],
   ])('%j is refused', async (values, said) => {
     await expect(renderChart({ ...ownTls, ...values })).rejects.toThrow(said);

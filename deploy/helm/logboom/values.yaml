@@ -37,6 +37,21 @@ tokens:
   existingSecret: ''
   # More entries for the tokens file, as `logboom token create` writes them. They hold digests, not tokens.
   extra: []
+  # Lets the administrator's token create tokens and roles in the cluster, and so gain any right. signIn implies it.
+  # Servers of 0.3.0 refuse this right, so set it after their upgrade.
+  adminManagesAccess: false
+
+# Sign-in with OpenID Connect: docs/operate/sign-in.md. Its other settings go into server.config.oidc.
+signIn:
+  # The provider's URL. Empty: no sign-in.
+  issuer: ''
+  clientId: ''
+  # A Secret with the key client-secret. Empty: a public client.
+  existingSecret: ''
+  # A Secret with ca.crt, for a provider with a private CA.
+  existingCaSecret: ''
+  # Where people open the console, such as https://logs.example.com.
+  consoleUrls: []
 
 # Without a repository, a cluster never trims its Raft log.
 snapshots:

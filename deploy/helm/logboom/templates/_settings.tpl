@@ -38,6 +38,23 @@ security:
 snapshots:
   repository: {{ quote . }}
 {{- end }}
+{{- with .Values.signIn }}
+{{- if or .issuer .clientId .consoleUrls .existingSecret .existingCaSecret }}
+{{- if not (and .issuer .clientId .consoleUrls $.Values.secure) }}
+{{- fail "sign-in needs signIn.issuer, signIn.clientId and signIn.consoleUrls, and secure must be true" }}
+{{- end }}
+oidc:
+  issuer: {{ quote .issuer }}
+  clientId: {{ quote .clientId }}
+  consoleUrls: {{ toJson .consoleUrls }}
+{{- if .existingSecret }}
+  clientSecretFile: /etc/logboom/secrets/oidc.secret
+{{- end }}
+{{- if .existingCaSecret }}
+  caFile: /etc/logboom/secrets/oidc-ca.crt
+{{- end }}
+{{- end }}
+{{- end }}
 {{- $tiering := .Values.tiering | default dict }}
 {{- if or $tiering.localAge $tiering.localBytes }}
 {{- if not (or .Values.snapshots.repository .Values.snapshots.existingClaim) }}

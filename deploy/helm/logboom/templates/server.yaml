@@ -224,6 +224,16 @@ spec:
               - secret:
                   name: {{ .Values.tokens.existingSecret | default (printf "%s-tokens" $name) }}
                   items: [{ key: tokens.yaml, path: tokens.yaml }]
+              {{- with (.Values.signIn).existingSecret }}
+              - secret:
+                  name: {{ quote . }}
+                  items: [{ key: client-secret, path: oidc.secret }]
+              {{- end }}
+              {{- with (.Values.signIn).existingCaSecret }}
+              - secret:
+                  name: {{ quote . }}
+                  items: [{ key: ca.crt, path: oidc-ca.crt }]
+              {{- end }}
         {{- end }}
         {{- if eq $server.logs.claim "shared" }}
         - name: logs

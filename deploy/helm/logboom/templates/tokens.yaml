@@ -3,6 +3,9 @@
 {{- end }}
 {{- if and .Values.secure (not .Values.tokens.existingSecret) }}
 {{- $rights := dict "admin" (dict "grants" (list (dict "streams" "*" "rights" (list "append" "read" "admin"))) "cluster" (list "admin" "pipelines")) }}
+{{- if or .Values.tokens.adminManagesAccess (.Values.signIn).issuer }}
+{{- $_ := set $rights.admin "cluster" (append $rights.admin.cluster "access") }}
+{{- end }}
 {{- $ofPods := list .Values.agent.topic (.Values.operator.enabled | ternary "k8s.*" "") | compact }}
 {{- if .Values.agent.enabled }}
 {{- $topics := concat .Values.agent.allowedTopics $ofPods (list "logboom.losses" "logboom.agents") }}
