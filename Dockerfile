@@ -34,6 +34,7 @@ COPY --from=build /build/dist /opt/logboom/dist
 COPY package.json LICENSE /opt/logboom/
 COPY bin /opt/logboom/bin
 COPY proto /opt/logboom/proto
+COPY deploy/systemd /opt/logboom/deploy/systemd
 COPY docker/health-check.cjs /opt/logboom/docker/
 # A volume that is mounted for the first time belongs to whom the directory belongs to. dataDir is `data` below the working
 # directory, by default and not by a variable, which would win over a configuration file.

@@ -343,6 +343,7 @@ const rooms = {
     'agent',
     'demo',
     'local-cluster',
+    'setup',
     'commands',
   ],
 };

@@ -93,7 +93,7 @@ export const postgresServer = unpackedDaemon(
   'printf "%s\\n" "$(dirname "$(ls "$root"/usr/lib/postgresql/*/bin/initdb /usr/lib/postgresql/*/bin/initdb 2>/dev/null | head -n 1)")" "$LD_LIBRARY_PATH"',
 );
 
-/** Its first argument names the tool: `journalctl`, or `systemd-journal-remote`, which makes journal files. */
+/** Its first argument names the tool: `journalctl`, `systemd-analyze`, or `systemd-journal-remote`, which makes journal files. */
 export const journal = unpackedDaemon(
   'journal-tools',
   'the agent',

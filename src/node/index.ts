@@ -5,7 +5,7 @@ export { startNode } from './node-process.js';
 export type { RunningNode, StartOptions } from './node-process.js';
 export { runNode } from './run-node.js';
 export { SwitchedLinks } from './link-switch.js';
-export { withRepository } from '../server/restore/offline.js';
+export { probeRepository, withRepository } from '../server/restore/offline.js';
 export { foreseeLosses, lostRecordsText, type LostRecords } from '../server/restore/lost-segments.js';
 export { findRestoreRefusal } from '../server/restore/make-plan.js';
 export { planRestore, restoreNode } from '../server/restore/restore-node.js';

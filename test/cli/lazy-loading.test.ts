@@ -24,7 +24,7 @@ test.each(commandModules)('the module listed for %j adds just those commands', a
 
 test.each([
   ['--version', 'src/cli/program.ts', /\/src\/cli\/commands\/|@grpc/],
-  ['--help', 'src/cli/commands/topics/topic.ts', /\/src\/node\/|@grpc|\/zod\/|@modelcontextprotocol/],
+  ['--help', 'src/cli/commands/topics/topic.ts', /\/src\/node\/|@grpc|\/zod\/|@peculiar|@modelcontextprotocol/],
   // `import { z }`, unlike `import * as z`, would keep all of zod in the bundle, with its messages in fifty languages.
   ['server --help', 'zod/v4/locales/en.js', /\/src\/node\/|zod\/v4\/locales\/de\.js/],
   ['search --help', 'src/cli/commands/search.ts', /\/src\/(node|core)\/|\/topic\.ts|@grpc|\/(zod|yaml)\//],

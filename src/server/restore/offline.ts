@@ -1,4 +1,5 @@
 /** Access to a snapshot repository without a running node. */
+import { isLogboomError } from '../../lib/base/errors.js';
 import { noLogger } from '../../lib/base/ports/logger.js';
 import { noMetrics } from '../../lib/base/ports/metrics.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
@@ -49,5 +50,22 @@ export async function withRepository<Result>(
     );
   } finally {
     await compressor.stop();
+  }
+}
+
+/**
+ * Probes a location as a node does, and returns the ids of the clusters that it has already.
+ *
+ * @throws LogboomError CONFIGURATION_INVALID, REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED
+ */
+export async function probeRepository(url: string, signal: AbortSignal): Promise<string[]> {
+  const location = parseObjectStoreLocation('snapshots.repository', url, process.cwd());
+  const store = await onObjectStore(url, () => openObjectStore(location, nodeEnvironmentParts, { signal }));
+  await store.close();
+  try {
+    return await withRepository(url, { signal, writes: false }, (repository) => repository.clusters({ signal }));
+  } catch (error) {
+    if (isLogboomError(error, 'SNAPSHOT_NOT_FOUND')) return [];
+    throw error;
   }
 }

@@ -6,6 +6,7 @@ import { makeContext, toJsonLine, withClient, withCommonOptions } from '../../co
 import type { CommandContext, CommonOptions } from '../../common/context.js';
 import { formatDuration, formatTable, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
+import { addSetupCommand } from '../../setup/command.js';
 import { addClusterLocal } from './cluster-local.js';
 import { addInitCommand } from './cluster-init.js';
 import { addMemberCommands } from './cluster-members.js';
@@ -23,7 +24,7 @@ Examples:
 export function addClusterCommands(program: Command, io: CommandIo): void {
   const cluster = program
     .command('cluster')
-    .description('inspect or change a cluster, or run one on this machine')
+    .description('set up, inspect or change a cluster, or run one here')
     .addHelpText(
       'after',
       `
@@ -40,6 +41,7 @@ Examples:
     .addHelpText('after', statusExamples)
     .action((options: CommonOptions) => showStatus(io, options));
   withCommonOptions(status, io, ['text', 'json']);
+  addSetupCommand(cluster, io);
   addInitCommand(cluster, io);
   addMemberCommands(cluster, io);
   addClusterLocal(cluster, io);

@@ -1,0 +1,91 @@
+/** Checks the repository, the hosts and the given secrets before anything is written. */
+import { lookup } from 'node:dns/promises';
+import { readFile } from 'node:fs/promises';
+import { parseEnv } from 'node:util';
+import { isLogboomError } from '../../lib/base/errors.js';
+import { decodeTextFile } from '../../lib/base/text-file.js';
+import type { CommandContext } from '../common/context.js';
+import { setHint, UsageError } from '../common/failure.js';
+import type { Plan } from './contents.js';
+import type { Endpoint } from './hosts.js';
+import type { ClusterOptions } from './options.js';
+
+export const isBucket = (repository: string): boolean => /^(?!file:)[a-z][\w+.-]*:\/\//i.test(repository);
+
+/** Returns the files that the options name, by their names in a node's folder. */
+export async function readSecrets(options: ClusterOptions): Promise<Record<string, string>> {
+  const { credentialsFile, oidcIssuer, oidcClientId, oidcClientSecretFile } = options;
+  if ((oidcIssuer ?? oidcClientId ?? oidcClientSecretFile) !== undefined && !(oidcIssuer && oidcClientId))
+    throw new UsageError('sign-in needs both --oidc-issuer and --oidc-client-id');
+  const secrets: Record<string, string> = {};
+  if (oidcClientSecretFile !== undefined) secrets['oidc.secret'] = await readSecret(oidcClientSecretFile);
+  if (credentialsFile !== undefined) {
+    // systemd would ignore a line that begins with `export`.
+    const lines = (await readSecret(credentialsFile)).split(/\r?\n/).map((line) => line.replace(/^\s*(export )?/, ''));
+    const wrong = lines.findIndex((line) => !/^($|#|[A-Za-z_]\w*=)/.test(line));
+    if (wrong >= 0)
+      throw new UsageError(`line ${wrong + 1} of ${credentialsFile} is not NAME=VALUE, such as AWS_ACCESS_KEY_ID=...`);
+    secrets['credentials.env'] = lines.join('\n');
+  }
+  return secrets;
+}
+
+export const warningsOfCredentials = (credentials = ''): string[] =>
+  Object.keys(parseEnv(credentials))
+    .filter((name) => /_(FILE|CREDENTIALS|CERTS)$/.test(name))
+    .map((name) => `the file that ${name} names is not copied: put it on each node, for the user logboom to read`);
+
+async function readSecret(file: string): Promise<string> {
+  const text = decodeTextFile(await readFile(file));
+  if (text.trim() === '') throw new UsageError(`${file} is empty`);
+  return text;
+}
+
+/** A directory is not probed: it is on the nodes, and a probe would leave folders there that belong to the wrong user. */
+export function requireUsableDirectory({ options: { repository, inPlace }, machines }: Plan, isShared: boolean): void {
+  if (isBucket(repository)) return;
+  if (!/^(\/|file:\/\/)/.test(repository))
+    throw new UsageError(
+      `--repository: ${JSON.stringify(repository)} is neither an absolute path nor a bucket, such as s3://bucket/prefix`,
+    );
+  if (machines.length > 1 && !inPlace && !isShared)
+    throw new UsageError(
+      `--repository: ${repository} is a directory, and each machine would have its own`,
+      'Give a bucket. If all nodes mount one file system there, such as NFS, add --shared-directory.',
+    );
+}
+
+/** Runs the probe with which a node opens its repository, and returns warnings. */
+export async function checkBucket(context: CommandContext, url: string, credentials = ''): Promise<string[]> {
+  if (!isBucket(url)) return [];
+  context.note(`trying ${url}`);
+  const { probeRepository } = await import('../../node/index.js');
+  // The stores take credentials from the process's environment, where the user's own must not mix with the nodes'.
+  const own = process.env;
+  const others = Object.entries(own).filter(([name]) => !/^(AWS_(?!EC2_METADATA_DISABLED)|AZURE_|GOOGLE_)/.test(name));
+  if (credentials !== '') process.env = { ...Object.fromEntries(others), ...parseEnv(credentials) };
+  try {
+    const clusters = await probeRepository(url, context.signal);
+    if (clusters.length === 0) return [];
+    return [
+      `the repository has snapshots of cluster ${clusters.join(', ')}. To restore them, run install.sh with --no-start: see docs/operate/recovery.md`,
+    ];
+  } catch (error) {
+    if (isLogboomError(error))
+      setHint(
+        error,
+        'Check --repository and --credentials-file. If only the nodes can use the bucket, add --skip-checks.',
+      );
+    throw error;
+  } finally {
+    process.env = own;
+  }
+}
+
+/** Returns only warnings, because the nodes may know names that this machine does not. */
+export async function checkHosts(endpoints: readonly Endpoint[]): Promise<string[]> {
+  const answers = await Promise.allSettled(endpoints.map(({ host }) => lookup(host)));
+  return endpoints
+    .filter((_, index) => answers[index]?.status === 'rejected')
+    .map(({ host }) => `this machine finds no address for ${host}; nodes, agents and clients must find one`);
+}

@@ -1,0 +1,111 @@
+/** Tells the user what was written, and which steps remain. */
+import path from 'node:path';
+import { toJsonLine } from '../common/context.js';
+import type { CommandContext } from '../common/context.js';
+import { isBucket } from './checks.js';
+import { agentGroup, consoleUrls, shellWord } from './contents.js';
+import type { Plan } from './contents.js';
+import { folderOf } from './directory.js';
+import type { SetupDirectory } from './directory.js';
+import { addressOf, portOffsets } from './hosts.js';
+import type { Machine } from './hosts.js';
+
+export interface Step {
+  readonly what: string;
+  readonly commands: readonly string[];
+}
+
+export interface Report {
+  readonly written: readonly string[];
+  readonly kept: readonly string[];
+  readonly warnings: readonly string[];
+  readonly steps: readonly Step[];
+}
+
+export const step = (what: string, ...commands: readonly string[]): Step => ({ what, commands });
+
+export async function writeReport(context: CommandContext, report: Report): Promise<void> {
+  if (context.format === 'json') return context.output.write(toJsonLine(report));
+  const { written, kept, warnings, steps } = report;
+  const lines = [
+    ...written.map((name) => `wrote ${name}`),
+    ...kept.map((name) => `kept ${name} as it is`),
+    ...steps.flatMap(({ what, commands }, index) => [
+      `\n${index + 1}. ${what}`,
+      ...commands.map((command) => `     ${command}`),
+    ]),
+  ];
+  await context.output.write(`${lines.join('\n')}\n`);
+  for (const warning of warnings) context.note(`warning: ${warning}`);
+}
+
+export const installCommand = (directory: SetupDirectory, folder: string, host: string): string =>
+  `sh ${shellWord(directory.pathOf(folder, 'install.sh'))} --ssh ${host}`;
+
+export function startStep(
+  { directory, options }: Pick<Plan, 'directory' | 'options'>,
+  nodes: readonly Machine[],
+): Step {
+  const which = nodes.length === 1 ? 'the node' : 'each node';
+  if (!options.inPlace)
+    return step(
+      `Install Node.js and the package on ${which}, and then its folder:`,
+      ...nodes.map((node) => installCommand(directory, folderOf(node), node.host)),
+    );
+  const files = nodes.map((node) => shellWord(directory.pathOf(folderOf(node), 'logboom.yaml')));
+  return step(`Start ${which}:`, ...files.map((file) => `logboom server --config ${file} &`));
+}
+
+export const asAdministrator = (directory: SetupDirectory): string =>
+  `. ${shellWord(path.resolve(directory.pathOf('admin', 'env.sh')))}`;
+
+function preparations({ options, machines }: Plan): Step[] {
+  const { repository, inPlace, credentialsFile } = options;
+  if (inPlace) return isBucket(repository) ? [step("Export the bucket's credentials in this shell.")] : [];
+  const ports = (...listeners: readonly (keyof typeof portOffsets)[]): string =>
+    [...new Set(machines.flatMap(({ port }) => listeners.map((name) => port + portOffsets[name])))].join(', ');
+  const firewall = step(
+    `Open the ports ${ports('grpc', 'peers')} between the nodes, and ${ports('grpc', 'api', 'kafka', 'postgres')} for clients.`,
+  );
+  if (!isBucket(repository))
+    return [firewall, step(`Create the user logboom with one uid on all nodes, and let it write to ${repository}.`)];
+  if (credentialsFile !== undefined) return [firewall];
+  return [
+    firewall,
+    step("Unless the machines have a role for the bucket, put a credentials.env into each node's folder."),
+  ];
+}
+
+export function firstSteps(plan: Plan): Step[] {
+  const { directory, options, machines } = plan;
+  const urls = consoleUrls(plan);
+  const signIn = step(
+    `Register ${urls.map((url) => `${url}/v1/sign-in/callback`).join(', ')} at the provider, and give a group its rights:`,
+    "logboom role set readers --group GROUP --grant 'read:*'",
+  );
+  return [
+    ...preparations(plan),
+    startStep(plan, machines),
+    step(
+      'Check the cluster and its repository:',
+      asAdministrator(directory),
+      'logboom cluster status',
+      'logboom snapshot create --all',
+    ),
+    step(
+      `Start agents, and give their group "${agentGroup}" work with \`logboom pipeline apply\`:`,
+      options.inPlace
+        ? `logboom agent --config ${shellWord(directory.pathOf('agent', 'agent.yaml'))} &`
+        : installCommand(directory, 'agent', 'HOST'),
+    ),
+    ...(options.oidcIssuer === undefined ? [] : [signIn]),
+    step(`Open the console at ${urls[0]}. Its CA is ${directory.pathOf('admin', 'ca.pem')}.`),
+    step(
+      `Let only Prometheus reach the metrics, which need no token: ${machines.map((each) => addressOf(each, 'metrics')).join(', ')}.`,
+    ),
+    step(
+      `Back up ${directory.pathOf()} as a secret. Renew the certificates within two years:`,
+      `logboom cluster setup --out ${shellWord(directory.pathOf())} --renew`,
+    ),
+  ];
+}
