@@ -1050,6 +1050,7 @@ paths:
                 required: [firings, total]
                 properties:
                   firings: { type: array, items: { $ref: '#/components/schemas/Alert' } }
+                  series: { type: array, items: { type: object }, description: The messages RecordedSeries. }
                   total: { type: integer }
                   step_ms: { type: integer, format: int64 }
                   kind: { type: string, enum: [metric, log] }
@@ -2040,9 +2041,10 @@ components:
     AlertRule:
       type: object
       description: The message AlertRule of alerts.proto, which explains its fields.
-      required: [alert, expr]
+      required: [expr]
       properties:
         alert: { type: string }
+        record: { type: string }
         expr: { type: string }
         for_ms: { type: integer, format: int64 }
         keep_firing_for_ms: { type: integer, format: int64 }
@@ -2101,6 +2103,7 @@ components:
       required: [rule, state, health]
       properties:
         rule: { $ref: '#/components/schemas/AlertRule' }
+        series: { type: integer }
         kind: { type: string, enum: [metric, log] }
         state: { type: string, enum: [inactive, pending, firing] }
         health: { type: string, enum: [ok, err, unknown] }

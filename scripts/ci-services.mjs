@@ -25,7 +25,7 @@ import {
 import * as exportReaders from './services/export-readers.mjs';
 import * as faultTools from './services/fault-tools.mjs';
 import * as goLumber from './services/go-lumber.mjs';
-import * as promtool from './services/promtool.mjs';
+import { prometheus, promtool } from './services/promtool.mjs';
 import * as kafka from './services/kafka-programs.mjs';
 import { keycloak } from './services/keycloak.mjs';
 import * as kubernetes from './services/kubernetes.mjs';
@@ -50,6 +50,7 @@ const services = new Map([
   ['otelcol', otelCollector],
   ['grpcurl', grpcurl],
   ['promtool', promtool],
+  ['prometheus', prometheus],
   ['alertmanager', alertmanager],
   ['logrotate', logrotate],
   ['ripgrep', ripgrep],

@@ -5,7 +5,16 @@ import type { LogboomClient } from '../../src/client/index.js';
 import { Actor, type ActorPlace } from '../clients/actor.js';
 import type { AlertPlan } from '../plan.js';
 import type { AlertWorld } from './alert-world.js';
-import { kindOf, levelTopic, logRules, logTopics, metricRule, seriesName, type LogRule } from './rules.js';
+import {
+  kindOf,
+  levelTopic,
+  logRules,
+  logTopics,
+  metricRule,
+  recordingRule,
+  seriesName,
+  type LogRule,
+} from './rules.js';
 
 const [firstTopic, laterTopic] = logTopics;
 const levelShards = 2;
@@ -39,7 +48,7 @@ export class AlertWorkload extends Actor {
   async #watchLevels(): Promise<void> {
     const { forMs, intervalMs } = this.#plan;
     await this.#insist(() => this.#client.topics.create(levelTopic, { shards: levelShards, ifNotExists: true }));
-    const group = { name: 'levels', intervalMs, rules: [{ ...metricRule, forMs }] };
+    const group = { name: 'levels', intervalMs, rules: [{ ...metricRule, forMs }, recordingRule] };
     await this.#insist(() => this.#client.alerts.apply('simulated', [group]));
     await Promise.all([this.#list(), ...Array.from({ length: levelShards }, (_, shard) => this.#toggle(shard))]);
   }

@@ -7,7 +7,8 @@ import type { ExportSurroundings } from '../exports/export-world.js';
 import type { AlertPlan } from '../plan.js';
 import { MatchBook } from './match-book.js';
 import { simulatedQueries } from './queries.js';
-import { logRules, metricRule } from './rules.js';
+import { logRules, metricRule, recordingRule } from './rules.js';
+import { SampleBook } from './sample-book.js';
 import { SeriesBook } from './series-book.js';
 
 /** By name, how often each gets a firing alert again. */
@@ -25,6 +26,7 @@ const language: RuleLanguage = {
 export class AlertWorld {
   readonly matches: MatchBook;
   readonly series: SeriesBook;
+  readonly #samples: SampleBook;
   readonly #cluster: ExportSurroundings;
   readonly #plan: AlertPlan;
   readonly #random: RandomStream;
@@ -32,24 +34,32 @@ export class AlertWorld {
   readonly #seenSinceMs = new Map<string, number>();
   /** By series, the process that evaluated it last. */
   readonly #evaluators = new Map<string, Clock>();
+  /** It is of use only with true clocks. */
+  #wallMsAtZero = 0;
 
   constructor(cluster: ExportSurroundings, plan: AlertPlan) {
     this.#cluster = cluster;
     this.#plan = plan;
     this.#random = cluster.random('alert receivers');
     this.matches = new MatchBook(cluster.verdict, (name) => cluster.count(name));
+    this.#samples = new SampleBook(cluster.verdict, plan);
     this.series = new SeriesBook(cluster.verdict, plan.hasTrueClocks ? plan.forMs : undefined);
   }
 
   /** For one process. */
   portsOf(clock: Clock): AlertPorts {
+    this.#wallMsAtZero = clock.wallMs() - this.#cluster.world.nowMs;
     return {
       language,
       receivers: Object.entries(receivers).map(([name, resendMs]): Receiver => ({
         name,
         resendMs,
-        send: (notices, signal) => this.#send(clock, name, notices, signal),
+        send: (notices, signal) =>
+          this.#send(clock, name, () => notices.forEach((notice) => this.#hear(name, notice)), signal),
       })),
+      destination: {
+        send: (samples, signal) => this.#send(clock, 'remote write', () => this.#samples.heard(samples), signal),
+      },
       queries: (parts) =>
         simulatedQueries(parts, {
           hasTrueClocks: this.#plan.hasTrueClocks,
@@ -70,6 +80,12 @@ export class AlertWorld {
     if (matches !== undefined) this.#cluster.verdict.broken('matching-records-raise-alerts', matches);
     else if (series !== undefined) this.#cluster.verdict.broken('alerts-outlast-failovers', series);
     else this.#cluster.count('runs ended with all alerts delivered');
+    const { world, verdict } = this.#cluster;
+    const endMs = world.nowMs;
+    const lacking = (): string | undefined => this.#samples.missing(this.#wallMsAtZero + endMs);
+    until(deliveryMsMax, () => lacking() === undefined);
+    verdict.require(lacking() === undefined, 'samples-have-no-gap-or-conflict', () => lacking() ?? '');
+    if (this.#samples.staleCount > 0) this.#cluster.count('runs with stale markers');
   }
 
   #seen(evaluator: Clock, series: string, atMs: number): number {
@@ -80,14 +96,13 @@ export class AlertWorld {
     return sinceMs;
   }
 
-  async #send(clock: Clock, name: string, notices: readonly AlertNotification[], signal: AbortSignal): Promise<void> {
+  async #send(clock: Clock, name: string, arrive: () => void, signal: AbortSignal): Promise<undefined> {
     signal.throwIfAborted();
     const fault = this.#faultOf(name);
     if (fault !== undefined) this.#cluster.count(`notifications that ${fault}`);
     const latencyMs = this.#random.between(1, 100);
     // A request arrives even if its sender has died meanwhile.
-    if (fault === undefined || fault === 'lost their answer')
-      this.#cluster.world.after(latencyMs, () => notices.forEach((notice) => this.#hear(name, notice)));
+    if (fault === undefined || fault === 'lost their answer') this.#cluster.world.after(latencyMs, arrive);
     await sleep(clock, fault === 'hung' ? sendTimeoutMs : 2 * latencyMs, signal);
     signal.throwIfAborted();
     if (fault !== undefined) throw new Error(`this is one of the notifications that ${fault}`);
@@ -109,5 +124,7 @@ export class AlertWorld {
     if (alertname in logRules) this.matches.heard(receiver, notice);
     else if (alertname === metricRule.alert) this.series.heard(receiver, notice);
     else this.#cluster.count('notifications about failing rules');
+    if (notice.rule === recordingRule.record && notice.annotations['description']?.includes('It missed'))
+      this.#samples.isGapReported = true;
   }
 }

@@ -15,7 +15,16 @@ import { replaySeries } from '../../src/services/alerts/search/replay.js';
 import { acceptCodecs, sliceOf } from '../../src/services/query/follow/pages.js';
 import { valuesOf } from '../clients/records.js';
 import type { MatchingRecord } from './match-book.js';
-import { kindOf, levelTopic, logRules, logTopics, metricRule, seriesName, type LogRule } from './rules.js';
+import {
+  kindOf,
+  levelTopic,
+  logRules,
+  logTopics,
+  metricRule,
+  recordingRule,
+  seriesName,
+  type LogRule,
+} from './rules.js';
 
 export interface QueryWatcher {
   read(rule: LogRule, record: MatchingRecord): void;
@@ -59,8 +68,14 @@ export function simulatedQueries(parts: Parts, watcher: QueryWatcher): AlertQuer
     narrow: (exprs, topics) => Promise.resolve(exprs.map(() => [...topics])),
     listShards: (topics, signal) => listShards(parts, topics ?? logTopics, signal),
     ...shardQueries(parts, match),
-    async evaluate({ atMs }, { signal }) {
+    async evaluate({ expr, atMs }, { signal }) {
       const names = (await readLevels(signal))(atMs);
+      if (expr === recordingRule.expr) {
+        // As with late lines, each evaluation of one time gives another value.
+        const value = parts.environment.clock.wallMs();
+        const all = [{}, ...names.map((series) => ({ series }))];
+        return { topics: [levelTopic], series: all.map((labels) => ({ labels, value })) };
+      }
       for (const name of names) watcher.seen(name, atMs);
       return { topics: [levelTopic], series: names.map((series) => ({ labels: { series }, value: 1 })) };
     },
@@ -101,7 +116,7 @@ async function readAppendTimes(
 function planOf(expr: string): RulePlan {
   const topic = /topic="(\w+)"/.exec(expr)?.[1];
   return {
-    kind: expr === metricRule.expr ? 'metric' : 'log',
+    kind: expr.startsWith(metricRule.expr) ? 'metric' : 'log',
     topics: topic === undefined ? [] : [topic],
     isOpen: topic === undefined,
     leaves: [{ query: expr, rangeMs: 0, offsetMs: 0 }],

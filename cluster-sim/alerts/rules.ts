@@ -13,6 +13,9 @@ export type LogRule = keyof typeof logRules;
 
 export const metricRule = { alert: 'Level', expr: `sum by (series) (count_over_time({topic="${levelTopic}"} [1m]))` };
 
+/** It has the series of `metricRule`, and one without labels that is always there. */
+export const recordingRule = { record: 'level:count', expr: `${metricRule.expr} or vector(0)` };
+
 export const seriesName = (shard: number, records: number): string => `${shard}.${records}`;
 
 /** Undefined for a record that matches no rule. Each kind has an alert of its own. */

@@ -2,6 +2,8 @@
 export const invariants = {
   'alerts-outlast-failovers':
     'The alert of a series neither resolves nor begins its `for` again while the series lasts. One that lasted for `for` fires, even if its ticks were missed. Every receiver hears that it fired, and then that it resolved.',
+  'samples-have-no-gap-or-conflict':
+    'Remote write gets a sample for every tick of a recording rule, unless a gap is reported. They come in order, one time has one value, and a vanished series is marked stale.',
   'matching-records-raise-alerts':
     'Every receiver gets alerts that count each matching record once, and then their resolution. A record from before its rule raises none.',
   'archived-is-restorable':

@@ -43,4 +43,11 @@ export const alertMutants = {
     provenBy: 'alerts-outlast-failovers',
     patches: [replace(evaluator, 'sinceOf.get(labelFingerprint(each.source)) ?? span.fromMs', 'watchedSinceMs')],
   },
+  'failover-skips-samples': {
+    description: 'a new leader records from the present on, and not from the last stored tick',
+    provenBy: 'samples-have-no-gap-or-conflict',
+    patches: [
+      replace('src/services/alerts/state/ticks.ts', 'entries.recordings.ticks.get(id)?.atMs ?? appliedMs', 'undefined'),
+    ],
+  },
 } satisfies Record<string, ProvenMutant>;

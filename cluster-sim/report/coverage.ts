@@ -256,6 +256,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'notifications that were refused',
     'power losses',
     'runs ended with all alerts delivered',
+    'runs with stale markers',
     'series that met a failover',
     'shards added under rules',
     'topics created under rules',

@@ -4,6 +4,7 @@ import type { Workers } from '../lib/platform/worker-pool.js';
 import type { Configuration } from '../server/config/index.js';
 import type { AlertPorts } from '../services/alerts/alerts.js';
 import { configuredReceivers } from '../services/alerts/delivery/receivers.js';
+import { configuredDestination } from '../services/alerts/delivery/remote-write.js';
 import { ruleLanguage } from '../services/alerts/rules/language.js';
 import type { TemplateGlobals } from '../services/alerts/rules/templates.js';
 import { nodeQueries } from '../services/alerts/search/node-queries.js';
@@ -21,6 +22,7 @@ export function alertPortsOf(
   return {
     language: ruleLanguage(workers, surroundings),
     receivers: configuredReceivers(alerts, surroundings),
+    destination: configuredDestination(alerts),
     queries: (parts) => nodeQueries({ ...parts, workers }),
   };
 }

@@ -5,6 +5,8 @@ export type Texts = Readonly<Record<string, string>>;
 
 export interface Rule {
   readonly alert: string;
+  /** A recording rule has this name, and an empty `alert`. */
+  readonly record?: string;
   readonly expr: string;
   readonly for_ms?: number;
   readonly keep_firing_for_ms?: number;
@@ -50,6 +52,7 @@ export interface RuleStatus {
   readonly last_error: string;
   /** A server before 0.4.0 has none. */
   readonly warnings?: readonly string[];
+  readonly series?: number;
   readonly last_evaluation_unix_ms: number;
 }
 

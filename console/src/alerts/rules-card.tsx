@@ -28,7 +28,7 @@ const columns: Column<StoredRule>[] = [
     cell: ({ rule, last_error: error, warnings = [] }) => (
       <>
         <a href={hrefOf(['explore'], { q: rule.expr })} title="Run its query">
-          <Text value={rule.alert} />
+          <Text value={rule.record ?? rule.alert} />
         </a>
         {(rule.for_ms ?? 0) > 0 && <span class="muted"> for {formatDuration(rule.for_ms ?? 0)}</span>}
         <small class="mono">
@@ -46,7 +46,8 @@ const columns: Column<StoredRule>[] = [
         )}
         {error !== '' && (
           <small class="bad">
-            <Text value={error} /> <span class="muted">With Edit you can change it, or apply it again.</span>
+            <Text value={error} />{' '}
+            {!rule.record && <span class="muted">With Edit you can change it, or apply it again.</span>}
           </small>
         )}
         {warnings.map((warning) => (
@@ -62,7 +63,13 @@ const columns: Column<StoredRule>[] = [
     class: 'wide-only',
     cell: ({ of }) => <Text value={`${of.namespace} / ${of.group.name}`} max={100} />,
   },
-  { title: 'State', class: 'wide-only', cell: ({ state }) => <Badge tone={stateTones[state]}>{state}</Badge> },
+  {
+    title: 'State',
+    class: 'wide-only',
+    cell: ({ rule, state, series = 0 }) => (
+      <Badge tone={stateTones[state]}>{rule.record ? `records ${series} series` : state}</Badge>
+    ),
+  },
   { title: 'Health', cell: ({ health }) => healths[health] },
   {
     title: 'Evaluated',
@@ -87,9 +94,11 @@ export function RulesCard({ groups, onChange }: RulesProps): JSX.Element {
     class: 'number',
     cell: (item) => (
       <span class="rule-actions">
-        <Button small onClick={() => setEdited(item)}>
-          Edit
-        </Button>
+        {!item.rule.record && (
+          <Button small onClick={() => setEdited(item)}>
+            Edit
+          </Button>
+        )}
         <Button small onClick={() => setDoomed(item)}>
           Delete
         </Button>
@@ -125,9 +134,9 @@ function DeleteDialog({ item, onClose }: { readonly item: StoredRule; readonly o
     <Dialog title="Delete the rule?" onClose={onClose}>
       <p class="rule">
         <strong>
-          <Text value={rule.alert} />
+          <Text value={rule.record ?? rule.alert} />
         </strong>{' '}
-        is deleted for good, and its alerts resolve.
+        is deleted for good, and its {rule.record ? 'series end' : 'alerts resolve'}.
       </p>
       {others > 0 && (
         <p class="muted">

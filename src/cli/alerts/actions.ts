@@ -1,12 +1,13 @@
 /** Implements the subcommands of `logboom alert`. */
 import type { Alert, LogboomClient, RuleGroupList } from '../../client/index.js';
 import { LogboomError } from '../../lib/base/errors.js';
+import { ruleNameOf } from '../../services/alerts/rules/names.js';
 import { byNamespace, ruleFileText, writtenGroups } from '../../services/alerts/rules/written.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import { escapeControls, plural } from '../common/format.js';
 import { readRuleFiles } from './files.js';
-import { printEscaped, ruleLines, ruleTable, testLines, type RuleView } from './views.js';
+import { printEscaped, recordingTestLines, ruleLines, ruleTable, testLines, type RuleView } from './views.js';
 
 export interface AlertOptions extends CommonOptions {
   readonly namespace?: string;
@@ -89,7 +90,7 @@ export const test: Action = async ({ alerts }, context, files, options) => {
   if (startUnixMs >= endUnixMs) throw new UsageError('--since must be before --until, and in the past');
   const groups = await readRuleFiles(files, context.io);
   const rules = groups.flatMap((group) => group.rules.map((rule) => ({ group, rule })));
-  const chosen = rules.filter(({ rule }) => only === undefined || rule.alert === only);
+  const chosen = rules.filter(({ rule }) => only === undefined || ruleNameOf(rule) === only);
   if (chosen.length === 0)
     throw new CommandError('RULE_INVALID', `there is no rule ${only ?? 'to test'} in ${files.join(', ')}`);
   for (const { group, rule } of chosen) {
@@ -97,8 +98,12 @@ export const test: Action = async ({ alerts }, context, files, options) => {
       { ...group, rules: [rule] },
       { namespace: group.namespace, startUnixMs, endUnixMs: until, deadlineMs, signal: context.signal },
     );
-    const names = { namespace: group.namespace, group: group.name, name: rule.alert };
-    await printEscaped(context, { ...names, ...result }, testLines(rule.alert, result));
+    const names = { namespace: group.namespace, group: group.name, name: ruleNameOf(rule) };
+    await printEscaped(
+      context,
+      { ...names, ...result },
+      (rule.record ? recordingTestLines : testLines)(names.name, result),
+    );
   }
 };
 
@@ -123,7 +128,7 @@ function viewsOf({ groups }: RuleGroupList): RuleView[] {
     rules.map((status) => ({
       namespace,
       group: group?.name ?? '',
-      name: status.rule?.alert ?? '',
+      name: ruleNameOf(status.rule),
       intervalMs,
       author,
       ...status,
@@ -149,7 +154,7 @@ function withLines(rules: readonly RuleView[], listed: readonly Alert[]): RuleVi
 }
 
 function noteReceivers(context: CommandContext, { groups, receivers, hiddenReceivers }: RuleGroupList): void {
-  if (groups.length > 0 && receivers.length + hiddenReceivers === 0)
+  if (groups.some(({ rules }) => rules.some(({ rule }) => !rule?.record)) && receivers.length + hiddenReceivers === 0)
     context.note('alerts are sent nowhere: the server has neither alerts.alertmanagerUrls nor alerts.webhookUrls');
   for (const { name, waiting, lastError } of receivers)
     if (lastError !== '')

@@ -43,10 +43,13 @@ function markLabels(value: unknown): void {
     else markLabels(inner);
 }
 
+const stateText = (state: string, series: number | undefined): string =>
+  series === undefined ? state : `records ${series} series`;
+
 export function ruleTable(rules: readonly RuleView[], columns: number | undefined): string {
-  const rows = rules.map(({ name, namespace, group, state, alerts, hiddenAlerts, health }) => [
+  const rows = rules.map(({ name, namespace, group, state, alerts, hiddenAlerts, health, series }) => [
     ...[name, namespace, group].map(escapeControls),
-    state,
+    stateText(state, series),
     alerts.length + hiddenAlerts,
     health,
   ]);
@@ -65,7 +68,7 @@ export function ruleLines(view: RuleView): string[] {
     ['for', duration(rule?.forMs)],
     ['keep firing for', duration(rule?.keepFiringForMs)],
     ['applied by', view.author],
-    ['state', view.state],
+    ['state', stateText(view.state, view.series)],
     ['health', view.lastError === '' ? view.health : `${view.health}: ${view.lastError}`],
     ...view.warnings.map((warning) => ['warning', warning]),
     ['evaluated', lastEvaluationUnixMs === 0 ? '' : formatTime(lastEvaluationUnixMs)],
@@ -92,6 +95,20 @@ export function testLines(name: string, { firings, total, kind, stepMs, warnings
     ...[...warnings.map((warning) => `warning: ${warning}`), ...shown.flatMap((alert) => alertLines(alert, kind))].map(
       indented,
     ),
+  ];
+}
+
+export function recordingTestLines(name: string, { series, total, stepMs, warnings }: RuleTest): string[] {
+  const shown = series.slice(-firingsShown).map(({ labels, value, timeUnixMs }) => {
+    const pairs = Object.entries(labels).flatMap(([key, its]) =>
+      key === '__name__' ? [] : `${key}=${JSON.stringify(its)}`,
+    );
+    return `{${pairs.sort().join(', ')}} ${value} at ${formatTime(timeUnixMs)}`;
+  });
+  const rest = total > shown.length ? `; ${shown.length} follow, and -o json has more` : '';
+  return [
+    `${name}: would have recorded ${total} series (in steps of ${durationText(stepMs)})${rest}`,
+    ...[...warnings.map((warning) => `warning: ${warning}`), ...shown].map(indented),
   ];
 }
 

@@ -78,7 +78,7 @@ export class Alerts {
     const { namespace, startUnixMs, endUnixMs } = options;
     const request = { namespace, group, startUnixMs, endUnixMs };
     return collectResponses(this.#connection, methods.TestRule, request, options, async (answers) => {
-      let test: RuleTest = { firings: [], total: 0, stepMs: 0, kind: '', warnings: [] };
+      let test: RuleTest = { firings: [], series: [], total: 0, stepMs: 0, kind: '', warnings: [] };
       for await (const answer of answers) test = answer;
       return test;
     });

@@ -19,6 +19,9 @@ export const agentLogTopic = 'logboom.agents';
 /** The topic that records the state changes of alerts. Only nodes write to it. */
 export const alertTopic = 'logboom.alerts';
 
+/** The topic in which the samples of recording rules wait for remote write. Only nodes write to it. */
+export const sampleTopic = 'logboom.samples';
+
 /** The topic that records erasures, deletions and changes of topics. Only nodes write to it. */
 export const auditTopic = 'logboom.audit';
 /** The topic that records reads, with `security.auditReads`. Only nodes write to it. */
@@ -97,9 +100,13 @@ export function gapText(gap: {
   return `${what} of ${topic}#${shard} are missing: ${message}`;
 }
 
-/** The fencing token of an audit or alert topic that a node has created. Such a topic has one shard. */
+/** The fencing token of an audit, alert or sample topic that a node has created. Such a topic has one shard. */
 export const ownTopicMark = '@logboom';
 
-/** The audit topics are created automatically and must not appear unless requested, so lists and counts leave them out. */
+/** These topics are created automatically and must not appear unless requested, so lists and counts leave them out. */
+export const unlistedTopics: readonly string[] = [...auditTopics, sampleTopic];
+
+export const asksForUnlisted = (prefix: string): boolean => unlistedTopics.some((name) => prefix.startsWith(name));
+
 export const isUnlisted = (stream: { readonly name: string; readonly fencingToken: string } | undefined): boolean =>
-  stream?.fencingToken === ownTopicMark && auditTopics.includes(stream.name);
+  stream?.fencingToken === ownTopicMark && unlistedTopics.includes(stream.name);

@@ -30,15 +30,26 @@ export const alertSettings = {
     },
     webhookSecretFile: secretFile('alerts.webhookUrls'),
     webhookHeaders: httpHeaders('Headers of each request to alerts.webhookUrls.'),
+    remoteWriteUrl: {
+      ...text({
+        default: '',
+        lengthMax: 2048,
+        description: 'Where the samples of recording rules go, such as http://prometheus:9090/api/v1/write.',
+      }),
+      isSecret: true,
+    },
+    remoteWriteSecretFile: secretFile('alerts.remoteWriteUrl'),
+    remoteWriteHeaders: httpHeaders('Headers of each request to alerts.remoteWriteUrl.'),
     caFile: file({
       defaultText: 'the CAs that Node.js trusts',
-      description: 'PEM CA certificates for verifying Alertmanagers and webhooks, besides the CAs that Node.js trusts.',
+      description:
+        'PEM CA certificates for verifying Alertmanagers, webhooks and alerts.remoteWriteUrl, besides the CAs that Node.js trusts.',
     }),
     sendTimeoutMs: durationMs({
       default: 10_000,
       min: 100,
       max: 300_000,
-      description: 'Time that an Alertmanager or a webhook has to answer.',
+      description: 'Time that an Alertmanager, a webhook or alerts.remoteWriteUrl has to answer.',
     }),
     externalUrl: text({
       default: '',
@@ -50,7 +61,7 @@ export const alertSettings = {
     externalLabels: labelPairs({
       default: {},
       description:
-        'Labels added to every alert that is sent without them, such as cluster=eu. Templates have them as $externalLabels.',
+        'Labels added to every alert and sample that is sent without them, such as cluster=eu. Templates have them as $externalLabels.',
     }),
   },
 } as const;

@@ -111,11 +111,13 @@ function alertViolations({ alerts }: Configuration): Violation[] {
   const found: Violation[] = [];
   const parse = (text: string): URL | undefined =>
     /^https?:\/\//i.test(text) && URL.canParse(text) ? new URL(text) : undefined;
-  for (const kind of ['alertmanager', 'webhook'] as const) {
-    const key = `alerts.${kind}Urls`;
-    for (const [index, url] of alerts[`${kind}Urls`].map(parse).entries()) {
+  for (const kind of ['alertmanager', 'webhook', 'remoteWrite'] as const) {
+    const isOne = kind === 'remoteWrite';
+    const key = isOne ? 'alerts.remoteWriteUrl' : `alerts.${kind}Urls`;
+    const urls = isOne ? [alerts.remoteWriteUrl].filter(Boolean) : alerts[`${kind}Urls`];
+    for (const [index, url] of urls.map(parse).entries()) {
       const refuse = (problem: string): number =>
-        found.push({ keys: [key], message: `URL ${index + 1} of ${key} ${problem}` });
+        found.push({ keys: [key], message: `${isOne ? '' : `URL ${index + 1} of `}${key} ${problem}` });
       if (url === undefined) refuse('is not of the form http://HOST:PORT/PATH or https://HOST:PORT/PATH');
       else if (url.password !== '' && alerts[`${kind}SecretFile`] !== '')
         refuse(`has a password, and alerts.${kind}SecretFile is set too: keep one of them`);

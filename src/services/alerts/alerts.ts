@@ -19,7 +19,7 @@ import {
 } from '../../server/api/node-service.js';
 import { rightsOf } from './access.js';
 import { appendChanges } from './change-topic.js';
-import type { Receiver, RuleLanguage } from './common/ports.js';
+import type { Receiver, RuleLanguage, SampleDestination } from './common/ports.js';
 import type { AlertQueries } from './common/queries.js';
 import { alertMetrics } from './evaluation/metrics.js';
 import { type EngineParts } from './evaluation/parts.js';
@@ -29,6 +29,7 @@ import { alertFindings } from './methods/findings.js';
 import { listAlerts, listRuleGroups } from './methods/listing.js';
 import { ownedRuleGroups } from './methods/owned.js';
 import { testRule } from './methods/rule-test.js';
+import { sampleTopicOf } from './sample-topic.js';
 import { serveScrubbing, type ScrubAlerts } from './scrubbing.js';
 import type { PageParts } from './search/pages.js';
 import { AlertEntries, type AlertTableValue } from './state/entries.js';
@@ -36,6 +37,7 @@ import { AlertEntries, type AlertTableValue } from './state/entries.js';
 export interface AlertPorts {
   readonly language: RuleLanguage;
   readonly receivers: readonly Receiver[];
+  readonly destination: SampleDestination | undefined;
   readonly queries: (parts: NodeServiceParts & PageParts) => AlertQueries;
 }
 
@@ -67,11 +69,14 @@ export class AlertService implements NodeService<'AlertService'> {
       newEntries: () => new AlertEntries(),
       waitingMax: 1000,
     });
+    const withPass = { ...parts, authorization: () => pass.authorization };
     this.#engineParts = {
       ...{ environment, table: this.#table, language: ports.language, receivers: ports.receivers },
       featureLevel: () => parts.cluster.featureLevel(),
       metrics: alertMetrics(environment.metrics),
-      queries: ports.queries({ ...parts, authorization: () => pass.authorization }),
+      queries: ports.queries(withPass),
+      samples: sampleTopicOf(services.ownTopics, withPass),
+      destination: ports.destination,
       stopIfBroken: (error) => this.#term.stopIfBroken(error),
       rightsOf: (author) => rightsOf(parts.authenticator, author),
       record: (changes, signal) => appendChanges(services.ownTopics, changes, signal),
@@ -143,7 +148,9 @@ export class AlertService implements NodeService<'AlertService'> {
       const engine = this.#term.current();
       if (engine === undefined) return;
       const { entries } = await orAborted(this.#table.readApplied(), signal);
-      if (entries.groups.size + entries.alerts.size + entries.changes.size === 0) return;
+      const { series, ticks, outbox } = entries.recordings;
+      if ([entries.groups, entries.alerts, entries.changes, series, ticks, outbox].every(({ size }) => size === 0))
+        return;
       await this.#parts.pass.share(signal);
       this.#evaluating = engine.run();
     } catch (error) {

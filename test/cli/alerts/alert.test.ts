@@ -56,7 +56,7 @@ test('nothing is stored unless all files are valid', async () => {
   const recording = await file('recording.yaml', rules('A').replace('alert:', 'record:'));
   const { code, errors } = await alert(`apply ${good} ${recording}`);
   expect(code).toBe(2);
-  expect(errors).toContain(`${recording}:4: group "A", rule "APanic": record: recording rules are not supported`);
+  expect(errors).toContain(`${recording}:4: group "A", rule "APanic": record: a recording rule `);
   // Only the server knows this limit.
   const long = await file('long.yaml', rules('x'.repeat(300)));
   expect((await alert(`apply ${good} ${long}`)).errors).toContain('RULE_INVALID');
@@ -116,4 +116,20 @@ test('a test ends at the deadline that is given', async () => {
   const { code, errors } = await alert(`test - --deadline 200ms --address ${address}`, rules('Shop'));
   expect(code).not.toBe(0);
   expect(errors).toContain('DEADLINE_EXCEEDED');
+});
+
+test('a recording rule is tested, applied and listed under the name of its metric', async () => {
+  const sums = await file(
+    'sums.yaml',
+    'name: g\ninterval: 1s\nrules: [{ record: "a:sum", expr: vector(7), labels: { team: web } }]',
+  );
+  expect(await textOf(`test ${sums} --since 1m`)).toMatch(
+    /^a:sum: would have recorded 1 series.*\{team="web"\} 7 at /s,
+  );
+  expect((await alert(`apply ${sums}`)).errors).toContain('warning: a:sum: Its samples are sent nowhere');
+  await eventually(async () =>
+    expect(await textOf('list --namespace sums')).toMatch(/a:sum +sums +g +records 1 series/),
+  );
+  expect(await textOf('show a:sum --yaml')).toContain('- record: a:sum');
+  expect(await textOf(`apply ${sums}`)).toBe('sums g: unchanged\n');
 });

@@ -9,7 +9,7 @@ import { startTestNode } from '../../support/test-node.js';
 import { filesWith, untilDone } from '../erasure/support.js';
 import { callsOf } from '../groups/support.js';
 import { startWebhook } from './delivery/webhook.js';
-import { alertsOf, append, apply, statusesOf } from './support.js';
+import { alertsOf, append, apply, search, statusesOf } from './support.js';
 import { AlertWorld } from './world.js';
 
 const logRule = { alert: 'L', expr: '{topic="t"} |= "boom"', annotations: { summary: 'saw {{ $labels.line }}' } };
@@ -216,7 +216,7 @@ test('on a node, an odd line silences no other, and an erasure withdraws just th
   expect(JSON.stringify(webhook.posts)).not.toContain('s3cret');
 });
 
-test('when an erasure is done, no file has the labels that alerts have made of its records', async () => {
+test('when an erasure is done, no file has the labels that rules have made of its records', async () => {
   const repository = await temporaryDirectory();
   const { node, directory } = await startTestNode({ flags: [`--snapshots-repository=${repository}`] });
   const call = callsOf(() => node.api);
@@ -231,6 +231,7 @@ test('when an erasure is done, no file has the labels that alerts have made of i
     call,
     { alert: 'Log', expr: '{topic=~"topic.*"} | logfmt', labels: { user: '{{ $labels.user }}' } },
     { alert: 'Made', expr: `sum by (who) (label_replace(${perUser}, "who", "$1", "user", "(.*)"))` },
+    { record: 'per:user', expr: perUser },
   );
   const snapshotsWithLabels: string[] = [];
   // One of the two topics is in another partition than the alerts.
@@ -238,6 +239,7 @@ test('when an erasure is done, no file has the labels that alerts have made of i
     const secret = `s3cret${own}`;
     await append(call, topic, ['user=ann', `user=${secret}`]);
     await expect.poll(() => alertsOf(call)).toHaveLength(4);
+    await expect.poll(async () => (await statusesOf(call))[2]?.series).toBe(2);
     const partition = [...topics.keys()].find((id) => id !== own);
     await eventually(() => call('CreateSnapshot', { partition }));
     snapshotsWithLabels.push(...(await filesWith(repository, secret)));
@@ -248,4 +250,7 @@ test('when an erasure is done, no file has the labels that alerts have made of i
     expect((await alertsOf(call)).map(({ labels }) => labels['user'] ?? labels['who'])).toEqual(['ann', 'ann']);
   }
   expect(snapshotsWithLabels).not.toEqual([]);
+  expect(await search(node.api, '{topic="logboom.samples"} |= "per:user"')).not.toEqual([]);
+  expect(await search(node.api, '{} |= "per:user"')).toEqual([]);
+  await expect(append(call, 'logboom.samples', ['forged'])).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
 });

@@ -14,7 +14,7 @@ import type { AlertRule, RuleGroup, RuleStatus } from '../../../src/lib/proto/ge
 import { methods } from '../../../src/lib/proto/methods.js';
 import type { CallContext } from '../../../src/server/api/common/context.js';
 import { openAuthenticator } from '../../../src/server/auth/authenticator.js';
-import type { LabelSet, AlertNotification, Receiver } from '../../../src/services/alerts/common/ports.js';
+import type { LabelSet, AlertNotification, MetricSample, Receiver } from '../../../src/services/alerts/common/ports.js';
 import type { AlertQueries, RuleMatches, ScannedRule } from '../../../src/services/alerts/common/queries.js';
 import { alertMetrics } from '../../../src/services/alerts/evaluation/metrics.js';
 import type { EngineParts } from '../../../src/services/alerts/evaluation/parts.js';
@@ -32,6 +32,7 @@ import {
   type StateChange,
   type AlertTableValue,
 } from '../../../src/services/alerts/state/entries.js';
+import type { SampleRecord } from '../../../src/services/alerts/state/recordings.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 export class MemoryTable implements AlertTable {
@@ -89,6 +90,8 @@ export class AlertWorld {
   readonly table = new MemoryTable();
   readonly receivers = [new TestReceiver('a', this.clock), new TestReceiver('b', this.clock)] as const;
   readonly changes: StateChange[] = [];
+  readonly sampleTopic = { firstSeq: 0, records: [] as SampleRecord[], losesAnswers: false };
+  readonly destination = { isAway: false, taken: [] as MetricSample[] };
   readonly shards = new Map<string, { firstSeq: number; lines: string[]; isAway?: boolean; erasedLsn?: number }>();
   /** The result of every metric query. One with the word `slow` takes 20 seconds. */
   seriesAt: (timeMs: number) => readonly LabelSet[] = () => [];
@@ -117,6 +120,23 @@ export class AlertWorld {
       featureLevel: () => this.featureLevel,
       receivers: this.receivers,
       queries: this.queries,
+      samples: {
+        append: async (records) => {
+          this.sampleTopic.records.push(...records);
+          if (this.sampleTopic.losesAnswers) throw new LogboomError('LEADERSHIP_LOST', 'the outcome is unknown');
+        },
+        read: async (from) => {
+          const seq = Math.max(from.seq, this.sampleTopic.firstSeq);
+          return { epoch: 1, seq, records: this.sampleTopic.records.slice(seq, seq + 100) };
+        },
+      },
+      destination: {
+        send: async (samples) => {
+          if (this.destination.isAway) throw new Error('it is away');
+          this.destination.taken.push(...samples);
+          return undefined;
+        },
+      },
       stopIfBroken: (error) => {
         if (!(error instanceof InvariantViolation)) return;
         this.brokenInvariants.push(error.message);

@@ -1,16 +1,17 @@
 /**
- * Only nodes write to the audit topics and `logboom.alerts`, and no token may delete or shorten them. Earlier
+ * Only nodes write to the audit topics, `logboom.alerts` and `logboom.samples`, and no token may delete or shorten them. Earlier
  * releases did not reserve these names, so a topic that a user has under one of them stays the user's.
  */
 import type { StreamView } from '../../../core/streams/index.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { fourthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
-import { alertTopic, auditTopic, ownTopicMark, readAuditTopic } from '../../../lib/base/shards.js';
+import { alertTopic, auditTopic, ownTopicMark, readAuditTopic, sampleTopic } from '../../../lib/base/shards.js';
 
 const protectedFromLevel: ReadonlyMap<string, number> = new Map([
   [auditTopic, thirdFeatureLevel],
   [alertTopic, thirdFeatureLevel],
   [readAuditTopic, fourthFeatureLevel],
+  [sampleTopic, fourthFeatureLevel],
 ]);
 
 /**

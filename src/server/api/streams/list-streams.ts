@@ -1,6 +1,6 @@
 /** Serves ListStreams for the partitions of this node, by merging their pages by name. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { auditTopics, isUnlisted, systemStreams } from '../../../lib/base/shards.js';
+import { isUnlisted, systemStreams, unlistedTopics } from '../../../lib/base/shards.js';
 import { listStreams, readLimits } from '../../../core/streams/index.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import type { StreamView } from '../../../core/streams/index.js';
@@ -16,11 +16,11 @@ export interface ListedStreams {
 export const isPartitionRequested = (partitionId: number, { partition = partitionId }: ListStreamsRequest): boolean =>
   partition === partitionId;
 
-/** Counts the streams, except system streams and the audit topics. */
+/** Counts the streams, except system streams and unlisted topics. */
 export const userStreamCount = (machine: StreamsReplica['machine']): number =>
   machine.streamCount -
   Object.values(systemStreams).filter((name) => machine.streamByName(name)).length -
-  auditTopics.filter((name) => isUnlisted(machine.streamByName(name))).length;
+  unlistedTopics.filter((name) => isUnlisted(machine.streamByName(name))).length;
 
 /** @throws LogboomError INVALID_ARGUMENT, PAGE_TOKEN_INVALID */
 export function listAllStreams(

@@ -6,7 +6,13 @@ import {
   secondFeatureLevel,
   thirdFeatureLevel,
 } from '../../../lib/base/feature-level.js';
-import { auditTopic, auditTopics, isSystemStream, isUnlisted, topicOfStream } from '../../../lib/base/shards.js';
+import {
+  asksForUnlisted,
+  isSystemStream,
+  isUnlisted,
+  topicOfStream,
+  unlistedTopics,
+} from '../../../lib/base/shards.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import {
   batchHolding,
@@ -116,9 +122,9 @@ export class StreamMethods {
       isPartitionRequested(partitionId, request),
     );
     await Promise.all(replicas.map((replica) => this.#parts.confirm(replica, signal)));
-    const hidden = request.prefix.startsWith(auditTopic)
+    const hidden = asksForUnlisted(request.prefix)
       ? []
-      : auditTopics.filter((name) => replicas.some(({ machine }) => isUnlisted(machine.streamByName(name))));
+      : unlistedTopics.filter((name) => replicas.some(({ machine }) => isUnlisted(machine.streamByName(name))));
     const isVisible = (name: string): boolean =>
       !isSystemStream(name) && !hidden.includes(name) && caller.mayOn(name, streamPermissions);
     const { streams, nextPageToken } = listAllStreams(replicas, request, this.#parts.environment.crc32, isVisible);

@@ -5,11 +5,12 @@
 import * as z from 'zod';
 import { appendCommand, createStreamCommand, encodeCommand, expectResult } from '../../../core/streams/index.js';
 import type { StreamsCommand, StreamsLimits, StreamsResult } from '../../../core/streams/index.js';
+import { LogboomError } from '../../../lib/base/errors.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import { ProtobufWriter } from '../../../lib/base/protobuf.js';
-import { alertTopic, auditTopic, ownTopicMark, readAuditTopic } from '../../../lib/base/shards.js';
+import { alertTopic, auditTopic, ownTopicMark, readAuditTopic, sampleTopic } from '../../../lib/base/shards.js';
 import type { AppendAdmission } from '../common/admission.js';
 import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../common/leader-call.js';
 import type { Router } from '../common/routing.js';
@@ -30,14 +31,14 @@ export interface OwnRecord {
 }
 
 export interface OwnRecords {
-  readonly topic: typeof alertTopic | typeof auditTopic | typeof readAuditTopic;
+  readonly topic: typeof alertTopic | typeof auditTopic | typeof readAuditTopic | typeof sampleTopic;
   readonly records: readonly OwnRecord[];
 }
 
 const batchRecordsMax = 100;
 
 const batchSchema = z.object({
-  topic: z.enum([alertTopic, auditTopic, readAuditTopic]),
+  topic: z.enum([alertTopic, auditTopic, readAuditTopic, sampleTopic]),
   records: z.array(z.object({ line: z.string(), attributes: z.record(z.string(), z.string()) })).min(1),
 });
 
@@ -86,6 +87,9 @@ export class OwnTopics {
     const stream =
       replica.machine.streamByName(topic) ??
       expectResult(await propose(this.#creation(topic)), 'stream-created').stream;
+    // Whoever may write to such a topic could forge samples.
+    if (topic === sampleTopic && stream.fencingToken !== ownTopicMark)
+      throw new LogboomError('PERMISSION_DENIED', 'a user has created a topic of this name; delete it');
     const payload = Buffer.concat(records.map(encodeRecord));
     const sizes = { recordCount: records.length, uncompressedBytes: payload.length };
     const batch = { codec: Codec.none, ...sizes, contentCrc: environment.crc32(payload), payload };
@@ -96,8 +100,12 @@ export class OwnTopics {
   #creation(name: OwnRecords['topic']): StreamsCommand {
     const { environment, limits } = this.#parts;
     const { retentionAgeMs = 0, retentionBytes = 0 } = systemTopics.get(name) ?? {};
-    // The audit's few records are found quickly without an index.
-    const config = { retentionAgeMs, retentionBytes, ...(name === auditTopic && { indexDisabled: true }) };
+    // The audit's few records are found quickly without an index, and samples are rarely searched.
+    const config = {
+      retentionAgeMs,
+      retentionBytes,
+      ...([auditTopic, sampleTopic].includes(name) && { indexDisabled: true }),
+    };
     const request = { name, config, fencingToken: ownTopicMark, ifNotExists: true };
     const command = createStreamCommand(request, nextIdentity(environment.random), limits);
     return { ...command, streamsMax: Number.MAX_SAFE_INTEGER };

@@ -5,6 +5,7 @@ import {
   auditTopic,
   ledgerTopic,
   readAuditTopic,
+  sampleTopic,
   serverLogTopic,
 } from '../../../lib/base/shards.js';
 
@@ -16,6 +17,7 @@ export const systemTopics = new Map([
   [alertTopic, { shards: 1, retentionAgeMs: 90 * 86_400_000, retentionBytes: 2 ** 28 }],
   [auditTopic, { shards: 1, retentionAgeMs: 400 * 86_400_000, retentionBytes: 2 ** 30 }],
   [readAuditTopic, { shards: 1, retentionAgeMs: 400 * 86_400_000, retentionBytes: 2 ** 30 }],
+  [sampleTopic, { shards: 1, retentionAgeMs: 86_400_000, retentionBytes: 2 ** 30 }],
   [serverLogTopic, ownLog],
   [agentLogTopic, ownLog],
 ]);

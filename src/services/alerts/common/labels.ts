@@ -67,3 +67,15 @@ export function cutTexts(texts: LabelSet, bytesMax: number): LabelSet {
   });
   return { ...texts, ...Object.fromEntries(cut) };
 }
+
+/** `service.name` becomes `service_name`, or `service_name_` where that is taken, so that different alerts stay different. */
+export function withClassicNames(fields: LabelSet): LabelSet {
+  const named = new Map<string, string>();
+  const entries = Object.entries(fields).filter(([, value]) => value !== '');
+  for (const [name, value] of entries.sort(([a], [b]) => (a < b ? -1 : 1))) {
+    let classic = name.replaceAll(/\W/gu, '_').replace(/^(?=\d|$)/, '_');
+    if (classic !== name) while (Object.hasOwn(fields, classic) || named.has(classic)) classic += '_';
+    named.set(classic, value);
+  }
+  return Object.fromEntries(named);
+}

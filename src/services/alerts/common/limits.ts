@@ -15,10 +15,12 @@ export const alertLimits = {
   templates: 100,
   /** The size of one request's groups as JSON. */
   applyBytes: 1024 * 1024,
-  /** Pending and firing alerts both count. */
+  /** Pending and firing alerts both count. A recording rule may have as many series. */
   alertsPerRule: 1000,
   /** The number of active alerts in the cluster. As many resolved alerts may wait for a receiver. */
   alerts: 20_000,
+  /** The number of series that the cluster records. As many ended series may wait for remote write. */
+  series: 20_000,
   /** The size of one alert's labels. */
   labelBytes: 4096,
   /** The size of one alert's annotations. Longer annotations are truncated. */

@@ -52,3 +52,22 @@ export interface Receiver {
    */
   send(notifications: readonly AlertNotification[], signal: AbortSignal): Promise<void>;
 }
+
+export interface MetricSample {
+  /** They include `__name__`. */
+  readonly labels: LabelSet;
+  readonly timeMs: number;
+  readonly value: number | 'stale';
+}
+
+/** Describes the samples that a destination will never take. The cause is stored and shown, so it quotes no label. */
+export interface SampleRefusal {
+  readonly count: number;
+  readonly cause: string;
+}
+
+/** Where the samples of recording rules go. */
+export interface SampleDestination {
+  /** Resolves when each sample is taken or refused. After a failure, whose message users see, all are sent again. */
+  send(samples: readonly MetricSample[], signal: AbortSignal): Promise<SampleRefusal | undefined>;
+}

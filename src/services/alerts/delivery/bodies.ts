@@ -1,4 +1,5 @@
 /** Formats alerts as JSON for Alertmanager's API v2, and in the form that Alertmanager posts to webhooks. */
+import { withClassicNames } from '../common/labels.js';
 import type { LabelSet, AlertNotification } from '../common/ports.js';
 import type { TemplateGlobals } from '../rules/templates.js';
 
@@ -50,16 +51,4 @@ export function webhookMessage(notification: AlertNotification, globals: Templat
     externalURL: globals.externalUrl,
     alerts: [{ status, ...alert, endsAt: status === 'resolved' ? alert.endsAt : noEnd, fingerprint }],
   };
-}
-
-/** `service.name` becomes `service_name`, or `service_name_` where that is taken, so that different alerts stay different. */
-function withClassicNames(fields: LabelSet): LabelSet {
-  const named = new Map<string, string>();
-  const entries = Object.entries(fields).filter(([, value]) => value !== '');
-  for (const [name, value] of entries.sort(([a], [b]) => (a < b ? -1 : 1))) {
-    let classic = name.replaceAll(/\W/gu, '_').replace(/^(?=\d|$)/, '_');
-    if (classic !== name) while (Object.hasOwn(fields, classic) || named.has(classic)) classic += '_';
-    named.set(classic, value);
-  }
-  return Object.fromEntries(named);
 }

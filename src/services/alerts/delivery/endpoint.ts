@@ -1,5 +1,5 @@
 /**
- * Posts JSON to one URL. The URL's path and query may be secrets, so no error quotes them, nor a response that might
+ * Posts to one URL. The URL's path and query may be secrets, so no error quotes them, nor a response that might
  * repeat them.
  */
 import { readFile } from 'node:fs/promises';
@@ -12,13 +12,25 @@ import { decodeTextFile } from '../../../lib/base/text-file.js';
 import { formatDurationMs } from '../../../lib/base/units.js';
 
 export interface EndpointOptions {
-  readonly kind: 'alertmanager' | 'webhook';
+  readonly kind: 'alertmanager' | 'webhook' | 'remoteWrite';
   readonly url: URL;
   readonly secretFile: string;
   /** The names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
   readonly caFile: string;
   readonly timeoutMs: number;
+}
+
+export class StatusError extends Error {
+  readonly status: number;
+  /** The start of the response's body, which must not be shown. Only remote write reads it. */
+  readonly answer: string;
+
+  constructor(status: number, advice: string, answer: string) {
+    super(`it answered ${status} ${http.STATUS_CODES[status] ?? ''}; ${advice}`);
+    this.status = status;
+    this.answer = answer;
+  }
 }
 
 export class Endpoint {
@@ -30,16 +42,20 @@ export class Endpoint {
 
   constructor(options: EndpointOptions) {
     this.#options = options;
-    this.#urlSetting = `alerts.${options.kind}Urls`;
+    this.#urlSetting = options.kind === 'remoteWrite' ? 'alerts.remoteWriteUrl' : `alerts.${options.kind}Urls`;
     this.#secretSetting = `alerts.${options.kind}SecretFile`;
   }
 
   /** @throws Error with advice for the operator, or the signal's reason */
   async post(value: unknown, signal: AbortSignal): Promise<void> {
-    const { url, timeoutMs } = this.#options;
-    const body = Buffer.from(JSON.stringify(value));
+    await this.postBytes(Buffer.from(JSON.stringify(value)), { 'content-type': 'application/json' }, signal);
+  }
+
+  /** Returns the content type of the response. @throws as `post` */
+  async postBytes(body: Buffer, ofBody: Readonly<Record<string, string>>, signal: AbortSignal): Promise<string> {
+    const { kind, url, timeoutMs } = this.#options;
     const headers = {
-      'content-type': 'application/json',
+      ...ofBody,
       'content-length': body.length,
       'user-agent': 'Logboom',
       ...this.#options.headers,
@@ -61,11 +77,14 @@ export class Endpoint {
     );
     const timer = setTimeout(() => request.destroy(late), timeoutMs);
     let status: number;
+    let answer = '';
     try {
       const response = await new Promise<IncomingMessage>((resolve, reject) =>
         request.on('response', resolve).on('error', reject).end(body),
       );
       status = response.statusCode ?? 0;
+      if (status >= 200 && status < 300) return response.headers['content-type'] ?? '';
+      if (kind === 'remoteWrite') answer = String((await response[Symbol.asyncIterator]().next()).value ?? '');
     } catch (error) {
       signal.throwIfAborted();
       throw error === late ? late : new Error(this.#connectionProblem(error as NodeJS.ErrnoException));
@@ -73,8 +92,7 @@ export class Endpoint {
       clearTimeout(timer);
       request.destroy();
     }
-    if (status >= 200 && status < 300) return;
-    throw new Error(`it answered ${status} ${http.STATUS_CODES[status] ?? ''}; ${this.#adviceFor(status)}`);
+    throw new StatusError(status, this.#adviceFor(status), answer);
   }
 
   async #authorization(): Promise<{ authorization?: string }> {
@@ -115,10 +133,12 @@ export class Endpoint {
     if (status === 401 || status === 403) {
       const { kind, headers } = this.#options;
       const advice = `check ${this.#secretSetting}, and the user in ${this.#urlSetting}`;
-      if (kind === 'alertmanager' && !('x-scope-orgid' in headers))
-        return `${advice}; Mimir also needs X-Scope-OrgID in alerts.alertmanagerHeaders`;
+      if (kind !== 'webhook' && !('x-scope-orgid' in headers))
+        return `${advice}; Mimir also needs X-Scope-OrgID in alerts.${kind}Headers`;
       return Object.keys(headers).length === 0 ? advice : `${advice}, and alerts.${kind}Headers`;
     }
+    if (this.#options.kind === 'remoteWrite' && [400, 404, 405].includes(status))
+      return `check ${this.#urlSetting}; Prometheus has the path /api/v1/write, and needs --web.enable-remote-write-receiver`;
     if (status === 404 || status === 405 || status === 410) return `check the path in ${this.#urlSetting}`;
     if (status === 413) return 'raise its limit on the size of requests';
     return 'see its log';

@@ -10,6 +10,8 @@ import { LogRules } from './log-rules.js';
 import { MetricRules } from './metric-rules.js';
 import type { EngineParts, TermParts } from './parts.js';
 import { Presenter } from './presenter.js';
+import { sweepSeries } from './recorder.js';
+import { SampleSender } from './sample-sender.js';
 import { AlertSender } from './sender.js';
 import { Underway } from './underway.js';
 import { recordChanges, reportFailures, sweepAlerts } from './upkeep.js';
@@ -29,6 +31,7 @@ export class AlertEngine {
   readonly warnings: RuleWarnings;
   readonly metricRules: MetricRules;
   readonly senders: readonly AlertSender[];
+  readonly sampleSender: SampleSender;
   readonly #ended = new AbortController();
   readonly #logRate = new LogRate(10_000);
   #running: Promise<void> | undefined;
@@ -40,6 +43,7 @@ export class AlertEngine {
     this.withdrawals = new Withdrawals(this.parts);
     this.warnings = new RuleWarnings(this.parts);
     this.metricRules = new MetricRules(this.parts, this.health, this.presenter);
+    this.sampleSender = new SampleSender(this.parts);
     this.senders = engine.receivers.map(
       (receiver) => new AlertSender(this.parts, this.presenter, this.withdrawals, receiver),
     );
@@ -61,6 +65,9 @@ export class AlertEngine {
         (entries) => logRules.round(entries),
       ),
       ...this.senders.map((sender) => this.#repeat(quickMs, () => sender.round())),
+      this.#repeat(tickMs, (entries) => this.sampleSender.append(entries)),
+      this.#repeat(tickMs, (entries) => this.sampleSender.send(entries)),
+      this.#repeat(upkeepMs, (entries) => sweepSeries(parts, entries)),
       this.#repeat(upkeepMs, (entries) => recordChanges(parts, entries)),
       this.#repeat(upkeepMs, (entries) => metricRules.storeProgress(entries)),
       this.#repeat(upkeepMs, (entries) => this.warnings.round(entries)),
@@ -110,6 +117,8 @@ export class AlertEngine {
       metrics.rules.set(healths.filter((each) => each === health).length, { health });
     for (const state of ['pending', 'firing'])
       metrics.alerts.set(states.filter((each) => each === state).length, { state });
+    metrics.series.set(entries.recordings.liveCount);
+    metrics.unsent.set(this.parts.destination === undefined ? 0 : entries.recordings.unsent);
     for (const sender of this.senders) metrics.waiting.set(sender.waiting(entries), { receiver: sender.receiver.name });
   }
 }

@@ -10,8 +10,18 @@ import { keys, type StoredAlert } from '../state/entries.js';
 import { placeOf, raiseLoss } from '../state/log-step.js';
 import { stepMetric, willFire, type RuleEvaluation, type SeenSeries } from '../state/metric-step.js';
 import { alertsMaxOf, type Rule } from '../state/rule.js';
-import { alertsPerChange, change, expandLabels, hasFourthLevel, nowMsOf, readableBy, type TermParts } from './parts.js';
+import {
+  alertsPerChange,
+  change,
+  expandLabels,
+  hasFourthLevel,
+  nowMsOf,
+  readableBy,
+  sameLabelsError,
+  type TermParts,
+} from './parts.js';
 import type { Presenter } from './presenter.js';
+import { recordSeries } from './recorder.js';
 import { findSamples } from './samples.js';
 
 /** The limits on fetching samples in one evaluation. Further alerts get their samples in the next. */
@@ -63,6 +73,13 @@ export class MetricEvaluator {
       const whose = seriesMax === rule.limit ? 'the limit of its group' : 'the limit of a rule';
       throw tooMany(`The query returns more than ${seriesMax} series, which is ${whose}. Aggregate by fewer labels.`);
     }
+    if (rule.isRecording) {
+      // A sample cannot be corrected, so it waits for the lines that an outage has held up.
+      if (awaitsSenders()) return { isPostponed: true };
+      const loss = (await recordSeries(this.#parts, rule, atMs, series)) ?? skipped;
+      if (loss !== undefined) await this.reportLoss(rule, loss);
+      return { isPostponed: false, loss };
+    }
     const seen = await this.#identify(rule, series);
     const draft = await this.#draft();
     const active = draft.activeOf(rule);
@@ -108,9 +125,7 @@ export class MetricEvaluator {
       .filter(({ labels, source }) => Math.max(bytesOfLabels(labels), bytesOfLabels(source)) <= alertLimits.labelBytes);
     const seen = new Map<string, SeenSeries>(fitting.map((each) => [labelFingerprint(each.labels), each]));
     if (seen.size === fitting.length) return seen;
-    const message =
-      "Two series have the same labels once the rule's are applied. Do not override a label in which they differ.";
-    throw new LogboomError('RULE_INVALID', message);
+    throw sameLabelsError();
   }
 
   /**

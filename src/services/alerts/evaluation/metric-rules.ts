@@ -172,7 +172,7 @@ export class MetricRules {
         endMs ??= environment.clock.monotonicMs() + alertLimits.makeUp.forMs;
         isLast = environment.clock.monotonicMs() >= endMs;
         await this.#run(schedule, isLast ? 0 : alertLimits.makeUp.backMs);
-        if (schedule.failures > 0 || !isBehind()) continue;
+        if (rule.isRecording || schedule.failures > 0 || !isBehind()) continue;
         changesMs ??= await this.#findChanges(schedule);
         await this.#skipUnchanged(schedule, changesMs);
       } catch (error) {
@@ -247,10 +247,11 @@ export class MetricRules {
     const count = Math.round((atMs - firstMs) / rule.intervalMs);
     const period = [firstMs, atMs].map((timeMs) => new Date(timeMs).toISOString()).join(' to ');
     const cause = isOutOfTime ? 'The rules take too long to catch up.' : 'Only those of the last hour are made up.';
-    const problem = `It missed ${plural(count, 'evaluation')} from ${period}. ${cause} \`logboom alert test\` shows what would have fired.`;
+    const effect = rule.isRecording ? 'Its series have a gap.' : '`logboom alert test` shows what would have fired.';
+    const problem = `It missed ${plural(count, 'evaluation')} from ${period}. ${cause} ${effect}`;
     // The windows of a slow rule may still cover every record. ALERT_RULES_LATE is then enough.
     const isCovered = isOutOfTime && rule.plan.leaves.every(({ rangeMs }) => rangeMs >= atMs - doneMs);
-    if (!isCovered) await this.#evaluator.reportLoss(rule, problem);
+    if (!isCovered || rule.isRecording) await this.#evaluator.reportLoss(rule, problem);
     this.#parts.metrics.evaluations.add(count, { outcome: 'skipped' });
     schedule.doneMs = atMs - 1;
   }

@@ -17,13 +17,17 @@ export interface AlertMetrics {
   readonly notifications: Counter;
   readonly missedRecords: Counter;
   readonly dropped: Counter;
+  readonly series: Gauge;
+  readonly unsent: Gauge;
+  readonly samples: Counter;
+  readonly sendFailures: Counter;
 }
 
 export function alertMetrics(metrics: Metrics): AlertMetrics {
   return {
     rules: metrics.gauge(
       'logboom_alert_rules',
-      'Alerting rules that this node evaluates, by health: ok, err or unknown.',
+      'Alerting and recording rules that this node evaluates, by health: ok, err or unknown.',
     ),
     alerts: metrics.gauge(
       'logboom_alert_active',
@@ -58,6 +62,16 @@ export function alertMetrics(metrics: Metrics): AlertMetrics {
     dropped: metrics.counter(
       'logboom_alert_dropped_total',
       'Resolved alerts that were given up because too many waited for a receiver.',
+    ),
+    series: metrics.gauge('logboom_alert_recorded_series', 'Series of the recording rules that this node evaluates.'),
+    unsent: metrics.gauge('logboom_alert_samples_waiting', 'Samples of recording rules that wait for remote write.'),
+    samples: metrics.counter(
+      'logboom_alert_samples_total',
+      'Samples of recording rules, by outcome: sent, refused by the destination, expired unsent, or dropped with their series.',
+    ),
+    sendFailures: metrics.counter(
+      'logboom_alert_remote_write_failures_total',
+      'Failed attempts to send samples, which are repeated.',
     ),
   };
 }

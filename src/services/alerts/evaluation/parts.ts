@@ -3,13 +3,26 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import { fourthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { hasTemplates } from '../common/labels.js';
-import type { LabelSet, Receiver, RuleLanguage, TemplateData } from '../common/ports.js';
-import type { AlertQueries } from '../common/queries.js';
+import type { LabelSet, Receiver, RuleLanguage, SampleDestination, TemplateData } from '../common/ports.js';
+import type { AlertQueries, RulePosition } from '../common/queries.js';
 import { AlertDraft } from '../state/draft.js';
 import type { AlertTable, StateChange } from '../state/entries.js';
+import type { SampleRecord } from '../state/recordings.js';
 import { reaches, type Rule } from '../state/rule.js';
 import type { AlertMetrics } from './metrics.js';
 import type { Underway } from './underway.js';
+
+/** Consecutive records from the position on. One that is erased is undefined. */
+export interface SamplePage extends RulePosition {
+  readonly records: readonly (SampleRecord | undefined)[];
+}
+
+export interface SampleTopic {
+  /** After a failure, the first few records may be stored. */
+  append(records: readonly SampleRecord[], signal: AbortSignal): Promise<void>;
+  /** Begins at the oldest record if the position is gone. A page is empty only at the end of all acknowledged records. */
+  read(from: RulePosition, signal: AbortSignal): Promise<SamplePage>;
+}
 
 export interface EngineParts {
   readonly environment: Pick<Environment, 'clock' | 'random' | 'logger'>;
@@ -19,6 +32,8 @@ export interface EngineParts {
   readonly queries: AlertQueries;
   readonly language: RuleLanguage;
   readonly receivers: readonly Receiver[];
+  readonly samples: SampleTopic;
+  readonly destination: SampleDestination | undefined;
   /**
    * Returns the current read permissions of the named token.
    * @throws LogboomError if the token is withdrawn or has expired
@@ -69,6 +84,12 @@ export function readableBy(parts: Pick<EngineParts, 'rightsOf'>, rule: Rule): (t
     facts: { token: rule.author, right: 'read', stream: denied },
   });
 }
+
+export const sameLabelsError = (): LogboomError =>
+  new LogboomError(
+    'RULE_INVALID',
+    "Two series have the same labels once the rule's are applied. Do not override a label in which they differ.",
+  );
 
 /** Returns the rule's expanded labels for each item of `data`. */
 export async function expandLabels(

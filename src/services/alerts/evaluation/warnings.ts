@@ -3,6 +3,7 @@ import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
+import { hasTemplates } from '../common/labels.js';
 import type { LabelSet } from '../common/ports.js';
 import type { QueryCaller, RuleAnalysis, RuleLeaf, TimeSpan } from '../common/queries.js';
 import { tenantOf } from '../rules/tenants.js';
@@ -12,7 +13,7 @@ import { reaches, type Rule } from '../state/rule.js';
 import { topicsToList } from './log-rules.js';
 import { nowMsOf, type EngineParts, type TermParts } from './parts.js';
 
-type Parts = Pick<EngineParts, 'queries' | 'environment'>;
+type Parts = Pick<EngineParts, 'queries' | 'environment' | 'destination'>;
 
 /** An unavailable shard must not block a change for the sake of a warning. */
 const timeoutMs = 5000;
@@ -90,8 +91,14 @@ export async function ruleWarnings(parts: Parts, all: readonly WarnedRule[], sig
     );
   return all.map(({ rule, pitfalls }) => [
     ...(ofTopics.get(rule) ?? []),
-    ...pitfalls,
-    ...(rule.plan.kind === 'metric' ? labelsWithValue(rule.labels) : []).map(
+    ...(rule.isRecording ? [] : pitfalls),
+    ...(rule.isRecording && parts.destination === undefined
+      ? ['Its samples are sent nowhere. Set alerts.remoteWriteUrl on every node.']
+      : []),
+    ...(rule.isRecording && hasTemplates(rule.labels)
+      ? ['The labels of a recording rule are plain text. Use label_replace in the query.']
+      : []),
+    ...(rule.plan.kind === 'metric' && !rule.isRecording ? labelsWithValue(rule.labels) : []).map(
       (name) => `The label ${name} has the value, so each change of it starts another alert. Make it an annotation.`,
     ),
   ]);

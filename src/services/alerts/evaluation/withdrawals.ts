@@ -15,6 +15,7 @@ import { isActive, keys, type AlertEntries, type StoredAlert } from '../state/en
 import { placeOf } from '../state/log-step.js';
 import { alertsPerChange, change, hasFourthLevel, nowMsOf, type TermParts } from './parts.js';
 import type { RuleAlert } from './presenter.js';
+import { scrubSeries } from './recorder.js';
 import { streamOf } from './sample-texts.js';
 import { findSamples, seriesLabels } from './samples.js';
 
@@ -105,6 +106,7 @@ export class Withdrawals {
     const { table, underway, signal } = this.#parts;
     await underway.ended();
     await this.#unquoteErrors();
+    await scrubSeries(this.#parts);
     // The first pass withdraws alerts, and the second confirms that this is stored.
     for (let pass = 0; pass < 2; pass++) {
       const exposed = alertsIn((await table.read(signal)).entries).filter(

@@ -29,6 +29,8 @@ export async function applyRuleGroups(
   const groups = await planGroups(parts, { namespace, groups: given }, context);
   if (groups.some(({ analyses }) => analyses.some(({ hasLineCondition }) => hasLineCondition)))
     requireFeatureLevel('a rule with __line__ in a label filter', fourthFeatureLevel, parts.featureLevel());
+  if (given.some(({ rules }) => rules.some(({ record }) => record)))
+    requireFeatureLevel('a recording rule', fourthFeatureLevel, parts.featureLevel());
   const application = { namespace, groups, replace, author: caller.name ?? '', starts: {} };
   const rules = groups.map((group) => unstoredRules(namespace, group, caller));
   const texts = await ruleWarnings(parts, rules.flat(), signal);

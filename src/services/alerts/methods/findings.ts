@@ -1,5 +1,6 @@
 /** The findings of `logboom status` about alerts. They never quote a rule's error, which may hold labels from the logs. */
 import { plural } from '../../../lib/base/format.js';
+import { sampleTopic } from '../../../lib/base/shards.js';
 import { finding, type Finding } from '../../../server/api/diagnosis/finding.js';
 import type { AlertEngine } from '../evaluation/engine.js';
 import { isActive, type AlertEntries } from '../state/entries.js';
@@ -10,8 +11,31 @@ const namedMax = 3;
 function about(rules: readonly Rule[], { code, what, action }: Pick<Finding, 'code' | 'what' | 'action'>): Finding[] {
   if (rules.length === 0) return [];
   const names = [...rules.slice(0, namedMax).map(({ name }) => name), ...(rules.length > namedMax ? ['...'] : [])];
-  const text = `${what} ${plural(rules.length, 'alerting rule')}: ${names.join(', ')}`;
+  const text = `${what} ${plural(rules.length, rules.some(({ isRecording }) => isRecording) ? 'rule' : 'alerting rule')}: ${names.join(', ')}`;
   return [finding({ code, severity: 'degraded', what: text, action, details: { rules: String(rules.length) } })];
+}
+
+export function sampleFindings({ sampleSender }: AlertEngine, { recordings }: AlertEntries): Finding[] {
+  const [{ problem }, loss] = [sampleSender, sampleSender.recentLoss(recordings)];
+  const failing =
+    problem !== undefined &&
+    finding({
+      code: 'REMOTE_WRITE_FAILING',
+      severity: 'degraded',
+      what: `recording rules have ${plural(recordings.unsent, 'sample')} waiting, because ${problem}`,
+      action: `Fix the cause. The samples are sent then, if ${sampleTopic} still has them.`,
+      details: { waiting: String(recordings.unsent) },
+    });
+  const lost =
+    loss !== undefined &&
+    finding({
+      code: 'SAMPLES_LOST',
+      severity: 'degraded',
+      what: `recording rules have lost ${plural(loss.count, 'sample')}: ${loss.cause}`,
+      action: `Their series have gaps. If they expired, raise the retention of ${sampleTopic}.`,
+      details: { samples: String(loss.count) },
+    });
+  return [failing, lost].filter((each) => each !== false);
 }
 
 export function alertFindings(engine: AlertEngine, entries: AlertEntries): Finding[] {
@@ -23,7 +47,8 @@ export function alertFindings(engine: AlertEngine, entries: AlertEntries): Findi
     ...about(troubled('failing'), {
       code: 'ALERT_RULE_FAILING',
       what: 'evaluation fails for',
-      action: '`logboom alert list` shows the cause. Until it is fixed, alerts may be missing, and none resolves.',
+      action:
+        '`logboom alert list` shows the cause. Until it is fixed, alerts or samples may be missing, and no alert resolves.',
     }),
     ...about(troubled('missed'), {
       code: 'ALERT_RECORDS_MISSED',
@@ -35,6 +60,7 @@ export function alertFindings(engine: AlertEngine, entries: AlertEntries): Findi
       what: 'evaluation is more than an interval late for',
       action: 'Lengthen the intervals, narrow the slowest queries, or raise query.threads.',
     }),
+    ...sampleFindings(engine, entries),
     ...engine.senders.flatMap((sender) => {
       const { lastError, receiver } = sender;
       if (lastError === '') return [];

@@ -5,8 +5,10 @@ import type { Caller } from '../../../server/auth/authenticator.js';
 import { fitting, type RuleAlert } from '../evaluation/presenter.js';
 import type { AlertEngine } from '../evaluation/engine.js';
 import { defaultIntervalMs } from '../common/limits.js';
+import { ruleNameOf } from '../rules/names.js';
 import { isActive, stateOf, type AlertEntries, type StoredAlert } from '../state/entries.js';
 import { rulesOf, type Rule, type StoredRuleGroup } from '../state/rule.js';
+import { sampleFindings } from './findings.js';
 
 const shownMax = 2000;
 const withLinesMax = 100;
@@ -52,7 +54,7 @@ function groupsFor(
 ): StoredRuleGroup[] {
   return [...entries.groups.values()]
     .filter(({ namespace, group }) => fits(filter.namespace, namespace) && fits(filter.group, group.name))
-    .filter(({ group }) => filter.rule === '' || group.rules.some(({ alert }) => alert === filter.rule))
+    .filter(({ group }) => filter.rule === '' || group.rules.some((rule) => ruleNameOf(rule) === filter.rule))
     .filter((stored) => maySeeGroup(caller, stored))
     .sort((a, b) => ((a.namespace === b.namespace ? a.group.name < b.group.name : a.namespace < b.namespace) ? -1 : 1));
 }
@@ -116,12 +118,14 @@ export async function listRuleGroups(
     const warnings = [
       ...(recentError === undefined ? [] : [`It has failed lately. ${recentError}`]),
       ...engine.warnings.of(rule),
+      ...(rule.isRecording && maySeeAny(caller) ? sampleFindings(engine, entries).map(({ what }) => what) : []),
     ];
     const isHidden = health.lastError !== '' && !mayReadAllOf(caller, rule);
     return {
       ...{ rule: definition, kind: rule.plan.kind, alerts, hiddenAlerts: states.length - alerts.length, ...health },
       state: states.includes('firing') ? 'firing' : (states[0] ?? 'inactive'),
       warnings: mayReadAllOf(caller, rule) ? warnings : [],
+      ...(rule.isRecording && { series: entries.recordings.liveOf(rule.id).length }),
       ...(isHidden && { lastError: "Only a token that may read the rule's topics is shown the error." }),
     };
   };

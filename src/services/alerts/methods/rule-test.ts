@@ -5,17 +5,20 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import { plural } from '../../../lib/base/format.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { CallContext } from '../../../server/api/common/context.js';
-import { labelFingerprint, joinLabels, templateLabelNames } from '../common/labels.js';
+import { bytesOfLabels, labelFingerprint, joinLabels, templateLabelNames } from '../common/labels.js';
+import { alertLimits } from '../common/limits.js';
 import type { Firing, FoundSample, QueryCaller, RuleAnalysis, ReplayRequest } from '../common/queries.js';
 import { expandLabels, nowMsOf, type EngineParts } from '../evaluation/parts.js';
 import { fitting, Presenter, type RuleAlert } from '../evaluation/presenter.js';
 import { findSamples } from '../evaluation/samples.js';
 import { isAboutMissingTopic, ruleWarnings, selectorWarnings, type WarnedRule } from '../evaluation/warnings.js';
 import { placeOf } from '../state/log-step.js';
+import { recordedLabels } from '../state/record-step.js';
 import { alertsMaxOf, reaches, type Rule } from '../state/rule.js';
 import { planGroups, unstoredRules, type CheckedGroup } from './validation.js';
 
 const stepsMax = 11_000;
+const seriesShownMax = 100;
 const sampling = { firings: 20, ms: 10_000, atOnce: 2 };
 /** Later times do not fit into the nanoseconds of a query. */
 const timeMsMax = 9e12;
@@ -33,7 +36,11 @@ export async function testRule(
   const endMs = endUnixMs || nowMsOf(parts);
   if (startUnixMs <= 0 || startUnixMs >= endMs || endMs > timeMsMax)
     throw invalid('The test needs a start that is before its end.');
-  const named = { ...group, name: group.name || 'test', rules: [{ ...definition, alert: definition.alert || 'Test' }] };
+  const named = {
+    ...group,
+    name: group.name || 'test',
+    rules: [{ ...definition, alert: definition.alert || (definition.record ? '' : 'Test') }],
+  };
   const [checked] = (await planGroups(parts, { namespace, groups: [named] }, context)) as [CheckedGroup];
   const [warned] = unstoredRules(namespace, checked, context.caller) as [WarnedRule];
   const { rule } = warned;
@@ -42,7 +49,9 @@ export async function testRule(
   const request = replayOf(rule, startUnixMs, endMs);
   const { firings, total, stepsOverLimit, skipped } = await parts.queries.replay(request, queryCaller);
   const { stepMs } = request;
-  const shown = fitting((await present(parts, { rule, stepMs, endMs, queryCaller }, firings)).reverse()).reverse();
+  const alerts = rule.isRecording ? [] : await present(parts, { rule, stepMs, endMs, queryCaller }, firings);
+  const shown = fitting(alerts.reverse()).reverse();
+  const series = rule.isRecording ? recordedSeries(rule, firings) : [];
   const [own = []] = await ruleWarnings(parts, [warned], signal);
   const isUnexplained = total === 0 && !own.some(isAboutMissingTopic);
   const span = { fromMs: startUnixMs, toMs: endMs };
@@ -51,12 +60,19 @@ export async function testRule(
     skipped !== undefined && `It would have raised LogboomRuleFailing. ${skipped}`,
     ...(isUnexplained ? await selectorWarnings(parts, checked.analyses[0] as RuleAnalysis, span, queryCaller) : []),
     stepMs > rule.intervalMs &&
-      `The rule was evaluated every ${stepMs / 1000} s, so shorter firings may be missing or joined.`,
+      `The rule was evaluated every ${stepMs / 1000} s, so ${rule.isRecording ? 'brief series may be missing' : 'shorter firings may be missing or joined'}.`,
     stepsOverLimit > 0 &&
-      `It would have had more than its ${request.limit} alerts at ${plural(stepsOverLimit, 'evaluation')}.`,
-    total > shown.length && `Only ${shown.length} of ${total} firings are shown.`,
+      `It would have had more than its ${request.limit} ${rule.isRecording ? 'series' : 'alerts'} at ${plural(stepsOverLimit, 'evaluation')}.`,
+    !rule.isRecording && total > shown.length && `Only ${shown.length} of ${total} firings are shown.`,
   ].filter((warning) => warning !== false);
-  return { firings: shown, total, stepMs, kind: rule.plan.kind, warnings };
+  return { firings: shown, series, total, stepMs, kind: rule.plan.kind, warnings };
+}
+
+function recordedSeries(rule: Rule, firings: readonly Firing[]): messages.RecordedSeries[] {
+  return firings
+    .map(({ labels, value, lastMs }) => ({ labels: recordedLabels(rule, labels), value, timeUnixMs: lastMs }))
+    .filter(({ labels }) => bytesOfLabels(labels) <= alertLimits.labelBytes)
+    .slice(-seriesShownMax);
 }
 
 /** The last step is at the end of the range. A log query becomes the count of its records in each step. */
@@ -65,6 +81,8 @@ function replayOf(rule: Rule, startMs: number, endMs: number): ReplayRequest {
   const toMs = endMs - (rule.plan.kind === 'log' ? 0 : rule.queryOffsetMs);
   const common = { stepMs, toMs, forMs: rule.forMs, limit: alertsMaxOf(rule) };
   const fromMs = toMs - Math.floor((endMs - startMs - 1) / stepMs) * stepMs;
+  // Nothing resolves within the range, so each series is one firing.
+  if (rule.isRecording) return { ...common, fromMs, expr: rule.expr, keepFiringForMs: endMs - startMs };
   if (rule.plan.kind === 'metric') return { ...common, fromMs, expr: rule.expr, keepFiringForMs: rule.keepFiringForMs };
   // A record that a parser cannot read passes a log query, but would fail a count.
   const counted = `count_over_time(${rule.plan.leaves[0]?.query} | drop __error__, __error_details__ [${stepMs}ms])`;

@@ -8,6 +8,7 @@ import { alertLimits } from '../common/limits.js';
 import type { RuleAnalysis, RulePlan } from '../common/queries.js';
 import type { EngineParts } from '../evaluation/parts.js';
 import type { WarnedRule } from '../evaluation/warnings.js';
+import { recordingProblem, ruleNameOf } from '../rules/names.js';
 import { tenantOf } from '../rules/tenants.js';
 import type { PlannedGroup } from '../state/definitions.js';
 import { rulesOf } from '../state/rule.js';
@@ -20,10 +21,10 @@ export interface CheckedGroup extends PlannedGroup {
 const shown = (name: string): string => JSON.stringify(name.slice(0, alertLimits.nameBytes));
 
 function invalid(group: RuleGroup, rule: AlertRule | undefined, problem: string): LogboomError {
-  const where = `Group ${shown(group.name)}${rule === undefined ? '' : `, rule ${shown(rule.alert)}`}`;
+  const where = `Group ${shown(group.name)}${rule === undefined ? '' : `, rule ${shown(ruleNameOf(rule))}`}`;
   const facts = {
     group: group.name.slice(0, alertLimits.nameBytes),
-    ...(rule && { rule: rule.alert.slice(0, alertLimits.nameBytes) }),
+    ...(rule && { rule: ruleNameOf(rule).slice(0, alertLimits.nameBytes) }),
   };
   return new LogboomError('RULE_INVALID', `${where}: ${problem}`, { facts });
 }
@@ -65,7 +66,9 @@ export async function planGroups(
     });
     for (const topic of analyses.flatMap(({ topics }) => topics))
       caller.require({ on: 'stream', anyOf: ['read'] }, topic);
-    return { group, analyses, plans: analyses.map(storedPart) };
+    // An alerting rule is stored as 0.3.0 stored it, so that applying it again changes nothing.
+    const rules = group.rules.map(({ record, ...rule }) => (record ? { ...rule, record } : rule));
+    return { group: { ...group, rules }, analyses, plans: analyses.map(storedPart) };
   });
 }
 
@@ -117,7 +120,7 @@ function checkGroup(group: RuleGroup): void {
     refuse(`it has ${group.rules.length} rules, and ${rulesPerGroup} are allowed. Split it.`);
   const shared = bytesOfLabels(group.labels);
   for (const rule of group.rules) {
-    if (!isName(rule.alert)) refuse(`the name ${nameAdvice}`, rule);
+    if (!isName(ruleNameOf(rule))) refuse(`the name ${nameAdvice}`, rule);
     if (rule.expr.trim() === '' || Buffer.byteLength(rule.expr) > exprBytes)
       refuse(`expr must have 1 to ${exprBytes} bytes.`, rule);
     if (Math.max(rule.forMs, rule.keepFiringForMs) > durationMs)
@@ -150,6 +153,8 @@ function confined(group: RuleGroup, rule: AlertRule, plan: RuleAnalysis, tenant:
 
 function checkPlan(group: RuleGroup, rule: AlertRule, plan: RuleAnalysis | { readonly problem: string }): RuleAnalysis {
   if ('problem' in plan) throw invalid(group, rule, `expr: ${plan.problem}`);
+  const problem = recordingProblem(rule, plan.kind === 'log');
+  if (problem !== undefined) throw invalid(group, rule, `${problem}.`);
   if (plan.kind === 'log' && rule.forMs > 0) {
     const advice = 'Remove `for`, or count the records: count_over_time(QUERY [5m]) > 0.';
     throw invalid(group, rule, `a log query fires on the first matching record, so it cannot wait. ${advice}`);

@@ -7,6 +7,7 @@ import { readYamlDocuments } from '../../../server/pipelines/yaml-file.js';
 import { queryOf } from '../../query/pipeline/query-cache.js';
 import { leafPipelinesOf, pipelineOf } from '../../query/scan/compiled.js';
 import { alertLimits } from '../common/limits.js';
+import { recordingProblem } from './names.js';
 import { fieldProblem } from './templates.js';
 import type { WrittenGroup } from './written.js';
 
@@ -22,7 +23,7 @@ const groupHints = {
   namespace: 'it belongs at the top of the file, beside "groups"',
   evaluation_delay: 'write query_offset',
   source_tenants: 'name the topics in each query, as in {topic=~"web|shop"}',
-  remote_write: 'it is for recording rules, which are not supported',
+  remote_write: 'set alerts.remoteWriteUrl on the nodes instead',
 };
 const ruleHints = {
   name: 'the name of a rule is written as "alert: NAME"',
@@ -96,15 +97,17 @@ function readGroup(field: ConfigField, namespace: string): WrittenGroup {
 function readRule(field: ConfigField): AlertRule {
   const keys = ['alert', 'record', 'expr', 'for', 'keep_firing_for', 'labels', 'annotations'] as const;
   const rule = field.givenFields(keys, ruleHints);
-  rule.record?.refuse('recording rules are not supported, because Logboom stores no metrics; remove this rule');
   const read = {
-    alert: rule.alert?.line() ?? field.refuse('a rule needs a name, as in "alert: ManyErrors"'),
+    alert: rule.alert?.line() ?? (rule.record ? '' : field.refuse('a rule needs a name, as in "alert: ManyErrors"')),
+    ...(rule.record && { record: rule.record.line() }),
     expr: readQuery(rule.expr ?? field.refuse('a rule needs a query under "expr"')),
     forMs: readDuration(rule.for),
     keepFiringForMs: readDuration(rule.keep_firing_for),
     labels: readTemplates(rule.labels),
     annotations: readTemplates(rule.annotations),
   };
+  const problem = recordingProblem(read, queryOf(read.expr).type === 'log');
+  if (problem !== undefined) rule.record?.refuse(problem);
   if (read.forMs > 0 && queryOf(read.expr).type === 'log')
     rule.for?.refuse('a log query fires at once; remove "for", or count the lines with count_over_time');
   return read;

@@ -4,6 +4,7 @@ import type { Task } from '../../../lib/platform/worker-pool.js';
 import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import { cutTexts } from '../common/labels.js';
 import type { LabelSet, RuleTexts, TemplateData } from '../common/ports.js';
+import { ruleNameOf } from './names.js';
 import { compileAlertTemplate, fieldProblem, type TemplateGlobals } from './templates.js';
 import type { WrittenGroup } from './written.js';
 
@@ -26,7 +27,7 @@ export const checkRulesTask: Task<readonly RuleGroup[], void> = {
       check({ group: name }, 'labels', labels);
       for (const rule of rules)
         for (const kind of ['labels', 'annotations'] as const)
-          check({ group: name, rule: rule.alert }, kind, rule[kind]);
+          check({ group: name, rule: ruleNameOf(rule) }, kind, rule[kind]);
     }
   },
 };

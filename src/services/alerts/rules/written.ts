@@ -59,7 +59,7 @@ function plainGroup(group: RuleGroup): object {
     query_offset: duration(group.queryOffsetMs),
     labels: unlessEmpty(group.labels),
     rules: group.rules.map((rule) => ({
-      alert: rule.alert,
+      ...(rule.record ? { record: rule.record } : { alert: rule.alert }),
       expr: rule.expr,
       for: duration(rule.forMs),
       keep_firing_for: duration(rule.keepFiringForMs),

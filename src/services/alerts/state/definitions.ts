@@ -117,7 +117,7 @@ function continued(before: StoredRuleGroup | undefined, { group, plans }: Planne
   const taken = new Set<StoredRule>();
   for (const likeness of likenesses) {
     const keyOf = (rule: AlertRule, plan: RulePlan | undefined): string =>
-      JSON.stringify([rule.alert, plan?.kind === 'log' ? rule.expr : null, likeness(rule)]);
+      JSON.stringify([rule.alert, rule.record, plan?.kind === 'log' ? rule.expr : null, likeness(rule)]);
     const free = new Map<string, StoredRule[]>();
     for (const [index, stored] of before?.rules.entries() ?? []) {
       const key = keyOf(before?.group.rules[index] as AlertRule, stored.plan);

@@ -18,6 +18,7 @@ export type NewAlert = Omit<StoredAlert, 'ruleId' | 'serial' | 'taken'>;
 
 export class AlertDraft {
   readonly entries: AlertEntries;
+  readonly epoch: number;
   readonly revision: number;
   readonly nowMs: number;
   readonly #receivers: readonly string[];
@@ -26,8 +27,9 @@ export class AlertDraft {
   readonly #changes: StateChange[] = [];
   #activeCount: number;
 
-  constructor({ entries, revision }: AlertsState, nowMs: number, receivers: readonly string[]) {
+  constructor({ entries, epoch, revision }: AlertsState, nowMs: number, receivers: readonly string[]) {
     this.entries = entries;
+    this.epoch = epoch;
     this.revision = revision;
     this.nowMs = nowMs;
     this.#receivers = receivers;

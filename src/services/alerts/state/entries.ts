@@ -3,6 +3,7 @@ import type { SystemTable, TableEntries, TableState } from '../../../server/api/
 import type { LabelSet } from '../common/ports.js';
 import type { RulePosition, TimeSpan } from '../common/queries.js';
 import type { StoredRulePositions, Starts } from './positions.js';
+import { put, Recordings, type RecordingValue } from './recordings.js';
 import { rulesOf, type Rule, type StoredRuleGroup } from './rule.js';
 
 /** The position of a sample record. Its text is not stored a second time. */
@@ -77,6 +78,7 @@ export type AlertTableValue =
   | StoredRulePositions
   | Starts
   | EvaluatedTicks
+  | RecordingValue
   | readonly StateChange[]
   | number;
 
@@ -111,6 +113,7 @@ export class AlertEntries implements TableEntries<AlertTableValue> {
   readonly groups = new Map<string, StoredRuleGroup>();
   readonly alerts = new Map<string, StoredAlert>();
   readonly changes = new Map<string, readonly StateChange[]>();
+  readonly recordings = new Recordings();
   /** The number of pending and firing alerts. */
   activeCount = 0;
   readonly #values = new Map<string, AlertTableValue>();
@@ -194,7 +197,7 @@ export class AlertEntries implements TableEntries<AlertTableValue> {
     else if (kind === 'group') {
       put(this.groups, key, value as StoredRuleGroup | undefined);
       this.#rules = undefined;
-    }
+    } else this.recordings.index(kind, Number(key.slice(kind.length + 1)), value);
   }
 
   #indexAlert(key: string, alert: StoredAlert | undefined): void {
@@ -207,11 +210,6 @@ export class AlertEntries implements TableEntries<AlertTableValue> {
     put(ofRule, key, alert);
     put(this.#alertsByRule, ruleId, ofRule.size === 0 ? undefined : ofRule);
   }
-}
-
-function put<Key, Item>(map: Map<Key, Item>, key: Key, item: Item | undefined): void {
-  if (item === undefined) map.delete(key);
-  else map.set(key, item);
 }
 
 export type AlertsState = TableState<AlertEntries>;

@@ -28,6 +28,8 @@ export interface Rule extends StoredRule, RuleTexts {
   readonly namespace: string;
   readonly group: string;
   readonly name: string;
+  /** If this is set, `name` is that of a metric. */
+  readonly isRecording?: true;
   readonly author: string;
   readonly appliedMs: number;
   readonly expr: string;
@@ -49,12 +51,13 @@ export function rulesOf(stored: StoredRuleGroup): readonly Rule[] {
 }
 
 function ruleOf({ namespace, group, author, appliedMs }: StoredRuleGroup, stored: StoredRule, index: number): Rule {
-  const { alert, expr, forMs, keepFiringForMs, labels, annotations } = group.rules[index] as AlertRule;
+  const { alert, record, expr, forMs, keepFiringForMs, labels, annotations } = group.rules[index] as AlertRule;
   // A receiver tells alerts apart by their labels alone, and tenants often have the same rules.
   const tenant = tenantOf(namespace)?.join('|');
   return {
     ...stored,
     ...{ namespace, group: group.name, name: alert, author, appliedMs, expr, forMs, annotations },
+    ...(record ? { name: record, isRecording: true as const } : {}),
     labels: { ...(tenant && { rule_tenant: tenant }), ...group.labels, ...labels },
     keepFiringForMs: keepFiringForMs || (stored.plan.kind === 'log' ? defaultQuietMs : 0),
     intervalMs: group.intervalMs || defaultIntervalMs,

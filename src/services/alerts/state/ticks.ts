@@ -18,7 +18,8 @@ export function tickOf({ id, intervalMs }: Rule, timeMs: number): number {
 export const tickAfter = (rule: Rule, timeMs: number): number => tickOf(rule, timeMs) + rule.intervalMs;
 
 /** Returns the time up to which the rule's ticks are known to be evaluated. Below feature level 4 nothing is known. */
-export function evaluatedUntilMs(entries: AlertEntries, { id, appliedMs }: Rule): number | undefined {
+export function evaluatedUntilMs(entries: AlertEntries, { id, appliedMs, isRecording }: Rule): number | undefined {
+  if (isRecording) return entries.recordings.ticks.get(id)?.atMs ?? appliedMs;
   const { evaluated } = entries;
   return evaluated && Math.max(evaluated.behind[id] ?? Math.max(evaluated.untilMs, appliedMs), entries.tickOf(id) ?? 0);
 }
@@ -28,7 +29,7 @@ export function storeEvaluated(draft: AlertDraft, doneMs: (rule: Rule) => number
   const { entries, nowMs } = draft;
   const behind: Record<number, number> = {};
   for (const rule of entries.rules.values()) {
-    if (rule.plan.kind !== 'metric') continue;
+    if (rule.plan.kind !== 'metric' || rule.isRecording) continue;
     const untilMs = doneMs(rule) ?? evaluatedUntilMs(entries, rule) ?? nowMs;
     if (tickAfter(rule, untilMs) <= nowMs) behind[rule.id] = untilMs;
     // A time from a clock that was ahead would hide the missed ticks until that time.

@@ -14,7 +14,8 @@ const count = z.int().min(0).optional();
 const texts = z.record(z.string(), z.string()).optional();
 
 const rule = z.strictObject({
-  alert: z.string(),
+  alert: z.string().optional(),
+  record: z.string().optional(),
   expr: z.string(),
   for_ms: count,
   keep_firing_for_ms: count,

@@ -9,7 +9,7 @@ import type { PartitionId } from '../../../lib/base/ids.js';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
-import { auditTopic, isSystemStream, isUnlisted, shardName, topicOfStream } from '../../../lib/base/shards.js';
+import { asksForUnlisted, isSystemStream, isUnlisted, shardName, topicOfStream } from '../../../lib/base/shards.js';
 import { leaderWaitMs } from '../../../server/cluster/leadership/leaders.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Stream } from '../../../lib/proto/generated/logboom/v1/streams.js';
@@ -194,7 +194,7 @@ class Lister {
     for (const [at, { machine, partitionId }] of replicas.entries()) {
       for (const name of machine.sortedStreamNames()) {
         const stream = name.startsWith(prefix) && this.#mayRead(name) ? machine.streamByName(name) : undefined;
-        if (stream !== undefined && (!isUnlisted(stream) || prefix.startsWith(auditTopic)))
+        if (stream !== undefined && (!isUnlisted(stream) || asksForUnlisted(prefix)))
           this.#addLocal(stream, partitionId);
       }
       if ((listed += machine.streamCount) < localStreamsAtOnce) continue;

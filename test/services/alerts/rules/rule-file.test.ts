@@ -85,7 +85,11 @@ test.each(Object.entries(savedForms))('%s', (_, save) => {
 });
 
 test.each([
-  ['- alert: ManyErrors', '- record: app:errors', '9: group "web", rule "app:errors": record: recording rules are not'],
+  [
+    '- alert: ManyErrors',
+    '- record: app:errors',
+    '9: group "web", rule "app:errors": record: a recording rule cannot have',
+  ],
   ['for: 10m', 'for: 10', '13: group "web", rule "ManyErrors": for: "10" has no unit'],
   ['for: 10m', 'fro: 10m', '13: group "web", rule "ManyErrors": fro: is unknown; did you mean for?'],
   [

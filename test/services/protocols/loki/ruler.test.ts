@@ -60,10 +60,10 @@ test('groups are written, read and deleted under both prefixes', async () => {
     const refused = await call(
       'POST',
       namespace,
-      stringify({ name: 'sums', rules: [{ record: 'a:sum', expr: 'vector(1)' }] }),
+      stringify({ name: 'sums', rules: [{ record: 'a-sum', expr: 'vector(1)' }] }),
     );
     expect(refused.status).toBe(400);
-    expect(refused.text).toContain('rule "a:sum": record: recording rules are not supported');
+    expect(refused.text).toContain('rule "a-sum": record: the name of a metric has only');
 
     await call('POST', namespace, stringify({ ...group, name: 'second' }));
     expect(await call('DELETE', `${namespace}/`)).toMatchObject({ status: 400 });
@@ -71,6 +71,28 @@ test('groups are written, read and deleted under both prefixes', async () => {
     expect(await call('DELETE', one)).toEqual(missing('group does not exist'));
     expect(await call('DELETE', namespace)).toMatchObject({ status: 202 });
   }
+});
+
+test('a recording rule is accepted without a destination, and told apart from alerting rules', async () => {
+  const { call } = await startRuler();
+  const mixed = { ...group, rules: [group.rules[1], { record: 'a:sum', expr: 'vector(1)', labels: { team: 'web' } }] };
+  expect(await call('POST', '/api/prom/rules/shop', stringify(mixed))).toMatchObject({ status: 202 });
+  expect(parse((await call('GET', '/api/prom/rules')).text)).toEqual({ shop: [mixed] });
+  const stateOf = async (query: string): Promise<unknown> =>
+    JSON.parse((await call('GET', `/prometheus/api/v1/rules?${query}`)).text);
+  const [alerting, recording] = [{ type: 'alerting' }, { type: 'recording', name: 'a:sum', health: 'ok' }];
+  await eventually(async () =>
+    expect(await stateOf('')).toMatchObject({
+      data: { groups: [{ rules: [alerting, recording] }] },
+      warnings: [expect.stringContaining('a:sum: Its samples are sent nowhere')],
+    }),
+  );
+  for (const [query, rule] of Object.entries({
+    'type=alert': alerting,
+    'type=record': recording,
+    'rule_name=a:sum': recording,
+  }))
+    expect(await stateOf(query)).toMatchObject({ data: { groups: [{ rules: [rule] }] } });
 });
 
 test('a rule fires: its state is told as Prometheus tells it, and a webhook gets its lines', async () => {

@@ -1,5 +1,6 @@
 /** The state of rules and alerts, as Prometheus' API has it. */
 import type { Alert, RuleGroupStatus, RuleStatus } from '../../../../lib/proto/generated/logboom/v1/alerts.js';
+import { ruleNameOf } from '../../../alerts/rules/names.js';
 import { exponential, templateTextOf } from '../../../query/pipeline/templates/values.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange } from '../../http/server/exchange.js';
@@ -8,12 +9,14 @@ import { Tenant } from './tenant.js';
 
 export async function rulesState({ api }: ListenerParts, exchange: Exchange): Promise<void> {
   const { query, context } = exchange;
-  const type = query.get('type')?.toLowerCase() || 'alert';
-  if (type !== 'alert' && type !== 'record') throw badParameter('type', 'must be alert or record');
+  const type = query.get('type')?.toLowerCase() ?? '';
+  if (!['', 'alert', 'record'].includes(type)) throw badParameter('type', 'must be alert or record');
   const wanted = (name: string): string[] => [...query.getAll(name), ...query.getAll(`${name}[]`)].filter(Boolean);
   const [namespaces, groupNames, ruleNames] = [wanted('file'), wanted('rule_group'), wanted('rule_name')];
   const only = (names: string[]): string | undefined => (names.length === 1 ? names[0] : undefined);
   const isAmong = (names: string[], name = ''): boolean => names.length === 0 || names.includes(name);
+  const isWanted = ({ rule }: RuleStatus): boolean =>
+    isAmong(ruleNames, ruleNameOf(rule)) && type !== (rule?.record ? 'alert' : 'record');
   const withoutAlerts = query.get('exclude_alerts') === 'true';
   const tenant = new Tenant(exchange);
   const request = {
@@ -25,11 +28,14 @@ export async function rulesState({ api }: ListenerParts, exchange: Exchange): Pr
   const groups = tenant
     .own((await api.call('ListRuleGroups', request, context)).groups)
     .filter(({ namespace, group }) => isAmong(namespaces, namespace) && isAmong(groupNames, group?.name))
-    .map((group) => ({ ...group, rules: group.rules.filter(({ rule }) => isAmong(ruleNames, rule?.alert)) }))
-    .filter(({ rules }) => type === 'alert' && (rules.length > 0 || ruleNames.length === 0));
+    .map((group) => ({ ...group, rules: group.rules.filter(isWanted) }))
+    .filter(
+      ({ rules, group }) =>
+        rules.length > 0 || (type !== 'record' && ruleNames.length === 0 && group?.rules.length === 0),
+    );
   const warnings = groups
     .flatMap(({ rules }) => rules)
-    .flatMap(({ rule, warnings: own }) => own.map((text) => `${rule?.alert}: ${text}`));
+    .flatMap(({ rule, warnings: own }) => own.map((text) => `${ruleNameOf(rule)}: ${text}`));
   exchange.json(200, {
     status: 'success',
     data: { groups: groups.map(groupState) },
@@ -55,20 +61,24 @@ function groupState({ namespace, group, rules, intervalMs }: RuleGroupStatus): o
 }
 
 function ruleState({ rule, state, health, lastError, alerts, ...status }: RuleStatus): object {
-  return {
-    type: 'alerting',
-    name: rule?.alert,
+  const common = {
+    name: ruleNameOf(rule),
     query: rule?.expr,
-    duration: (rule?.forMs ?? 0) / 1000,
-    keepFiringFor: (rule?.keepFiringForMs ?? 0) / 1000,
     labels: rule?.labels,
-    annotations: rule?.annotations,
-    state,
     health,
     lastError,
-    alerts: alerts.map(alertState),
     lastEvaluation: timeOf(status.lastEvaluationUnixMs),
     evaluationTime: status.evaluationMs / 1000,
+  };
+  if (rule?.record) return { type: 'recording', ...common };
+  return {
+    type: 'alerting',
+    ...common,
+    duration: (rule?.forMs ?? 0) / 1000,
+    keepFiringFor: (rule?.keepFiringForMs ?? 0) / 1000,
+    annotations: rule?.annotations,
+    state,
+    alerts: alerts.map(alertState),
   };
 }
 

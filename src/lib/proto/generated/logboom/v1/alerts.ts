@@ -19,6 +19,11 @@ export interface AlertRule {
   /** The values of both are Go templates. For a log query, $labels are those of a matching record, and $value is the count. */
   readonly labels: { [key: string]: string };
   readonly annotations: { [key: string]: string };
+  /**
+   * In place of `alert`: the name of the metric under which the series of a metric query are recorded. Such a rule has only `expr` and
+   * `labels`, which are plain text. It needs feature level 4.
+   */
+  readonly record?: string | undefined;
 }
 
 export interface AlertRule_LabelsEntry {
@@ -115,6 +120,8 @@ export interface RuleStatus {
   readonly hiddenAlerts: number;
   /** What is likely a mistake, as in RuleGroupChange, at most 30 seconds old. Also a recent failure of a rule that works again. */
   readonly warnings: readonly string[];
+  /** Only for a recording rule, whose state is always inactive: the number of series at its last evaluation. */
+  readonly series?: number | undefined;
 }
 
 export interface RuleGroupStatus {
@@ -233,10 +240,25 @@ export interface TestRuleResponse {
   readonly kind: string;
   /** What the answer lacks, and when the rule would have failed, as sentences. */
   readonly warnings: readonly string[];
+  /** A recording rule has no firings. These are up to 100 of its series, and `total` counts them all. */
+  readonly series: readonly RecordedSeries[];
+}
+
+/** A series with its last sample. */
+export interface RecordedSeries {
+  /** With "__name__". */
+  readonly labels: { [key: string]: string };
+  readonly value: number;
+  readonly timeUnixMs: number;
+}
+
+export interface RecordedSeries_LabelsEntry {
+  readonly key: string;
+  readonly value: string;
 }
 
 function createBaseAlertRule(): AlertRule {
-  return { alert: "", expr: "", forMs: 0, keepFiringForMs: 0, labels: {}, annotations: {} };
+  return { alert: "", expr: "", forMs: 0, keepFiringForMs: 0, labels: {}, annotations: {}, record: undefined };
 }
 
 export const AlertRule: MessageFns<AlertRule> = {
@@ -259,6 +281,9 @@ export const AlertRule: MessageFns<AlertRule> = {
     globalThis.Object.entries(message.annotations).forEach(([key, value]: [string, string]) => {
       AlertRule_AnnotationsEntry.encode({ key: key as any, value }, writer.uint32(50).fork()).join();
     });
+    if (message.record !== undefined) {
+      writer.uint32(58).string(message.record);
+    }
     return writer;
   },
 
@@ -329,6 +354,14 @@ export const AlertRule: MessageFns<AlertRule> = {
             }
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.record = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -368,6 +401,7 @@ export const AlertRule: MessageFns<AlertRule> = {
       },
       {},
     );
+    message.record = object.record ?? undefined;
     return message;
   },
 };
@@ -1183,6 +1217,7 @@ function createBaseRuleStatus(): RuleStatus {
     alerts: [],
     hiddenAlerts: 0,
     warnings: [],
+    series: undefined,
   };
 }
 
@@ -1217,6 +1252,9 @@ export const RuleStatus: MessageFns<RuleStatus> = {
     }
     for (const v of message.warnings) {
       writer.uint32(82).string(v!);
+    }
+    if (message.series !== undefined) {
+      writer.uint32(88).uint32(message.series);
     }
     return writer;
   },
@@ -1314,6 +1352,14 @@ export const RuleStatus: MessageFns<RuleStatus> = {
             message.warnings.push(reader.string());
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.series = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1341,6 +1387,7 @@ export const RuleStatus: MessageFns<RuleStatus> = {
     message.alerts = object.alerts?.map((e) => Alert.fromPartial(e)) || [];
     message.hiddenAlerts = object.hiddenAlerts ?? 0;
     message.warnings = object.warnings?.map((e) => e) || [];
+    message.series = object.series ?? undefined;
     return message;
   },
 };
@@ -2322,7 +2369,7 @@ export const TestRuleRequest: MessageFns<TestRuleRequest> = {
 };
 
 function createBaseTestRuleResponse(): TestRuleResponse {
-  return { firings: [], total: 0, stepMs: 0, kind: "", warnings: [] };
+  return { firings: [], total: 0, stepMs: 0, kind: "", warnings: [], series: [] };
 }
 
 export const TestRuleResponse: MessageFns<TestRuleResponse> = {
@@ -2341,6 +2388,9 @@ export const TestRuleResponse: MessageFns<TestRuleResponse> = {
     }
     for (const v of message.warnings) {
       writer.uint32(42).string(v!);
+    }
+    for (const v of message.series) {
+      RecordedSeries.encode(v!, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -2398,6 +2448,14 @@ export const TestRuleResponse: MessageFns<TestRuleResponse> = {
             message.warnings.push(reader.string());
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.series.push(RecordedSeries.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2420,6 +2478,164 @@ export const TestRuleResponse: MessageFns<TestRuleResponse> = {
     message.stepMs = object.stepMs ?? 0;
     message.kind = object.kind ?? "";
     message.warnings = object.warnings?.map((e) => e) || [];
+    message.series = object.series?.map((e) => RecordedSeries.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseRecordedSeries(): RecordedSeries {
+  return { labels: {}, value: 0, timeUnixMs: 0 };
+}
+
+export const RecordedSeries: MessageFns<RecordedSeries> = {
+  encode(message: RecordedSeries, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    globalThis.Object.entries(message.labels).forEach(([key, value]: [string, string]) => {
+      RecordedSeries_LabelsEntry.encode({ key: key as any, value }, writer.uint32(10).fork()).join();
+    });
+    if (message.value !== 0) {
+      writer.uint32(17).double(message.value);
+    }
+    if (message.timeUnixMs !== 0) {
+      writer.uint32(24).int64(message.timeUnixMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecordedSeries {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecordedSeries() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            const entry1 = RecordedSeries_LabelsEntry.decode(reader, reader.uint32());
+            if (entry1.value !== undefined) {
+              message.labels[entry1.key] = entry1.value;
+            }
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.value = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.timeUnixMs = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RecordedSeries>): RecordedSeries {
+    return RecordedSeries.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RecordedSeries>): RecordedSeries {
+    const message = createBaseRecordedSeries() as any;
+    message.labels = (globalThis.Object.entries(object.labels ?? {}) as [string, string][]).reduce(
+      (acc: { [key: string]: string }, [key, value]: [string, string]) => {
+        if (value !== undefined) {
+          acc[key] = globalThis.String(value);
+        }
+        return acc;
+      },
+      {},
+    );
+    message.value = object.value ?? 0;
+    message.timeUnixMs = object.timeUnixMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseRecordedSeries_LabelsEntry(): RecordedSeries_LabelsEntry {
+  return { key: "", value: "" };
+}
+
+export const RecordedSeries_LabelsEntry: MessageFns<RecordedSeries_LabelsEntry> = {
+  encode(message: RecordedSeries_LabelsEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecordedSeries_LabelsEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecordedSeries_LabelsEntry() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RecordedSeries_LabelsEntry>): RecordedSeries_LabelsEntry {
+    return RecordedSeries_LabelsEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RecordedSeries_LabelsEntry>): RecordedSeries_LabelsEntry {
+    const message = createBaseRecordedSeries_LabelsEntry() as any;
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
     return message;
   },
 };
