@@ -259,7 +259,8 @@ export class RecordWriter {
   /** Attributes are text: bytes that are not UTF-8 become U+FFFD, and the record is marked. */
   rawAttribute(key: Uint8Array, keyStart: number, keyEnd: number, value: Uint8Array, start: number, end: number): void {
     if (!isUtf8(key, keyStart, keyEnd) || !isUtf8(value, start, end)) {
-      this.#encodingMark ??= replacedTextMark;
+      // A producer's repeat must give the bytes that 0.3.0 stored, which has no such mark.
+      if (!this.#routing.isPinned) this.#encodingMark ??= replacedTextMark;
       return this.attribute(textOf(key, keyStart, keyEnd), textOf(value, start, end));
     }
     if (!this.#admitsAttribute(keyEnd - keyStart + end - start)) return;
