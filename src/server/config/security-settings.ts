@@ -18,11 +18,14 @@ export const securitySettings = {
       default: false,
       description: 'Whether this node records who reads which topics, in logboom.audit.reads. Set it on every node.',
     }),
-    allowInsecureListen: someOf(['grpc', 'http', 'links', 'api', 'kafka', 'postgres', 'syslog', 'lumberjack', 'fluent'], {
-      default: [],
-      description:
-        'Listeners that may use a non-loopback address without being secured. Anyone who reaches grpc, api, kafka or links can then read, write, delete or replace all data. Anyone who reaches postgres can read all records. Anyone who reaches syslog, lumberjack or fluent can write records, and http exposes metrics.',
-    }),
+    allowInsecureListen: someOf(
+      ['grpc', 'http', 'links', 'api', 'kafka', 'postgres', 'syslog', 'lumberjack', 'fluent'],
+      {
+        default: [],
+        description:
+          'Listeners that may use a non-loopback address without being secured. Anyone who reaches grpc, api, kafka or links can then read, write, delete or replace all data. Anyone who reaches postgres can read all records. Anyone who reaches syslog, lumberjack or fluent can write records, and http exposes metrics.',
+      },
+    ),
   },
   tls: {
     certificateFile: file({
