@@ -114,7 +114,8 @@ module.exports = {
       from: { path: '^src/' },
       to: {
         dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'],
-        pathNot: 'node_modules/(@types|@modelcontextprotocol/server|jose|openid-client|@peculiar/x509|reflect-metadata)/',
+        pathNot:
+          'node_modules/(@types|@modelcontextprotocol/server|jose|openid-client|@peculiar/x509|reflect-metadata)/',
       },
     },
     {

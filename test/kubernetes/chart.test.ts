@@ -343,6 +343,13 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
       expect(parseTokensFile('', secretOf(each, 'logboom-tokens', 'tokens.yaml'))[0]?.cluster).toContain('access');
   });
 
+  test('the servers take bulk requests and HEC, unless server.config turns one off', async () => {
+    expect(configurationOf(await byDefault(), 1).hec.enabled).toBe(true);
+    const config = { elasticsearch: { version: '9.0.0' }, hec: { enabled: false } };
+    const { elasticsearch, hec } = configurationOf(await renderChart({ ...ownTls, server: { config } }), 1);
+    expect([elasticsearch.enabled, hec.enabled]).toEqual([true, false]);
+  });
+
   test('every pod listens on IPv6 too', async () => {
     const chart = await renderChart({ ...ownTls, operator: { enabled: true } });
     expect(configurationOf(chart, 1)).toMatchObject({ host: '::', httpHost: '::' });

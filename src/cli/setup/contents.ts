@@ -76,6 +76,8 @@ security:
 httpHost: ${quote(listenHostOf(machine))}
 # This serves the console, the HTTP API and senders over HTTP.
 api: { enabled: true }
+elasticsearch: { enabled: true }
+hec: { enabled: true }
 otlp: { grpc: true }
 kafka: { enabled: true }
 postgres: { enabled: true }

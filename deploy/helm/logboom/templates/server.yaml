@@ -149,6 +149,12 @@ spec:
             - name: LOGBOOM_MEMORY_BYTES
               valueFrom: { resourceFieldRef: { resource: limits.memory, divisor: "1" } }
             {{- end }}
+            {{- /* These are not in the ConfigMap, which a pod of 0.3.0 that restarts during the upgrade would then refuse. */}}
+            {{- range list "elasticsearch" "hec" }}
+            {{- if not (hasKey (get $server.config . | default dict) "enabled") }}
+            - { name: LOGBOOM_{{ upper . }}_ENABLED, value: "true" }
+            {{- end }}
+            {{- end }}
             # For `kubectl exec`, also while no pod is ready and the Service leads nowhere.
             - name: LOGBOOM_ADDRESS
               value: localhost:7400
