@@ -1906,7 +1906,7 @@ components:
             type: object
             required: [kind, message]
             properties:
-              kind: { type: string, enum: [syntax, time, size] }
+              kind: { type: string, enum: [syntax, time, size, route] }
               message: { type: string }
               line: { type: integer }
         hints:

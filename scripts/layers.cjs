@@ -89,6 +89,7 @@ const areas = {
   },
   services: {
     ingest: [...basics, 'records', 'parsers', 'zstd', 'streams', 'platform', 'auth', 'api'],
+    'ingest-rules': [...basics, 'records', 'parsers', 'proto', 'pipelines', 'api', 'ingest'],
     groups: [...basics, 'streams', 'proto', 'config', 'auth', 'cluster', 'api'],
     query: [
       ...basics,
@@ -213,6 +214,7 @@ const areas = {
       'cluster',
       'api',
       'ingest',
+      'ingest-rules',
       'groups',
       'query',
       'sql',
@@ -248,6 +250,9 @@ const areas = {
       'api/diagnosis',
       'alerts/rules',
       'dashboards/written.ts',
+      'ingest-rules/rule-set.ts',
+      'ingest-rules/trial.ts',
+      'ingest-rules/written.ts',
       'query/language/compile.ts',
       'query/common/records.ts',
       'query/common/searched-text.ts',
@@ -336,6 +341,7 @@ const rooms = {
     'sql',
     'alerts',
     'dashboards',
+    'ingest-rules',
     'erase',
     'access',
     'mcp',

@@ -18,6 +18,7 @@ const groups: Readonly<Record<string, readonly CommandModule[]>> = {
     [['append'], async () => (await import('./commands/append.js')).addAppendCommand],
     [['agent'], async () => (await import('./commands/agent.js')).addAgentCommands],
     [['pipeline'], async () => (await import('./commands/pipeline.js')).addPipelineCommands],
+    [['ingest-rules'], async () => (await import('./ingest-rules/commands.js')).addIngestRuleCommands],
   ],
   'search and read': [
     [['search', 'query', 'patterns'], async () => (await import('./commands/search.js')).addSearchCommands],

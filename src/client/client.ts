@@ -39,6 +39,7 @@ import { Owners } from './admin/owners.js';
 import { Views } from './admin/views.js';
 import { Exports } from './admin/exports.js';
 import { Groups } from './admin/groups.js';
+import { IngestRules } from './admin/ingest-rules.js';
 import { Consumer } from './consume/consumer.js';
 import { consumerSettings } from './consume/options.js';
 import type { ConsumeOptions } from './consume/options.js';
@@ -148,6 +149,8 @@ export class LogboomClient {
   readonly owners: Owners;
   /** The central configuration of agents. */
   readonly pipelines: Pipelines;
+  /** The rules that drop, mask and route records on the server. */
+  readonly ingestRules: IngestRules;
   readonly agents: Agents;
   readonly cluster: Cluster;
   readonly search: Search;
@@ -200,6 +203,7 @@ export class LogboomClient {
     this.owners = new Owners(this.#connection);
     this.views = new Views(this.#connection);
     this.pipelines = new Pipelines(this.#connection);
+    this.ingestRules = new IngestRules(this.#connection);
     this.agents = new Agents(this.#connection);
     this.cluster = new Cluster(this.#connection);
     this.search = new Search(this.#connection);

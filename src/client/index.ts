@@ -105,6 +105,7 @@ export type {
   TestRuleOptions,
 } from './admin/alerts.js';
 export type { EraseOptions, Erasure, ErasurePreview, Erasures } from './admin/erasures.js';
+export type { AppliedIngestRules, IngestRules, IngestRuleSet } from './admin/ingest-rules.js';
 export type { Access, AccessChange, AccessRole, CallerInfo, Rights, TokenInfo, UserInfo } from './admin/access.js';
 export type { ChangeOwnerOptions, Owned, Owners } from './admin/owners.js';
 export type { ApplyViewsOptions, SavedView, ViewChange, Views, ViewStatus } from './admin/views.js';

@@ -19,6 +19,8 @@ import { FreeSpaceMonitor } from './free-space-monitor.js';
 import { GroupService } from '../services/groups/groups.js';
 import { OwnerService } from '../services/owners/owners.js';
 import { Health } from './health.js';
+import type { RuleSource } from '../services/ingest/rules.js';
+import { IngestRuleService, type CheckRuleSets } from '../services/ingest-rules/ingest-rules.js';
 import { formatAddress, reachableAddress } from '../lib/platform/listen.js';
 import { NodeStorage } from './node-storage.js';
 import { noArchives } from '../server/api/common/archive-methods.js';
@@ -71,6 +73,8 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   /** Without a search the node accepts no new erasures, but still takes part in those that other nodes coordinate. */
   readonly erasureSearch?: ((parts: NodeServiceParts, pass: PassSharing) => ErasureSearch) | undefined;
   readonly checkPipelines: ServicesParts['checkPipelines'];
+  /** The simulator has no ingest, so it omits the rules of ingest. */
+  readonly checkRuleSets?: CheckRuleSets;
   readonly verifyInWorker?: ServicesParts['verifyInWorker'];
   /** Runs when `api` can be used, before gRPC listens and the node is ready. Returns further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
@@ -89,6 +93,7 @@ export class NodeServer {
   #freeSpace: FreeSpaceMonitor | undefined;
   #services: Services | undefined;
   #ingestApi: IngestApi | undefined;
+  #ingestRules: IngestRuleService | undefined;
   #api: Api | undefined;
   #nodeServices: NodeServices | undefined;
   #access: AccessService | undefined;
@@ -136,6 +141,10 @@ export class NodeServer {
 
   get ingestApi(): IngestApi {
     return opened(this.#ingestApi);
+  }
+
+  get ingestRules(): RuleSource {
+    return opened(this.#ingestRules).rules;
   }
 
   get groups(): GroupService {
@@ -257,6 +266,10 @@ export class NodeServer {
     const { nodeId } = this.#storage.directory.identity;
     const { readBudget } = parts.services;
     const pass = new PassSharing({ ...parts.cluster, clock: parts.environment.clock, authenticator, nodeId });
+    const { checkRuleSets } = this.#parts;
+    const isLevelUnconfirmed = (): boolean => opened(this.#storage.member).isUnconfirmed;
+    this.#ingestRules =
+      checkRuleSets && this.#run(new IngestRuleService({ ...parts, nodeId, isLevelUnconfirmed }, checkRuleSets));
     this.#access = this.#run(new AccessService({ ...parts, authenticator, nodeId }));
     this.#groups = this.#run(new GroupService(parts));
     const exports = exportPorts && this.#run(new ExportService({ ...parts, ...this.#groups.shared, ...exportPorts }));
@@ -270,6 +283,7 @@ export class NodeServer {
     return {
       AccessService: this.#access,
       GroupService: this.#groups,
+      IngestRuleService: this.#ingestRules,
       ExportService: exports,
       QueryService: search,
       SqlService: this.#sql,

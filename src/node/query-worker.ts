@@ -32,6 +32,10 @@ serveTasks([
     run: async (given) => (await import('../server/pipelines/central.js')).checkPipelines(given),
   },
   {
+    name: 'check-rule-sets',
+    run: async (given) => (await import('../services/ingest-rules/written.js')).checkRuleSets(given),
+  },
+  {
     name: 'preview-parsing',
     run: async (body) => (await import('../collect/agent/processing/preview.js')).previewParsing(body),
   },

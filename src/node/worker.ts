@@ -18,6 +18,7 @@ import { hecFormat } from '../services/protocols/shippers/hec/format.js';
 import { syslogFormat } from '../services/protocols/syslog/format.js';
 import { ownLogFormat } from './log-topic-format.js';
 import type { Format } from '../services/ingest/format.js';
+import type { OpenRules } from '../services/ingest/rules.js';
 
 const formats: readonly Format<never>[] = [
   linesFormat,
@@ -34,4 +35,13 @@ const formats: readonly Format<never>[] = [
   ownLogFormat,
 ];
 
-serveTasks([decodeTask(formats), renderTask, countEvents, splitTask([bulkFormat, hecFormat]), produceTask, fetchTask]);
+const loadRules = async (): Promise<OpenRules> => (await import('../services/ingest-rules/request-rules.js')).openRules;
+
+serveTasks([
+  decodeTask(formats, loadRules),
+  renderTask,
+  countEvents,
+  splitTask([bulkFormat, hecFormat]),
+  produceTask,
+  fetchTask,
+]);

@@ -24,6 +24,7 @@ export const definition = loadSync(
     'logboom/v1/owners.proto',
     'logboom/v1/alerts.proto',
     'logboom/v1/erasures.proto',
+    'logboom/v1/ingest_rules.proto',
     'logboom/v1/dashboards.proto',
     'logboom/v1/query.proto',
     'logboom/v1/sql.proto',

@@ -35,6 +35,7 @@ export const packageDefinition = loadSync(
     'logboom/v1/owners.proto',
     'logboom/v1/alerts.proto',
     'logboom/v1/erasures.proto',
+    'logboom/v1/ingest_rules.proto',
     'logboom/v1/access.proto',
     'logboom/v1/dashboards.proto',
     'logboom/v1/query.proto',

@@ -26,6 +26,7 @@ export const protoMethods: ReadonlyMap<string, Method> = new Map(
     'OwnerService',
     'AlertService',
     'ErasureService',
+    'IngestRuleService',
     'AccessService',
     'DashboardService',
     'QueryService',

@@ -96,6 +96,8 @@ const hints: Readonly<Record<string, string>> = {
   RULE_INVALID: 'See docs/read/alerts.md and `logboom alert apply --help`.',
   RULE_GROUP_NOT_FOUND: 'See `logboom alert list`.',
   RULE_LIMIT_REACHED: 'Apply fewer groups at a time, or delete some: see `logboom alert list`.',
+  INGEST_RULES_NOT_FOUND: 'See `logboom ingest-rules show`.',
+  INGEST_RULES_UNAVAILABLE: 'See `logboom status` for a partition without a leader.',
   VIEW_INVALID: 'See docs/read/dashboards.md and `logboom dashboard apply --help`.',
   VIEW_NOT_FOUND: 'See `logboom dashboard list`. The name of a saved search takes --search.',
   VIEW_CONFLICT: 'Make your change in a new `logboom dashboard export`, or replace that version with --force.',

@@ -7,7 +7,7 @@ import { Collectors } from './collectors.js';
 import type { AgentSettings } from './config/settings.js';
 import { printingRegistry } from './delivery/dry-run.js';
 import type { Printer } from './delivery/dry-run.js';
-import { redactionWarnings } from './processing/redaction-warnings.js';
+import { redactionWarnings } from '../../server/pipelines/redaction-warnings.js';
 import { RunningPipelines } from './running-pipelines.js';
 
 /**

@@ -35,6 +35,7 @@ export const systemStreams = {
   access: '@access',
   alerts: '@alerts',
   erasures: '@erasures',
+  ingestRules: '@ingest-rules',
   dashboards: '@dashboards',
 } as const;
 export type SystemStream = (typeof systemStreams)[keyof typeof systemStreams];

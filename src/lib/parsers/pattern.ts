@@ -10,6 +10,7 @@ import { RE2JS } from 're2js';
 import { isUtf8 } from '../base/protobuf.js';
 import { fieldKey, FormatError, notUtf8 } from './common/fields.js';
 import type { FieldParser } from './common/fields.js';
+import type { Program } from './regexp-program.js';
 import { parseRegexp } from './regexp-tree.js';
 
 const groupsMax = 200;
@@ -54,6 +55,10 @@ export class UserRegexp {
     this.groups = new Map(Object.entries(this.#linear.namedGroups()).sort(([, a], [, b]) => a - b));
   }
 
+  get program(): Program {
+    return this.#linear.re2().prog as Program;
+  }
+
   test(text: string): boolean {
     const match = this.#natively(text, (native) => native.exec(text));
     return match === undefined ? this.#linear.test(text) : match !== null;
@@ -68,8 +73,12 @@ export class UserRegexp {
     return Array.from({ length: matcher.groupCount() + 1 }, (_, group) => matcher.group(group) ?? undefined);
   }
 
-  /** Returns the ranges of each match's groups by number. A group that took no part is undefined. */
-  spans(text: string): (readonly (MatchSpan | undefined)[])[] {
+  /**
+   * Returns the ranges of each match's groups by number. A group that took no part is undefined.
+   *
+   * @param onMatch may throw to end the search in a long text, where finding each match may read all the rest
+   */
+  spans(text: string, onMatch?: () => void): (readonly (MatchSpan | undefined)[])[] {
     const found = this.#natively(text, (native) => {
       if (!native.test(text)) return [];
       this.#nativeOfAll ??= new RegExp(native, 'dgs');
@@ -80,7 +89,10 @@ export class UserRegexp {
     const spanOf = (_: unknown, group: number): MatchSpan | undefined =>
       matcher.start(group) < 0 ? undefined : [matcher.start(group), matcher.end(group)];
     const matches = [];
-    while (matcher.find()) matches.push(Array.from({ length: matcher.groupCount() + 1 }, spanOf));
+    while (matcher.find()) {
+      matches.push(Array.from({ length: matcher.groupCount() + 1 }, spanOf));
+      onMatch?.();
+    }
     return matches;
   }
 

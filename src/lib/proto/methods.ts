@@ -8,6 +8,7 @@ import { DashboardServiceDefinition } from './generated/logboom/v1/dashboards.js
 import { ErasureServiceDefinition } from './generated/logboom/v1/erasures.js';
 import { ExportServiceDefinition } from './generated/logboom/v1/exports.js';
 import { GroupServiceDefinition } from './generated/logboom/v1/groups.js';
+import { IngestRuleServiceDefinition } from './generated/logboom/v1/ingest_rules.js';
 import { OwnerServiceDefinition } from './generated/logboom/v1/owners.js';
 import { QueryServiceDefinition } from './generated/logboom/v1/query.js';
 import { SqlServiceDefinition } from './generated/logboom/v1/sql.js';
@@ -25,6 +26,7 @@ const services = [
   SqlServiceDefinition,
   AlertServiceDefinition,
   ErasureServiceDefinition,
+  IngestRuleServiceDefinition,
   AccessServiceDefinition,
   DashboardServiceDefinition,
   AgentServiceDefinition,

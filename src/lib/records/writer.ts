@@ -8,6 +8,7 @@
 import { ByteBuffer, fieldBytes, fieldHeadBytesMax, utf8Bytes } from '../base/byte-buffer.js';
 import { isUtf8 } from '../base/protobuf.js';
 import { varintBytes } from '../base/varint.js';
+import { FieldCursor } from './cursor.js';
 import { RecordReader } from './reader.js';
 import * as tags from './tags.js';
 
@@ -100,6 +101,25 @@ export function writeAttributes(out: ByteBuffer, pairs: Iterable<Pair>, tag?: nu
     textBytes += keyBytes + valueBytes;
   }
   return textBytes;
+}
+
+/** Replaces the value and the attributes among a record's fields, and keeps its time. `value` must not be a view of them. */
+export function replaceContent(fields: ByteBuffer, value: Uint8Array, attributes: Iterable<Pair>): void {
+  const cursor = new FieldCursor(fields.bytes);
+  timestampField.length = 0;
+  for (let at = 0, end = 0; at < fields.length; at = end) {
+    const tag = cursor.tag(at, fields.length);
+    end = cursor.skip(tag, fields.length, []);
+    if (tag !== timestampTag) continue;
+    timestampField.length = 0;
+    timestampField.copy(fields.bytes, at, end);
+  }
+  fields.length = 0;
+  beginValue(fields, value.length);
+  fields.copy(value, 0, value.length);
+  fields.reserve(timestampFieldBytesMax);
+  fields.append(timestampField);
+  writeAttributes(fields, attributes);
 }
 
 /** Sorts the pairs by key first, so that a label set has one encoding, and so one shard, whoever sends it. */

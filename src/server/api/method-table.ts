@@ -361,6 +361,10 @@ export const methodTable: MethodTable = {
     route: routes.erasuresLeader({ isIdempotent: true }),
   },
 
+  ApplyIngestRules: { requires: onCluster('admin'), route: routes.ingestRulesLeader({ isIdempotent: true }) },
+  ListIngestRules: { requires: onCluster('admin'), route: routes.ingestRulesLeader({ isIdempotent: true }) },
+  DeleteIngestRules: { requires: onCluster('admin'), route: routes.ingestRulesLeader({ isIdempotent: false }) },
+
   CreateToken: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: false }) },
   ListTokens: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: true }) },
   RevokeToken: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: false }) },

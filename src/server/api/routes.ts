@@ -135,6 +135,9 @@ const systemLeaderFrom =
 /** Routes to the leader of the system stream that holds the erasures. */
 export const erasuresLeader = systemLeaderFrom(thirdFeatureLevel, systemStreams.erasures);
 
+/** Routes to the leader of the system stream that holds the ingest rules. */
+export const ingestRulesLeader = systemLeaderFrom(fourthFeatureLevel, systemStreams.ingestRules);
+
 /** Routes to the leader of the system stream that holds the tokens, roles and users. */
 export const accessLeader = systemLeaderFrom(fourthFeatureLevel, systemStreams.access);
 

@@ -97,14 +97,14 @@ function readPipeline(field: ConfigField, place: LocalPlace | undefined): Pipeli
 
 const rulesMax = 100;
 
-function rulesOf(field: ConfigField): ConfigField[] {
+export function rulesOf(field: ConfigField): ConfigField[] {
   const rules = field.items();
   if (rules.length < 1 || rules.length > rulesMax) field.refuse(`needs 1 to ${rulesMax} patterns`);
   return rules;
 }
 
 /** YAML reads 0123 as 123, and `|` leaves a line break at the end. A pattern that differs by that would silently let secrets pass. */
-function readPattern(field: ConfigField): string {
+export function readPattern(field: ConfigField): string {
   const pattern = field.text();
   if (typeof field.value !== 'string') field.refuseValue("is not text; put the pattern in 'single quotes'");
   if (/\p{Cc}/u.test(pattern))
@@ -113,7 +113,7 @@ function readPattern(field: ConfigField): string {
 }
 
 /** Accepts a pattern, or `{pattern, with}`. */
-function readMask(field: ConfigField): Mask {
+export function readMask(field: ConfigField): Mask {
   const hints = { regex: 'did you mean pattern?', replace: 'did you mean with?', replacement: 'did you mean with?' };
   const given = field.isMap ? field.fields(['pattern', 'with'], hints) : { pattern: field };
   return {

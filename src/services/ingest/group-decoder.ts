@@ -11,6 +11,7 @@ import type { Format } from './format.js';
 import type { IngestLimits } from './limits.js';
 import type { Timing } from './record-times.js';
 import type { Remarks, Routing, Workspace } from './record-writer.js';
+import type { OpenRules, RulePlan, RuleReport } from './rules.js';
 
 export interface RequestJob extends Timing {
   readonly format: string;
@@ -26,6 +27,7 @@ export interface DecodeJob {
   readonly requests: readonly RequestJob[];
   readonly limits: IngestLimits;
   readonly routing: Omit<Routing, 'defaultShard'>;
+  readonly plan?: RulePlan | undefined;
 }
 
 export interface DecodedRequest {
@@ -33,6 +35,7 @@ export interface DecodedRequest {
   readonly remarks: Remarks | undefined;
   /** The return value of `Format.decode`. */
   readonly report: unknown;
+  readonly ruled?: RuleReport;
 }
 
 /** A refusal is sent as plain data, because an error loses its class between threads. */
@@ -53,6 +56,8 @@ export interface DecoderTools {
   readonly formats: ReadonlyMap<string, Format<never, RecordWriter, unknown>>;
   readonly compressZstd: (bytes: Buffer) => Uint8Array;
   readonly decompressZstd: Decompress;
+  /** A job with a plan needs this. */
+  readonly openRules?: OpenRules | undefined;
   /** Whether to begin no further request after handling this many bytes. A small body may unpack to a large one. */
   readonly mustStop: (bytes: number) => boolean;
 }
@@ -92,7 +97,9 @@ export class GroupDecoder {
 
   /** A request's records join the shared batches only after the whole request has been decoded. */
   #request(place: number, request: RequestJob, body: Uint8Array): DecodedRequest | RefusedRequest {
-    const { limits, routing } = this.#job;
+    const { limits, routing, plan } = this.#job;
+    const rules =
+      plan && (this.#tools.openRules as OpenRules)(plan, this.#workspace.labelSets, limits.records.recordBytesMax);
     const { shardCount, isPinned, hasLabelCodec } = routing;
     const { defaultShard } = request;
     const out = new RecordWriter(
@@ -100,6 +107,7 @@ export class GroupDecoder {
       { shardCount, defaultShard, isPinned, hasLabelCodec },
       request,
       this.#workspace,
+      rules,
     );
     let report: unknown;
     try {
@@ -111,8 +119,9 @@ export class GroupDecoder {
       return { refusal: { reason: error.reason, message: error.message, facts: error.facts } };
     }
     const { shards, accepted, remarks } = out.finish();
-    shards.forEach((batches, shard) => this.#batches.add(place, shard, batches));
-    return { accepted, remarks, report };
+    const ruled = accepted > 0 ? rules?.report() : undefined;
+    if (!ruled?.missing.size) shards.forEach((batches, shard) => this.#batches.add(place, shard, batches));
+    return ruled ? { accepted, remarks, report, ruled } : { accepted, remarks, report };
   }
 
   #read({ format: name, encodings = [], options }: RequestJob, body: Uint8Array, out: RecordWriter): unknown {

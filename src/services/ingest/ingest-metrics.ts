@@ -39,7 +39,7 @@ export class IngestMetrics {
     );
     this.#marked = metrics.counter(
       'logboom_ingest_marked_records_total',
-      'Records that were stored with a mark, by protocol and kind (syntax, time or size).',
+      'Records that were stored with a mark, by protocol and kind (syntax, time, size or route).',
     );
     this.#refused = metrics.counter(
       'logboom_ingest_refused_requests_total',

@@ -69,7 +69,9 @@ export class InlineDecoder {
   }
 }
 
-function isBounded({ body, encodings, timing, options }: Write): boolean {
+function isBounded({ body, encodings, timing, options, plan }: Write): boolean {
+  // Users' patterns never run on the thread that runs consensus.
+  if (plan !== undefined) return false;
   if (body.bytes.length > bodyBytesMax || charactersOf(options) > optionCharactersMax) return false;
   // The search for times in lines runs many regular expressions, and each zone that a sender names is slow to load.
   if ((timing.mode ?? 'none') !== 'none' || timing.zone !== undefined) return false;

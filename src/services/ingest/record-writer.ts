@@ -21,12 +21,13 @@ import { RecordTimes, type Timing } from './record-times.js';
 import { batchBytesOf, ShardBatches } from './shard-batches.js';
 import type { Reason } from '../../lib/base/errors.js';
 import type { IngestLimits } from './limits.js';
+import type { RequestRules } from './rules.js';
 import type { BatchMaker } from './batch-maker.js';
 import { shardOfLabels, type LabelPair, type EncodedLabelSet, type LabelSets } from './label-sets.js';
 
 export interface Routing {
   readonly shardCount: number;
-  /** The shard for records that have neither a key nor labels. */
+  /** The shard for records that have neither a key nor labels, modulo the shard count of their topic. */
   readonly defaultShard: number;
   /** All records go to `defaultShard`: a producer's numbers count within one stream. */
   readonly isPinned: boolean;
@@ -45,7 +46,7 @@ export interface RecordProblem {
 }
 
 /** The aspect of a record that could not be stored as the sender intended. */
-export type MarkKind = 'syntax' | 'time' | 'size';
+export type MarkKind = 'syntax' | 'time' | 'size' | 'route';
 
 export interface Mark extends Omit<RecordProblem, 'reason'> {
   readonly kind: MarkKind;
@@ -86,9 +87,12 @@ export class RecordWriter {
   readonly limits: IngestLimits;
   /** The line of the body that is being read, from 1, for formats that have lines. Problems name it. */
   line = 0;
+  /** The request broke off within this body, so masks treat the end of each record as a possible part of a secret. */
+  isBodyCut = false;
   readonly times: RecordTimes;
   readonly labelSets: LabelSets;
   readonly #routing: Routing;
+  readonly #rules: RequestRules | undefined;
   readonly #maker: BatchMaker;
   readonly #shards: ShardBatches[] = [];
   readonly #rejected = new Map<Reason, number>();
@@ -98,6 +102,9 @@ export class RecordWriter {
   readonly #fields: ByteBuffer;
   /** The bytes of the open record that were not written, because the record is over the limit already. */
   #excessBytes = 0;
+  #cutBytes = 0;
+  #isUnfinished = false;
+  #isUnread = false;
   #attributes = 0;
   #attributeBytes = 0;
   #valueStart = 0;
@@ -115,7 +122,8 @@ export class RecordWriter {
   #seen = 0;
   #totalBytes = 0;
 
-  constructor(limits: IngestLimits, routing: Routing, timing: Timing, workspace: Workspace) {
+  constructor(limits: IngestLimits, routing: Routing, timing: Timing, workspace: Workspace, rules?: RequestRules) {
+    this.#rules = rules;
     this.times = new RecordTimes(timing);
     this.limits = limits;
     this.#routing = routing;
@@ -145,12 +153,13 @@ export class RecordWriter {
   begin(): void {
     this.#fields.length =
       this.#excessBytes =
+      this.#cutBytes =
       this.#attributes =
       this.#attributeBytes =
       this.#valueStart =
       this.#valueEnd =
         0;
-    this.#isTimeSettled = this.#hasMarkAttribute = false;
+    this.#isTimeSettled = this.#hasMarkAttribute = this.#isUnfinished = this.#isUnread = false;
     this.#mark = this.#encodingMark = undefined;
   }
 
@@ -240,6 +249,7 @@ export class RecordWriter {
   }
 
   onCut(bytes: number): void {
+    this.#cutBytes = bytes;
     this.onUnparsed(`its last ${bytes} bytes are cut off by limits.recordBytes`, 'size');
   }
 
@@ -251,6 +261,7 @@ export class RecordWriter {
 
   attribute(key: string, value: string): void {
     if (key === parseErrorKey) this.#hasMarkAttribute = true;
+    else if (key === 'unfinished' && value === 'true') this.#isUnfinished = true;
     const keyBytes = utf8Bytes(key);
     const valueBytes = utf8Bytes(value);
     if (this.#admitsAttribute(keyBytes + valueBytes)) writeAttribute(this.#fields, key, keyBytes, value, valueBytes);
@@ -292,12 +303,49 @@ export class RecordWriter {
     if (source !== undefined && labels === undefined) this.#prependLabels(source);
     if (this.#encodingMark !== undefined) this.mark('syntax', this.#encodingMark);
     this.#encodingMark = undefined;
+    if (this.#rules !== undefined) return this.#endByRules(this.#rules, labels, key);
+    return this.#add(labels, this.#shardOf(source, key, this.#routing.shardCount));
+  }
+
+  /** A dropped record counts as accepted, because its sender must not send it again. */
+  #endByRules(
+    rules: RequestRules,
+    labels: EncodedLabelSet | undefined,
+    key: string | Uint8Array | undefined,
+  ): RecordProblem | undefined {
+    const problem = this.problemWith(labels);
+    if (problem !== undefined) {
+      this.#count(this.#fields.length);
+      return problem;
+    }
+    const verdict = rules.judge({
+      fields: this.#fields,
+      valueStart: this.#valueStart,
+      valueEnd: this.#valueEnd,
+      labels,
+      cutBytes: this.#cutBytes,
+      isUnfinished: this.#isUnfinished || this.isBodyCut,
+      isUnread: this.#isUnread,
+    });
+    if (verdict === undefined) {
+      this.#count(this.#fields.length);
+      this.#accepted += 1;
+      this.#seen += 1;
+      return undefined;
+    }
+    // A cause may quote the record, and goes to the node's log too.
+    if (this.#mark !== undefined) this.#mark = { ...this.#mark, cause: rules.maskText(this.#mark.cause) };
+    for (const { kind, cause } of verdict.marks) this.mark(kind, cause);
+    const { firstShard = 0, shardCount = this.#routing.shardCount } = verdict.target ?? {};
+    return this.#add(verdict.labels, firstShard + this.#shardOf(verdict.labels, key, shardCount));
+  }
+
+  #add(labels: EncodedLabelSet | undefined, shard: number): RecordProblem | undefined {
     const mark = this.#mark;
     if (mark !== undefined && !mark.isWritten && !this.#hasMarkAttribute) this.#writeMark(mark.cause);
     this.#count(this.#fields.length);
     const problem = this.problemWith(labels);
     if (problem !== undefined) return problem;
-    const shard = this.#shardOf(source, key);
     const batches = (this.#shards[shard] ??= new ShardBatches(this.#maker));
     this.#count(batches.add(this.#fields, labels));
     this.#accepted += 1;
@@ -309,6 +357,7 @@ export class RecordWriter {
   /** Works like `end`, for a record that holds an unreadable part of the body. */
   endUnread(labelSet?: EncodedLabelSet, key?: Uint8Array): void {
     const accepted = this.#accepted;
+    this.#isUnread = true;
     this.end(labelSet, key);
     this.#unread += this.#accepted - accepted;
   }
@@ -321,7 +370,10 @@ export class RecordWriter {
     this.#seen += 1;
     this.#rejected.set(reason, (this.#rejected.get(reason) ?? 0) + 1);
     if (this.#problems.length < problemsMax)
-      this.#problems.push({ reason, ...this.#located(message.slice(0, problemCharactersMax)) });
+      this.#problems.push({
+        reason,
+        ...this.#located((this.#rules?.maskText(message) ?? message).slice(0, problemCharactersMax)),
+      });
   }
 
   /** A request of which nothing could be read is in another format, and its sender is better served by an error. */
@@ -435,11 +487,12 @@ export class RecordWriter {
     return tooMany(bytes, 'bytes of attributes', attributeBytesPerRecordMax);
   }
 
-  #shardOf(source: EncodedLabelSet | undefined, key: string | Uint8Array | undefined): number {
-    const { shardCount, defaultShard, isPinned } = this.#routing;
-    if (isPinned || shardCount === 1) return defaultShard;
+  #shardOf(source: EncodedLabelSet | undefined, key: string | Uint8Array | undefined, shardCount: number): number {
+    const { defaultShard, isPinned } = this.#routing;
+    if (isPinned) return defaultShard;
+    if (shardCount === 1) return 0;
     if (key !== undefined) return shardOfKey(key, shardCount);
-    return source === undefined ? defaultShard : shardOfLabels(source, shardCount);
+    return source === undefined ? defaultShard % shardCount : shardOfLabels(source, shardCount);
   }
 }
 

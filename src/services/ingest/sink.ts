@@ -14,6 +14,7 @@ import { validateStreamName } from '../../core/streams/index.js';
 import { bodyTooLarge } from './errors.js';
 import { IngestMetrics } from './ingest-metrics.js';
 import { retrying, type RetryParts } from './retrying.js';
+import { RulePlans } from './rule-plans.js';
 import { Throttles, type Flow } from './throttles.js';
 import { TopicDirectory, type Topic } from './topic-directory.js';
 import { WriteQueues } from './write-queues.js';
@@ -29,6 +30,7 @@ import type { StoredRequest } from './ingest-metrics.js';
 import type { IngestLimits } from './limits.js';
 import type { TimeSetting } from './record-times.js';
 import type { Mark, RecordProblem, RecordWriter } from './record-writer.js';
+import type { RulePlan, RuleSource } from './rules.js';
 import type { WriteBody, IngestProducer, Write } from './write.js';
 
 export interface SinkParts {
@@ -37,6 +39,7 @@ export interface SinkParts {
   readonly ingestApi: Pick<IngestApi, 'append' | 'recentStream'>;
   readonly inlineDecoder: Pick<InlineDecoder, 'decode'>;
   readonly authenticator: Authenticator;
+  readonly rules?: RuleSource | undefined;
   readonly workers: Workers;
   readonly workerThreads: number;
   readonly featureLevel: () => number;
@@ -77,6 +80,7 @@ export interface IngestRequest<Options, Report = unknown> {
 }
 
 export interface IngestResult<Report = unknown> {
+  /** This includes the records that ingest rules have dropped or routed. */
   readonly accepted: number;
   readonly rejected: number;
   /** The problems of the first few rejected records. */
@@ -100,6 +104,7 @@ export class Sink {
   readonly limits: IngestLimits;
   readonly #parts: SinkParts;
   readonly #topics: TopicDirectory;
+  readonly #plans: RulePlans | undefined;
   readonly #metrics: IngestMetrics;
   readonly #budget: Semaphore;
   readonly #retry: RetryParts;
@@ -114,6 +119,7 @@ export class Sink {
     this.#parts = parts;
     this.limits = parts.limits;
     this.#topics = new TopicDirectory(parts.api, parts.ingestApi, parts.environment.clock);
+    this.#plans = parts.rules && new RulePlans({ ...parts, rules: parts.rules, topics: this.#topics });
     this.#metrics = new IngestMetrics(parts.environment);
     // The queue needs no limit, because the listeners' limits on connections bound the number of waiters.
     this.#budget = new Semaphore(parts.inFlightBytes);
@@ -209,7 +215,8 @@ export class Sink {
         return await this.#store(request, body, context, sender);
       } catch (error) {
         if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
-        // The topic was deleted since it was looked up, and with it whatever this write had stored.
+        // The topic was deleted since it was looked up, and with it what this write had stored there. Records that rules sent
+        // to other topics may be stored twice.
         this.#topics.forget(request.topic);
         return await this.#store(request, body, context, sender);
       }
@@ -277,7 +284,14 @@ export class Sink {
     const destination = known ?? (await this.#lookUp(topic, producer, context));
     const flow = { topic, token: sender.name, topicLimit: destination.rateLimit, tokenLimit: sender.rateLimit };
     const leave = request.isPaced ? undefined : this.#throttles.admit(flow, body.bytes.length);
-    const queued = this.#queue(request, body, { destination, flow }, context);
+    // A producer's numbers count its records in one stream, and its repeats must have the same bytes.
+    const plans = producer === undefined && this.#plans?.mayCover(topic) ? this.#plans : undefined;
+    const queued = plans
+      ? plans.store(topic, context, {
+          retrying: (call) => this.#retrying(context, call),
+          write: (plan) => this.#queue(request, body, { destination, flow, plan }, context),
+        })
+      : this.#queue(request, body, { destination, flow }, context);
     const { decoded, repeated } = await (leave === undefined ? queued : queued.finally(leave));
     const { accepted, remarks } = decoded;
     const seconds = (clock.monotonicMs() - startedMs) / 1000;
@@ -299,13 +313,21 @@ export class Sink {
       const { shard, time, rateLimit } = await this.#topics.shardOfProducer(topic, producer.id, attempt);
       return { shardCount: shard + 1, pinnedShard: shard, time, rateLimit };
     };
-    return this.#until([context.signal], (signal) => retrying(this.#retry, { ...context, signal }, find));
+    return this.#retrying(context, find);
+  }
+
+  #retrying<Result>(context: RequestContext, call: (attempt: RequestContext) => Promise<Result>): Promise<Result> {
+    return this.#until([context.signal], (signal) => retrying(this.#retry, { ...context, signal }, call));
   }
 
   #queue<Options, Report>(
     { topic, format, options, encodings, producer, shardChoice, time: given }: IngestRequest<Options, Report>,
     body: WriteBody,
-    { destination: { shardCount, pinnedShard, time }, flow }: { destination: Destination; flow: Flow },
+    {
+      destination: { shardCount, pinnedShard, time },
+      flow,
+      plan,
+    }: { destination: Destination; flow: Flow; plan?: RulePlan | undefined },
     context: RequestContext,
   ): Promise<{ decoded: DecodedRequest; repeated: number }> {
     const { environment, featureLevel } = this.#parts;
@@ -332,7 +354,8 @@ export class Sink {
           isPinned: pinnedShard !== undefined,
           hasLabelCodec: featureLevel() >= secondFeatureLevel,
         },
-        defaultShard: pinnedShard ?? (shardChoice === undefined ? undefined : shardChoice % shardCount),
+        plan,
+        defaultShard: pinnedShard ?? shardChoice,
         timing: { mode: given?.mode ?? time.mode, zone: given?.zone ?? time.zone, nowMs: environment.clock.wallMs() },
         context,
         onlyShards: undefined,

@@ -12,6 +12,7 @@ import { freeBytes } from '../../lib/platform/free-bytes.js';
 import { callerGaveUp } from '../../server/api/common/calls.js';
 import { isRateLimited, isTransient } from './errors.js';
 import { retrying, type RetryParts } from './retrying.js';
+import { streamOf } from './rules.js';
 import type { RequestContext } from '../../server/api/api.js';
 import type { IngestApi } from '../../server/api/ingest-api.js';
 import type { InlineDecoder } from './inline-decoder.js';
@@ -80,7 +81,7 @@ export class WriteGroup {
   /** The refusal by a rate limit at which the group gave up. No append follows it. */
   #refusal: LogboomError | undefined;
 
-  /** @param writes must have the same topic, token and routing */
+  /** @param writes must have the same topic, token, routing and plan */
   constructor(parts: WriteGroupParts, writes: readonly Write[]) {
     this.#parts = parts;
     const onLeft = (): void => this.#endIfAllLeft();
@@ -135,7 +136,7 @@ export class WriteGroup {
     const writes = [...this.#writes];
     // The shard is random, because a counter shared by all topics would give alternating senders the same shards every
     // time.
-    const drawnShard = environment.random.nextUint32() % first.routing.shardCount;
+    const drawnShard = environment.random.nextUint32();
     const requests = writes.map((write) => jobOf(write, (write.defaultShard ??= drawnShard)));
     const small = inlineDecoder.decode(writes, requests);
     if (small !== undefined) return this.#enroll(first, writes, small);
@@ -176,12 +177,12 @@ export class WriteGroup {
    */
   async #runTask(first: Write, writes: readonly Write[], requests: readonly RequestJob[]): Promise<DecodedGroup> {
     const { workers, limits, environment } = this.#parts;
-    const { routing } = first;
+    const { routing, plan } = first;
     const isMoved = writes.length === 1 && first.body.isOwned;
     const body = isMoved ? first.body.bytes : joined(writes);
     const late = writes.length > 1 ? new AbortController() : undefined;
     const timer = late && environment.clock.setTimer(decodeTimeoutMs, () => late.abort());
-    const job = { body, requests, limits, routing };
+    const job = { body, requests, limits, routing, plan };
     const decoded = await workers
       .run<DecodeJob, DecodedGroup>({ name: 'decode' }, job, [body.buffer as ArrayBuffer], late?.signal)
       .finally(() => timer?.cancel());
@@ -229,7 +230,7 @@ export class WriteGroup {
 
   /** Returns whether the producer had stored the batch before. */
   async #append(
-    { topic, routing, context: { authorization }, onThrottled }: Write,
+    { topic, routing, plan, context: { authorization }, onThrottled }: Write,
     shard: number,
     { recordCount, uncompressedBytes, compressed, contentCrc }: GroupBatch,
     producer: IngestProducer | undefined,
@@ -241,7 +242,7 @@ export class WriteGroup {
       uncompressedBytes,
       compressed: Buffer.isBuffer(compressed) ? compressed : asBuffer(compressed),
     };
-    const request = { stream: shardName(topic, shard), batch, producer, paced: true };
+    const request = { stream: plan ? streamOf(plan, shard) : shardName(topic, shard), batch, producer, paced: true };
     let deadlineUnixMs = 0;
     for (const write of this.#writes)
       deadlineUnixMs = Math.max(deadlineUnixMs, write.context.deadlineUnixMs ?? Infinity);

@@ -4,6 +4,7 @@ import type { DecodedRequest } from './group-decoder.js';
 import type { Timing } from './record-times.js';
 import type { Format } from './format.js';
 import type { RecordWriter, Routing } from './record-writer.js';
+import type { RulePlan } from './rules.js';
 
 export interface IngestProducer {
   readonly id: string;
@@ -27,6 +28,8 @@ export interface Write {
   readonly encodings: readonly string[] | undefined;
   readonly producer: IngestProducer | undefined;
   readonly routing: Omit<Routing, 'defaultShard'>;
+  /** This is undefined if no ingest rules apply. */
+  readonly plan: RulePlan | undefined;
   /** If this is undefined, the write's group picks a shard at random. */
   defaultShard: number | undefined;
   readonly timing: Timing;

@@ -101,6 +101,9 @@ const expected: Readonly<
   // What else these two require and show is tested in test/services/erasure/access.test.ts.
   Erase: { stream: ['erase'] },
   ListErasures: 'any token',
+  ApplyIngestRules: { cluster: ['admin'] },
+  ListIngestRules: { cluster: ['admin'] },
+  DeleteIngestRules: { cluster: ['admin'] },
   // What these four allow on each view is tested in test/services/dashboards.
   ApplyViews: 'any token',
   ListViews: 'any token',
@@ -209,6 +212,9 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   TestRule: (topic) => ({ group: { rules: [{ expr: `{topic="${topic}"}` }] }, startUnixMs: 1000, endUnixMs: 2000 }),
   Erase: (topic) => ({ query: '{}', topics: [topic], dryRun: true }),
   ListErasures: () => ({}),
+  ApplyIngestRules: () => ({}),
+  ListIngestRules: () => ({}),
+  DeleteIngestRules: () => ({ name: 'none' }),
   ApplyViews: () => ({}),
   ListViews: () => ({}),
   GetView: () => ({ kind: 'search', name: 'none' }),
@@ -316,6 +322,7 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
         'PIPELINE_NOT_FOUND',
         'GROUP_NOT_FOUND',
         'RULE_GROUP_NOT_FOUND',
+        'INGEST_RULES_NOT_FOUND',
         'VIEW_NOT_FOUND',
         'ACCESS_NOT_FOUND',
         'TOKEN_NAME_TAKEN',

@@ -1,7 +1,7 @@
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { PipelineSpec } from '../../../server/pipelines/pipeline.js';
 import type { LineProcessorFactory } from './line-processor.js';
-import type { Redactor } from './redactor.js';
+import type { Redactor } from '../../../server/pipelines/redactor.js';
 import type { Labels, SourceRegistry } from './source.js';
 
 /** The dependencies of every collector. */

@@ -10,7 +10,7 @@ import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
 import { fieldOverheadBytes } from '../../../services/protocols/common/fitting.js';
 import type { LineProcessor, SourceLine } from '../common/line-processor.js';
 import type { PreparedPipeline } from '../common/parts.js';
-import type { Redactor } from '../common/redactor.js';
+import type { Redactor } from '../../../server/pipelines/redactor.js';
 import type { Labels, Loss, SourceRecordLimits, RecordOutput, TopicTime } from '../common/source.js';
 import { fieldTextOf } from './export-format.js';
 import type { JournalEntry, JournalField } from './export-format.js';

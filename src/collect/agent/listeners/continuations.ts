@@ -7,7 +7,7 @@ import { LogClock } from '../../../lib/parsers/common/log-clock.js';
 import { findTimeZone } from '../../../lib/parsers/time/time-zone.js';
 import type { TimeZone } from '../../../lib/parsers/time/time-zone.js';
 import type { SyslogEntry } from '../../../services/protocols/syslog/format.js';
-import type { Redactor } from '../common/redactor.js';
+import type { Redactor } from '../../../server/pipelines/redactor.js';
 
 const peersMax = 1024;
 const lessThan = 0x3c;

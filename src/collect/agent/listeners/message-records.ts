@@ -2,7 +2,7 @@
 import { LabelSets } from '../../../services/ingest/label-sets.js';
 import type { LabelPair, EncodedLabelSet } from '../../../services/ingest/label-sets.js';
 import type { MessageOutput } from '../../../services/protocols/common/fitting.js';
-import { garbledDetail, type Redactor } from '../common/redactor.js';
+import { garbledDetail, type Redactor } from '../../../server/pipelines/redactor.js';
 import type { Labels, SourceRecordLimits, RecordOutput } from '../common/source.js';
 
 export interface MessageRecord {
@@ -21,9 +21,6 @@ export interface MessageRecord {
 
 /** This matches the server's default of `ingest.nesting`. */
 const nesting = 64;
-const cutKey = 'truncated_bytes';
-/** Only the largest parts of a message are cut. */
-const uncutBytesMax = 1024;
 const nothing = Buffer.alloc(0);
 
 export class MessageRecords implements MessageOutput {
@@ -104,30 +101,14 @@ export class MessageRecords implements MessageOutput {
   }
 }
 
-/**
- * Returns undefined if the record is dropped. A cut value also loses a safety margin, as does an attribute that may
- * have been cut.
- */
+/** Returns undefined if the record is dropped. */
 export function redacted(record: MessageRecord, redactor: Redactor, ownLabels: Labels): MessageRecord | undefined {
   if (redactor.drops(record.value)) return undefined;
-  const isCut = (bytes: Buffer): boolean => record.cutBytes > 0 && bytes.length > uncutBytesMax;
   const isUnfinished = record.attributes.some(([key, text]) => key === 'unfinished' && text === 'true');
-  const value = redactor.mask(record.value, record.cutBytes > 0, { start: 0, joint: isUnfinished ? '' : undefined });
-  let cutBytes = record.cutBytes + value.cutBytes;
-  const attributes = record.attributes.map(([key, text]): LabelPair => {
-    if (key === cutKey && record.cutBytes > 0) return [key, text];
-    const bytes = Buffer.from(text);
-    const masked = redactor.maskField(key, bytes, isCut(bytes));
-    cutBytes += masked.cutBytes;
-    return [key, masked.bytes.toString()];
-  });
   return {
     ...record,
     labels: redactor.maskLabels(record.labels, ownLabels),
-    value: value.bytes,
-    attributes: attributes.map((pair) => (pair[0] === cutKey && cutBytes > 0 ? [cutKey, `${cutBytes}`] : pair)),
-    cutBytes,
-    withheldBytes: value.withheldBytes,
+    ...redactor.maskMessage(record, isUnfinished),
     ...(redactor.cannotDecide(record.value, isUnfinished || record.cutBytes > 0) && { isGarbled: true }),
     unparsed: record.unparsed && redactor.maskText(record.unparsed),
   };

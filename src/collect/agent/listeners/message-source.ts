@@ -7,7 +7,7 @@ import { assert } from '../../../lib/base/assert.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { MessageRecords, redacted, writeRecord } from './message-records.js';
 import type { MessageOutput } from '../../../services/protocols/common/fitting.js';
-import type { Redactor } from '../common/redactor.js';
+import type { Redactor } from '../../../server/pipelines/redactor.js';
 import type {
   SourceCheckpoint,
   Labels,

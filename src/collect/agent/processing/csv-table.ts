@@ -3,7 +3,7 @@ import { plural } from '../../../lib/base/format.js';
 import { csvDelimiters, splitCsv, splitUnquoted } from '../../../lib/parsers/common/csv.js';
 import { indexOfByte } from '../../../lib/parsers/common/fields.js';
 import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.js';
-import type { Redactor } from '../common/redactor.js';
+import type { Redactor } from '../../../server/pipelines/redactor.js';
 import {
   areUsualNames,
   csvCellsOf,

@@ -5,8 +5,8 @@ import { compileParsing, compileRedaction, jsonNestingMax } from '../../../serve
 import type { Parsing } from '../../../server/pipelines/check-parsing.js';
 import type { PipelineSpec } from '../../../server/pipelines/pipeline.js';
 import type { LineProcessorFactory } from '../common/line-processor.js';
-import { Redactor } from '../common/redactor.js';
-import type { RedactionCounts } from '../common/redactor.js';
+import { Redactor } from '../../../server/pipelines/redactor.js';
+import type { RedactionCounts } from '../../../server/pipelines/redactor.js';
 import { CsvRows } from './csv-rows.js';
 import type { TimePlan } from './event-times.js';
 import { SingleLines } from './joiner.js';

@@ -11,7 +11,7 @@ import type {
   LineProcessor,
   LineProcessorOptions,
 } from '../common/line-processor.js';
-import type { Redactor } from '../common/redactor.js';
+import type { Redactor } from '../../../server/pipelines/redactor.js';
 import type { RecordOutput } from '../common/source.js';
 import { headless, TextEntry } from './entry.js';
 import { EventTimes } from './event-times.js';

@@ -4,7 +4,7 @@ import { isUtf8 } from '../../../lib/base/protobuf.js';
 import { fieldKey, ParsedFields, notUtf8, skipBlanks } from '../../../lib/parsers/common/fields.js';
 import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.js';
 import { textProblemOf } from '../../../lib/parsers/common/valid-text.js';
-import type { Redactor } from '../common/redactor.js';
+import type { Redactor } from '../../../server/pipelines/redactor.js';
 import type { Labels, SourceRecordLimits, RecordOutput } from '../common/source.js';
 import { headless } from './entry.js';
 import type { TextEntry } from './entry.js';

@@ -7,7 +7,7 @@
  *
  * Text that may belong to a secret, and cannot wait for the rest, is withheld and reported to the ledger.
  */
-import { garbledDetail, type Grouping, type Piece, type Redactor } from '../common/redactor.js';
+import { garbledDetail, type Grouping, type Piece, type Redactor } from '../../../server/pipelines/redactor.js';
 import type { Labels, RecordOutput } from '../common/source.js';
 import { headless, type TextEntry } from './entry.js';
 

@@ -120,6 +120,16 @@ export const serviceReasons = {
     explanation:
       'The cluster would have too many alerting rules, or the request is too large. The error names the limit.',
   },
+  INGEST_RULES_NOT_FOUND: {
+    status: GrpcStatus.notFound,
+    retryable: false,
+    explanation: 'There is no set of ingest rules of this name.',
+  },
+  INGEST_RULES_UNAVAILABLE: {
+    status: GrpcStatus.unavailable,
+    retryable: true,
+    explanation: 'A node has not yet loaded the ingest rules.',
+  },
   VIEW_INVALID: {
     status: GrpcStatus.invalidArgument,
     retryable: false,

@@ -57,6 +57,7 @@ export type FindingCode =
   | 'EXPORT_PAUSED'
   | 'OWNER_LEFT'
   | 'ERASURE_STUCK'
+  | 'MASKS_BYPASSED'
   | 'ALERT_RULE_FAILING'
   | 'REMOTE_WRITE_FAILING'
   | 'SAMPLES_LOST'

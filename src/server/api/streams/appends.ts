@@ -90,6 +90,8 @@ const timeSliceChangeBytes = 64 * 1024;
 const repeatLookupsMax = 5;
 
 export class AppendHandler {
+  /** This is told of the stored records that ingest rules have not seen. */
+  onDirectAppend: ((stream: string, way: 'kafka' | 'producer' | 'grpc', records: number) => void) | undefined;
   readonly #environment: Environment;
   readonly #router: Router;
   readonly #admission: AppendAdmission;
@@ -157,6 +159,7 @@ export class AppendHandler {
       this.#records.add(result.repeated ? 0 : recordCount);
       this.#bytes.add(result.repeated ? 0 : payloadBytes);
       this.#seconds.observe((clock.monotonicMs() - startedMs) / 1000);
+      if (recordCount > 0 && !result.repeated) this.#noteWay(request, recordCount);
       if (charge === undefined) return result;
       if (result.repeated) charge.refund();
       return { ...result, throttleMs: charge.throttleMs() };
@@ -189,6 +192,12 @@ export class AppendHandler {
     const commandOf = (stream: StreamView): ProducerCommand => updateProducerCommand(stream, conditions, this.#limits);
     const { streamEpoch } = expectResult(await this.#propose(request.stream, commandOf, signal), 'producer-updated');
     return { streamEpoch };
+  }
+
+  #noteWay({ stream, fromKafka, producer, paced }: AppendOptions, records: number): void {
+    // Apart from Kafka's listener, only the sink paces its appends.
+    if (fromKafka || producer !== undefined || !paced)
+      this.onDirectAppend?.(stream, fromKafka ? 'kafka' : producer === undefined ? 'grpc' : 'producer', records);
   }
 
   #decode(bytes: Uint8Array): { request: AppendOptions; batch: RecordBatch | undefined } {

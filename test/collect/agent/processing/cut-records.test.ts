@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { LineProcessor } from '../../../../src/collect/agent/common/line-processor.js';
-import { isAnchored, partialPattern } from '../../../../src/collect/agent/common/partial-match.js';
+import { isAnchored, partialPattern } from '../../../../src/server/pipelines/partial-match.js';
 import { loadProcessor } from '../../../../src/collect/agent/processing/load-processor.js';
 import { newStateKey, outlineIn } from '../../../../src/collect/agent/processing/state-cipher.js';
 import { parsePipeline } from '../../../../src/server/pipelines/schema.js';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { Redactor } from '../../../../src/collect/agent/common/redactor.js';
+import type { Redactor } from '../../../../src/server/pipelines/redactor.js';
 import { EntryWriter } from '../../../../src/collect/agent/journal/entry-writer.js';
 import { MessageSource } from '../../../../src/collect/agent/listeners/message-source.js';
 import { loadProcessor, redactorOf } from '../../../../src/collect/agent/processing/load-processor.js';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { RE2JS } from 're2js';
 import { expect, it } from 'vitest';
-import { Dfa } from '../../../../src/services/query/pipeline/regexp/dfa.js';
+import { Dfa } from '../../../../src/lib/parsers/regexp-dfa.js';
 import { compileRegexp } from '../../../../src/services/query/pipeline/regexp/regexp.js';
 import { compilationOf } from '../../../../src/services/query/pipeline/stage.js';
 import { SeededRandom, testSeed } from '../../../integration/support/random.js';

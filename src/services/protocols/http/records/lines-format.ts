@@ -13,7 +13,7 @@ export const linesFormat: TextFormat<TextOptions> = {
   name: 'lines',
   decode(body, out, { encoding: declared, isBinary, hasProducer, labels, key, piece }) {
     const after = piece?.after;
-    resume(out, after);
+    resume(out, piece);
     const lineBytesMax = out.limits.records.recordBytesMax;
     const encoding = isBinary ? 'utf-8' : (after?.encoding ?? encodingOfBody(body, declared));
     // A reader that starts at a later offset does not look for a byte order mark.

@@ -54,7 +54,9 @@ export interface TextReport {
 
 export type TextFormat<Options> = Format<Options, RecordWriter, TextReport>;
 
-export function resume(out: RecordWriter, after: BodyProgress | undefined): void {
+export function resume(out: RecordWriter, piece: BodyPiece | undefined): void {
+  out.isBodyCut = piece?.end === 'cut';
+  const after = piece?.after;
   if (after === undefined) return;
   out.line = after.lines;
   out.times.finder.memory = after.times;

@@ -3,8 +3,8 @@
  * program of re2js, and takes each branch at most once at each position, so its time is linear as in RE2's BitState.
  */
 import { literalOf, Needle, type LineBytes } from '../needle.js';
-import * as programs from './program.js';
-import type { Instruction, Program } from './program.js';
+import * as programs from '../../../../lib/parsers/regexp-program.js';
+import type { Instruction, Program } from '../../../../lib/parsers/regexp-program.js';
 
 // V8 folds a module's own constants into hot loops, but not imported ones.
 const { holdsBetween, instructionsMax, isAnchored, ops, outside, takes } = programs;

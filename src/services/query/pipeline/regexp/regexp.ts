@@ -6,9 +6,9 @@ import { invalidQuery } from '../../common/errors.js';
 import type { Literal } from '../../common/records.js';
 import type { LineBytes } from '../needle.js';
 import { bytesOfLine, Needle } from '../needle.js';
-import { Dfa } from './dfa.js';
+import { Dfa } from '../../../../lib/parsers/regexp-dfa.js';
 import { literalsOfRegexp } from './literals.js';
-import type { Program } from './program.js';
+import type { Program } from '../../../../lib/parsers/regexp-program.js';
 import type { StagePosition } from '../stage.js';
 
 /**

@@ -444,7 +444,8 @@ export interface AppendRequest {
     | undefined;
   /**
    * The sender waits for `throttle_ms` of each answer before it begins anything new. A rate limit then takes the batch on credit, up to
-   * twice ingest.bodyBytes. The listeners set this, so that no request is refused when half of it is stored.
+   * twice ingest.bodyBytes. The listeners set this, so that no request is refused when half of it is stored. Other senders
+   * should not, because nodes then cannot warn that they bypass the masks of ingest rules.
    */
   readonly paced?: boolean | undefined;
 }

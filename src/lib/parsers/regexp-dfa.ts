@@ -2,9 +2,8 @@
  * Tests ASCII text against a regular expression with one table look-up for each byte. The states of the DFA are made
  * when a text first reaches them. The DFA of re2js decodes and classifies each character, and is several times slower.
  */
-import type { LineBytes } from '../needle.js';
-import { holdsBetween, instructionsMax, isAnchored, kindOfByte, ops, outside, takes } from './program.js';
-import type { Instruction, Program } from './program.js';
+import { holdsBetween, instructionsMax, isAnchored, kindOfByte, ops, outside, takes } from './regexp-program.js';
+import type { Instruction, Program } from './regexp-program.js';
 
 /** The entries of the table that are no states. All are below `firstState`, so one comparison ends the loop. */
 const [unmade, matched, failed, undecided] = [0, 1, 2, 3];
@@ -38,8 +37,25 @@ export class Dfa {
   }
 
   /** Returns undefined if the answer depends on a byte beyond ASCII, or needs too many states. */
-  testLine({ bytes, start, end }: LineBytes): boolean | undefined {
-    let state = this.#start;
+  testLine(line: { readonly bytes: Uint8Array; readonly start: number; readonly end: number }): boolean | undefined {
+    return this.verdictOf(this.advance(this.#start, line.bytes, line.start, line.end));
+  }
+
+  /** The state before a text. With `advance`, `step` and `verdictOf`, it tests a text that comes in parts. */
+  get start(): number {
+    return this.#start;
+  }
+
+  get isTooLarge(): boolean {
+    return this.#start === undecided;
+  }
+
+  step(state: number, byte: number): number {
+    return state < firstState ? state : this.#next(state, byte);
+  }
+
+  advance(from: number, bytes: Uint8Array, start: number, end: number): number {
+    let state = from;
     for (let at = start; at < end && state >= firstState; at += 1) {
       const table = this.#table;
       for (; at < end; at += 1) {
@@ -50,17 +66,17 @@ export class Dfa {
       }
       if (at < end) state = this.#next(state, bytes[at] as number);
     }
-    return this.#verdictOf(state);
+    return state;
   }
 
   /** Works like `testLine`. */
   test(text: string): boolean | undefined {
     let state = this.#start;
     for (let at = 0; at < text.length && state >= firstState; at += 1) state = this.#next(state, text.charCodeAt(at));
-    return this.#verdictOf(state);
+    return this.verdictOf(state);
   }
 
-  #verdictOf(state: number): boolean | undefined {
+  verdictOf(state: number): boolean | undefined {
     const last = state < firstState ? state : (this.#ends[state] ||= this.#follow(state, outside));
     return last === undecided ? undefined : last === matched;
   }

@@ -1,10 +1,12 @@
 /** Applies a pipeline's `drop` and `mask` to bytes. Unmasked bytes are preserved, even if they are not UTF-8. */
-import { isUtf8 } from '../../../lib/base/protobuf.js';
-import type { UserRegexp, MatchSpan } from '../../../lib/parsers/pattern.js';
-import type { CompiledRedaction } from '../../../server/pipelines/check-parsing.js';
+import { isUtf8 } from '../../lib/base/protobuf.js';
+import { decodeEscapes } from '../../lib/parsers/common/escapes.js';
+import type { UserRegexp, MatchSpan } from '../../lib/parsers/pattern.js';
+import type { CompiledRedaction } from './check-parsing.js';
 import { blurred, garbledPattern, hasTextBeyondAscii, isGarbledUtf16, mayBeGarbled } from './garbled-text.js';
 import { isAnchored, partialPattern } from './partial-match.js';
-import type { Labels } from './source.js';
+
+type Labels = Readonly<Record<string, string>>;
 
 export interface RedactionCounts {
   droppedRecords: number;
@@ -34,6 +36,51 @@ export interface Grouping {
   readonly above: Buffer;
   readonly from: number;
 }
+
+/** A field whose value is at `[start, end)` of a text. */
+export interface FieldInText {
+  readonly name: string;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** The server stores text that no parser takes apart, so its masks look further than the text as it is written. */
+export interface MaskReach {
+  /** Masks also see the text with its escapes decoded, up to this many times. */
+  readonly escapeDepth: number;
+  /** Returns the fields within a text that are to be masked as `maskField` does. */
+  readonly fieldsIn: (bytes: Buffer) => readonly FieldInText[];
+}
+
+/** A record that has come with fields. */
+export interface MessageParts {
+  readonly value: Buffer;
+  readonly attributes: (readonly [key: string, value: string])[];
+  readonly cutBytes: number;
+}
+
+export const cutKey = 'truncated_bytes';
+/** Only the largest parts of a message are cut. */
+const uncutBytesMax = 1024;
+
+/** The texts before and after a field's value. */
+type Spelling = readonly [before: string, after: string];
+
+const spellingsOf = (name: string): Spelling[] => [
+  ['', ''],
+  [`${name}=`, ''],
+  [`${name}="`, '"'],
+  [`"${name}":"`, '"'],
+];
+
+/** The server takes JSON apart before masks see it, so they must also find a field as its sender may have written it. */
+const sentSpellingsOf = (name: string): Spelling[] =>
+  [...new Set([name, name.slice(name.lastIndexOf('.') + 1)])].flatMap((key): Spelling[] => [
+    ...spellingsOf(key),
+    [`"${key}":`, ''],
+    [`"${key}": `, ''],
+    [`"${key}": "`, '"'],
+  ]);
 
 type MaskRules = CompiledRedaction['mask'];
 
@@ -73,8 +120,10 @@ export class Redactor {
   /** The patterns that a wrong encoding can defeat, each with its forms for valid and for invalid UTF-8. */
   readonly #beyondAscii: readonly { readonly pattern: UserRegexp; readonly garbled: UserRegexp[] }[];
   readonly #matched = new Set<UserRegexp>();
+  readonly #reach: MaskReach | undefined;
 
-  constructor(rules: CompiledRedaction, counts: RedactionCounts) {
+  constructor(rules: CompiledRedaction, counts: RedactionCounts, reach?: MaskReach) {
+    this.#reach = reach;
     this.#rules = rules;
     this.counts = counts;
     this.#beyondAscii = [...rules.drop, ...rules.mask.map(({ pattern }) => pattern)]
@@ -178,7 +227,12 @@ export class Redactor {
 
   /** Returns the same Buffer if nothing is replaced. */
   mask(bytes: Buffer, isCut = false, piece: Piece = whole): Masked {
-    return this.#replace(bytes, this.#find(bytes), isCut, piece);
+    return this.#replace(
+      bytes,
+      this.#findDecoded(bytes).concat(this.#findInFields(bytes, isCut || piece.joint !== undefined)),
+      isCut,
+      piece,
+    );
   }
 
   maskText(text: string): string {
@@ -191,26 +245,68 @@ export class Redactor {
    */
   maskField(name: string, value: Buffer, isCut = false): Masked {
     if (this.#rules.mask.length === 0) return { bytes: value, cutBytes: 0, withheldBytes: 0 };
-    const spellings = [
-      ['', ''],
-      [`${name}=`, ''],
-      [`${name}="`, '"'],
-      [`"${name}":"`, '"'],
-    ] as const;
-    const found = spellings.flatMap(([before, after]) => {
-      const prefix = Buffer.from(before);
-      const spelled = Buffer.concat([prefix, value, Buffer.from(after)]);
-      if (this.#mayHideMatch(spelled, false)) return [{ start: 0, end: value.length, text: '***' }];
-      return this.#find(spelled).map(({ start, end, text }) => ({
-        start: Math.max(0, start - prefix.length),
-        end: Math.min(value.length, end - prefix.length),
-        text,
-      }));
+    return this.#replace(value, this.#findInField(name, value).concat(this.#findInFields(value, isCut)), isCut);
+  }
+
+  /**
+   * A cut value also loses a safety margin, as does an attribute that may have been cut.
+   *
+   * @param isUnfinished whether the end of the value never came
+   * @param mayMatch rules out attributes that need no closer look
+   */
+  maskMessage(
+    message: MessageParts,
+    isUnfinished: boolean,
+    mayMatch: (index: number) => boolean = () => true,
+  ): MessageParts & Pick<Masked, 'withheldBytes'> {
+    const isCut = message.cutBytes > 0;
+    const value = this.mask(message.value, isCut, { start: 0, joint: isUnfinished ? '' : undefined });
+    let cutBytes = message.cutBytes + value.cutBytes;
+    const attributes = message.attributes.map(([key, text], index): readonly [string, string] => {
+      if (isCut ? key === cutKey : !mayMatch(index)) return [key, text];
+      const bytes = Buffer.from(text);
+      const masked = this.maskField(key, bytes, isCut && bytes.length > uncutBytesMax);
+      cutBytes += masked.cutBytes;
+      return [key, masked.bytes.toString()];
     });
-    return this.#replace(
-      value,
-      found.filter(({ start, end }) => start < end),
-      isCut,
+    return {
+      value: value.bytes,
+      attributes: attributes.map((pair) => (pair[0] === cutKey && cutBytes > 0 ? [cutKey, `${cutBytes}`] : pair)),
+      cutBytes,
+      withheldBytes: value.withheldBytes,
+    };
+  }
+
+  #findInField(name: string, value: Buffer, isOpen = false): Replacement[] {
+    return (this.#reach ? sentSpellingsOf : spellingsOf)(name).flatMap(([before, after]) => {
+      const prefix = Buffer.from(before);
+      const spelled = Buffer.concat([prefix, value, Buffer.from(isOpen ? '' : after)]);
+      if (this.#mayHideMatch(spelled, false))
+        return within([{ start: 0, end: Infinity, text: '***' }], 0, value.length);
+      const found = this.#findDecoded(spelled).concat(isOpen ? this.#partialSecrets(spelled, '') : []);
+      return within(shifted(found, -prefix.length), 0, value.length);
+    });
+  }
+
+  #findInFields(bytes: Buffer, isOpen: boolean): Replacement[] {
+    return (this.#reach?.fieldsIn(bytes) ?? []).flatMap(({ name, start, end }) =>
+      shifted(this.#findInField(name, bytes.subarray(start, end), isOpen && end === bytes.length), start),
+    );
+  }
+
+  /** A match in the decoded text masks the bytes that it was decoded from. */
+  #findDecoded(bytes: Buffer, depth = this.#reach?.escapeDepth ?? 0): Replacement[] {
+    const found = this.#find(bytes);
+    if (depth === 0 || !bytes.includes(0x5c)) return found;
+    const origins: [start: number, end: number][] = [];
+    const decoded = decodeEscapes({ bytes, start: 0, end: bytes.length }, (size) => Buffer.allocUnsafe(size), origins);
+    if (decoded === undefined) return found;
+    return found.concat(
+      this.#findDecoded(decoded.bytes.subarray(0, decoded.end), depth - 1).map(({ start, end, text }) => ({
+        start: (origins[start] as MatchSpan)[0],
+        end: (origins[end - 1] as MatchSpan)[1],
+        text,
+      })),
     );
   }
 

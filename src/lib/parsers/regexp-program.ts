@@ -56,3 +56,25 @@ export const isAnchored = (program: Program): boolean => (program.startCond() & 
 
 export const takes = (instruction: Instruction, rune: number): boolean =>
   instruction.op === ops.any || (instruction.op === ops.notNewline ? rune !== newline : instruction.matchRune(rune));
+
+/** Returns a program that matches where any of the given ones does. */
+export function unionOf(programs: readonly Program[]): Program {
+  const branch = (op: number, out: number, arg: number): Instruction => ({
+    op,
+    out,
+    arg,
+    runes: [],
+    matchRune: () => false,
+  });
+  const inst = [branch(ops.fail, 0, 0)];
+  for (const program of programs) {
+    const offset = inst.length;
+    for (const each of program.inst.slice(0, program.numInst())) {
+      const { op, out, arg, runes } = each;
+      const matchRune = (rune: number): boolean => each.matchRune(rune);
+      inst.push({ op, out: out + offset, arg: op <= ops.altMatch ? arg + offset : arg, runes, matchRune });
+    }
+    inst.push(branch(ops.alt, program.start + offset, offset - 1));
+  }
+  return { inst, start: inst.length - 1, numInst: () => inst.length, startCond: () => 0 };
+}

@@ -1,5 +1,5 @@
 /** Warns of masks and drops that are valid, but are written in the syntax of another tool. */
-import type { Parsing } from '../../../server/pipelines/check-parsing.js';
+import type { Parsing } from './check-parsing.js';
 
 const betweenSlashes = /^\/(.+)\/[gimsuxy]{0,4}$/;
 /** A drop such as `/healthz/` is more likely the path of a URL. */

@@ -2,8 +2,8 @@
  * Partial matching, as PCRE has it: finds a match that has begun at the end of a text, and that more text may complete.
  * RE2 lacks it, so the pattern is rewritten to accept the end of the text in the place of each of its steps.
  */
-import { FormatError } from '../../../lib/parsers/common/fields.js';
-import { UserRegexp } from '../../../lib/parsers/pattern.js';
+import { FormatError } from '../../lib/parsers/common/fields.js';
+import { UserRegexp } from '../../lib/parsers/pattern.js';
 
 const tokenPattern = new RegExp(
   [

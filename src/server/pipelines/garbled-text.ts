@@ -2,9 +2,9 @@
  * Text that was read in the wrong encoding keeps its ASCII, and hides its other characters from a pattern. This finds
  * the texts in which a pattern with such characters might have matched.
  */
-import { isUtf8 } from '../../../lib/base/protobuf.js';
-import { FormatError } from '../../../lib/parsers/common/fields.js';
-import { UserRegexp } from '../../../lib/parsers/pattern.js';
+import { isUtf8 } from '../../lib/base/protobuf.js';
+import { FormatError } from '../../lib/parsers/common/fields.js';
+import { UserRegexp } from '../../lib/parsers/pattern.js';
 import { alternativesOf } from './partial-match.js';
 
 /** The later bytes of a character may be ASCII, as in Shift-JIS and GB18030, but never these blanks and signs. */

@@ -1,0 +1,128 @@
+/** Compiles rule sets in the worker that runs them. */
+import { UserRegexp } from '../../lib/parsers/pattern.js';
+import { Redactor, type FieldInText } from '../../server/pipelines/redactor.js';
+import { somePair, type PairTest } from './json-pairs.js';
+import { escapeDepth, Prefilter } from './prefilter.js';
+import { appliesTo, type Condition, type Route, type RuleSet } from './rule-set.js';
+
+/** The names under which a rule is counted, such as `web` and `mask[0]`. */
+export interface RuleId {
+  readonly set: string;
+  readonly rule: string;
+}
+
+/** Finding one match takes linear time, but finding all of them may take quadratic time. */
+const searchMsMax = 2000;
+
+export class SlowMask extends Error {}
+
+/** Most patterns do not match even in a record in which one does, so each has a prefilter of its own too. */
+class RulePattern extends UserRegexp {
+  readonly #prefilter = new Prefilter([this.program]);
+  readonly #id: RuleId;
+  readonly #matched: RuleId[];
+
+  constructor(source: string, id: RuleId, matched: RuleId[]) {
+    super(source);
+    this.#id = id;
+    this.#matched = matched;
+  }
+
+  override test(text: string): boolean {
+    return this.#note(this.#prefilter.mayMatchText(text) && super.test(text));
+  }
+
+  override spans(text: string): ReturnType<UserRegexp['spans']> {
+    if (!this.#prefilter.mayMatchText(text)) return [];
+    const deadlineMs = performance.now() + searchMsMax;
+    let count = 0;
+    const spans = super.spans(text, () => {
+      // A pause of the process must not cost an ordinary record its text.
+      if ((count += 1) > 16 && performance.now() > deadlineMs)
+        throw new SlowMask(`${this.#id.rule} of rule set ${this.#id.set} took too long`);
+    });
+    this.#note(spans.length > 0);
+    return spans;
+  }
+
+  #note(isMatch: boolean): boolean {
+    if (isMatch && !this.#matched.includes(this.#id)) this.#matched.push(this.#id);
+    return isMatch;
+  }
+}
+
+/** The rules of some sets together. */
+export class CompiledRules {
+  /** Each pattern that matches adds itself here. The caller empties the list. */
+  readonly matched: RuleId[] = [];
+  readonly routes: readonly (Route & RuleId)[];
+  readonly dropConditions: (RuleId & { readonly where: Condition })[] = [];
+  readonly redactor: Redactor;
+  readonly hasMasks: boolean;
+  readonly #prefilter: Prefilter | undefined;
+
+  constructor(sets: readonly RuleSet[]) {
+    const drop: RulePattern[] = [];
+    for (const { name: set, drop: rules } of sets) {
+      for (const [index, given] of rules.entries()) {
+        const id = { set, rule: `drop[${index}]` };
+        if (typeof given === 'string') drop.push(new RulePattern(given, id, this.matched));
+        else this.dropConditions.push({ ...id, where: given });
+      }
+    }
+    const mask = sets.flatMap(({ name: set, mask: rules }) =>
+      rules.map(({ pattern, replacement }, index) => ({
+        pattern: new RulePattern(pattern, { set, rule: `mask[${index}]` }, this.matched),
+        replacement,
+      })),
+    );
+    this.routes = sets.flatMap(({ name: set, route }) =>
+      route.map((each, index) => ({ ...each, set, rule: `route[${index}]` })),
+    );
+    const programs = [...drop, ...mask.map(({ pattern }) => pattern)].map(({ program }) => program);
+    this.#prefilter = programs.length === 0 ? undefined : new Prefilter(programs);
+    this.hasMasks = mask.length > 0;
+    const reach = { escapeDepth, fieldsIn: (bytes: Buffer) => this.#fieldsIn(bytes) };
+    this.redactor = new Redactor({ drop, mask }, { droppedRecords: 0, maskedMatches: 0 }, reach);
+  }
+
+  mayMatchValue(bytes: Buffer, start: number, end: number): boolean {
+    return (
+      this.#prefilter?.mayMatch(bytes, start, end) || (this.hasMasks && somePair(bytes, start, end, this.#mayMatchPair))
+    );
+  }
+
+  readonly mayMatchField: PairTest = (bytes, nameStart, nameEnd, start, end) =>
+    this.#mayMatchPair(bytes, nameStart, nameEnd, start, end) || somePair(bytes, start, end, this.#mayMatchPair);
+
+  readonly #mayMatchPair: PairTest = (bytes, nameStart, nameEnd, start, end) =>
+    this.#prefilter?.mayMatchField(bytes, nameStart, nameEnd, start, end) ?? false;
+
+  #fieldsIn(text: Buffer): FieldInText[] {
+    const fields: FieldInText[] = [];
+    somePair(text, 0, text.length, (bytes, nameStart, nameEnd, start, end) => {
+      // A value that reaches the end may be the beginning of a match.
+      if (end === text.length || this.#mayMatchPair(bytes, nameStart, nameEnd, start, end))
+        fields.push({ name: bytes.toString('utf8', nameStart, nameEnd), start, end });
+      return false;
+    });
+    return fields;
+  }
+}
+
+/** The DFAs of one combination of sets take up to a few megabytes. */
+const combinationsMax = 128;
+let book = { text: '[]', sets: [] as RuleSet[], compiled: new Map<string, CompiledRules>() };
+
+/** Returns the rules of the sets in `text` that apply to any of the topics. */
+export function compiledFor(text: string, topics: readonly string[]): CompiledRules {
+  if (text !== book.text || book.compiled.size > combinationsMax)
+    book = { text, sets: JSON.parse(text) as RuleSet[], compiled: new Map() };
+  // Later calls of this job then compare the texts by identity.
+  book.text = text;
+  const sets = book.sets.filter((set) => topics.some((topic) => appliesTo(set, topic)));
+  const key = sets.map(({ name }) => name).join(' ');
+  const rules = book.compiled.get(key) ?? new CompiledRules(sets);
+  book.compiled.set(key, rules);
+  return rules;
+}

@@ -1,0 +1,236 @@
+/**
+ * Applies the rules to the records of one request. A record is routed first, and then gets the drops and masks of both its topics at
+ * once. So no route avoids a mask, and every pattern sees the original text.
+ */
+import { isLogboomError } from '../../lib/base/errors.js';
+import { validateStreamName } from '../../lib/base/stream-name.js';
+import { replaceContent } from '../../lib/records/writer.js';
+import type { EncodedLabelSet, LabelPair, LabelSets } from '../ingest/label-sets.js';
+import type { OpenRecord, OpenRules, RequestRules, RulePlan, RuleReport, Target, Verdict } from '../ingest/rules.js';
+import { compiledFor, SlowMask, type CompiledRules, type RuleId } from './compiled.js';
+import { pairsOf, RecordView } from './record-view.js';
+import { isAmong, systemPrefix, type Condition } from './rule-set.js';
+
+interface Destination {
+  readonly rules: CompiledRules;
+  readonly route?: CompiledRules['routes'][number];
+  readonly topic: string;
+  /** Text says why the record stays in the sender's topic. A route without a target is missing from the plan. */
+  readonly target?: Target | string | undefined;
+}
+
+interface MaskedLabels {
+  readonly rules: CompiledRules;
+  readonly labels: EncodedLabelSet;
+  readonly matched: readonly RuleId[];
+}
+
+const topicsOfRequestMax = 10_000;
+/** A record that masks have made too long leaves this much space for its mark and the reference to its labels. */
+const markBytes = 256;
+const withheld = '***';
+/** Protobuf, MessagePack and OTLP's JSON keep a field's name apart from its value, in ways that no pattern expects. */
+// oxlint-disable-next-line no-control-regex -- these bytes are the tags and lengths of binary formats
+const encodedFields = /[\0-\x08\x0e-\x1a]|^\ufffd|"key"\s*:\s*"[^"]*"\s*,\s*"value"\s*:\s*\{|"stringValue"/;
+const maskedLabels = new WeakMap<EncodedLabelSet, MaskedLabels>();
+
+export const openRules: OpenRules = (plan, labelSets, recordBytesMax) => new RuleRun(plan, labelSets, recordBytesMax);
+
+class RuleRun implements RequestRules {
+  readonly #plan: RulePlan;
+  readonly #labelSets: LabelSets;
+  readonly #recordBytesMax: number;
+  readonly #view = new RecordView();
+  readonly #home: Destination;
+  readonly #destinations = new Map<string, Destination>();
+  readonly #counts = new Map<RuleId, number>();
+  readonly #missing = new Map<string, string | undefined>();
+  #last: Destination;
+  /** These labels alone have led to `#last`. */
+  #decidingLabels: EncodedLabelSet | undefined;
+
+  constructor(plan: RulePlan, labelSets: LabelSets, recordBytesMax: number) {
+    this.#plan = plan;
+    this.#labelSets = labelSets;
+    this.#recordBytesMax = recordBytesMax;
+    this.#last = this.#home = { rules: compiledFor(plan.text, [plan.topic]), topic: plan.topic };
+  }
+
+  judge(record: OpenRecord): Verdict | undefined {
+    const { fields, valueStart, valueEnd, labels } = record;
+    this.#view.open(record);
+    if (labels === undefined || labels !== this.#decidingLabels) {
+      this.#last = this.#route();
+      this.#decidingLabels = this.#view.hasReadFields ? undefined : labels;
+    }
+    const { rules } = this.#last;
+    for (const drop of rules.dropConditions) if (this.#holds(drop.where)) return void this.#count(drop);
+    const { matched } = rules;
+    if (matched.length > 0) matched.length = 0;
+    const mayMatch = rules.mayMatchValue(fields.bytes, valueStart, valueEnd);
+    if (mayMatch && rules.redactor.isDropped(fields.bytes.subarray(valueStart, valueEnd)))
+      return void this.#count(matched[0] as RuleId);
+    const marks: Verdict['marks'] = [];
+    const target = this.#targetOf(this.#last, marks);
+    if (!rules.hasMasks) return { labels, target, marks };
+    const masked = labels && this.#maskLabels(rules, labels);
+    if (mayMatch || this.#needsMasks(rules, record)) this.#mask(rules, record, marks);
+    for (const id of matched) this.#count(id);
+    return { labels: masked, target, marks };
+  }
+
+  maskText(text: string): string {
+    return unlessSlow(() => this.#last.rules.redactor.maskText(text));
+  }
+
+  report(): RuleReport {
+    return {
+      counts: [...this.#counts].map(([{ set, rule }, records]) => ({ set, rule, records })),
+      missing: this.#missing,
+    };
+  }
+
+  #count(id: RuleId): void {
+    this.#counts.set(id, (this.#counts.get(id) ?? 0) + 1);
+  }
+
+  #holds(where: Condition): boolean {
+    for (const [name, choices] of where) {
+      const value = this.#view.lookUp(name);
+      if (value === undefined || !isAmong(choices, value)) return false;
+    }
+    return true;
+  }
+
+  /** The first route counts whose condition holds, and for whose topic the record has all labels or fields. */
+  #route(): Destination {
+    for (const route of this.#home.rules.routes) {
+      const topic = this.#holds(route.where) ? this.#topicOf(route.to) : undefined;
+      if (topic === undefined) continue;
+      if (topic === this.#plan.topic) break;
+      const known = this.#destinations.get(topic);
+      if (known?.route === route) return known;
+      if (this.#destinations.size >= topicsOfRequestMax) this.#destinations.clear();
+      const rules = compiledFor(this.#plan.text, [this.#plan.topic, topic]);
+      const planned = this.#plan.targets.get(topic);
+      const target =
+        this.#nameProblem(rules, route.to, topic) ?? (typeof planned === 'string' ? `${topic}: ${planned}` : planned);
+      const destination = { rules, route, topic, target };
+      this.#destinations.set(topic, destination);
+      return destination;
+    }
+    return this.#home;
+  }
+
+  #topicOf(parts: readonly string[]): string | undefined {
+    let topic = parts[0] as string;
+    for (let at = 1; at < parts.length; at += 2) {
+      const value = this.#view.lookUp(parts[at] as string);
+      if (!value) return undefined;
+      topic += value + (parts[at + 1] as string);
+    }
+    return topic;
+  }
+
+  /** A name is never repaired, because two values would then share a topic and its permissions. */
+  #nameProblem(rules: CompiledRules, parts: readonly string[], topic: string): string | undefined {
+    const names = parts.filter((_, index) => index % 2 === 1);
+    try {
+      validateStreamName(topic);
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      return `a topic: the value of ${names.join(' or ')} does not give a valid name`;
+    }
+    for (const name of names) {
+      const value = this.#view.lookUp(name) as string;
+      if (maskedValue(rules, this.#view.foundName, value) !== value)
+        return `a topic: its name would show ${name}, which is masked`;
+    }
+    return topic.startsWith(systemPrefix) ? `${topic}: only system topics have such a name` : undefined;
+  }
+
+  #targetOf({ route, topic, target }: Destination, marks: Verdict['marks']): Target | undefined {
+    if (route === undefined) return undefined;
+    if (typeof target === 'string' || (target === undefined && this.#plan.isFinal)) {
+      const problem = target ?? `${topic}: the request names too many topics`;
+      marks.push({ kind: 'route', cause: `not routed to ${problem}` });
+      return undefined;
+    }
+    if (target === undefined && this.#missing.size < topicsOfRequestMax)
+      this.#missing.set(topic, route.to.length > 1 ? route.set : undefined);
+    this.#count(route);
+    return target;
+  }
+
+  #maskLabels(rules: CompiledRules, labels: EncodedLabelSet): EncodedLabelSet {
+    const known = maskedLabels.get(labels);
+    if (known?.rules === rules) {
+      for (const id of known.matched) rules.matched.push(id);
+      return known.labels;
+    }
+    const pairs = pairsOf(labels.encoded).map(([key, value]): LabelPair => {
+      const bytes = Buffer.from(key + value);
+      const middle = Buffer.byteLength(key);
+      const mayMatch = rules.mayMatchField(bytes, 0, middle, middle, bytes.length);
+      return mayMatch ? [this.maskText(key), maskedValue(rules, key, value)] : [key, value];
+    });
+    const masked = this.#labelSets.of(new Map(pairs));
+    maskedLabels.set(labels, { rules, labels: masked, matched: [...rules.matched] });
+    return masked;
+  }
+
+  #needsMasks(rules: CompiledRules, { cutBytes, isUnfinished, isUnread }: OpenRecord): boolean {
+    for (let index = 0; index < this.#view.attributeCount; index += 1)
+      if (this.#view.testAttribute(index, rules.mayMatchField)) return true;
+    return cutBytes > 0 || isUnfinished || isUnread;
+  }
+
+  #mask({ redactor, mayMatchField }: CompiledRules, record: OpenRecord, marks: Verdict['marks']): void {
+    const { fields, valueStart, valueEnd, cutBytes, isUnfinished, isUnread } = record;
+    const view = this.#view;
+    const withhold = (reason: string): Buffer => {
+      marks.push({ kind: 'syntax', cause: `masked whole, because ${reason}` });
+      return Buffer.from(withheld);
+    };
+    let value: Buffer = Buffer.from(fields.bytes.subarray(valueStart, valueEnd));
+    let attributes = pairsOf(fields.written);
+    const suspects = attributes.map((_, index) => view.testAttribute(index, mayMatchField));
+    try {
+      const isOpaque =
+        (isUnread && encodedFields.test(value.toString())) ||
+        redactor.cannotDecide(value, isUnfinished || cutBytes > 0);
+      const masked = redactor.maskMessage(
+        { value, attributes, cutBytes },
+        isUnfinished,
+        (index) => suspects[index] === true,
+      );
+      attributes = masked.attributes.map((pair, index) =>
+        suspects[index] ? [redactor.maskText(pair[0]), pair[1]] : pair,
+      );
+      value = isOpaque ? withhold('its encoding may hide a secret') : masked.value;
+    } catch (error) {
+      if (!(error instanceof SlowMask)) throw error;
+      value = withhold(error.message);
+      attributes = attributes.filter((_, index) => !suspects[index]);
+    }
+    const bytesMax = Math.max(fields.length, this.#recordBytesMax - markBytes);
+    replaceContent(fields, value, attributes);
+    if (fields.length <= bytesMax) return;
+    marks.push({ kind: 'size', cause: 'masks made it longer than limits.recordBytes, so it is cut' });
+    attributes = attributes.map((pair, index) => (suspects[index] ? [pair[0], withheld] : pair));
+    replaceContent(fields, value, attributes);
+    replaceContent(fields, value.subarray(0, Math.max(0, value.length - (fields.length - bytesMax))), attributes);
+  }
+}
+
+const maskedValue = ({ redactor }: CompiledRules, name: string, value: string): string =>
+  unlessSlow(() => redactor.maskField(name, Buffer.from(value)).bytes.toString());
+
+function unlessSlow(mask: () => string): string {
+  try {
+    return mask();
+  } catch (error) {
+    if (error instanceof SlowMask) return withheld;
+    throw error;
+  }
+}

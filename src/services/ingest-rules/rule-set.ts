@@ -1,0 +1,37 @@
+/** A rule set as it is stored. docs/send/ingest-rules.md has the written form. */
+import { systemTopics } from '../../server/api/topics/system-topics.js';
+import type { Mask } from '../../server/pipelines/pipeline.js';
+
+/** Each of these labels or fields must have one of its values. */
+export type Condition = readonly (readonly [name: string, values: readonly string[]])[];
+
+export interface Route {
+  readonly where: Condition;
+  /** The parts of the topic's name. Every second part is the name of a label or field. */
+  readonly to: readonly string[];
+}
+
+export interface RuleSet {
+  readonly name: string;
+  readonly topics: readonly string[];
+  /** Text is a pattern. */
+  readonly drop: readonly (string | Condition)[];
+  readonly mask: readonly Mask[];
+  readonly route: readonly Route[];
+  readonly maxTopics: number;
+}
+
+/** No route leads to a topic with this prefix. */
+export const systemPrefix = 'logboom.';
+
+/** A choice that ends in `*` is a prefix. */
+export function isAmong(choices: readonly string[], text: string): boolean {
+  for (const choice of choices)
+    if (choice[choice.length - 1] === '*' ? text.startsWith(choice.slice(0, -1)) : text === choice) return true;
+  return false;
+}
+
+export const appliesTo = ({ topics }: RuleSet, topic: string): boolean =>
+  isAmong(topics, topic) && !systemTopics.has(topic);
+
+export const byName = (left: RuleSet, right: RuleSet): number => (left.name < right.name ? -1 : 1);

@@ -1,0 +1,76 @@
+/** The entries of `@ingest-rules`, and the pure steps that change them. */
+import { LogboomError } from '../../lib/base/errors.js';
+import type * as messages from '../../lib/proto/generated/logboom/v1/ingest_rules.js';
+import type { TableEdits } from '../../server/api/streams/system-table.js';
+import { byName, type RuleSet } from './rule-set.js';
+
+export interface StoredSet extends Omit<messages.IngestRuleSet, 'name'> {
+  readonly set: RuleSet;
+}
+
+type Entries = ReadonlyMap<string, StoredSet>;
+
+interface Planned<Result> {
+  readonly edits: TableEdits<StoredSet>;
+  readonly result: Result;
+}
+
+const setsMax = 100;
+/** Every job of a worker carries all sets. */
+const bytesMax = 128 * 1024;
+
+export const inOrder = (entries: Entries): StoredSet[] =>
+  [...entries.values()].sort((left, right) => byName(left.set, right.set));
+
+export function requireWithinLimits(definitions: readonly string[]): void {
+  if (definitions.length <= setsMax && Buffer.byteLength(definitions.join('')) <= bytesMax) return;
+  const message = `a cluster can have ${setsMax} sets of ingest rules, of 128KiB together (a fixed limit); join or delete some`;
+  throw new LogboomError('CONFIGURATION_INVALID', message);
+}
+
+/** @param sets the validated form of each of the request's definitions */
+export function planApply(
+  entries: Entries,
+  { definitions, resetTopics }: messages.ApplyIngestRulesRequest,
+  sets: readonly RuleSet[],
+  stamp: Pick<StoredSet, 'changedBy' | 'changedUnixMs'>,
+): Planned<(messages.IngestRuleChange & { readonly stored: StoredSet })[]> {
+  const edits = new Map<string, StoredSet>();
+  const result = sets.map((set, index) => {
+    const { name } = set;
+    const old = entries.get(name);
+    const routedTopics = resetTopics ? [] : (old?.routedTopics ?? []);
+    if (old?.routedTopics.length === routedTopics.length && JSON.stringify(old.set) === JSON.stringify(set))
+      return { name, change: 'unchanged', stored: old };
+    const stored = {
+      set,
+      definition: definitions[index] as string,
+      version: (old?.version ?? 0) + 1,
+      routedTopics,
+      ...stamp,
+    };
+    edits.set(name, stored);
+    return { name, change: old === undefined ? 'created' : 'updated', stored };
+  });
+  requireWithinLimits([...new Map([...entries, ...edits]).values()].map(({ definition }) => definition));
+  return { edits, result };
+}
+
+export function planDelete(entries: Entries, name: string): Planned<StoredSet> {
+  const result = entries.get(name);
+  if (result === undefined)
+    throw new LogboomError('INGEST_RULES_NOT_FOUND', `there is no set of ingest rules ${JSON.stringify(name)}`);
+  return { edits: new Map([[name, undefined]]), result };
+}
+
+/** The result has those of the topics that the set may route to. */
+export function planClaim(entries: Entries, name: string, topics: readonly string[]): Planned<string[]> {
+  const stored = entries.get(name);
+  if (stored === undefined) return { edits: new Map(), result: [] };
+  const routed = new Set(stored.routedTopics);
+  for (const topic of topics) if (routed.size < stored.set.maxTopics) routed.add(topic);
+  return {
+    edits: new Map(routed.size > stored.routedTopics.length ? [[name, { ...stored, routedTopics: [...routed] }]] : []),
+    result: topics.filter((topic) => routed.has(topic)),
+  };
+}

@@ -1,0 +1,86 @@
+/** Ingest rules on three nodes with tokens, in this process. */
+import { expect, test } from 'vitest';
+import { freePorts } from '../../integration/support/free-ports.js';
+import { eventually } from '../../support/patience.js';
+import { startSecuredNode } from '../../support/secured-node.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
+import { filesWith } from '../erasure/support.js';
+import { callsOf } from '../groups/support.js';
+import { command, manualFile, post, textsOf } from './support.js';
+
+test('all nodes mask, share the limit of topics, and report what bypasses the masks', async () => {
+  const first = await freePorts(12);
+  const listed = [0, 1, 2].map((index) => `${index + 1}@127.0.0.1:${first + 4 * index + 2}`);
+  const tokens = {
+    admin: { token: 'admin', grants: [{ streams: '*', rights: ['read', 'append', 'admin'] }], cluster: ['admin'] },
+    narrow: { token: 'narrow', grants: [{ streams: ['logs', 'team-y'], rights: ['append'] }] },
+  } as const;
+  const flagsOf = (index: number): string[] => [
+    `--cluster-nodes=${listed.join(',')}`,
+    '--partitions=1',
+    '--api-enabled',
+    `--node-id=${index + 1}`,
+    `--port=${first + 4 * index}`,
+  ];
+  const secured = await Promise.all([0, 1, 2].map((index) => startSecuredNode(tokens, flagsOf(index))));
+  const nodes: TestNode[] = [...secured];
+  const [one, away] = [secured[0]!, secured[2]!];
+  const call = callsOf(() => one.node.api, { authorization: 'Bearer admin' });
+  const file = manualFile.replace('maxTopics: 50', 'maxTopics: 2');
+  await eventually(() => call('CreateTopic', { name: 'security', shards: 3, ifNotExists: true }));
+
+  // The first rules come while a node is stopped.
+  await away.stop();
+  await eventually(async () =>
+    expect((await command(one, 'ingest-rules apply -', file)).errors).toContain('confirmed it: 3'),
+  );
+  nodes[2] = await startTestNode({
+    directory: away.directory,
+    flags: [...flagsOf(2), `--security-tokens-file=${away.tokensFile}`],
+  });
+  for (const [index, node] of nodes.toReversed().entries())
+    expect(await post(node, `${index} password=hunter2`, `label=kind=audit&key=${index}`)).toMatchObject({
+      accepted: 1,
+    });
+  expect(new Set(await textsOf(one, 'security'))).toEqual(new Set([0, 1, 2].map((index) => `${index} password=***`)));
+  await eventually(async () => expect((await command(one, 'ingest-rules apply -', file)).code).toBe(0));
+
+  expect(await post(one, 'denied', 'label=team=x', 'narrow')).toMatchObject({
+    accepted: 1,
+    marks: [{ kind: 'route', message: 'line 1: not routed to team-x: the token may not append to it' }],
+  });
+  // A token that may not create a topic takes nothing from the limit.
+  expect(await post(one, 'denied', 'label=team=y', 'narrow')).toMatchObject({
+    accepted: 1,
+    marks: [{ message: expect.stringContaining('needs the admin right') as unknown }],
+  });
+  const lines = [0, 1, 2].map((index) => ['a', 'b'].map((name) => `{"team":"${name}${index}","token":"hunter2"}`));
+  await Promise.all(nodes.map((node, index) => post(node, lines[index]!.join('\n'), 'format=json')));
+  const teams = (await call('ListStreams', { prefix: 'team-' })).streams
+    .map(({ name }) => name)
+    .filter((name) => !name.includes('#'));
+  expect(teams).toHaveLength(2);
+  const stored = await Promise.all(['logs', ...teams].map((topic) => textsOf(one, topic)));
+  expect(new Set(stored.flat())).toEqual(
+    new Set(['denied', ...lines.flat().map((line) => line.replace('hunter2', '***'))]),
+  );
+
+  await call('DeleteTopic', { name: 'security' });
+  expect(await post(one, 'again', 'label=kind=audit')).toMatchObject({ accepted: 1 });
+  expect(await textsOf(one, 'security')).toContain('again');
+  await command(one, 'ingest-rules apply - --reset-topics', file);
+  expect(await post(one, 'new', 'label=team=new')).not.toHaveProperty('marks');
+
+  const bypassed = async () => (await call('Diagnose', {})).findings.filter(({ code }) => code === 'MASKS_BYPASSED');
+  expect(await bypassed()).toEqual([]);
+  await post(nodes[1]!, 'password=bypassing', 'producer_id=p&record_number=0');
+  await eventually(async () => expect(await bypassed()).toMatchObject([{ details: { topics: 'logs' } }]));
+  expect((await command(one, 'status')).text).toContain('In the last hour');
+  expect((await Promise.all(nodes.map((node) => node.metrics()))).join()).toContain(
+    'unmasked_records_total{way="producer"} 1',
+  );
+  for (const { directory } of nodes) {
+    await eventually(async () => expect(await filesWith(directory, 'bypassing')).not.toEqual([]));
+    expect(await filesWith(directory, 'hunter2')).toEqual([]);
+  }
+});
