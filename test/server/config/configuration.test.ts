@@ -258,8 +258,19 @@ const together = [
   ['--tls-certificate-file=a', '--tls-key-file=b'],
 ];
 const needed: Readonly<Record<string, readonly string[] | undefined>> = {
-  'oidc.issuer': ['--oidc-client-id=a', '--oidc-console-urls=https://a.test', '--security-tokens-file=t', '--api-enabled'],
-  'oidc.clientId': ['--oidc-issuer=https://id.test', '--oidc-console-urls=https://a.test', '--security-tokens-file=t', '--api-enabled'],
+  'security.auditReads': ['--security-tokens-file=t'],
+  'oidc.issuer': [
+    '--oidc-client-id=a',
+    '--oidc-console-urls=https://a.test',
+    '--security-tokens-file=t',
+    '--api-enabled',
+  ],
+  'oidc.clientId': [
+    '--oidc-issuer=https://id.test',
+    '--oidc-console-urls=https://a.test',
+    '--security-tokens-file=t',
+    '--api-enabled',
+  ],
   'cluster.linkCertificateFile': together[0],
   'cluster.linkKeyFile': together[0],
   'cluster.linkCaFile': together[0],
