@@ -42,6 +42,10 @@ const tenant = { 'x-scope-orgid': name };
 const lokiSearch = { query: `query=${selector}&match[]=${selector}`, headers: tenant };
 const loki = (...names: string[]): string[] => names.map((each) => `/loki/api/v1/${each}`);
 const ruler = (rest: string): string[] => ['/loki/api/v1/rules', '/api/prom/rules'].map((prefix) => prefix + rest);
+const elastic = (...paths: string[]): string[] => paths.map((path) => `/elasticsearch${path}`);
+const elasticSetup = '_ilm/policy _index_template _component_template _template _ingest/pipeline _data_stream _alias';
+const hec = (...paths: string[]): string[] =>
+  paths.flatMap((path) => [path, `${path}/1.0`]).map((path) => `/services/collector${path}`);
 const group = { name, rules: [{ alert: 'Seen', expr: selector }] };
 const view = { kind: 'dashboard', name, panels: [{ title: 'Seen', topic: name }] };
 const viewName = `kind=dashboard&name=${name}`;
@@ -76,6 +80,20 @@ const rows: readonly Row[] = [
     ['append'],
     { headers: tenant, body: { resourceLogs: [{ scopeLogs: [{ logRecords: [{ body: { stringValue: 'line' } }] }] }] } },
   ],
+  [
+    'POST PUT',
+    elastic('/_bulk', '/:index/_bulk', '/:index/:type/_bulk'),
+    ['append'],
+    { body: `{"index":{"_index":"${name}"}}\n{"message":"line"}\n`, shows: '"status":201' },
+  ],
+  ['GET HEAD', elastic('', '/_license', '/_xpack', '/_cluster/health', '/_cat/health'), 'any token'],
+  ['GET HEAD PUT POST', elasticSetup.split(' ').flatMap((path) => elastic(`/${path}/:name`)), 'any token'],
+  ['PUT HEAD', elastic('/:index'), 'any token'],
+  ['GET POST PUT DELETE', elastic('/*'), 'any token', { status: 400 }],
+  ['POST', hec('', '/event', '/raw'), ['append'], { query: `index=${name}`, body: { event: 'line' } }],
+  ['POST', hec('/ack'), 'any token', { body: { acks: [1] } }],
+  ['GET', hec('/health'), 'public'],
+  ['OPTIONS', hec('', '/event', '/raw'), 'public'],
 
   ['GET', '/v1/topics/:topic/records', ['read']],
   ['GET', '/v1/topics/:topic/context', ['read'], { query: 'seq=0' }],
@@ -190,7 +208,11 @@ function send(
       ...(token && { authorization: `Bearer ${token}` }),
       ...headers,
     };
-    httpRequest(`${base}${path.replaceAll(/:\w+|\*/g, name)}?${query}`, { method, headers: all, agent: false })
+    httpRequest(`${base}${path.replaceAll(/:\w+/g, name).replace('*', 'any/other')}?${query}`, {
+      method,
+      headers: all,
+      agent: false,
+    })
       .on('response', (response) =>
         resolve(text(response).then((content) => ({ status: response.statusCode!, text: content }))),
       )
@@ -208,6 +230,8 @@ test('every route refuses a request without a token or without its right, and ta
   const registered = vi.spyOn(Router.prototype as { on(...args: unknown[]): void }, 'on');
   const { node } = await startSecuredNode(byName([owner, ...cases.flatMap(({ right, wrong }) => [right, wrong])]), [
     '--api-enabled',
+    '--elasticsearch-enabled',
+    '--hec-enabled',
     `--export-allowed-locations=${lake}`,
   ]);
   const routes = registered.mock.calls.map((args) => args.at(-1) as HttpRoute);

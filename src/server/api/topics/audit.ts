@@ -1,6 +1,7 @@
 /** Records sign-ins, and changes of data, access and configuration, in `logboom.audit`, on the node that carries them out. */
 import { isDeepStrictEqual } from 'node:util';
 import { isSameConfig, type StreamView } from '../../../core/streams/index.js';
+import { LruCache } from '../../../lib/base/caching/lru-cache.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
@@ -41,20 +42,20 @@ interface Actor {
 
 export type Update = Pick<UpdateStreamRequest, 'name'> & Partial<UpdateStreamRequest & UpdateTopicRequest>;
 
-/** Anyone can have a sign-in refused, so such events must not be able to displace the others. */
-const strangersRefusalMs = 60_000;
+/** A person without any right can repeat a refused sign-in, and must not displace other events with that. */
+const refusalMs = 60_000;
 /** The other fields of an update are the configuration. */
 const notConfiguration = new Set(['name', 'fencingToken', 'expectedFencingToken', 'deleteBeforeSeq']);
 
 export class Audit {
   readonly #parts: AuditParts;
   readonly #queue: AuditQueue;
-  /** The rates of strangers' refusals, by reason. */
-  readonly #refusals = new Map<unknown, LogRate>();
+  readonly #refusals: LruCache<LogRate>;
 
   constructor(parts: AuditParts) {
     this.#parts = parts;
     this.#queue = new AuditQueue(auditTopic, parts);
+    this.#refusals = new LruCache(parts.environment.clock, { bytesMax: 2 ** 20, ageMsMax: Infinity });
   }
 
   /** Runs `work`, which deletes a topic or a stream. */
@@ -112,8 +113,7 @@ export class Audit {
   async record({ action, topics = [], ...details }: AuditEvent, { caller }: Actor): Promise<void> {
     const { environment, featureLevel } = this.#parts;
     const { clock, logger } = environment;
-    const isOfStranger = action === 'refuse-sign-in' && caller.name === undefined;
-    const omitted = isOfStranger ? this.#rateOf(details['reason']).take(clock.monotonicMs()) : 0;
+    const omitted = action === 'refuse-sign-in' ? this.#rateOf(details).take(clock.monotonicMs()) : 0;
     if (omitted === undefined) return;
     const event = { action, token: caller.name ?? '', topics, ...details, ...(omitted > 0 && { omitted }) };
     logger.info('an audited change was made', { audit: event });
@@ -127,10 +127,9 @@ export class Audit {
     return this.#queue.stop();
   }
 
-  #rateOf(reason: unknown): LogRate {
-    const rate = this.#refusals.get(reason) ?? new LogRate(strangersRefusalMs);
-    this.#refusals.set(reason, rate);
-    return rate;
+  #rateOf({ subject, reason }: Fields): LogRate {
+    const key = JSON.stringify([subject, reason]);
+    return this.#refusals.get(key) ?? this.#refusals.set(key, new LogRate(refusalMs), 128);
   }
 
   async #recording<Result>(

@@ -201,12 +201,13 @@ test('fetches are recorded once a minute, a wide query names all its topics, and
   expect(stored.flatMap(({ topics }) => topics)).toEqual(['web', 'web', 'web', ...many]);
 });
 
-test("strangers' refused sign-ins are counted, and do not fill the audit", async () => {
+test("a person's refused sign-ins are counted, and do not fill the audit", async () => {
   const { clock, stored, parts } = fakeParts();
   const audit = new Audit(parts);
   for (let second = 0; second <= 60; second++) {
-    await audit.record({ action: 'refuse-sign-in', reason: 'state' }, { caller: {} });
+    for (const subject of ['a', 'b'])
+      await audit.record({ action: 'refuse-sign-in', reason: 'no-role', subject }, { caller: {} });
     await clock.advance(1000);
   }
-  expect(stored.map(({ omitted }) => omitted)).toEqual([undefined, 59]);
+  expect(stored.map(({ omitted }) => omitted)).toEqual([undefined, undefined, 59, 59]);
 });
