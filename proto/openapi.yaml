@@ -2041,9 +2041,9 @@ components:
     AlertRule:
       type: object
       description: The message AlertRule of alerts.proto, which explains its fields.
-      required: [expr]
+      required: [alert, expr]
       properties:
-        alert: { type: string }
+        alert: { type: string, description: It is empty in a recording rule. }
         record: { type: string }
         expr: { type: string }
         for_ms: { type: integer, format: int64 }
