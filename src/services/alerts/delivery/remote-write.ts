@@ -15,8 +15,13 @@ const protocolHeaders = {
 };
 /** This NaN ends a series. It is written as bits, because JavaScript may turn one NaN into another. */
 const staleBits = 0x7ff0_0000_0000_0002n;
-/** These blame the samples. Any other status blames the destination or the settings, and the samples are kept. */
-const refusals = [400, 409, 413, 422];
+
+/**
+ * Returns whether the answer blames the samples. After any other, they are kept. Prometheus 2.42 answers 500 for a sample
+ * from before its `out_of_order_time_window`, which no retry would get past.
+ */
+const isRefusal = ({ status, answer }: StatusError): boolean =>
+  [400, 409, 413, 422].includes(status) || (status === 500 && answer.includes('too old sample'));
 
 export function configuredDestination(settings: Configuration['alerts']): SampleDestination | undefined {
   const { remoteWriteUrl, remoteWriteSecretFile: secretFile, remoteWriteHeaders: headers } = settings;
@@ -45,7 +50,7 @@ async function sendAll(
     try {
       await post(samples);
     } catch (error) {
-      if (!(error instanceof StatusError) || !refusals.includes(error.status)) throw error;
+      if (!(error instanceof StatusError) || !isRefusal(error)) throw error;
       // A wrong path or scheme can give 400 too, but only that refuses a request without samples.
       if (samples === all) await post([]);
       const isTooOld = /out of bounds|too[ -]old/.test(error.answer);
