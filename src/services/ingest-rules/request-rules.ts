@@ -31,7 +31,7 @@ const markBytes = 256;
 const withheld = '***';
 /** Protobuf, MessagePack and OTLP's JSON keep a field's name apart from its value, in ways that no pattern expects. */
 // oxlint-disable-next-line no-control-regex -- these bytes are the tags and lengths of binary formats
-const encodedFields = /[\0-\x08\x0e-\x1a]|^\ufffd|"key"\s*:\s*"[^"]*"\s*,\s*"value"\s*:\s*\{|"stringValue"/;
+const encodedFields = /[\0-\x08\x0e-\x1a]|\ufffd|"key"\s*:\s*"[^"]*"\s*,\s*"value"\s*:\s*\{|"stringValue"/;
 const maskedLabels = new WeakMap<EncodedLabelSet, MaskedLabels>();
 
 export const openRules: OpenRules = (plan, labelSets, recordBytesMax) => new RuleRun(plan, labelSets, recordBytesMax);

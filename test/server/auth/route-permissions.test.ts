@@ -87,6 +87,7 @@ const rows: readonly Row[] = [
     { body: `{"index":{"_index":"${name}"}}\n{"message":"line"}\n`, shows: '"status":201' },
   ],
   ['GET HEAD', elastic('', '/_license', '/_xpack', '/_cluster/health', '/_cat/health'), 'any token'],
+  ['GET HEAD', elastic('/_cat/templates/:name'), 'any token'],
   ['GET HEAD PUT POST', elasticSetup.split(' ').flatMap((path) => elastic(`/${path}/:name`)), 'any token'],
   ['PUT HEAD', elastic('/:index'), 'any token'],
   ['GET POST PUT DELETE', elastic('/*'), 'any token', { status: 400 }],

@@ -137,6 +137,13 @@ describe('HEC', () => {
     expect(parts.map(({ topic }) => topic)).toEqual(['a', 'b', 'logs']);
   });
 
+  test('a list within a malformed event does not end it', () => {
+    const broken = '{"event":{"a":oops,"list":[{"n":1},{"n":2}]},"index":"a"}';
+    const found = decodeItems(hecFormat, `[${broken},{"event":"b","index":"b"}]`);
+    expect(found.parts.map(({ topic }) => topic)).toEqual(['a', 'b']);
+    expect(byMark(found)).toEqual([['b'], [broken]]);
+  });
+
   test('malformed events are marked, and a huge one is cut', () => {
     const body = '{"event":"a"}{"event":oops}{"event":"b"}{"x":1}{"event":\n{"event":"c"}';
     expect(byMark(decodeItems(hecFormat, body))).toEqual([
@@ -193,6 +200,17 @@ describe('Fluent Forward', () => {
       forward(pack([1], ['t', hex('00'), { compressed: 'gzip' }], ['t', [...odd, entry('a')]])),
     );
     expect([read, marked.length]).toEqual([['a'], odd.length + 2]);
+  });
+
+  test('stray bytes between entries are one record, and their chunk is acknowledged', () => {
+    const zeros = '\0'.repeat(200_000);
+    const packed = Buffer.concat([pack(entry('a')), Buffer.from('stray'), pack(entry('b')), Buffer.from(zeros)]);
+    const found = forward(pack(['t', packed, { chunk: '1' }], ['t', [entry('c'), 0x78, 0x79], { chunk: '2' }]));
+    expect(byMark(found)).toEqual([
+      ['a', 'b', 'c'],
+      ['stray', zeros, 'xy'],
+    ]);
+    expect(unpackAll(Buffer.from(found.report, 'latin1'))).toEqual([{ ack: '1' }, { ack: '2' }]);
   });
 
   test('damage in packed entries costs no other message', () => {

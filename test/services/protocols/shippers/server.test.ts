@@ -27,6 +27,7 @@ test('Elasticsearch: probes, a status for each item, and whole-request errors fo
   expect(await call('GET', '/_license')).toEqual([200, expect.stringContaining('"status":"active"')]);
   for (const path of ['/', '/_cluster/health', '/_ilm/policy/filebeat', '/_index_template/filebeat-8.15.0', '/shop'])
     expect(await call('HEAD', path)).toEqual([200, '']);
+  expect(await call('GET', '/_cat/templates/filebeat-7.17.10')).toEqual([200, '[]\n']);
   expect(await call('PUT', '/_template/logstash', '{}')).toEqual([200, '{"acknowledged":true}\n']);
   expect(await call('POST', '/shop/_search', '{}')).toEqual([400, expect.stringContaining('does not serve')]);
   expect((await call('GET', '/', undefined, { authorization: 'ApiKey wrong' }))[0]).toBe(401);
@@ -161,6 +162,36 @@ test('Fluent Forward: the shared key, and acknowledgements only for what is stor
   await sender.closed;
   expect(acks()).toEqual([{ ack: 'a' }, { ack: 'b' }, { ack: 'c' }]);
   expect(await textsOf('shop')).toEqual(['a', 'b', 'c']);
+});
+
+test('ingest rules drop, mask and route in all three, also in damaged input', async () => {
+  const { api, fluent, client, textsOf } = await startShipperNode();
+  const rules = { drop: ['healthz'], mask: ['password=(?<value>\\w+)'], route: [{ to: 'shop-{team}' }] };
+  await client.ingestRules.apply([{ name: 'shop', topics: ['shop'], ...rules }]);
+  // Each protocol names a new target, so its body is decoded twice. This size takes it through the worker that splits.
+  const documents = (team: string): object[] => [
+    { log: `healthz ${'x'.repeat(10_000)}` },
+    { log: 'password=hunter2', team },
+    { log: team },
+  ];
+  const post = async (path: string, body: string): Promise<unknown> =>
+    (await fetch(api + path, { method: 'POST', body, headers: { authorization: `Bearer ${token}` } })).json();
+
+  const items = [...documents('bulk'), '{"password":"hunter2",'].flatMap((document) => [{ index: {} }, document]);
+  expect(await post('/elasticsearch/_bulk', ndjson(...items))).toMatchObject({
+    errors: false,
+    items: Array(4).fill({ index: { status: 201 } }),
+  });
+  const events = documents('hec').map((event) => ({ event }));
+  expect(await post('/services/collector', ndjson(...events))).toMatchObject({ code: 0 });
+  const sender = await Sender.connect(portOf(fluent));
+  const entries = pack(...documents('fluent').map((document) => [0, document]), 0x78, 'password', 'hunter2');
+  await sender.send(pack(['app', entries, { chunk: 'c' }]), 'garbage');
+  await sender.closed;
+  expect(unpackAll(sender.received)).toEqual([{ ack: 'c' }]);
+
+  for (const team of ['bulk', 'hec', 'fluent']) expect(await textsOf(`shop-${team}`)).toEqual(['password=***']);
+  expect(await textsOf('shop')).toEqual(['bulk', '{"password":"***",', 'hec', 'fluent', '***']);
 });
 
 test('all three are off until they are enabled', async () => {

@@ -26,6 +26,7 @@ export async function startShipperNode({ hasSharedKey = false, flags = [] as str
     {
       sender: {
         token,
+        cluster: ['admin'],
         grants: [
           { streams: 'shop*', rights: ['admin', 'append', 'read'] },
           { streams: 'uncreated', rights: ['append'] },

@@ -79,6 +79,8 @@ function probeAnswers(number: string): Record<string, object> {
     '/_license': { license },
     '/_xpack': { license, features: { ilm: { available: true, enabled: true } } },
     '/_cluster/health': { cluster_name: name, status: 'green', timed_out: false },
+    // Filebeat 7 sends nothing until this request succeeds.
+    '/_cat/templates/:name': [],
     '/_cat/health': [{ cluster: name, status: 'green' }],
   };
 }

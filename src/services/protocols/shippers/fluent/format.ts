@@ -105,8 +105,7 @@ class MessageWriter {
         `events are compressed with ${JSON.stringify(compressed)}: use gzip`,
       );
     const content = compressed === 'gzip' ? this.#gunzip(packed) : packed;
-    if (content === undefined) return;
-    for (const reader = new PackReader(content); !reader.isAtEnd;) this.#entries.write(reader);
+    if (content !== undefined) this.#entries.write(new PackReader(content), Infinity);
   }
 
   #gunzip(packed: Buffer): Buffer | undefined {
@@ -145,14 +144,20 @@ class EntryWriter implements Envelope {
   }
 
   writeArray(reader: PackReader): void {
-    if (reader.next() !== Kind.array) return;
-    for (let left = reader.length; left > 0 && !reader.isAtEnd; left -= 1) this.write(reader);
+    if (reader.next() === Kind.array) this.write(reader, reader.length);
   }
 
-  write(reader: PackReader): void {
-    const start = reader.position;
-    if (reader.next() === Kind.array && reader.length === 2) this.writePair(reader);
-    else this.keep(reader, start, 1, notAnEntry);
+  /** In a damaged chunk each byte may be a value, so all values between two entries become one record. */
+  write(reader: PackReader, count: number): void {
+    for (let left = count; left > 0 && !reader.isAtEnd; left -= 1) {
+      const start = reader.position;
+      let end = start;
+      for (; left > 0 && !reader.isAtEnd && (reader.next() !== Kind.array || reader.length !== 2); left -= 1)
+        end = skipFrom(reader, end, 1);
+      if (end > start) this.#keepText(reader.bytes.subarray(start, end), notAnEntry);
+      const isInEntry = reader.position > end;
+      if (isInEntry) this.writePair(reader);
+    }
   }
 
   /** Writes the time and the record that the reader is at. */
@@ -175,11 +180,9 @@ class EntryWriter implements Envelope {
     this.#records.write();
   }
 
-  /** Stores the `count` values from `start` on as a marked record, or all that is left if they have no end. */
+  /** Stores the `count` values from `start` on as a marked record. */
   keep(reader: PackReader, start: number, count: number, cause: string): void {
-    reader.position = start;
-    if (reader.skip(count) > 0) reader.position = reader.bytes.length;
-    this.#keepText(reader.bytes.subarray(start, reader.position), cause);
+    this.#keepText(reader.bytes.subarray(start, skipFrom(reader, start, count)), cause);
   }
 
   #keepText(text: Buffer, cause: string): void {
@@ -239,4 +242,11 @@ class EntryWriter implements Envelope {
     this.#nanos = Math.round((seconds - this.#seconds) * 1e6) * 1000;
     return kind !== Kind.invalid && kind < Kind.array;
   }
+}
+
+/** Skips the `count` values from `start` on, or all that is left if they have no end. Returns the new position. */
+function skipFrom(reader: PackReader, start: number, count: number): number {
+  reader.position = start;
+  if (reader.skip(count) > 0) reader.position = reader.bytes.length;
+  return reader.position;
 }

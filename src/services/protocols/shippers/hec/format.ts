@@ -81,6 +81,7 @@ export const hecFormat: ItemFormat = {
 };
 
 const namedIndex = /"index" ?: ?"([^"\\]{1,255})"/;
+const eventBeginning = /^\{\s*"(?:event|time|host|source|sourcetype|index|fields)"/;
 const noEvent = 'the object has no field event';
 
 class EventFinder {
@@ -140,7 +141,10 @@ class EventFinder {
     for (let at = body.indexOf(openingBrace, after + 1); at >= 0; at = body.indexOf(openingBrace, at + 1)) {
       let before = at - 1;
       while (before > after && separators[body[before] as number] === 1) before -= 1;
-      if (body[at - 1] === 10 || body[before] === closingBrace) return before + 1;
+      if (body[at - 1] !== 10 && body[before] !== closingBrace) continue;
+      // A cut at a list within the event would part its text from its index.
+      const isInList = /[,[]/.test(body.toString('latin1', before + 1, at));
+      if (!isInList || eventBeginning.test(body.toString('latin1', at, at + 64))) return before + 1;
     }
     return body.length;
   }
