@@ -57,7 +57,7 @@ export async function signInStep<Answer>(url: string, files: TlsFiles, step: str
     [files.tlsCa, files.tlsCert, files.tlsKey].map(async (file) => (file === undefined ? undefined : readFile(file))),
   );
   const hint =
-    "Check the console's address (port 7403 by default). A private CA needs --tls-ca FILE at `logboom login`.";
+    "Check the console's address (port 7403 by default). A private CA needs --tls-ca FILE at `logboom login`. `logboom logout` forgets a sign-in.";
   const response = await smallFetch(new URL(`v1/sign-in/${step}`, url), {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
@@ -81,13 +81,12 @@ export class StoredSignIn {
   readonly #file: string;
   #content: Content;
 
-  /** Returns the sign-ins that have not reached their maximum age, the one that lasts longest first. */
+  /** The one that lasts longest comes first. Ended ones stay until `logout`, so that commands can say what is wrong. */
   static async list(directory: string): Promise<StoredSignIn[]> {
     const names = (await readdir(directory).catch(() => [])).filter((name) => name.endsWith('.json'));
     const contents = await Promise.all(names.map((name) => readContent(path.join(directory, name))));
     return contents
       .flatMap((content) => (content === undefined ? [] : new StoredSignIn(directory, content)))
-      .filter((signIn) => signIn.unixMs('ends') > Date.now())
       .sort((left, right) => right.unixMs('ends') - left.unixMs('ends'));
   }
 
@@ -124,26 +123,23 @@ export class StoredSignIn {
       .every((address) => this.cluster.addresses.includes(address));
   }
 
-  /** Gets the current token from the cluster. A sign-in that has ended is deleted. */
+  /** Gets the current token from the cluster. */
   async renew(): Promise<void> {
     // Another command may have renewed it, and an outdated renewal token would end the sign-in.
     const stored = await readContent(this.#file);
     if (stored === undefined) throw new CommandError('SIGN_IN_REFUSED', 'you have signed out');
     this.#content = stored;
-    const isCurrent = async (): Promise<boolean> =>
-      (await readContent(this.#file))?.session.renewal_token === stored.session.renewal_token;
-    const answer = await this.#call<SessionJson>('renew').catch(async (error: unknown) => {
-      if (isEnded(error) && (await isCurrent())) await this.#delete();
-      throw error;
-    });
+    const answer = await this.#call<SessionJson>('renew');
+    const isCurrent = (await readContent(this.#file))?.session.renewal_token === stored.session.renewal_token;
     this.#content = { ...stored, session: { ...stored.session, ...answer }, receivedUnixMs: Date.now() };
-    if (answer.renewal_token !== undefined && (await isCurrent())) await this.#save();
+    if (answer.renewal_token !== undefined && isCurrent) await this.#save();
   }
 
   /** Runs `action`, and keeps a valid token in the token file meanwhile. */
   async renewDuring<Result>(action: () => Promise<Result>): Promise<Result> {
     await this.#renewIfDue().catch((error: unknown) => {
-      if (isEnded(error) || this.unixMs('expires') <= Date.now()) throw error;
+      const isUnsaved = error instanceof CommandError && error.reason === 'STATE_DIRECTORY_UNUSABLE';
+      if (isEnded(error) || isUnsaved || this.unixMs('expires') <= Date.now()) throw error;
     });
     const done = new AbortController();
     const renewing = this.#keepRenewing(done.signal);
@@ -218,7 +214,9 @@ async function writeSecret(file: string, text: string): Promise<void> {
   try {
     await writeFile(staging, `${text}\n`, { mode: 0o600, flag: 'wx' });
     await rename(staging, file);
-  } finally {
-    await rm(staging, { force: true });
+  } catch (error) {
+    await rm(staging, { force: true }).catch(() => {});
+    const message = `the sign-in cannot be stored in ${file}: ${(error as Error).message}`;
+    throw new CommandError('STATE_DIRECTORY_UNUSABLE', message, 'Make it writable, and run `logboom login` again.');
   }
 }

@@ -13,10 +13,10 @@ function claimOf(claims: Claims, name: string): unknown {
 }
 
 export function nameIn(claims: Claims, claim: string): string | undefined {
-  // Anybody could have entered a colleague's address.
-  if (claim === 'email' && String(claims['email_verified']) === 'false') return undefined;
   const name = claimOf(claims, claim);
-  return typeof name === 'string' && name !== '' ? name : undefined;
+  if (typeof name !== 'string' || name === '') return undefined;
+  // Anybody could have entered a colleague's address, also as their user name.
+  return name.includes('@') && String(claims['email_verified']) === 'false' ? undefined : name;
 }
 
 /** Returns undefined if the claim is missing. */

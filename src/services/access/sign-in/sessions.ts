@@ -102,7 +102,7 @@ export class Sessions {
         await audit.record({ action: 'refuse-sign-in', ...event }, { caller: {} });
         throw refusal;
       });
-    await audit.record({ action: 'sign-in', via, roles: signIn.roles }, { caller: signIn });
+    await audit.record({ action: 'sign-in', via, subject, roles: signIn.roles }, { caller: signIn });
     return { ...this.#sessionOf(signIn, secrets), renewalToken: `${handle}.${secret}` };
   }
 
@@ -188,6 +188,11 @@ export class Sessions {
     const successor = { secret: await encrypt(secret, nextSecret), untilUnixMs: this.#nowMs + graceMs };
     const change = { groups: membership.groups, token: storedToken(next) };
     const renewed = await this.#store(leased, { secrets: await encrypt(nextSecret, next), successor }, signal, change);
+    if (renewed !== undefined && renewed.roles.join() !== signIn.roles.join())
+      await this.#parts.audit.record(
+        { action: 'change-roles', from: signIn.roles, to: renewed.roles },
+        { caller: signIn },
+      );
     // The table ends the sign-in of a person whose groups have no role.
     if (renewed === undefined && (await this.#parts.signIns.get(signIn.id, signal)) === undefined)
       await this.#refuse(signIn, noRole(membership, this.#parts.settings.groupsClaim));

@@ -63,6 +63,8 @@ test('commands use and renew a sign-in made over SSH, for its cluster only', asy
   await signIn();
   await administer(node, 'user sign-out dev@example.com');
   expect((await run('whoami')).errors).toContain(`Run \`logboom login ${url}/\``);
+  await expect.poll(async () => (await run('read web')).errors, { interval: 500 }).toContain('the sign-in has ended');
+  expect((await run('logout')).code).toBe(0);
   expect(readdirSync(directory)).toEqual([]);
 });
 

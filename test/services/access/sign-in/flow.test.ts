@@ -212,6 +212,9 @@ test('a sign-in follows the provider, with and without a refresh token, up to it
     provider.alter = alter;
     const moved = await renewedWith(['finance']);
     expect([await read(moved), await read(moved, 'billing')]).toEqual([403, 200]);
+    await expect
+      .poll(() => administer(node, 'read logboom.audit -o raw'))
+      .toContain('"from":["readers"],"to":["accountants"]');
     expect(await renewedWith([])).toMatchObject(refusal('no-role', 'no groups'));
     expect(await renewedWith(undefined)).toMatchObject(refusal('provider'));
     const last = await renewedWith(['developers'], minutesMax - 1);
@@ -284,5 +287,6 @@ test('claims may be nested, named by a URL, or single, and an unverified address
   expect(groupsIn({ realm_access: { roles: ['a', 1] } }, 'realm_access.roles')).toEqual(['a']);
   expect(groupsIn({ 'https://a.test/groups': 'a b' }, 'https://a.test/groups')).toEqual(['a b']);
   expect(groupsIn({ realm_access: null }, 'realm_access.roles')).toBeUndefined();
-  expect(nameIn({ email: 'ops@example.com', email_verified: false }, 'email')).toBeUndefined();
+  for (const claim of ['email', 'preferred_username'])
+    expect(nameIn({ [claim]: 'ops@example.com', email_verified: false }, claim)).toBeUndefined();
 });
