@@ -233,7 +233,7 @@ async function unknownPartitionsAreRefusedAtOnce(addresses: readonly string[]): 
 }
 
 test('a cluster on this machine: an append goes on while leaders die and come back, and Ctrl-C leaves nothing', async () => {
-  const port = await freePorts(2 * portStep + 8);
+  const port = await freePorts(2 * portStep + 9);
   const cluster = new RunningCluster(port);
   await cluster.ready();
   const nodes = cluster.nodes();
@@ -349,7 +349,7 @@ test('a cluster on this machine: an append goes on while leaders die and come ba
 });
 
 test('start brings back a cluster of which all nodes were killed', async () => {
-  const cluster = new RunningCluster(await freePorts(2 * portStep + 8));
+  const cluster = new RunningCluster(await freePorts(2 * portStep + 9));
   await cluster.ready();
   for (const action of ['kill', 'start'])
     await run(['cluster', 'local', action, '--all', '--data-dir', cluster.directory]);
@@ -364,7 +364,7 @@ test('start brings back a cluster of which all nodes were killed', async () => {
 });
 
 test('start of a node that was removed from the cluster does not say that it runs', async () => {
-  const cluster = new RunningCluster(await freePorts(2 * portStep + 8));
+  const cluster = new RunningCluster(await freePorts(2 * portStep + 9));
   await cluster.ready();
   const addresses = cluster.nodes().map(({ grpc }) => grpc);
   await run(['cluster', 'set', 'replication-factor', '2'], addresses.join(','));
@@ -377,7 +377,7 @@ test('start of a node that was removed from the cluster does not say that it run
 });
 
 test('a leader that is cut off: another one leads and appends go on; healed, it follows', async () => {
-  const port = await freePorts(2 * portStep + 8);
+  const port = await freePorts(2 * portStep + 9);
   const cluster = new RunningCluster(port);
   await cluster.ready();
   const nodes = cluster.nodes();

@@ -118,7 +118,7 @@ async function useLocalCluster(session: Session, directory: string): Promise<voi
     // Whether the event of a stop still has a pid is a matter of timing. That of a crash never has one.
     process.kill(Number(/"name":"n2".*?"pid":(\d+)/.exec(output)![1]), 'SIGKILL');
   };
-  await session.run('cluster local', ['--port', `${await freePorts(28)}`, ...place, ...small], {
+  await session.run('cluster local', ['--port', `${await freePorts(29)}`, ...place, ...small], {
     interruptWhen: async (output) => {
       if (!output.includes('"ready"')) return false;
       // Interrupted after a failure too, so that no node is left behind.
