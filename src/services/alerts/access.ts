@@ -12,7 +12,9 @@ export function rightsOf(authenticator: Authenticator, author: string): (topic: 
   const problem =
     author === ''
       ? 'The rule was applied while tokens were off.'
-      : `Token ${author}, which applied the rule, is withdrawn or has expired.`;
+      : author.startsWith('user=')
+        ? `The rule's owner, ${author}, was removed, has no role, or must sign in again.`
+        : `Token ${author}, which applied the rule, is withdrawn or has expired.`;
   throw new LogboomError(
     'TOKEN_INVALID',
     `${problem} Apply the rule again with a token that may read its topics, or see \`logboom owner list\`.`,
