@@ -312,6 +312,8 @@ export class NodeServer {
   }
 
   async #serviceFindings(context: CallContext): Promise<Finding[]> {
+    // Every service listens to this signal, and some do so once for each node.
+    setMaxListeners(0, context.signal);
     const services = Object.values(opened(this.#nodeServices));
     return (await Promise.all(services.map(async (service) => (await service?.findings?.(context)) ?? []))).flat();
   }

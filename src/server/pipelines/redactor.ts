@@ -48,8 +48,8 @@ export interface FieldInText {
 export interface MaskReach {
   /** Masks also see the text with its escapes decoded, up to this many times. */
   readonly escapeDepth: number;
-  /** Returns the fields within a text that are to be masked as `maskField` does. */
-  readonly fieldsIn: (bytes: Buffer) => readonly FieldInText[];
+  /** Returns the fields to mask within a text, or within the value of the field `name`. */
+  readonly fieldsIn: (bytes: Buffer, name?: string) => readonly FieldInText[];
 }
 
 /** A record that has come with fields. */
@@ -245,7 +245,7 @@ export class Redactor {
    */
   maskField(name: string, value: Buffer, isCut = false): Masked {
     if (this.#rules.mask.length === 0) return { bytes: value, cutBytes: 0, withheldBytes: 0 };
-    return this.#replace(value, this.#findInField(name, value).concat(this.#findInFields(value, isCut)), isCut);
+    return this.#replace(value, this.#findInField(name, value).concat(this.#findInFields(value, isCut, name)), isCut);
   }
 
   /**
@@ -288,21 +288,27 @@ export class Redactor {
     });
   }
 
-  #findInFields(bytes: Buffer, isOpen: boolean): Replacement[] {
-    return (this.#reach?.fieldsIn(bytes) ?? []).flatMap(({ name, start, end }) =>
-      shifted(this.#findInField(name, bytes.subarray(start, end), isOpen && end === bytes.length), start),
+  #findInFields(outer: Buffer, isOpen: boolean, outerName?: string): Replacement[] {
+    return this.#findDecoded(outer, (bytes) =>
+      (this.#reach?.fieldsIn(bytes, outerName) ?? []).flatMap(({ name, start, end }) =>
+        shifted(this.#findInField(name, bytes.subarray(start, end), isOpen && end === bytes.length), start),
+      ),
     );
   }
 
   /** A match in the decoded text masks the bytes that it was decoded from. */
-  #findDecoded(bytes: Buffer, depth = this.#reach?.escapeDepth ?? 0): Replacement[] {
-    const found = this.#find(bytes);
+  #findDecoded(
+    bytes: Buffer,
+    find = (text: Buffer): Replacement[] => this.#find(text),
+    depth = this.#reach?.escapeDepth ?? 0,
+  ): Replacement[] {
+    const found = find(bytes);
     if (depth === 0 || !bytes.includes(0x5c)) return found;
     const origins: [start: number, end: number][] = [];
     const decoded = decodeEscapes({ bytes, start: 0, end: bytes.length }, (size) => Buffer.allocUnsafe(size), origins);
     if (decoded === undefined) return found;
     return found.concat(
-      this.#findDecoded(decoded.bytes.subarray(0, decoded.end), depth - 1).map(({ start, end, text }) => ({
+      this.#findDecoded(decoded.bytes.subarray(0, decoded.end), find, depth - 1).map(({ start, end, text }) => ({
         start: (origins[start] as MatchSpan)[0],
         end: (origins[end - 1] as MatchSpan)[1],
         text,

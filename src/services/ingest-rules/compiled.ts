@@ -1,7 +1,9 @@
 /** Compiles rule sets in the worker that runs them. */
+import { decodeEscapes } from '../../lib/parsers/common/escapes.js';
+import { indexOfByte } from '../../lib/parsers/common/fields.js';
 import { UserRegexp } from '../../lib/parsers/pattern.js';
 import { Redactor, type FieldInText } from '../../server/pipelines/redactor.js';
-import { somePair, type PairTest } from './json-pairs.js';
+import { someItem, somePair, type PairTest } from './json-pairs.js';
 import { escapeDepth, Prefilter } from './prefilter.js';
 import { appliesTo, type Condition, type Route, type RuleSet } from './rule-set.js';
 
@@ -82,30 +84,45 @@ export class CompiledRules {
     const programs = [...drop, ...mask.map(({ pattern }) => pattern)].map(({ program }) => program);
     this.#prefilter = programs.length === 0 ? undefined : new Prefilter(programs);
     this.hasMasks = mask.length > 0;
-    const reach = { escapeDepth, fieldsIn: (bytes: Buffer) => this.#fieldsIn(bytes) };
+    const reach = { escapeDepth, fieldsIn: (bytes: Buffer, name?: string) => this.#fieldsIn(bytes, name) };
     this.redactor = new Redactor({ drop, mask }, { droppedRecords: 0, maskedMatches: 0 }, reach);
   }
 
   mayMatchValue(bytes: Buffer, start: number, end: number): boolean {
+    const prefilter = this.#prefilter;
+    if (prefilter === undefined || prefilter.isPlain(bytes, start, end)) return false;
     return (
-      this.#prefilter?.mayMatch(bytes, start, end) || (this.hasMasks && somePair(bytes, start, end, this.#mayMatchPair))
+      prefilter.mayMatch(bytes, start, end) || (this.hasMasks && this.#mayMatchWithin(bytes, start, end, escapeDepth))
     );
   }
 
   readonly mayMatchField: PairTest = (bytes, nameStart, nameEnd, start, end) =>
-    this.#mayMatchPair(bytes, nameStart, nameEnd, start, end) || somePair(bytes, start, end, this.#mayMatchPair);
+    this.#mayMatchPair(bytes, nameStart, nameEnd, start, end) ||
+    someItem(bytes, nameStart, nameEnd, start, end, this.#mayMatchPair) ||
+    this.#mayMatchWithin(bytes, start, end, escapeDepth);
+
+  #mayMatchWithin(bytes: Buffer, start: number, end: number, depth: number): boolean {
+    if (somePair(bytes, start, end, this.#mayMatchPair)) return true;
+    if (depth === 0 || indexOfByte(bytes, 0x5c, start, end) < 0) return false;
+    const decoded = decodeEscapes({ bytes, start, end }, (size) => Buffer.allocUnsafe(size));
+    return decoded !== undefined && this.#mayMatchWithin(decoded.bytes, 0, decoded.end, depth - 1);
+  }
 
   readonly #mayMatchPair: PairTest = (bytes, nameStart, nameEnd, start, end) =>
     this.#prefilter?.mayMatchField(bytes, nameStart, nameEnd, start, end) ?? false;
 
-  #fieldsIn(text: Buffer): FieldInText[] {
+  #fieldsIn(value: Buffer, name = ''): FieldInText[] {
     const fields: FieldInText[] = [];
-    somePair(text, 0, text.length, (bytes, nameStart, nameEnd, start, end) => {
+    const text = name === '' ? value : Buffer.concat([Buffer.from(name), value]);
+    const offset = text.length - value.length;
+    const collect: PairTest = (bytes, nameStart, nameEnd, start, end) => {
       // A value that reaches the end may be the beginning of a match.
       if (end === text.length || this.#mayMatchPair(bytes, nameStart, nameEnd, start, end))
-        fields.push({ name: bytes.toString('utf8', nameStart, nameEnd), start, end });
+        fields.push({ name: bytes.toString('utf8', nameStart, nameEnd), start: start - offset, end: end - offset });
       return false;
-    });
+    };
+    if (name !== '') someItem(text, 0, offset, offset, text.length, collect);
+    somePair(text, offset, text.length, collect);
     return fields;
   }
 }

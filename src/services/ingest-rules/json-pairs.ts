@@ -1,6 +1,8 @@
-/** Finds the `"name": value` pairs of text that looks like JSON. Unlike a parser, it also reads JSON that is broken or cut. */
+/** Finds the `"name": value` pairs in a text. Unlike a parser, it also reads JSON that is broken, cut, or within other text. */
 
-const [quote, colon, backslash] = [0x22, 0x3a, 0x5c];
+const [quote, comma, colon, bracket, backslash] = [0x22, 0x2c, 0x3a, 0x5b, 0x5c];
+/** A list's name is read again for each item, so only this much of its end counts. */
+const listNameBytesMax = 256;
 const endsScalar = Uint8Array.from({ length: 256 }, (_, byte) =>
   Number(/[ \t\r\n,{}[\]"]/.test(String.fromCharCode(byte))),
 );
@@ -8,15 +10,9 @@ const endsScalar = Uint8Array.from({ length: 256 }, (_, byte) =>
 /** The ranges are without quotes. */
 export type PairTest = (bytes: Buffer, nameStart: number, nameEnd: number, start: number, end: number) => boolean;
 
-/** Whether the test holds for a pair whose value is neither an object nor a list. */
+/** Whether the test holds for a pair whose value is a scalar, or for an item of a pair's list. */
 export function somePair(bytes: Buffer, start: number, end: number, test: PairTest): boolean {
-  const first = skipSpace(bytes, start, end);
-  const byte = bytes[first];
-  return (byte === 0x7b || byte === 0x5b || byte === quote) && somePairFrom(bytes, first, end, test);
-}
-
-function somePairFrom(bytes: Buffer, first: number, end: number, test: PairTest): boolean {
-  for (let at = first; at < end;) {
+  for (let at = start; at < end;) {
     if (bytes[at++] !== quote) continue;
     const nameStart = at;
     const nameEnd = endOfString(bytes, at, end);
@@ -24,12 +20,44 @@ function somePairFrom(bytes: Buffer, first: number, end: number, test: PairTest)
     // After a missing quote, the one that seems to close a string may open a name.
     at = nameEnd;
     if (next >= end || bytes[next] !== colon) continue;
-    let valueStart = skipSpace(bytes, next + 1, end);
-    if (bytes[valueStart] === quote) at = endOfString(bytes, ++valueStart, end);
-    else for (at = valueStart; at < end && endsScalar[bytes[at] as number] === 0;) at += 1;
-    if (valueStart < at && test(bytes, nameStart, nameEnd, valueStart, at)) return true;
+    const first = skipSpace(bytes, next + 1, end);
+    const valueStart = bytes[first] === quote ? first + 1 : first;
+    at = endOfScalar(bytes, first, end);
+    if (
+      valueStart < at
+        ? test(bytes, nameStart, nameEnd, valueStart, at)
+        : someItem(bytes, nameStart, nameEnd, first, end, test)
+    )
+      return true;
   }
   return false;
+}
+
+/** If a list begins at `start`, tests its leading scalars under the given name. Headers are often logged as such lists. */
+export function someItem(
+  bytes: Buffer,
+  nameStart: number,
+  nameEnd: number,
+  start: number,
+  end: number,
+  test: PairTest,
+): boolean {
+  const from = Math.max(nameStart, nameEnd - listNameBytesMax);
+  for (let at = start; at < end && bytes[at] === (at === start ? bracket : comma);) {
+    const first = skipSpace(bytes, at + 1, end);
+    const quotes = Number(bytes[first] === quote);
+    const itemEnd = endOfScalar(bytes, first, end);
+    if (first + quotes < itemEnd && test(bytes, from, nameEnd, first + quotes, itemEnd)) return true;
+    at = skipSpace(bytes, itemEnd + quotes, end);
+  }
+  return false;
+}
+
+function endOfScalar(bytes: Buffer, start: number, end: number): number {
+  if (bytes[start] === quote) return endOfString(bytes, start + 1, end);
+  let at = start;
+  while (at < end && endsScalar[bytes[at] as number] === 0) at += 1;
+  return at;
 }
 
 function endOfString(bytes: Buffer, start: number, end: number): number {

@@ -20,7 +20,7 @@ const standIn = 0x1a;
 const foldedToAscii = [0x17f, 0x212a];
 /** Patterns see a text without its NULs, so a text with one is never ruled out. */
 const nul = new UserRegexp('\\x00').program;
-const anyEscape = new UserRegexp('\\\\').program;
+const escapeOrPair = new UserRegexp(String.raw`\\|"[\x00- ]*:`).program;
 const scratches = Array.from({ length: escapeDepth }, () => scratchAllocator());
 
 const withStandIns = (text: string): string => text.replace(/[^\p{ASCII}\u017f\u212a]/gu, String.fromCharCode(standIn));
@@ -29,7 +29,6 @@ export class Prefilter {
   readonly #programs: readonly Program[];
   readonly #dfa: Dfa;
   readonly #takesStandIn: boolean;
-  /** This DFA also stops at a backslash, which spares most texts a second pass. */
   #plainDfa: Dfa | undefined;
   #halves: readonly Prefilter[] | undefined;
 
@@ -46,6 +45,12 @@ export class Prefilter {
     );
   }
 
+  /** Whether a text surely has no match, no escape and no pair of JSON. This spares most lines all further passes. */
+  isPlain(bytes: Buffer, start: number, end: number): boolean {
+    const dfa = (this.#plainDfa ??= new Dfa(unionOf([...this.#programs, nul, escapeOrPair]), false, statesMax));
+    return dfa.verdictOf(dfa.advance(dfa.start, bytes, start, end)) === false;
+  }
+
   /** Tests a text as it is written. */
   mayMatchText(text: string): boolean {
     if (this.#dfa.isTooLarge) return this.#split()?.some((half) => half.mayMatchText(text)) ?? true;
@@ -58,8 +63,6 @@ export class Prefilter {
   mayMatch(bytes: Buffer, start: number, end: number, depth = 0): boolean {
     const dfa = this.#dfa;
     if (dfa.isTooLarge) return this.#split()?.some((half) => half.mayMatch(bytes, start, end, depth)) ?? true;
-    const plain = (this.#plainDfa ??= new Dfa(unionOf([...this.#programs, nul, anyEscape]), false, statesMax));
-    if (plain.verdictOf(plain.advance(plain.start, bytes, start, end)) === false) return false;
     const verdict = dfa.verdictOf(dfa.advance(dfa.start, bytes, start, end));
     if (verdict ?? this.mayMatchText(bytes.toString('utf8', start, end))) return true;
     const allocate = scratches[depth];
@@ -80,9 +83,8 @@ export class Prefilter {
       verdict = this.#testSpellings(field, 0, name.length, name.length, field.length);
     }
     if (verdict !== false) return true;
-    const escape = depth === escapeDepth ? -1 : indexOfByte(bytes, backslash, nameStart, end);
-    if (escape < 0) return false;
-    if (escape < nameEnd || bytes[end - 1] === backslash) return true;
+    if (indexOfByte(bytes, backslash, nameStart, nameEnd) >= 0 || bytes[end - 1] === backslash) return true;
+    if (depth === escapeDepth || indexOfByte(bytes, backslash, start, end) < 0) return false;
     const length = nameEnd - nameStart;
     // Escapes such as `\n` count only after a quote, which some spellings have.
     return [space, quote].some((before) => {

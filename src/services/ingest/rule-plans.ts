@@ -96,7 +96,7 @@ export class RulePlans {
       ),
     ].flatMap((name): Found[] => {
       const known = this.#parts.topics.known(name);
-      return known === undefined ? [] : [[name, known]];
+      return known === undefined || known.isFenced ? [] : [[name, known]];
     });
     return this.#keep(key, this.#make({ text, topic }, found), nowMs);
   }
@@ -141,7 +141,8 @@ export class RulePlans {
 
   async #describe(name: string, context: RequestContext): Promise<Found[1]> {
     try {
-      return await this.#parts.topics.describe(name, context);
+      const topic = await this.#parts.topics.describe(name, context);
+      return topic.isFenced ? 'it has a fencing token' : topic;
     } catch (error) {
       if (isTransient(error)) throw error;
       return (error as Error).message;

@@ -12,6 +12,7 @@ export interface Topic {
   readonly shardCount: number;
   readonly time: TimeSetting;
   readonly rateLimit?: number | undefined;
+  readonly isFenced?: boolean;
 }
 
 interface Known extends Topic {
@@ -48,7 +49,7 @@ export class TopicDirectory {
     const known = this.#known.get(topic);
     if (known === undefined || known.checked !== undefined) return undefined;
     const stream = this.#local.recentStream(topic);
-    if (stream !== undefined) return topicOf(stream.sharding?.shardCount, stream.config);
+    if (stream !== undefined) return topicOf(stream.sharding?.shardCount, stream.config, stream.fencingToken);
     return this.#clock.monotonicMs() - known.checkedMs < freshMs ? known : undefined;
   }
 
@@ -120,13 +121,25 @@ export class TopicDirectory {
   async #find(topic: string, context: RequestContext): Promise<Topic> {
     const { stream } = await this.#api.call('GetStream', { name: topic }, context);
     if (this.#known.size >= knownMax) this.#known.clear();
-    const known = { ...topicOf(stream?.shardCount, stream?.config), checkedMs: this.#clock.monotonicMs() };
+    const known = {
+      ...topicOf(stream?.shardCount, stream?.config, stream?.fencingToken),
+      checkedMs: this.#clock.monotonicMs(),
+    };
     this.#known.set(topic, known);
     return known;
   }
 }
 
-function topicOf(shardCount = 1, config: Pick<StreamConfig, 'time' | 'timeZone' | 'rateLimit'> = {}): Topic {
+function topicOf(
+  shardCount = 1,
+  config: Pick<StreamConfig, 'time' | 'timeZone' | 'rateLimit'> = {},
+  fencingToken = '',
+): Topic {
   const time = { mode: timeModes.find((mode) => mode === config.time), zone: config.timeZone || undefined };
-  return { shardCount: Math.max(1, shardCount), time, rateLimit: config.rateLimit || undefined };
+  return {
+    shardCount: Math.max(1, shardCount),
+    time,
+    rateLimit: config.rateLimit || undefined,
+    isFenced: fencingToken !== '',
+  };
 }

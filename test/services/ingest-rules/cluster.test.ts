@@ -70,6 +70,11 @@ test('all nodes mask, share the limit of topics, and report what bypasses the ma
   expect(await textsOf(one, 'security')).toContain('again');
   await command(one, 'ingest-rules apply - --reset-topics', file);
   expect(await post(one, 'new', 'label=team=new')).not.toHaveProperty('marks');
+  await call('CreateStream', { name: 'team-fenced', fencingToken: 'mine' });
+  expect(await post(one, 'kept', 'label=team=fenced')).toMatchObject({
+    accepted: 1,
+    marks: [{ message: 'line 1: not routed to team-fenced: it has a fencing token' }],
+  });
 
   const bypassed = async () => (await call('Diagnose', {})).findings.filter(({ code }) => code === 'MASKS_BYPASSED');
   expect(await bypassed()).toEqual([]);

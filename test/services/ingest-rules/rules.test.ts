@@ -62,6 +62,9 @@ test.each([
   ['{"user": {"password" : "hunter2"}, "n": 1}', '{"user": {"password" : "***"}, "n": 1}'],
   ['{"broken:1,"password":"hunter2', '{"broken:1,"password":"***'],
   [Buffer.from('contraseña=hunter2', 'latin1'), '***'],
+  ['{"password":["hunter2", 7],"a":["b"]}', '{"password":["***", ***],"a":["b"]}'],
+  ['12:00 stdout F {"password":"hunter2"}', '12:00 stdout F {"password":"***"}'],
+  [String.raw`{"body":"{\"password\":\"hunter2\"}"}`, String.raw`{"body":"{\"password\":\"***\"}"}`],
   ['nothing to hide', 'nothing to hide'],
 ])('%s is stored as %s', async (given, text) => {
   expect((await run(masks, [line(given)])).records).toMatchObject([{ text, timestamp: 7n }]);
@@ -90,8 +93,11 @@ test('masks reach attributes, labels, their names and marks, and count records',
 
 test('a mask that is written for the JSON of a sender finds a field that was taken out of it', async () => {
   const mask = ['"password": "(?<value>[^"]*)"', '"pin":(?<value>\\d+)'];
-  const { records } = await run([{ mask }], [line('a', { 'user.password': 'x', pin: '1234', spin: '1' })]);
-  expect(records[0]?.attributes).toEqual({ 'user.password': '***', pin: '***', spin: '1' });
+  const { records } = await run(
+    [{ mask }],
+    [line('a', { 'user.password': 'x', 'all.pin': '[1, 2]', pin: '1234', spin: '1' })],
+  );
+  expect(records[0]?.attributes).toEqual({ 'user.password': '***', 'all.pin': '[***, ***]', pin: '***', spin: '1' });
 });
 
 test('an attribute that resembles the one before it is looked at anew', async () => {
