@@ -129,9 +129,9 @@ const provenBy: Readonly<Record<string, string>> = {
   'fencing-token-is-optional': 'fences-hold',
 };
 
-/** The mistakes of an operator come after this time, and are as many however long it is. `merging` and `access` are made for short runs. */
+/** The mistakes of an operator come after this time, and are as many however long it is. `merging` is made for short runs. */
 const durationOf = (profile: Profile): number =>
-  profile === 'operator' ? 10_000 : profile === 'merging' || profile === 'access' ? 20_000 : 120_000;
+  profile === 'operator' ? 10_000 : profile === 'merging' ? 20_000 : profile === 'access' ? 60_000 : 120_000;
 
 export function listMutants(print: (line: string) => void): void {
   for (const [name, what] of Object.entries(mutantDescriptions)) print(`${name.padEnd(44)} ${what}`);

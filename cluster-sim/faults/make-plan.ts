@@ -1,4 +1,5 @@
 /** Draws the plan of a run from its seed: which nodes, which weather, which clients, and what is done to them when. */
+import { withLongCuts } from '../access/draw-access.js';
 import { withAlerts } from '../alerts/draw-alerts.js';
 import { RandomStream } from '../engine/random.js';
 import { withErasure } from '../erasure/draw-erasure.js';
@@ -62,7 +63,7 @@ function planOfProfile(seed: number, profile: Profile, durationMs: number): Plan
     case 'exports':
       return withSealing(withExport(swarmPlan(seed, durationMs, profile)));
     case 'access':
-      return withFewClients(swarmPlan(seed, durationMs, profile));
+      return accessPlan(seed, durationMs);
     case 'alerts':
       return withSealing(withAlerts(withFewClients(swarmPlan(seed, durationMs, profile))));
     case 'swarm':
@@ -200,6 +201,12 @@ function withFewClients(plan: Plan): Plan {
     ...(plan.membership && { membership: { ...plan.membership, applicationStreams: 0 } }),
     clients: { ...plan.clients, appendsPerSecond: 2, conditionalAppenders: 0, readers: 0, walkers: 0 },
   };
+}
+
+/** Other faults often take the majority that a revocation needs, so every third seed has only the cuts. */
+function accessPlan(seed: number, durationMs: number): Plan {
+  const plan = seed % 3 === 1 ? { ...calmPlan(seed, durationMs), tickMs: 300 } : swarmPlan(seed, durationMs, 'access');
+  return withLongCuts(withFewClients({ ...plan, profile: 'access' }));
 }
 
 function withExport(plan: Plan): Plan {
