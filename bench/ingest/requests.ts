@@ -33,7 +33,12 @@ interface Chunk {
   readonly firstMicros: number;
 }
 
-export function loadOf(protocol: Protocol, corpus: string, firstUnixMs = Date.now() - 6 * 3_600_000): Load {
+export function loadOf(
+  protocol: Protocol,
+  corpus: string,
+  firstUnixMs = Date.now() - 6 * 3_600_000,
+  textBytesEach = requestTextBytes,
+): Load {
   const firstMicros = firstUnixMs * 1000;
   const perFile: Uint8Array[][] = [];
   let [lines, textBytes] = [0, 0];
@@ -41,7 +46,7 @@ export function loadOf(protocol: Protocol, corpus: string, firstUnixMs = Date.no
     const file = readFileSync(path.join(corpus, name));
     const bodies: Uint8Array[] = [];
     for (let at = 0; at < file.length;) {
-      const end = file.indexOf(0x0a, at + requestTextBytes) + 1 || file.length;
+      const end = file.indexOf(0x0a, at + textBytesEach) + 1 || file.length;
       const chunk = file
         .toString('utf8', at, end)
         .split('\n')

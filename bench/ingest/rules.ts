@@ -50,11 +50,13 @@ const { values, positionals } = parseArgs({
   options: {
     megabytes: { ...megabytesOption, default: '200' },
     case: { type: 'string', multiple: true, default: Object.keys(cases) },
+    'request-bytes': { type: 'string', default: '1000000' },
     profile: { type: 'string' },
   },
 });
 if (!values.case.every((name) => name in cases)) throw new Error(`--case is one of ${Object.keys(cases).join(', ')}`);
-const load = loadOf('json-lines', prepareCorpus(positionals[0], { ...values, directory: tmpdir() }));
+const corpus = prepareCorpus(positionals[0], { ...values, directory: tmpdir() });
+const load = loadOf('json-lines', corpus, undefined, Number(values['request-bytes']));
 
 async function measure(rules?: object): Promise<{ seconds: number; matches: string }> {
   const nodeFlags = values.profile && rules ? ['--cpu-prof', `--cpu-prof-dir=${values.profile}`] : [];

@@ -72,7 +72,16 @@ export class Dfa {
   /** Works like `testLine`. */
   test(text: string): boolean | undefined {
     let state = this.#start;
-    for (let at = 0; at < text.length && state >= firstState; at += 1) state = this.#next(state, text.charCodeAt(at));
+    const { length } = text;
+    for (let at = 0; at < length && state >= firstState; at += 1) {
+      const table = this.#table;
+      for (; at < length; at += 1) {
+        const next = table[(state << rowBits) | Math.min(text.charCodeAt(at), 0x80)] as number;
+        if (next < firstState) break;
+        state = next;
+      }
+      if (at < length) state = this.#next(state, text.charCodeAt(at));
+    }
     return this.verdictOf(state);
   }
 

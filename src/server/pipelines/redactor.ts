@@ -365,12 +365,13 @@ export class Redactor {
     const text = bytes.toString();
     // UTF-16 that is taken for UTF-8 has a NUL beside each letter.
     const plain = text.replaceAll('\0', '');
-    const found = rules.flatMap(({ pattern, replacement }) => {
+    const found: Replacement[] = [];
+    for (const { pattern, replacement } of rules) {
       const spans = spansOf(plain, pattern);
       if (spans.length > 0) this.#matched.add(pattern);
-      return spans.map(([start, end]) => ({ start, end, text: replacement }));
-    });
-    if (found.length === 0 || (plain.length === bytes.length && isUtf8(bytes, 0, bytes.length))) return found;
+      for (const [start, end] of spans) found.push({ start, end, text: replacement });
+    }
+    if (found.length === 0 || (plain.length === bytes.length && !plain.includes('\ufffd'))) return found;
     const { starts, ends } = offsetsOf(text, bytes);
     return found.map((one) => ({ ...one, start: starts[one.start] as number, end: ends[one.end - 1] as number }));
   }
@@ -426,11 +427,12 @@ function reachingEnd(text: string, pattern: UserRegexp): Match[] {
 
 /** Returns the named groups of each match, or the whole match if no named group took part. */
 function secretsOf(matches: readonly Match[], pattern: UserRegexp): MatchSpan[] {
-  const named = [...pattern.groups.values()];
-  return matches.flatMap((groups) => {
-    const chosen = named.map((number) => groups[number]).filter((span) => span !== undefined);
-    return (chosen.length > 0 ? chosen : [groups[0] as MatchSpan]).filter(([start, end]) => start < end);
-  });
+  const secrets: MatchSpan[] = [];
+  for (const groups of matches) {
+    const named = [...pattern.groups.values()].map((number) => groups[number]).filter((span) => span !== undefined);
+    for (const span of named.length > 0 ? named : [groups[0] as MatchSpan]) if (span[0] < span[1]) secrets.push(span);
+  }
+  return secrets;
 }
 
 function regrouped(bytes: Buffer, { above, from }: Grouping): Buffer {
