@@ -122,10 +122,11 @@ function createToken(io: CommandIo, name: string | undefined, options: CreateOpt
 function listClusterTokens(io: CommandIo, options: CommonOptions): Promise<void> {
   return list(io, options, (access) => access.listTokens(), {
     none: 'there are no tokens, because security.tokensFile is not set',
-    head: ['NAME', 'IN', 'EXPIRES', 'MAY'],
-    rowOf: ({ name, source, expiresUnixMs, rights }) => [
+    head: ['NAME', 'IN', 'BY', 'EXPIRES', 'MAY'],
+    rowOf: ({ name, source, createdBy, expiresUnixMs, rights }) => [
       name,
       source,
+      createdBy,
       expiryOf({ expiresUnixMs: expiresUnixMs || undefined }),
       describeRights(rights).join('; '),
     ],

@@ -52,7 +52,9 @@ export function planRenew(view: AccessView, request: Renewal, nowMs: number): Pl
   if (signIn === undefined || known === undefined) return { edits: new Map(), result: undefined };
   const user = groups === undefined ? known : { ...known, groups: keptGroups(view, groups), seenUnixMs: nowMs };
   requireSizes(user, state);
-  if (view.rolesOf(user.groups).length === 0) return { edits: new Map(signOut(view, user)), result: undefined };
+  // A change of the state alone comes before the provider is asked, which may name a group that has a role.
+  if ((groups ?? token) !== undefined && view.rolesOf(user.groups).length === 0)
+    return { edits: new Map(signOut(view, user)), result: undefined };
   const renewal = { version: version + 1, state };
   const edits = [put('renewal', id, renewal)];
   if (groups !== undefined) edits.push(put('user', user.name, user));

@@ -41,7 +41,7 @@ test('the commands manage tokens and roles, which are audited and outlast a rest
   const token = made.text.trim();
   await eventually(async () =>
     expect((await run(node, 'token list', token)).text).toMatch(
-      /ops +file +never.*\nweb +cluster +2.*append on web-\*.*5 ?MB\/s/,
+      /ops +file +never.*\nweb +cluster +ops +2.*append on web-\*.*5 ?MB\/s/,
     ),
   );
   expect((await run(node, 'token list -o json')).text).not.toMatch(/[0-9a-f]{64}/);

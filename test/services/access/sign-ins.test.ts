@@ -67,6 +67,9 @@ test('a user has the current rights of all their roles, and nothing without one'
   expect([endings, reasonOf('a')]).toEqual([['PERMISSION_DENIED'], 'OK']);
   apply(administration.planDeleteRole, 'web');
   expect(reasonOf('a')).toBe('TOKEN_INVALID');
+  setRole('new', reading('web'));
+  apply(planRenew, { id: 'a', version: 1, state: 'leased' });
+  expect(apply(planRenew, { id: 'a', version: 2, state: '', groups: ['new'] })?.roles).toEqual(['new']);
 });
 
 test('a renewal needs the current version, and outlasts neither the sign-in nor its groups', () => {
