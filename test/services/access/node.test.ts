@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { runHere } from '../../cli/command-runner.js';
 import { eventually } from '../../support/patience.js';
 import { startSecuredNode } from '../../support/secured-node.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode, type TestNode } from '../../support/test-node.js';
 
 const ops = { token: 'ops', grants: [{ streams: '*', rights: ['read'] }], cluster: ['access'] } as const;
@@ -77,4 +78,25 @@ test('nobody can store a token while tokens are off', async () => {
   expect((await run(await startTestNode(), 'token create a --cluster access')).errors).toContain(
     'set security.tokensFile',
   );
+});
+
+test('a restore keeps the tokens and revocations of its snapshot, and warns of later ones', async () => {
+  const root = await temporaryDirectory();
+  const repository = `--snapshots-repository=${root}/snapshots`;
+  const flags = [repository, '--snapshots-automatic=false'];
+  const first = await startSecuredNode({ ops: { ...ops, cluster: ['access', 'admin'] } }, flags);
+  const create = async (name: string) => (await run(first, `token create ${name} --cluster read`)).text.trim();
+  const [kept, revoked] = [await create('kept'), await create('revoked')];
+  expect(await run(first, 'token revoke revoked')).toMatchObject({ code: 0 });
+  await eventually(async () => expect(await run(first, 'snapshot create --all')).toMatchObject({ code: 0 }));
+  await first.stop();
+
+  const directory = `${root}/restored`;
+  const restore = ['snapshot', 'restore', repository, '--partitions=2', '--wal-segment-bytes=32MiB'];
+  const { code, text, errors } = await runHere([...restore, `--data-dir=${directory}`]);
+  expect(code).toBe(0);
+  expect(text + errors).toContain('a token that was revoked later is valid again');
+  const node = await startTestNode({ directory, flags: [...flags, `--security-tokens-file=${first.tokensFile}`] });
+  await eventually(async () => expect((await run(node, 'whoami', kept)).text).toContain('kept'));
+  expect((await run(node, 'whoami', revoked)).errors).toContain('does not know the token');
 });
