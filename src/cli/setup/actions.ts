@@ -9,6 +9,7 @@ import type { Authority } from './authority.js';
 import {
   checkBucket,
   checkHosts,
+  checkIssuer,
   isBucket,
   readSecrets,
   requireUsableDirectory,
@@ -19,6 +20,7 @@ import {
   clientVariables,
   founderConfiguration,
   joinerConfiguration,
+  joinerConsoleUrls,
   serviceFiles,
   tokenFiles,
 } from './contents.js';
@@ -28,7 +30,7 @@ import type { Files } from './directory.js';
 import { addressOf, parseEndpoint, parseFounders, parseLoadBalancer, requireFit, requireOwnName } from './hosts.js';
 import type { Machine } from './hosts.js';
 import type { ClusterOptions, RunOptions } from './options.js';
-import { asAdministrator, firstSteps, installCommand, startStep, step, writeReport } from './report.js';
+import { asAdministrator, firstSteps, installCommand, registerStep, startStep, step, writeReport } from './report.js';
 
 export async function createCluster(context: CommandContext, run: RunOptions, options: ClusterOptions): Promise<void> {
   const directory = new SetupDirectory(run.out);
@@ -44,6 +46,7 @@ export async function createCluster(context: CommandContext, run: RunOptions, op
   const warnings = [...warningsOf(plan), ...warningsOfCredentials(secrets['credentials.env'])];
   if (!run.skipChecks && kept.length === 0) {
     warnings.push(...(await checkHosts([...machines, ...(plan.balancer ? [plan.balancer] : [])])));
+    warnings.push(...(await checkIssuer(context, options.oidcIssuer)));
     warnings.push(...(await checkBucket(context, options.repository, secrets['credentials.env'])));
   }
   for (const [name, makeFiles] of missing) await directory.create(name, await makeFiles());
@@ -121,9 +124,11 @@ export async function addNode(context: CommandContext, run: RunOptions, address:
   const existing = nodes.find((node) => addressOf(node) === addressOf(endpoint));
   const machine = existing ?? { id: lastIdOf(options, nodes) + 1, ...endpoint };
   const folder = directory.pathOf(folderOf(machine));
+  const urls = joinerConsoleUrls(model, machine);
   const steps = [
     startStep({ directory, options }, [machine]),
     step('Admit it, once it runs:', asAdministrator(directory), `logboom cluster add ${machine.id}`),
+    ...(urls.length > 0 ? [registerStep(urls)] : []),
   ];
   if (existing) {
     const warnings = [

@@ -2,20 +2,24 @@
 import { lookup } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { parseEnv } from 'node:util';
+import { secureBaseUrl } from '../../lib/base/address.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { decodeTextFile } from '../../lib/base/text-file.js';
+import { smallFetch } from '../../lib/platform/small-fetch.js';
 import type { CommandContext } from '../common/context.js';
 import { setHint, UsageError } from '../common/failure.js';
 import type { Plan } from './contents.js';
 import type { Endpoint } from './hosts.js';
 import type { ClusterOptions } from './options.js';
 
+const issuerTimeoutMs = 5000;
+
 export const isBucket = (repository: string): boolean => /^(?!file:)[a-z][\w+.-]*:\/\//i.test(repository);
 
 /** Returns the files that the options name, by their names in a node's folder. */
 export async function readSecrets(options: ClusterOptions): Promise<Record<string, string>> {
   const { credentialsFile, oidcIssuer, oidcClientId, oidcClientSecretFile } = options;
-  if ((oidcIssuer ?? oidcClientId ?? oidcClientSecretFile) !== undefined && !(oidcIssuer && oidcClientId))
+  if (Object.keys(options).some((name) => name.startsWith('oidc')) && !(oidcIssuer && oidcClientId))
     throw new UsageError('sign-in needs both --oidc-issuer and --oidc-client-id');
   const secrets: Record<string, string> = {};
   if (oidcClientSecretFile !== undefined) secrets['oidc.secret'] = await readSecret(oidcClientSecretFile);
@@ -79,6 +83,26 @@ export async function checkBucket(context: CommandContext, url: string, credenti
     throw error;
   } finally {
     process.env = own;
+  }
+}
+
+/** Returns only warnings, because the nodes may have a route or a CA that this machine lacks. */
+export async function checkIssuer(context: CommandContext, issuer: string | undefined): Promise<string[]> {
+  if (issuer === undefined) return [];
+  context.note(`trying ${issuer}`);
+  const url = new URL('.well-known/openid-configuration', secureBaseUrl(issuer));
+  const signal = AbortSignal.timeout(issuerTimeoutMs);
+  try {
+    const response = await smallFetch(url, { method: 'GET', headers: {}, signal, tls: {} });
+    if (!response.ok) throw new Error(`status ${response.status}`);
+    const { issuer: named } = (await response.json()) as { readonly issuer: string };
+    if (secureBaseUrl(named) !== secureBaseUrl(issuer)) throw new Error(`it calls itself ${JSON.stringify(named)}`);
+    return [];
+  } catch (error) {
+    const { message, code } = error as NodeJS.ErrnoException;
+    return [
+      `${url.href}: ${signal.aborted ? 'no answer in time' : message || code}. Check oidc.issuer, and for a private CA oidc.caFile, in each node's logboom.yaml`,
+    ];
   }
 }
 

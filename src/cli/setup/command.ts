@@ -60,12 +60,14 @@ export function addSetupCommand(cluster: Command, io: CommandIo): void {
     .option('--oidc-issuer <url>', 'OpenID Connect provider at which people sign in')
     .option('--oidc-client-id <id>', 'client id at that provider')
     .option('--oidc-client-secret-file <file>', "file with the client's secret")
+    .option('--oidc-scopes <scopes>', "many providers need 'openid email profile groups offline_access'")
+    .option('--oidc-groups-claim <claim>', "claim with a person's groups, if it is not groups")
     .option('--in-place', 'for a trial on this machine: run from the folders, without systemd');
   const ofNewCluster = command.options.map((option) => option.attributeName());
   command
     .option('--load-balancer <host>', 'HOST or HOST:PORT of the console; it is added to the certificates')
     .requiredOption('--out <dir>', 'directory for the folders')
-    .option('--skip-checks', 'neither look up the hosts nor try the bucket')
+    .option('--skip-checks', 'try neither the hosts, the bucket nor the provider')
     .addOption(
       new Option('--add-node <host>', 'write the folder of one more node')
         .argParser(joined)

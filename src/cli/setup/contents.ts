@@ -36,9 +36,15 @@ export const shellWord = (text: string): string =>
 
 const listenHostOf = ({ host }: Endpoint): string => (isLoopback(host) ? host : '::');
 
-export function consoleUrls({ machines, balancer }: Plan): string[] {
-  const addresses = balancer ? [addressOf(balancer)] : machines.map((machine) => addressOf(machine, 'api'));
-  return addresses.map((address) => new URL(`https://${address}`).origin);
+const consoleUrlOf = (machine: Machine): string => new URL(`https://${addressOf(machine, 'api')}`).origin;
+
+export const consoleUrls = ({ machines, balancer }: Plan): string[] =>
+  balancer ? [new URL(`https://${addressOf(balancer)}`).origin] : machines.map(consoleUrlOf);
+
+/** People sign in at a new node's own address if they do so at the model's, and not only at a load balancer. */
+export function joinerConsoleUrls(model: WrittenNode, machine: Machine): string[] {
+  const isDirect = model.configuration.oidc.consoleUrls.some((url) => new URL(url).origin === consoleUrlOf(model));
+  return isDirect ? [consoleUrlOf(machine)] : [];
 }
 
 /** @throws LogboomError CONFIGURATION_INVALID if the node would refuse it */
@@ -50,6 +56,8 @@ export function founderConfiguration(plan: Plan, machine: Machine): string {
   const signIn = `oidc:
   issuer: ${quote(options.oidcIssuer)}
   clientId: ${quote(options.oidcClientId)}
+  scopes: ${quote(options.oidcScopes ?? settings.oidc.scopes.default)}
+  groupsClaim: ${quote(options.oidcGroupsClaim ?? settings.oidc.groupsClaim.default)}
   consoleUrls: ${quote(consoleUrls(plan))}
 ${options.oidcClientSecretFile === undefined ? '' : `  clientSecretFile: ${file('oidc.secret')}\n`}`;
   return validated(`# \`logboom server --help\` and docs/reference/configuration.md describe all settings.
@@ -108,6 +116,8 @@ export function joinerConfiguration(model: WrittenNode, machine: Machine, peers:
   for (const key of ['host', 'httpHost'] as const)
     if (model.configuration[key] === model.host) document.set(key, machine.host);
   document.setIn(['cluster', 'join'], peers);
+  const urls = joinerConsoleUrls(model, machine);
+  if (urls.length > 0) document.setIn(['oidc', 'consoleUrls'], [...model.configuration.oidc.consoleUrls, ...urls]);
   return validated(document.toString({ lineWidth: 0 }));
 }
 

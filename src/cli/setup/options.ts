@@ -16,6 +16,8 @@ export interface ClusterOptions {
   readonly oidcIssuer?: string;
   readonly oidcClientId?: string;
   readonly oidcClientSecretFile?: string;
+  readonly oidcScopes?: string;
+  readonly oidcGroupsClaim?: string;
   readonly inPlace?: boolean;
 }
 

@@ -76,13 +76,13 @@ function preparations({ options, machines }: Plan): Step[] {
   ];
 }
 
+export const registerStep = (urls: readonly string[]): Step =>
+  step(`Register at the provider as redirect URI: ${urls.map((url) => `${url}/v1/sign-in/callback`).join(' ')}`);
+
 export function firstSteps(plan: Plan): Step[] {
   const { directory, options, machines } = plan;
   const urls = consoleUrls(plan);
-  const signIn = step(
-    `Register ${urls.map((url) => `${url}/v1/sign-in/callback`).join(', ')} at the provider, and give a group its rights:`,
-    "logboom role set readers --group GROUP --grant 'read:*'",
-  );
+  const signIn = [registerStep(urls), step("Give one of the provider's groups its rights:", "logboom role set readers --group GROUP --grant 'read:web-*'")];
   return [
     ...preparations(plan),
     startStep(plan, machines),
@@ -98,8 +98,8 @@ export function firstSteps(plan: Plan): Step[] {
         ? `logboom agent --config ${shellWord(directory.pathOf('agent', 'agent.yaml'))} &`
         : installCommand(directory, 'agent', 'HOST'),
     ),
-    ...(options.oidcIssuer === undefined ? [] : [signIn]),
-    step(`Open the console at ${urls[0]}. Its CA is ${directory.pathOf('admin', 'ca.pem')}.`),
+    ...(options.oidcIssuer === undefined ? [] : signIn),
+    step(`Open the console at ${urls[0]}. Give colleagues' browsers a load balancer with its own certificate: if they trust ${directory.pathOf('admin', 'ca.pem')}, whoever has ca.key can pose as any website.`),
     step(
       `Let only Prometheus reach the metrics, which need no token: ${machines.map((each) => addressOf(each, 'metrics')).join(', ')}.`,
     ),

@@ -14,6 +14,7 @@ import {
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { loadConfiguration } from '../../../src/server/config/index.js';
+import { TestProvider } from '../../services/access/sign-in/provider.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { runHere } from '../command-runner.js';
 
@@ -98,6 +99,32 @@ test("with sign-in, only nodes get the client's secret", async () => {
 });
 
 test.each([
+  ['', 'https://127.0.0.4:7403'],
+  [' --load-balancer logs.localhost', 'https://logs.localhost:7403'],
+])('people can sign in at an added node:%s', async (balancer, url) => {
+  const { create, run, settingsOf } = await makePlace();
+  const flags = `--oidc-issuer https://localhost --oidc-client-id logs --oidc-scopes email,groups --oidc-groups-claim roles${balancer}`;
+  expect((await create(three, ...flags.split(' '))).text).toContain('can pose as any website');
+  const { text } = await run('--add-node', '127.0.0.4');
+  expect(text.includes('https://127.0.0.4:7403/v1/sign-in/callback')).toBe(balancer === '');
+  expect(settingsOf(4).oidc).toMatchObject({ scopes: 'email,groups', groupsClaim: 'roles' });
+  expect(settingsOf(4).oidc.consoleUrls.at(-1)).toContain(url);
+});
+
+test('a mistyped issuer is a warning', async () => {
+  const { issuer } = await TestProvider.start(['https://localhost:7403']);
+  const warningsOf = async (url: string) => {
+    const { out, repository } = await makePlace();
+    const line = `cluster setup --nodes localhost -o json --oidc-client-id logboom --oidc-issuer ${url} --out`;
+    const { text } = await runHere([...line.split(' '), out, ...repository]);
+    return (JSON.parse(text) as { warnings: string[] }).warnings.join();
+  };
+  expect(await warningsOf(issuer)).not.toContain('oidc.issuer');
+  expect(await warningsOf(`${issuer}/staff`)).toContain('status 404. Check oidc.issuer');
+  expect(await warningsOf(issuer.replace('127.0.0.1', 'localhost'))).toContain('calls itself');
+});
+
+test.each([
   ['localhost,127.0.0.1,LOCALHOST:7400', 'named twice'],
   ['::1,127.0.0.1,[0:0::1]', 'named twice'],
   ['localhost,127.0.0.1', 'a cluster of two'],
@@ -115,6 +142,7 @@ test.each([
   ['localhost --webhook localhost', 'alerts.webhookUrls'],
   ['localhost --agent-topics a,,b', '--agent-topics'],
   ['localhost --oidc-client-id logs', 'needs both'],
+  ['localhost --oidc-scopes groups', 'needs both'],
   ['localhost --renew', 'cannot be used with'],
 ])('--nodes %s is refused, and nothing is written', async (line, said) => {
   const { create, out } = await makePlace();
