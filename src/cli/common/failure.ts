@@ -137,7 +137,7 @@ const hints: Readonly<Record<string, string>> = {
   TOKEN_MISSING:
     'Give a token with --token-file FILE or LOGBOOM_TOKEN; `logboom token create` creates one. Or run `logboom login URL`.',
   TOKEN_INVALID:
-    'Check that the token is correct and is in the tokens file of every node. See docs/operate/security.md.',
+    'Check the token, or ask for a new one; `logboom token list` shows those that exist. If you have signed in, see `logboom whoami`.',
   TOKEN_NAME_TAKEN: 'See `logboom token list`.',
   TOKENS_OFF: 'Make the first token with `logboom token create --name admin --cluster admin,access --add-to FILE`.',
   ACCESS_UNAVAILABLE: 'Try another node, or run `logboom status` with a token of the tokens file.',
@@ -145,7 +145,8 @@ const hints: Readonly<Record<string, string>> = {
   ACCESS_LIMIT_REACHED: 'See `logboom token list` and `logboom role list` for what is no longer needed.',
   TOKEN_EXPIRED:
     'Ask for a new token; `logboom token create` creates one. If you have signed in, see `logboom whoami`.',
-  PERMISSION_DENIED: 'Use another token, or grant this token the missing right in the tokens file of every node.',
+  PERMISSION_DENIED:
+    'Ask for a token with that right (`logboom token create`), or if you have signed in, for a role (`logboom role set`).',
   DEADLINE_EXCEEDED: 'The server is slow or stuck: see `logboom status`, or raise --deadline.',
   UNREACHABLE:
     'Start a node with `logboom dev`, or name another one with --address HOST:PORT or LOGBOOM_ADDRESS. A node with TLS needs ' +

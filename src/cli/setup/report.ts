@@ -82,12 +82,18 @@ export const registerStep = (urls: readonly string[]): Step =>
 export function firstSteps(plan: Plan): Step[] {
   const { directory, options, machines } = plan;
   const urls = consoleUrls(plan);
-  const signIn = [registerStep(urls), step("Give one of the provider's groups its rights:", "logboom role set readers --group GROUP --grant 'read:web-*'")];
+  const signIn = [
+    registerStep(urls),
+    step(
+      "Give one of the provider's groups its rights:",
+      "logboom role set readers --group GROUP --grant 'read:web-*'",
+    ),
+  ];
   return [
     ...preparations(plan),
     startStep(plan, machines),
     step(
-      'Check the cluster and its repository:',
+      'The nodes answer some seconds after the last has started. Then check the cluster and its repository:',
       asAdministrator(directory),
       'logboom cluster status',
       'logboom snapshot create --all',
@@ -99,7 +105,9 @@ export function firstSteps(plan: Plan): Step[] {
         : installCommand(directory, 'agent', 'HOST'),
     ),
     ...(options.oidcIssuer === undefined ? [] : signIn),
-    step(`Open the console at ${urls[0]}. Give colleagues' browsers a load balancer with its own certificate: if they trust ${directory.pathOf('admin', 'ca.pem')}, whoever has ca.key can pose as any website.`),
+    step(
+      `Open the console at ${urls[0]}. Give colleagues' browsers a load balancer with its own certificate: if they trust ${directory.pathOf('admin', 'ca.pem')}, whoever has ca.key can pose as any website.`,
+    ),
     step(
       `Let only Prometheus reach the metrics, which need no token: ${machines.map((each) => addressOf(each, 'metrics')).join(', ')}.`,
     ),
