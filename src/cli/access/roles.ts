@@ -1,6 +1,6 @@
 /** `logboom role`: what the provider's groups may do. */
 import type { Command } from 'commander';
-import { withCommonOptions, type CommonOptions } from '../common/context.js';
+import { makeContext, withCommonOptions, type CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { change, list } from './calls.js';
 import { describeRights, rightsHelp, rightsOf, withRightsOptions, type RightsOptions } from './rights.js';
@@ -28,6 +28,8 @@ export function addRoleCommands(program: Command, io: CommandIo): void {
     .addHelpText('after', setHelp)
     .action((name: string, options: CommonOptions & RightsOptions & { readonly group: readonly string[] }) => {
       const wanted = { name, groups: options.group, rights: rightsOf('role', options) };
+      if (options.group.some((group) => group.includes(',') && !group.includes('=')))
+        makeContext(io, options.output).note('warning: a comma does not separate groups; for several, repeat --group');
       return change(io, options, `set role ${name}`, (access) => access.setRole(wanted));
     });
   role

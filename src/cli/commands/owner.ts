@@ -41,7 +41,7 @@ export function addOwnerCommands(program: Command, io: CommandIo): void {
     .command('change')
     .description('give what one owner has to another, with its state')
     .argument('<old>', 'as `logboom owner list` shows it; - for what has no owner')
-    .argument('[new]', 'the name of a token, or user=NAME (default: you)')
+    .argument('[new]', 'the name of a token, or else of a person (default: you)')
     .option('--kind <kind>', 'only rules, export, dashboard or search')
     .option('--name <name>', 'only what has this name');
   withCommonOptions(changing, io, ['text', 'json'])

@@ -121,13 +121,12 @@ export class OwnerService implements NodeService<'OwnerService'> {
     if (caller.name === undefined)
       throw invalid('new_owner', 'there are no owners without tokens; set security.tokensFile');
     if (kind !== '' && !kinds.includes(kind)) throw invalid('kind', `the kind must be one of ${kinds.join(', ')}`);
-    const to = newOwner || caller.name;
+    const named = newOwner || caller.name;
+    // The console and `whoami` show a person's name without the prefix.
+    const to = this.#authenticator.readRightsOf?.(named) === undefined ? `user=${named}` : named;
     const mayRead = this.#authenticator.readRightsOf?.(to);
     if (mayRead === undefined)
-      throw invalid(
-        'new_owner',
-        'the new owner is unknown; name a valid token, or a person who has signed in as user=NAME',
-      );
+      throw invalid('new_owner', 'the new owner is unknown; name a valid token, or a person of `logboom user list`');
     const chosen = (await this.#list(signal)).filter(
       ({ item }) => item.owner === owner && item.kind === (kind || item.kind) && item.name === (name || item.name),
     );

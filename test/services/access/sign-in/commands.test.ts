@@ -36,6 +36,13 @@ test('commands use and renew a sign-in made over SSH, for its cluster only', asy
   expect((await run(`read web --address ${port},localhost:${port}`)).errors).toContain('TOKEN_MISSING');
   expect((await run('whoami', { LOGBOOM_TOKEN: 'ops-secret' })).text).toBe('using the token ops\n');
 
+  const dashboards = path.join(env.XDG_STATE_HOME, 'dashboards.yaml');
+  writeFileSync(dashboards, 'dashboards: [{ name: Team, panels: [{ title: All, topic: web }] }]');
+  await administer(node, `dashboard apply ${dashboards}`);
+  expect(await administer(node, 'owner change ops dev@example.com')).toMatch(/Team .* user=dev@example.com/);
+  const twoGroups = await run('role set both --group a,b --grant read:web', { LOGBOOM_TOKEN: 'ops-secret' });
+  expect(twoGroups.errors).toContain('repeat --group');
+
   const stop = new AbortController();
   onTestFinished(() => stop.abort());
   const printed = ['', ''];
