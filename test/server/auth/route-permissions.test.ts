@@ -86,6 +86,7 @@ const rows: readonly Row[] = [
     ['append'],
     { body: `{"index":{"_index":"${name}"}}\n{"message":"line"}\n`, shows: '"status":201' },
   ],
+  ['GET POST', elastic('/_refresh', '/:index/_refresh'), 'any token'],
   ['GET HEAD', elastic('', '/_license', '/_xpack', '/_cluster/health', '/_cat/health'), 'any token'],
   ['GET HEAD', elastic('/_cat/templates/:name'), 'any token'],
   ['GET HEAD PUT POST', elasticSetup.split(' ').flatMap((path) => elastic(`/${path}/:name`)), 'any token'],

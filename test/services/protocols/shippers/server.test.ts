@@ -29,6 +29,9 @@ test('Elasticsearch: probes, a status for each item, and whole-request errors fo
     expect(await call('HEAD', path)).toEqual([200, '']);
   expect(await call('GET', '/_cat/templates/filebeat-7.17.10')).toEqual([200, '[]\n']);
   expect(await call('PUT', '/_template/logstash', '{}')).toEqual([200, '{"acknowledged":true}\n']);
+  expect(await call('POST', '/_all/_refresh')).toEqual([200, expect.stringContaining('"failed":0')]);
+  const unprefixed = await fetch(`${api}/_bulk`, { method: 'POST', headers: { authorization: `Bearer ${token}` } });
+  expect([unprefixed.status, await unprefixed.text()]).toEqual([404, expect.stringContaining('with /elasticsearch')]);
   expect(await call('POST', '/shop/_search', '{}')).toEqual([400, expect.stringContaining('does not serve')]);
   expect((await call('GET', '/', undefined, { authorization: 'ApiKey wrong' }))[0]).toBe(401);
 

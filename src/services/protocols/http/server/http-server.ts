@@ -233,12 +233,7 @@ export class HttpServer {
   #noRoute({ request, response, path }: Exchange): HttpError {
     const shown = path.slice(0, 300);
     const allowed = methods.filter((method) => this.#router.find(method, path) !== null).join(', ');
-    if (allowed === '') {
-      const hint = path.startsWith('/v1/topics/')
-        ? ", and a / in a topic's name is written %2F, which a proxy must not decode"
-        : '';
-      return new HttpError(404, 'INVALID_ARGUMENT', `there is no route ${shown}: /v1/openapi.json lists them${hint}`);
-    }
+    if (allowed === '') return new HttpError(404, 'INVALID_ARGUMENT', `there is no route ${shown}: ${adviceFor(path)}`);
     response.setHeader('allow', allowed);
     return new HttpError(405, 'INVALID_ARGUMENT', `${shown} takes ${allowed}, not ${request.method}`);
   }
@@ -256,6 +251,14 @@ export class HttpServer {
     const body = route?.errorBody?.(error, exchange) ?? jsonBody(errorJson(error, mayRetry));
     exchange.send(status, body, mayRetry ? { 'retry-after': String(retryAfterSeconds(error)) } : {});
   }
+}
+
+function adviceFor(path: string): string {
+  if (path.endsWith('/_bulk')) return "end the sender's address with /elasticsearch";
+  const hint = path.startsWith('/v1/topics/')
+    ? ", and a / in a topic's name is written %2F, which a proxy must not decode"
+    : '';
+  return `/v1/openapi.json lists them${hint}`;
 }
 
 function keepWhileOpen(sockets: Set<Socket>, socket: Socket): void {

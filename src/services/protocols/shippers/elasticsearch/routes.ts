@@ -58,6 +58,8 @@ export function elasticsearchRoutes(parts: ListenerParts): HttpRoute[] {
     ),
     ...routes(['GET', 'HEAD'], setup, answer({})),
     ...routes(['PUT', 'POST'], setup, answer({ acknowledged: true })),
+    // The clients' bulk helpers can end with a refresh. If it failed, a program might send everything again.
+    ...routes(['GET', 'POST'], ['/_refresh', '/:index/_refresh'], answer({ _shards: { failed: 0 } })),
     ...routes(['PUT', 'HEAD'], ['/:index'], ofIndex),
     ...routes(['GET', 'POST', 'PUT', 'DELETE'], ['/*'], unsupported),
   ];
