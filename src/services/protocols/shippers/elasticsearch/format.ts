@@ -43,7 +43,7 @@ export const bulkFormat: ItemFormat = {
     if (!hasAction)
       throw new LogboomError(
         'INVALID_ARGUMENT',
-        `${expectedAction} on a line of its own before each document, in UTF-8`,
+        `${expectedAction} on a line of its own before each document, in UTF-8; curl needs --data-binary`,
       );
   },
 
