@@ -64,9 +64,15 @@ export async function nextPhysicalDeletion(
   budget: PhysicalDeletionBudget,
 ): Promise<PhysicalDeletionStep | undefined> {
   const { clearing } = machine;
-  const task = clearing.next(budget.persistedLsn, (streamId, clearedSeq) =>
-    releasableSeq(machine.segments.of(streamId), clearedSeq, budget),
-  );
+  const task = clearing.next(budget.persistedLsn, (streamId, clearedSeq) => {
+    try {
+      return releasableSeq(machine.segments.of(streamId), clearedSeq, budget);
+    } catch (error) {
+      // The descriptors are read from the store. The caller asks again at once, and must not meet this stream forever.
+      clearing.postpone({ streamId });
+      throw error;
+    }
+  });
   if (task === undefined) return undefined;
   const batchesMax = budget.batchesMax ?? batchesMaxDefault;
   try {

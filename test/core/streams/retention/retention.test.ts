@@ -305,6 +305,20 @@ describe('physical deletion', () => {
     expect(again?.deletion).toEqual(step?.deletion);
   });
 
+  test('a stream whose segments cannot be listed fails once in each round', async () => {
+    const clearing = new ClearingWork();
+    clearing.sealedBelow(1, 5);
+    const of = (): never => {
+      throw new Error('unreadable');
+    };
+    const machine = { clearing, segments: Object.assign(partition.machine.segments, { of }) };
+    const next = () => nextPhysicalDeletion(machine, partition.store, { persistedLsn: asLsn(99) });
+    for (let round = 0; round < 2; round++) {
+      await expect(next()).rejects.toThrow('unreadable');
+      expect(await next()).toBeUndefined();
+    }
+  });
+
   test('reports about what is not known do no harm, and what was cleared is not offered again', () => {
     const clearing = new ClearingWork();
     clearing.retentionCleared({ generation: 0, streamId: 1 }, 5);
