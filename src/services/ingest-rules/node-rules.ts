@@ -60,6 +60,7 @@ export class NodeRules implements RuleSource {
       nodeId,
       pollMs: () => pollMs,
       onChange: (entries) => this.#adopt(inOrder(entries)),
+      whenStored: () => this.#marking,
     });
     this.#claim = serveLeaderCall(cluster, {
       name: 'ingest-rules-claim',

@@ -23,6 +23,8 @@ export interface TableMirrorParts<Value> {
   readonly isCopied?: (key: string) => boolean;
   /** Runs after the first load and after whole changes. Later changes may modify `entries` in place. */
   readonly onChange: (entries: ReadonlyMap<string, Value>) => void;
+  /** A node confirms a change only once this resolves, so what `onChange` writes outlasts a crash. It must not reject. */
+  readonly whenStored?: () => Promise<void>;
 }
 
 const positionSchema = z.object({ epoch: z.number(), seq: z.number() });
@@ -71,7 +73,7 @@ export class TableMirror<Value> {
       kind: 'unary',
       access: 'members',
       requestBytesMax: 64,
-      handle: async () => Uint8Array.of(Number(await this.refresh())),
+      handle: async () => Uint8Array.of(Number(await this.#confirm())),
     });
     let hasSucceeded = false;
     const pauseMs = (): number => (hasSucceeded ? parts.pollMs() : retryMs);
@@ -123,10 +125,16 @@ export class TableMirror<Value> {
   async spread(): Promise<NodeId[]> {
     const { cluster, nodeId: self } = this.#parts;
     const refresh = async (id: NodeId): Promise<boolean> =>
-      id === self ? this.refresh() : (await cluster.peers.call(id, this.#refreshCall, new Uint8Array()))[0] === 1;
+      id === self ? this.#confirm() : (await cluster.peers.call(id, this.#refreshCall, new Uint8Array()))[0] === 1;
     const ids = [self, ...cluster.nodes.known.map(({ id }) => id)].sort((one, other) => one - other);
     const confirmations = await Promise.all(ids.map((id) => refresh(id).catch(() => false)));
     return ids.filter((_, index) => !confirmations[index]);
+  }
+
+  async #confirm(): Promise<boolean> {
+    const isCurrent = await this.refresh();
+    await this.#parts.whenStored?.();
+    return isCurrent;
   }
 
   async #catchUp(): Promise<boolean> {
