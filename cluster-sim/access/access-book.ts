@@ -7,6 +7,7 @@ import type { TableChecker } from '../checkers/table-checker.js';
 import type { Verdict } from '../checkers/verdict.js';
 import type { World } from '../engine/world.js';
 import type { Plan } from '../plan.js';
+import { RuleVersions } from './rule-versions.js';
 
 interface Cluster {
   readonly world: World;
@@ -55,6 +56,7 @@ class WatchedAuthenticator extends TokenAuthenticator {
 }
 
 export class AccessBook {
+  readonly rules: RuleVersions;
   readonly #cluster: Cluster;
   readonly #processes = new Map<number, (check: (authenticator: WatchedAuthenticator) => void) => void>();
   readonly #tokens: KnownToken[] = [];
@@ -62,6 +64,7 @@ export class AccessBook {
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
+    this.rules = new RuleVersions(cluster);
   }
 
   /** @param inProcess runs a function once the process is not paused, unless it has died */
@@ -86,7 +89,12 @@ export class AccessBook {
     this.check();
   }
 
+  appliedRules(version: number, unconfirmedNodes: AccessChange['unconfirmedNodes']): void {
+    this.rules.applied(version, this.#told({ unconfirmedNodes }).confirmed);
+  }
+
   check(): void {
+    this.rules.check();
     for (const [nodeId, visit] of this.#processes) {
       visit((authenticator) => {
         authenticator.endExpired();
@@ -122,7 +130,7 @@ export class AccessBook {
   }
 
   /** An answer speaks only of the members that its node knows. Those include the founders, until they are removed. */
-  #told(change: AccessChange | undefined): Told {
+  #told(change: Pick<AccessChange, 'unconfirmedNodes'> | undefined): Told {
     const { world, plan, tables } = this.#cluster;
     const members = plan.initialVoters.filter((id) =>
       [...(tables.newest?.nodes.values() ?? [])].some((node) => node.id === id && node.state !== 'removed'),

@@ -1,4 +1,4 @@
-/** An operator who creates and revokes tokens all the time. */
+/** An operator who creates and revokes tokens, and changes ingest rules, all the time. */
 import { isLogboomError } from '../../src/lib/base/errors.js';
 import { Actor, type ActorPlace } from '../clients/actor.js';
 import type { AccessBook, KnownToken } from './access-book.js';
@@ -16,7 +16,11 @@ export class AccessWorkload extends Actor {
   }
 
   async run(): Promise<void> {
-    await Promise.all([this.#watch(), ...[300, 1000, 3000, 3000].map((lifeMs) => this.#cycle(lifeMs))]);
+    await Promise.all([
+      this.#watch(),
+      this.#changeRules(),
+      ...[300, 1000, 3000, 3000].map((lifeMs) => this.#cycle(lifeMs)),
+    ]);
     await this.#client.close();
   }
 
@@ -24,6 +28,21 @@ export class AccessWorkload extends Actor {
     while (this.isRunning()) {
       this.#book.check();
       await this.sleep(checkEveryMs);
+    }
+  }
+
+  async #changeRules(): Promise<void> {
+    const { ingestRules } = this.#client;
+    for (let round = 1; this.isRunning(); round += 1) {
+      await this.attempt(async () => {
+        // An apply whose answer was lost may still take effect, so the new version is at least the next one.
+        const [old] = await ingestRules.list();
+        const { pendingNodes } = await ingestRules.apply([
+          { name: 'noise', topics: ['web'], drop: [{ where: { round: `${round}` } }] },
+        ]);
+        this.#book.appliedRules((old?.version ?? 0) + 1, pendingNodes);
+        await this.sleep(this.random.exponential(2000));
+      });
     }
   }
 

@@ -26,11 +26,16 @@ export class AlertWorkload extends Actor {
   readonly #shardCounts = new Map<string, number>();
   readonly #rules = new Map<LogRule, 'sent' | 'in force'>();
 
-  constructor(place: ActorPlace, plan: AlertPlan, books: Pick<AlertWorld, 'matches' | 'series'>) {
+  constructor(place: ActorPlace, plan: AlertPlan, books: AlertWorld) {
     super(place, 'alerts', 'operator of alerts');
     this.#plan = plan;
     this.#books = books;
     this.#client = this.startProcess().client;
+    books.deleteRecordingRule = async () => {
+      const { client } = this.startProcess();
+      await this.#applyLevels(client, []);
+      await client.close();
+    };
   }
 
   async run(): Promise<void> {
@@ -46,11 +51,15 @@ export class AlertWorkload extends Actor {
   }
 
   async #watchLevels(): Promise<void> {
-    const { forMs, intervalMs } = this.#plan;
     await this.#insist(() => this.#client.topics.create(levelTopic, { shards: levelShards, ifNotExists: true }));
-    const group = { name: 'levels', intervalMs, rules: [{ ...metricRule, forMs }, recordingRule] };
-    await this.#insist(() => this.#client.alerts.apply('simulated', [group]));
+    await this.#applyLevels(this.#client, [recordingRule]);
     await Promise.all([this.#list(), ...Array.from({ length: levelShards }, (_, shard) => this.#toggle(shard))]);
+  }
+
+  #applyLevels(client: LogboomClient, recordings: readonly (typeof recordingRule)[]): Promise<void> {
+    const { forMs, intervalMs } = this.#plan;
+    const group = { name: 'levels', intervalMs, rules: [{ ...metricRule, forMs }, ...recordings] };
+    return this.#insist(() => client.alerts.apply('simulated', [group]));
   }
 
   async #createTopic(topic: string): Promise<void> {

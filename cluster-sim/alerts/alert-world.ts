@@ -26,6 +26,8 @@ const language: RuleLanguage = {
 export class AlertWorld {
   readonly matches: MatchBook;
   readonly series: SeriesBook;
+  /** The workload sets this. */
+  deleteRecordingRule = (): Promise<void> => Promise.resolve();
   readonly #samples: SampleBook;
   readonly #cluster: ExportSurroundings;
   readonly #plan: AlertPlan;
@@ -80,12 +82,19 @@ export class AlertWorld {
     if (matches !== undefined) this.#cluster.verdict.broken('matching-records-raise-alerts', matches);
     else if (series !== undefined) this.#cluster.verdict.broken('alerts-outlast-failovers', series);
     else this.#cluster.count('runs ended with all alerts delivered');
+  }
+
+  /** Awaits the samples up to now, and then deletes their rule, because a cluster that records never comes to rest. */
+  endRecording(until: (limitMs: number, isSo: () => boolean) => string | undefined): string | undefined {
     const { world, verdict } = this.#cluster;
     const endMs = world.nowMs;
     const lacking = (): string | undefined => this.#samples.missing(this.#wallMsAtZero + endMs);
     until(deliveryMsMax, () => lacking() === undefined);
     verdict.require(lacking() === undefined, 'samples-have-no-gap-or-conflict', () => lacking() ?? '');
     if (this.#samples.staleCount > 0) this.#cluster.count('runs with stale markers');
+    let isDeleted = false;
+    void this.deleteRecordingRule().then(() => (isDeleted = true));
+    return until(deliveryMsMax, () => isDeleted && this.#samples.hasEnded);
   }
 
   #seen(evaluator: Clock, series: string, atMs: number): number {

@@ -21,6 +21,10 @@ export class SampleBook {
     this.#plan = plan;
   }
 
+  get hasEnded(): boolean {
+    return !this.#plan.hasTrueClocks || [...this.#newest.values()].every(({ value }) => value === 'stale');
+  }
+
   heard(samples: readonly MetricSample[]): void {
     for (const sample of samples) {
       const {

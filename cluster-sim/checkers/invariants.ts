@@ -23,6 +23,8 @@ export const invariants = {
   'revoked-tokens-are-refused':
     'A node that has confirmed a revocation neither accepts the token nor keeps its calls open. After security.cutOffMs no node does.',
   'valid-tokens-are-not-denied': 'No node calls a token invalid between its creation and its revocation.',
+  'confirmed-ingest-rules-hold':
+    'A node that has confirmed ingest rules never offers older rules or none, even after a restart.',
   'erased-records-are-hidden': 'No read that begins after an erasure has returned gets any content of its records.',
   'erasure-changes-no-other-record':
     'A record that no erasure names is read as it was sent. A repeat of a batch with erased records gets its first answer.',

@@ -62,6 +62,7 @@ export class Ending {
     this.#heal(healed);
     return (
       this.#service(healed, 'a healed quorum') ??
+      cluster.alerts?.endRecording((limitMs, isSo) => this.#until(limitMs, 'the end of all recorded series', isSo)) ??
       this.#converge(healed) ??
       this.#healRest(healed) ??
       this.#alerts() ??
@@ -88,6 +89,7 @@ export class Ending {
   #comeToRest(): string | undefined {
     return (
       this.#placement() ??
+      this.#ingestRules() ??
       this.#newcomer() ??
       this.#erasures() ??
       this.#sealing() ??
@@ -101,6 +103,13 @@ export class Ending {
   #alerts(): undefined {
     this.#parts.cluster.alerts?.awaitDelivery((limitMs, isSo) => this.#until(limitMs, 'all alerts delivered', isSo));
     return undefined;
+  }
+
+  #ingestRules(): string | undefined {
+    const { access } = this.#parts.cluster;
+    if (access === undefined) return undefined;
+    const isSo = (): boolean => access.rules.haveNewest(this.#members().map(({ node }) => node.id));
+    return this.#until(convergeMsMax, 'the newest ingest rules on all members', isSo);
   }
 
   #erasures(): string | undefined {

@@ -1,4 +1,4 @@
-/** The source mutants of the cluster's tokens. They run in the profile `access`. */
+/** The source mutants of the cluster's tokens and ingest rules. They run in the profile `access`. */
 import { replace } from './patches.js';
 import type { ProvenMutant } from './sealing-mutants.js';
 
@@ -21,5 +21,10 @@ export const accessMutants = {
     description: 'a node that has missed the creation of a token calls it invalid',
     provenBy: 'valid-tokens-are-not-denied',
     patches: [replace(tokens, 'mirror.ageMs < absenceMs', 'mirror.ageMs < Infinity')],
+  },
+  'starting-node-ignores-rules': {
+    description: 'a node that starts does not wait for its copy of the ingest rules',
+    provenBy: 'confirmed-ingest-rules-hold',
+    patches: [replace('src/services/ingest-rules/node-rules.ts', '? noRules : undefined', '? noRules : noRules')],
   },
 } satisfies Record<string, ProvenMutant>;

@@ -8,6 +8,7 @@ import { supportedFeatureLevel, type MetadataMachine } from '../../src/core/meta
 import { loadConfiguration, type Configuration } from '../../src/server/config/index.js';
 import { openAuthenticator } from '../../src/server/auth/authenticator.js';
 import { checkPipelines } from '../../src/server/pipelines/central.js';
+import { checkRuleSets } from '../../src/services/ingest-rules/written.js';
 import type { SnapshotRepository } from '../../src/core/snapshot/index.js';
 import type { RestorePlan } from '../../src/server/restore/plan.js';
 import { planRestore, restoreNode, type RestoreOptions } from '../../src/server/restore/restore-node.js';
@@ -130,6 +131,7 @@ export class MemberProgram implements ServerProgram {
       makeGrpcServer: (parts) => new SimulatedGrpcServer(parts, grpcMachine),
       makeGrpcClient: grpcClientsOf(grpcMachine),
       checkPipelines: (given) => Promise.resolve(given).then(checkPipelines),
+      ...(this.#cluster.access && { checkRuleSets: (given) => Promise.resolve(given).then(checkRuleSets) }),
       exportPorts: this.#cluster.exports?.portsOf(environment.clock, grpcMachine.endpoint.inProcess),
       alertPorts: this.#cluster.alerts?.portsOf(environment.clock),
       erasureSearch: () => simulatedSearch,
@@ -154,6 +156,8 @@ export class MemberProgram implements ServerProgram {
     });
     this.#node = node;
     await node.start();
+    const { inProcess } = grpcMachine.endpoint;
+    if (isAlive()) this.#cluster.access?.rules.started(id, { source: node.ingestRules, inProcess });
     // Who asks for a partition of streams gets one, as in src/server/cluster/common/replicas.ts.
     return node.storage.manager as unknown as Manager;
   }

@@ -242,6 +242,8 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'calls ended with ACCESS_UNAVAILABLE',
     'calls ended with TOKEN_INVALID',
     'crashes',
+    'loads of ingest rules ended with INGEST_RULES_UNAVAILABLE',
+    'restarts under ingest rules',
     'revocations confirmed',
     'revocations unconfirmed',
   ],

@@ -73,7 +73,7 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   /** Without a search the node accepts no new erasures, but still takes part in those that other nodes coordinate. */
   readonly erasureSearch?: ((parts: NodeServiceParts, pass: PassSharing) => ErasureSearch) | undefined;
   readonly checkPipelines: ServicesParts['checkPipelines'];
-  /** The simulator has no ingest, so it omits the rules of ingest. */
+  /** Without this the node has no ingest rules, as in most profiles of the simulator. */
   readonly checkRuleSets?: CheckRuleSets;
   readonly verifyInWorker?: ServicesParts['verifyInWorker'];
   /** Runs when `api` can be used, before gRPC listens and the node is ready. Returns further methods for the gRPC port. */
