@@ -68,6 +68,13 @@ function readChoice(field: ConfigField): string {
   return text.slice(0, -1).includes('*') ? field.refuseValue('may have a * only at its end') : text;
 }
 
+/** A value that was meant as a comparison would silently match nothing. */
+function readValueChoice(field: ConfigField): string {
+  return /^([<>]=? *-?[\d.]+\w*$|!=|[=!]~)/.test(field.line())
+    ? field.refuseValue("looks like a comparison, but is matched as text; list the values, as in ['4*', '5*']")
+    : readChoice(field);
+}
+
 function readTopicChoice(field: ConfigField): string {
   const choice = readChoice(field);
   checkTopic(field, choice.replace('*', 'x'));
@@ -80,7 +87,7 @@ function checkTopic(field: ConfigField, example: string): void {
 }
 
 function readCondition(field: ConfigField): Condition {
-  const condition = field.entries().map(([name, values]) => [name, values.items().map(readChoice)] as const);
+  const condition = field.entries().map(([name, values]) => [name, values.items().map(readValueChoice)] as const);
   if (condition.length === 0 || condition.some(([, values]) => values.length === 0))
     field.refuse('needs a label or field and its value, as in where: {level: debug}');
   return condition;

@@ -198,6 +198,8 @@ test('a routed record gets the masks of both topics, and one that cannot be rout
 test.each([
   [{}, 'needs "drop", "mask" or "route"'],
   [{ drop: 'a|' }, 'matches every line'],
+  [{ drop: { where: { status: '>=500' } } }, 'looks like a comparison'],
+  [{ route: { where: { level: '!=info' }, to: 'a' } }, 'looks like a comparison'],
   [{ drop: { where: {} } }, 'needs a label or field'],
   [{ mask: ['a', '(?=b)'] }, 'rules[0].mask[1]: the regular expression has a look-around'],
   [{ route: { to: 'logboom.{a}' } }, 'system topics'],
