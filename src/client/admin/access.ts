@@ -1,12 +1,10 @@
 /** The tokens, roles and users that the cluster stores: `client.access`. */
-import { LogboomError } from '../../lib/base/errors.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/access.js';
-import { methods, type Method } from '../../lib/proto/methods.js';
-import { isUnknownMethod } from '../common/errors.js';
+import { methods } from '../../lib/proto/methods.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { bounds } from './streams.js';
+import { tableCall, type TableCall } from './table-calls.js';
 
 /** proto/logboom/v1/access.proto explains the fields. */
 export type Rights = Init<messages.Rights>;
@@ -18,10 +16,10 @@ export type CallerInfo = messages.WhoAmIResponse;
 
 /** All but `whoAmI` need the right `access` on the cluster. An unknown name gives ACCESS_NOT_FOUND. */
 export class Access {
-  readonly #connection: Connection;
+  readonly #call: TableCall;
 
   constructor(connection: Connection) {
-    this.#connection = connection;
+    this.#call = tableCall(connection, systemStreams.access, 'stored tokens, roles or users');
   }
 
   /** The token cannot be shown again. @throws LogboomError TOKEN_NAME_TAKEN, ACCESS_LIMIT_REACHED */
@@ -72,22 +70,5 @@ export class Access {
 
   whoAmI(options: CallOptions = {}): Promise<CallerInfo> {
     return this.#call(methods.WhoAmI, {}, options);
-  }
-
-  async #call<Request, Response>(
-    method: Method<Request, Response>,
-    request: Init<Request>,
-    options: CallOptions,
-    idempotent = true,
-  ): Promise<Response> {
-    const how = { ...bounds(options), stream: systemStreams.access, idempotent };
-    try {
-      return await this.#connection.unary(method, request, how);
-    } catch (cause) {
-      if (!isUnknownMethod(cause)) throw cause;
-      throw new LogboomError('UNIMPLEMENTED', 'the server stores no tokens, roles or users: upgrade every node', {
-        cause,
-      });
-    }
   }
 }

@@ -1,13 +1,11 @@
 /** Rules and their alerts: `client.alerts`. */
-import { LogboomError } from '../../lib/base/errors.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/alerts.js';
-import { methods, type Method } from '../../lib/proto/methods.js';
-import { isUnknownMethod } from '../common/errors.js';
+import { methods } from '../../lib/proto/methods.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { collectResponses } from '../search/calls.js';
-import { bounds } from './streams.js';
+import { tableCall, type TableCall } from './table-calls.js';
 
 /** proto/logboom/v1/alerts.proto explains the fields. */
 export type RuleGroup = Init<messages.RuleGroup>;
@@ -38,9 +36,11 @@ export interface TestRuleOptions extends CallOptions {
 
 export class Alerts {
   readonly #connection: Connection;
+  readonly #call: TableCall;
 
   constructor(connection: Connection) {
     this.#connection = connection;
+    this.#call = tableCall(connection, systemStreams.alerts, 'alerts');
   }
 
   /** Stores all of the groups or none. @throws LogboomError RULE_INVALID, RULE_LIMIT_REACHED */
@@ -82,23 +82,5 @@ export class Alerts {
       for await (const answer of answers) test = answer;
       return test;
     });
-  }
-
-  async #call<Request, Response>(
-    method: Method<Request, Response>,
-    request: Init<Request>,
-    options: CallOptions,
-    idempotent = true,
-  ): Promise<Response> {
-    try {
-      return await this.#connection.unary(method, request, {
-        ...bounds(options),
-        stream: systemStreams.alerts,
-        idempotent,
-      });
-    } catch (cause) {
-      if (!isUnknownMethod(cause)) throw cause;
-      throw new LogboomError('UNIMPLEMENTED', 'the server has no alerts: upgrade every node', { cause });
-    }
   }
 }

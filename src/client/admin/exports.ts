@@ -1,13 +1,12 @@
 /** Management of exports: `client.exports`. */
-import { LogboomError } from '../../lib/base/errors.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/exports.js';
-import { methods, type Method } from '../../lib/proto/methods.js';
-import { ClientError, isUnknownMethod } from '../common/errors.js';
+import { methods } from '../../lib/proto/methods.js';
+import { ClientError } from '../common/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { collectResponses } from '../search/calls.js';
-import { bounds } from './streams.js';
+import { tableCall, type TableCall } from './table-calls.js';
 
 /** docs/read/export.md explains the fields. */
 export type ExportDefinition = messages.ExportDefinition;
@@ -34,9 +33,11 @@ export interface CreateExportOptions extends Omit<Init<ExportDefinition>, 'name'
 /** Methods that take a name throw LogboomError EXPORT_NOT_FOUND. */
 export class Exports {
   readonly #connection: Connection;
+  readonly #call: TableCall;
 
   constructor(connection: Connection) {
     this.#connection = connection;
+    this.#call = tableCall(connection, systemStreams.groups, 'exports');
   }
 
   async create(name: string, options: CreateExportOptions): Promise<ExportInfo> {
@@ -82,24 +83,6 @@ export class Exports {
   /** Removes the definition, the positions and the retention hold. The objects stay. */
   async delete(name: string, options: CallOptions = {}): Promise<void> {
     await this.#call(methods.DeleteExport, { name }, options, false);
-  }
-
-  async #call<Request, Response>(
-    method: Method<Request, Response>,
-    request: Init<Request>,
-    options: CallOptions,
-    idempotent = true,
-  ): Promise<Response> {
-    try {
-      return await this.#connection.unary(method, request, {
-        ...bounds(options),
-        stream: systemStreams.groups,
-        idempotent,
-      });
-    } catch (cause) {
-      if (!isUnknownMethod(cause)) throw cause;
-      throw new LogboomError('UNIMPLEMENTED', 'the server has no exports: upgrade every node', { cause });
-    }
   }
 }
 

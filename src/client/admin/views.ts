@@ -1,12 +1,10 @@
 /** Dashboards and saved searches: `client.views`. */
-import { LogboomError } from '../../lib/base/errors.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/dashboards.js';
-import { methods, type Method } from '../../lib/proto/methods.js';
-import { isUnknownMethod } from '../common/errors.js';
+import { methods } from '../../lib/proto/methods.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { bounds } from './streams.js';
+import { tableCall, type TableCall } from './table-calls.js';
 
 /** proto/logboom/v1/dashboards.proto explains the fields. */
 export type SavedView = Init<messages.SavedView>;
@@ -15,10 +13,10 @@ export type ViewChange = messages.ViewChange;
 export type ApplyViewsOptions = Omit<Init<messages.ApplyViewsRequest>, 'views'> & CallOptions;
 
 export class Views {
-  readonly #connection: Connection;
+  readonly #call: TableCall;
 
   constructor(connection: Connection) {
-    this.#connection = connection;
+    this.#call = tableCall(connection, systemStreams.dashboards, 'dashboards');
   }
 
   /** Stores all of the views or none. @throws LogboomError VIEW_INVALID, VIEW_CONFLICT, VIEW_LIMIT_REACHED */
@@ -40,20 +38,5 @@ export class Views {
   /** @throws LogboomError VIEW_NOT_FOUND, and VIEW_CONFLICT if `version` is given and is not the view's */
   async delete(kind: string, name: string, options: CallOptions & { readonly version?: string } = {}): Promise<void> {
     await this.#call(methods.DeleteView, { kind, name, version: options.version }, options, false);
-  }
-
-  async #call<Request, Response>(
-    method: Method<Request, Response>,
-    request: Init<Request>,
-    options: CallOptions,
-    idempotent = true,
-  ): Promise<Response> {
-    const how = { ...bounds(options), stream: systemStreams.dashboards, idempotent };
-    try {
-      return await this.#connection.unary(method, request, how);
-    } catch (cause) {
-      if (!isUnknownMethod(cause)) throw cause;
-      throw new LogboomError('UNIMPLEMENTED', 'the server has no dashboards: upgrade every node', { cause });
-    }
   }
 }
