@@ -60,7 +60,7 @@ export class NodeRules implements RuleSource {
       nodeId,
       pollMs: () => pollMs,
       onChange: (entries) => this.#adopt(inOrder(entries)),
-      whenStored: () => this.#marking,
+      beforeConfirming: () => this.#mark(),
     });
     this.#claim = serveLeaderCall(cluster, {
       name: 'ingest-rules-claim',
@@ -139,17 +139,21 @@ export class NodeRules implements RuleSource {
     if (text === this.#book?.text) return;
     this.#book = sets.length === 0 ? noRules : { text, covers: (topic) => sets.some((set) => appliesTo(set, topic)) };
     this.#masking = sets.filter(({ mask }) => mask.length > 0);
-    const { services, environment } = this.#parts;
+    const { services } = this.#parts;
     services.appender.onDirectAppend = this.#masking.length === 0 ? undefined : this.#onDirectAppend;
-    this.#marking = this.#marking
-      .then(() => this.#mark(sets.length > 0))
-      .catch((error: unknown) => environment.logger.error(`${this.#marker} could not be changed`, { error }));
+    void this.#mark();
   }
 
-  async #mark(hasRules: boolean): Promise<void> {
-    const { disk } = this.#parts.environment;
-    if ((await disk.exists(this.#marker)) === hasRules) return;
-    await (hasRules ? replaceFile(disk, this.#marker, new Uint8Array()) : disk.removeFile(this.#marker));
+  /** Brings the marker up to date. A failure is logged, so a caller need not wait for the result. */
+  #mark(): Promise<void> {
+    const { disk, logger } = this.#parts.environment;
+    const marking = this.#marking.then(async () => {
+      const hasRules = this.mirror.entries.size > 0;
+      if ((await disk.exists(this.#marker)) === hasRules) return;
+      await (hasRules ? replaceFile(disk, this.#marker, new Uint8Array()) : disk.removeFile(this.#marker));
+    });
+    this.#marking = marking.catch((error: unknown) => logger.error(`${this.#marker} could not be changed`, { error }));
+    return marking;
   }
 
   readonly #onDirectAppend = (stream: string, way: string, records: number): void => {

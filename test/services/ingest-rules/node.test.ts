@@ -1,5 +1,5 @@
 /** Ingest rules on one node: the command, the protocols, a restart and a restore. */
-import { writeFile } from 'node:fs/promises';
+import { mkdir, rmdir, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { pack } from 'msgpackr';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -127,4 +127,13 @@ test('below feature level 4 there are no rules, and ingest works', async () => {
   const node = await startTestNode({ flags: ['--api-enabled'] });
   expect((await command(node, 'ingest-rules apply -', manualFile)).errors).toContain('needs feature level 4');
   expect(await post(node, 'a')).toMatchObject({ accepted: 1 });
+});
+
+test('a node confirms rules only once its disk shows that there are some', async () => {
+  const node = await startTestNode();
+  const obstacle = `${node.directory}/has-ingest-rules.new`;
+  await mkdir(obstacle);
+  expect((await command(node, 'ingest-rules apply -', manualFile)).errors).toContain('have not confirmed it: 1');
+  await rmdir(obstacle);
+  expect((await command(node, 'ingest-rules apply -', manualFile)).errors).toBe('in force on all nodes\n');
 });

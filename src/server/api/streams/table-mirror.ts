@@ -23,8 +23,8 @@ export interface TableMirrorParts<Value> {
   readonly isCopied?: (key: string) => boolean;
   /** Runs after the first load and after whole changes. Later changes may modify `entries` in place. */
   readonly onChange: (entries: ReadonlyMap<string, Value>) => void;
-  /** A node confirms a change only once this resolves, so what `onChange` writes outlasts a crash. It must not reject. */
-  readonly whenStored?: () => Promise<void>;
+  /** A node confirms a change only if this succeeds, so that it can store what must outlast a crash. */
+  readonly beforeConfirming?: () => Promise<void>;
 }
 
 const positionSchema = z.object({ epoch: z.number(), seq: z.number() });
@@ -133,7 +133,7 @@ export class TableMirror<Value> {
 
   async #confirm(): Promise<boolean> {
     const isCurrent = await this.refresh();
-    await this.#parts.whenStored?.();
+    if (isCurrent) await this.#parts.beforeConfirming?.();
     return isCurrent;
   }
 
