@@ -26,6 +26,7 @@ export const definition = loadSync(
     'logboom/v1/erasures.proto',
     'logboom/v1/ingest_rules.proto',
     'logboom/v1/dashboards.proto',
+    'logboom/v1/access.proto',
     'logboom/v1/query.proto',
     'logboom/v1/sql.proto',
     'logboom/v1/agents.proto',
