@@ -68,6 +68,9 @@ test('a node on a new disk, and damage wherever it looks', async () => {
     replicas.every(({ trimPoint }) => trimPoint === newest.archivedLsn - 30),
   );
   const objectOf = (kind: string, name: string): string => path.join(repository, clusterId, '1', kind, name);
+  // A call that the client has retried leaves a further snapshot, which the node would rightly use.
+  for (const name of readdirSync(objectOf('manifests', '')))
+    if (name !== older.manifest && name !== newest.manifest) rmSync(objectOf('manifests', name), { force: true });
 
   // The newest manifest is damaged.
   writeFileSync(
