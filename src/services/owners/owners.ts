@@ -109,7 +109,7 @@ export class OwnerService implements NodeService<'OwnerService'> {
 
   /** A node whose copy of the tokens is stale cannot tell who has left, so `readRightsOf` throws there. */
   #shown({ kind, name, owner }: OwnedItem): Owned {
-    // Of what was made without an owner, only a rule needs one.
+    // An export or dashboard that never had an owner works without one, but a rule reads with its owner's rights.
     const needsOwner = !this.#authenticator.isOpen && (owner !== '' || kind === 'rules');
     return { kind, name, owner, ownerLeft: needsOwner && this.#authenticator.readRightsOf?.(owner) === undefined };
   }

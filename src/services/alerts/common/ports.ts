@@ -54,7 +54,7 @@ export interface Receiver {
 }
 
 export interface MetricSample {
-  /** They include `__name__`. */
+  /** The labels include `__name__`. */
   readonly labels: LabelSet;
   readonly timeMs: number;
   readonly value: number | 'stale';

@@ -6,7 +6,7 @@ export interface StoredSeries {
   /** The number of its first sample. */
   readonly id: number;
   readonly ruleId: number;
-  /** They are sorted, and include `__name__`. */
+  /** The labels are sorted, and include `__name__`. */
   readonly labels: LabelSet;
   /** The time of its last value, and the time and number of the stale marker after it. */
   readonly ended?: { readonly seenMs: number; readonly timeMs: number; readonly number: number } | undefined;

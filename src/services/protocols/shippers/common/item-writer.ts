@@ -13,7 +13,7 @@ export type ItemFailure = Pick<LogboomError, 'reason' | 'message'>;
 
 export interface WrittenItems {
   readonly split: Split;
-  /** For each item, why it can never be stored, or undefined if it is durable. */
+  /** Each entry says why its item can never be stored, and is undefined if the item is durable. */
   readonly failures: readonly (ItemFailure | undefined)[];
 }
 

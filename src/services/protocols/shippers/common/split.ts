@@ -33,7 +33,7 @@ export interface Part {
 
 export interface Split {
   readonly parts: readonly Part[];
-  /** For each item, a number whose meaning is the format's. */
+  /** Each item has a code that its format defines, such as the action of a bulk item. */
   readonly kinds: Uint8Array;
   /** The items that are in no part, each with its cause. */
   readonly refused: readonly (readonly [item: number, cause: string])[];

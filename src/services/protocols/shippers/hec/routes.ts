@@ -40,7 +40,7 @@ export function hecRoutes(parts: ListenerParts): HttpRoute[] {
     const { context, encodings } = exchange;
     const topic = topicOf(exchange);
     sink.authorize(topic, context);
-    // As the only piece of a stream, the body has its long lines cut, and not rejected.
+    // The body is read like a streamed one, so that its long lines are cut instead of rejected.
     const options = { labels: labelsOf(exchange), piece: { after: undefined, end: 'whole' } } as const;
     const body = await exchange.readBody();
     const request = { protocol, topic, format: linesFormat, options, body, givesBody: true, encodings };
