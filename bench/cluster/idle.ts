@@ -13,11 +13,8 @@ export interface IdleSample {
 
 /** After the start: stores are flushed, caches are filled, and what runs once a second is compiled. */
 const settleMs = 120_000;
-/**
- * Leaderships are handed over until they are even. At rest, each node's poll for ingest rules wakes one group briefly. A group
- * that stays awake sends 40 messages a second.
- */
-const restMessagesPerSecondMax = 30;
+/** Leaderships are handed over until they are even. Of a cluster at rest, the metadata's group may have something to say. */
+const restMessagesPerSecondMax = 10;
 const restLookMs = 5000;
 const restMsMax = 300_000;
 
