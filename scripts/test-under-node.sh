@@ -5,9 +5,9 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 tests=(
-  test/{client,contracts,node,lib/{platform,proto,zstd},services/{ingest,protocols}}/
-  test/{core/{object-store,retention,state-store,transport,wal},server/{api,auth,cluster,config,restore}}/
-  cluster-failover cluster-security graceful-stop kill-under-load tails
+  test/{client,contracts,kernels,lib/{platform,zstd},services/protocols/{grpc,http,otlp}}/
+  test/{core/{object-store,state-store/leveldb,transport},server/auth}/
+  sql/garbage-collection node-lifecycle cluster-security graceful-stop kill-under-load memory-limit.test append-to-bootstrap
 )
 
 node scripts/ci-services.mjs --required "$1"

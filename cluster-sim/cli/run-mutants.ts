@@ -197,20 +197,30 @@ async function runUntilCaught(
 ): Promise<Catch> {
   const { program, seedsMax, print } = options;
   const worker = new Worker(mutated, mutant);
-  const control = mutated === program ? worker : new Worker(program, mutant);
   const profile = profileFor(mutant);
   try {
     return await huntSeeds({ mutant, firstSeed, seedsMax, print }, (seed, planted) =>
-      (planted === undefined ? control : worker).run(seed, {
-        profile,
-        durationMs: durationOf(profile),
-        mutant: planted,
-      }),
+      planted === undefined
+        ? controlRun(program, profile, seed)
+        : worker.run(seed, { profile, durationMs: durationOf(profile), mutant }),
     );
   } finally {
     worker.end();
-    control.end();
   }
+}
+
+/** The first few seeds of a profile catch most mutants, so those share the runs without a bug. */
+const controlRuns = new Map<string, Promise<SeedReport>>();
+
+function controlRun(program: string, profile: Profile, seed: number): Promise<SeedReport> {
+  const key = `${profile} ${seed}`;
+  let run = controlRuns.get(key);
+  if (run === undefined) {
+    const worker = new Worker(program, 'no mutant');
+    run = worker.run(seed, { profile, durationMs: durationOf(profile), mutant: undefined }).finally(() => worker.end());
+    controlRuns.set(key, run);
+  }
+  return run;
 }
 
 export interface Catch {
@@ -258,7 +268,7 @@ class Worker {
     this.#child = child;
     this.#gone = new Promise((_, reject) => {
       child.on('error', reject);
-      child.on('exit', (code) => reject(new Error(`the simulator of mutant ${mutant} ended with status ${code}`)));
+      child.on('exit', (code) => reject(new Error(`the simulator with ${mutant} ended with status ${code}`)));
     });
     // Whoever waits for a run is told; after the last one nobody does.
     this.#gone.catch(() => {});

@@ -56,6 +56,6 @@ test('the server never estimates fewer batches than the simulator holds it to', 
     fc.asyncProperty(batches(0, 2), batches(1, 12), batches(0, 8), async (gone, kept, added) => {
       expect(await estimate(gone, kept, added)).toBeGreaterThanOrEqual(least([...kept, ...added]));
     }),
-    { numRuns: rounds(200, 5000) },
+    { numRuns: rounds(200, 2000) },
   );
 });

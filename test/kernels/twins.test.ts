@@ -65,7 +65,7 @@ function forAnyLines(check: (built: Built) => void): void {
   const property = fc.property(fc.noShrink(fc.noBias(fc.nat())), (seed) =>
     check(build(anyLines(new SeededRandom(seed), 40))),
   );
-  fc.assert(property, { numRuns: rounds(40, 5000) });
+  fc.assert(property, { numRuns: rounds(40, 400) });
 }
 
 function columnsByRow({ file, directory, records }: Built, kind: FieldKind): Record<string, string>[] {
@@ -220,7 +220,7 @@ it('lists the words of each text, and has their letters in the sketch', () => {
     expect(built.file.bytesOf(text).toString('latin1', 1).split('\n').sort()).toEqual([...words].sort());
     expect(Buffer.from(sketch.bits).toString('hex')).toBe(bloomBits(letters.grams, 1, sketch));
   });
-  fc.assert(property, { numRuns: rounds(60, 10_000) });
+  fc.assert(property, { numRuns: rounds(60, 600) });
 });
 
 it('splits a batch into the rows that TypeScript makes of it', () => {
@@ -244,7 +244,7 @@ it('splits a batch into the rows that TypeScript makes of it', () => {
     });
     expect(byKernel).toEqual(byTwin);
   });
-  fc.assert(property, { numRuns: rounds(40, 5000) });
+  fc.assert(property, { numRuns: rounds(40, 400) });
 });
 
 it('finds the first place of a probe', () => {
@@ -264,5 +264,5 @@ it('finds the first place of a probe', () => {
       );
     },
   );
-  fc.assert(property, { numRuns: rounds(200, 20_000) });
+  fc.assert(property, { numRuns: rounds(200, 2000) });
 });

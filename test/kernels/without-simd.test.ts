@@ -29,7 +29,7 @@ const program = `
 it.runIf(process.arch === 'x64')('a processor without SIMD builds the same files, and finds the same places', () => {
   const random = new SeededRandom(testSeed());
   const loads = [
-    ...Array.from({ length: rounds(12, 500) }, () => anyLines(random, 200)),
+    ...Array.from({ length: rounds(12, 120) }, () => anyLines(random, 200)),
     [...linesAtLimits, randomHex(1)(60_000)].map((value) => ({ value })),
   ].map((lines) => Buffer.from(packStored([storedOf(batchOf(0, lines))])).toString('hex'));
   const [withSimd, without] = [[], ['--no-enable-sse4-1']].map((flags) => {

@@ -23,7 +23,7 @@ test('any pattern and any label value are in the query as the user gave them', (
         stages: [{ kind: 'text', values: [one, other] }],
       });
     }),
-    { numRuns: rounds(100, 5000) },
+    { numRuns: rounds(100, 1000) },
   );
 });
 

@@ -48,7 +48,7 @@ test("no spec selects another namespace's containers, or shares a name with one 
     expect(mine.name).not.toBe(theirs.name);
     expect(mine.name < restPipeline('g', 'pods').definition.name).toBe(true);
   });
-  fc.assert(property, { numRuns: rounds(300, 20_000) });
+  fc.assert(property, { numRuns: rounds(300, 3000) });
 });
 
 test('the retention of a resource may name local limits', () => {

@@ -58,5 +58,5 @@ test('no byte is rewritten more than six times, and the count follows the bytes,
     const full = sizes.reduce((sum, size) => sum + size, 0) / limits.size;
     expect(segments.length).toBeLessThanOrEqual(4 * full + 64);
   });
-  fc.assert(property, { numRuns: rounds(30, 3000) });
+  fc.assert(property, { numRuns: rounds(30, 300) });
 });

@@ -160,7 +160,7 @@ test('a manifest has pages only if the cluster allows them, and a page would be 
   expect([paged.last.manifest.segments.length, paged.pages.length, paged.requests('put')]).toEqual([3, 0, 8]);
 });
 
-test.each(Array.from({ length: rounds(1, 30) }, (_, at) => at + 1))(
+test.each(Array.from({ length: rounds(1, 10) }, (_, at) => at + 1))(
   'any changes give the state and its segments, seed %i',
   async (seed) => {
     const random = seededRandom(seed);

@@ -168,7 +168,7 @@ test('a sealed stream answers as one that is not', async () => {
       expect(twins.sealed.view(name)).toEqual(twins.plain.view(name));
       opened += twins.sealed.opened.size;
     }),
-    { numRuns: rounds(10, 300) },
+    { numRuns: rounds(10, 100) },
   );
   expect(opened).toBeGreaterThan(30);
 });

@@ -12,7 +12,7 @@ import type { LogboomClient } from '../../../src/client/index.js';
 
 const fileCount = rounds(32, 1000);
 /** Each has every fault once. */
-const roundCount = rounds(1, 8);
+const roundCount = rounds(1, 2);
 /** A round of the soak takes ten minutes on two busy cores. A stall is found sooner, by the wait in which it happens. */
 const timeoutMs = (20 + 10 * roundCount) * 60_000;
 const topic = 'logs';

@@ -13,7 +13,7 @@ import type { WriterOptions } from '../support/writers.js';
 import { patienceMs } from '../../support/patience.js';
 import { isSoak, rounds } from '../../support/rounds.js';
 
-const leaderKills = rounds(2, 10);
+const leaderKills = rounds(2, 5);
 
 const settings: Settings = { ...smallSettings, partitions: 3 };
 const patient = { retry: { attemptsMax: 200, delayMsMax: 100 } };

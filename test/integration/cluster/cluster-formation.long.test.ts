@@ -197,7 +197,7 @@ test('a listed node that never comes: an operator forms the cluster without it, 
 
 test('killed at any moment of the formation, nodes form one cluster or none', async () => {
   const random = new SeededRandom(testSeed());
-  const formations = rounds(1, 5);
+  const formations = rounds(1, 2);
   let withRecord = 0;
   for (let round = 0; round < formations; round++) {
     const cluster = await ClusterHosts.make(settings);

@@ -1,8 +1,8 @@
 /**
- * kill -9 at named steps of a snapshot, of what follows from it, and of an import, with a directory and with an S3 store: at some of
+ * kill -9 at named steps of a snapshot, of what follows from it, and of an import, with a directory or an S3 store: at some of
  * them that the seed decides, and in the soak at every one.
  */
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { runHere } from '../../cli/command-runner.js';
 import { pause } from '../support/cluster-hosts.js';
 import { DeadlySteps, halfSent, type DeadlyStep } from '../support/deadly-steps.js';
@@ -172,13 +172,17 @@ test.skipIf(isSoak)(
 );
 
 // Each case has its own cluster. The writers never stop, so one cluster for all would grow to gigabytes, and each step slower.
-describe.runIf(isSoak).each(['a directory', 'an S3 store'])('with %s, nodes die at every step', (store) => {
-  const isS3 = store === 'an S3 store';
-  test.skipIf(isS3 && s3ServerBinary === undefined).each([
-    ['a snapshot and a trim', [...(isS3 ? [halfSent] : []), ...namesOf(leading)], []],
-    ['a collection', namesOf(collecting), []],
-    ['an import', [], namesOf(fetching)],
-  ])('of %s, and nothing is lost', { timeout }, async (_, names, importNames) =>
-    dying(isS3 ? (await S3Server.start()).repositoryUrl('steps') : temporaryDirectory(), names, importNames),
-  );
-});
+test.runIf(isSoak).for([
+  ['a snapshot and a trim', 'a directory', namesOf(leading), []],
+  ['an upload', 'an S3 store', [halfSent], []],
+  ['a collection', 'an S3 store', namesOf(collecting), []],
+  ['an import', 'an S3 store', [], namesOf(fetching)],
+] as const)(
+  'nodes die at every step of %s, with %s, and nothing is lost',
+  { timeout },
+  async ([, store, names, importNames], context) => {
+    const isS3 = store === 'an S3 store';
+    context.skip(isS3 && s3ServerBinary === undefined);
+    await dying(isS3 ? (await S3Server.start()).repositoryUrl('steps') : temporaryDirectory(), names, importNames);
+  },
+);

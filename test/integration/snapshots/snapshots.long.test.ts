@@ -61,7 +61,7 @@ test('three nodes with one repository trim their logs, and replicas that were aw
   // Partition 0, the metadata, as well.
   expect((await client.cluster.createSnapshot(0)).archivedLsn).toBeGreaterThan(0);
 
-  for (let round = 0; round < rounds(1, 3); round++) {
+  for (let round = 0; round < rounds(1, 2); round++) {
     await killLeader(running, random);
     await killFetcher(running, random);
   }

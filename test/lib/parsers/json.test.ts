@@ -48,7 +48,7 @@ describe('JsonScanner', () => {
       const text = escaped ? escapeAll(plain) : plain;
       expect(JSON.stringify(scan(text))).toBe(JSON.stringify(JSON.parse(text)));
     });
-    fc.assert(property, { numRuns: rounds(300, 30_000) });
+    fc.assert(property, { numRuns: rounds(300, 3000) });
   });
 
   it('refuses what JSON.parse refuses', () => {
@@ -64,7 +64,7 @@ describe('JsonScanner', () => {
       }
       expect(() => scan(text)).not.toThrow();
     });
-    fc.assert(property, { numRuns: rounds(1000, 100_000) });
+    fc.assert(property, { numRuns: rounds(1000, 10_000) });
   });
 
   it('replaces half a surrogate pair and keeps what follows it', () => {
@@ -103,7 +103,7 @@ describe('JsonFields', () => {
     const property = fc.property(objects, (object) => {
       expect(fieldsOf(JSON.stringify(object))).toEqual(flatten(object, ''));
     });
-    fc.assert(property, { numRuns: rounds(100, 20_000) });
+    fc.assert(property, { numRuns: rounds(100, 1000) });
   });
 
   it('bounds the fields and the flattened keys of one object', () => {

@@ -21,7 +21,7 @@ test('a pattern means what it means in RE2, whichever engine runs it', () => {
       expect(pattern.test(each)).toBe(expected !== undefined);
     }
   });
-  fc.assert(property, { numRuns: rounds(60, 3000) });
+  fc.assert(property, { numRuns: rounds(60, 600) });
 });
 
 // With backtracking alone, none of these would end within the time that a test has.

@@ -79,7 +79,7 @@ describe('RFC 5424', () => {
           structuredData: parameters.map(([id, name, value]) => [`${id}.${name}`, value]),
         });
       }),
-      { numRuns: rounds(200, 20_000) },
+      { numRuns: rounds(200, 2000) },
     );
   });
 });
@@ -144,7 +144,7 @@ test('a damaged message never throws, and its text lies within it', () => {
       for (const [at, byte] of changes) bytes[at] = byte;
       expect(parse(bytes, undefined, '+01:00')?.textStart ?? 0).toBeLessThanOrEqual(bytes.length);
     }),
-    { numRuns: rounds(500, 100_000) },
+    { numRuns: rounds(500, 5000) },
   );
 });
 

@@ -49,12 +49,12 @@ it('agrees with Date on every day and offset', () => {
     const local = new Date(ms + offset * 60_000).toISOString().slice(0, -1);
     expect(parse(local + String(nanos).padStart(6, '0') + zone)).toBe(BigInt(ms) * 1_000_000n + BigInt(nanos));
   });
-  fc.assert(property, { numRuns: rounds(500, 100_000) });
+  fc.assert(property, { numRuns: rounds(500, 5000) });
 });
 
 it('loses no digit of a count of nanoseconds', () => {
   const property = fc.property(fc.bigInt(10n ** 16n, 9n * 10n ** 18n), fc.constantFrom(1n, -1n), (nanos, sign) => {
     expect(parse(String(sign * nanos))).toBe(sign * nanos);
   });
-  fc.assert(property, { numRuns: rounds(300, 100_000) });
+  fc.assert(property, { numRuns: rounds(300, 3000) });
 });

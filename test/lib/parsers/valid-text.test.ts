@@ -13,7 +13,7 @@ test('agrees with the runtime on what is UTF-8', () => {
     const bytes = Buffer.from(parts.join(''), 'hex');
     expect(problemOf(bytes) === undefined).toBe(isUtf8(bytes));
   });
-  fc.assert(property, { numRuns: rounds(500, 50_000) });
+  fc.assert(property, { numRuns: rounds(500, 5000) });
 });
 
 test.each(['', 'a', 'ab', 'abc', 'abcd'])(

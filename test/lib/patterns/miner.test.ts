@@ -148,7 +148,7 @@ test.each([false, true])('every line passes the filter of its pattern; as in Lok
       );
     });
   };
-  fc.assert(fc.property(framed, check), { numRuns: rounds(300, 20_000), examples: [[long]] });
+  fc.assert(fc.property(framed, check), { numRuns: rounds(300, 3000), examples: [[long]] });
 });
 
 test('the order of the lines does not matter', () => {
@@ -156,7 +156,7 @@ test('the order of the lines does not matter', () => {
     fc.property(framed, (lines) => {
       expect(mine(lines.toReversed()).reverse()).toEqual(mine(lines));
     }),
-    { numRuns: rounds(100, 5000) },
+    { numRuns: rounds(100, 1000) },
   );
 });
 

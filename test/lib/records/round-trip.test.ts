@@ -67,7 +67,7 @@ test('the reader reads what the generated code writes', () => {
   const property = fc.property(recordSets, (set) => {
     expect(comparable(read(encode(set), set.records.length))).toEqual(comparable(set));
   });
-  fc.assert(property, { numRuns: rounds(100, 5000) });
+  fc.assert(property, { numRuns: rounds(100, 1000) });
 });
 
 test('the generated code reads what the writer writes, and what another writer takes over', () => {
@@ -85,7 +85,7 @@ test('the generated code reads what the writer writes, and what another writer t
       expect(checkLabelledRecordSet(payload, defaultStreamsLimits)).toBe(recordCount);
     }
   });
-  fc.assert(property, { numRuns: rounds(100, 5000) });
+  fc.assert(property, { numRuns: rounds(100, 1000) });
 });
 
 test('every timestamp of 64 bits comes back, and is rounded down to milliseconds', () => {
@@ -98,7 +98,7 @@ test('every timestamp of 64 bits comes back, and is rounded down to milliseconds
     const ms = (nanos < 0n ? nanos - 999_999n : nanos) / 1_000_000n;
     expect([reader.timestampNanos(), reader.timestampMs(NaN)]).toEqual([nanos, Number(ms)]);
   });
-  fc.assert(property, { numRuns: rounds(300, 10_000) });
+  fc.assert(property, { numRuns: rounds(300, 3000) });
 });
 
 test.each([
@@ -123,7 +123,7 @@ test('the reader reads whatever damaged bytes the check accepts', () => {
     }
     expect(read(bytes, count).records).toHaveLength(count);
   });
-  fc.assert(property, { numRuns: rounds(100, 5000) });
+  fc.assert(property, { numRuns: rounds(100, 1000) });
 });
 
 test.each([

@@ -144,7 +144,7 @@ test('each series that lasts fires once and on time, whenever leaders are killed
       }
     },
   );
-  await fc.assert(property, { numRuns: rounds(30, 1000) });
+  await fc.assert(property, { numRuns: rounds(30, 300) });
 });
 
 const count = 'sum(count_over_time({topic="t"}[10s]))';

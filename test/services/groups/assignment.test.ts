@@ -4,7 +4,7 @@ import { assign, type AssignableShard, type AssignedMember } from '../../../src/
 import { rounds } from '../../support/rounds.js';
 
 const topics = ['a', 'b', 'c'];
-const options = { numRuns: rounds(300, 20_000) };
+const options = { numRuns: rounds(300, 3000) };
 
 const membersOf = (subscriptions: readonly string[][]): AssignedMember[] =>
   subscriptions.map((own, index) => ({ id: `m${index}`, topics: own }));

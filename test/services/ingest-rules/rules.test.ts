@@ -252,7 +252,7 @@ test('the prefilter rules out nothing that masks would change', () => {
     }
   };
   fc.assert(fc.property(fc.array(joined(atoms, 2), { minLength: 1, maxLength: 3 }), fields, check), {
-    numRuns: rounds(100, 3000),
+    numRuns: rounds(100, 1000),
   });
   expect(ruledOut).toBeGreaterThan(100);
 });

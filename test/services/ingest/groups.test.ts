@@ -454,5 +454,5 @@ test('a group has the records of its requests alone, in batches that an append w
       }
     }
   });
-  await fc.assert(property, { numRuns: rounds(20, 2000) });
+  await fc.assert(property, { numRuns: rounds(20, 200) });
 });

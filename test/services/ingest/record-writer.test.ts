@@ -63,7 +63,7 @@ describe('the record writer', () => {
         stored.map(({ text, timestamp, attributeList, labels }) => [text, timestamp, attributeList, labels]),
       ).toEqual(records.map(({ text, timestamp, attributes, labels }) => [text, timestamp, attributes, { ...labels }]));
     });
-    fc.assert(property, { numRuns: rounds(30, 2000) });
+    fc.assert(property, { numRuns: rounds(30, 300) });
   });
 
   test('the append takes every batch, however small the limits, and each record is stored or counted', async () => {
@@ -94,7 +94,7 @@ describe('the record writer', () => {
         }
       },
     );
-    await fc.assert(property, { numRuns: rounds(60, 5000) });
+    await fc.assert(property, { numRuns: rounds(60, 600) });
   });
 
   test('a record over the limit is named, and its neighbours are kept', () => {

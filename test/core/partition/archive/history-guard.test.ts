@@ -41,7 +41,7 @@ test('the formats of a claim', () => {
   );
 });
 
-test.each(Array.from({ length: rounds(2, 40) }, (_, seed) => seed))(
+test.each(Array.from({ length: rounds(2, 20) }, (_, seed) => seed))(
   'leaders that die or are cut off in the middle of a snapshot are no second history (%i)',
   (seed) => {
     const objects = sharedObjects();

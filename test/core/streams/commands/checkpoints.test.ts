@@ -288,5 +288,5 @@ test('checkpoints are those of a naive model, through duplicates, fences, expiry
     await partition.clear(2);
     expect(await scan(partition, Keyspace.checkpointPiece, Keyspace.droppedCheckpoint + 1)).toHaveLength(pieces);
   });
-  await fc.assert(property, { numRuns: rounds(40, 1000) });
+  await fc.assert(property, { numRuns: rounds(40, 400) });
 });

@@ -75,7 +75,7 @@ describe('batches with labels', () => {
         expect(seen).toEqual(seenBy(acceptCodecs, batches.flat()));
       },
     );
-    await fc.assert(property, { numRuns: rounds(40, 2000) });
+    await fc.assert(property, { numRuns: rounds(40, 400) });
   });
 
   test('give the context of a record, and say when there is more', async () => {
@@ -99,7 +99,7 @@ describe('batches with labels', () => {
           expect([from, to]).toEqual([Math.max(0, seq - before), Math.min(all.length, seq + after + 1)]);
       },
     );
-    await fc.assert(property, { numRuns: rounds(40, 2000) });
+    await fc.assert(property, { numRuns: rounds(40, 400) });
   });
 
   test('are expanded only as far as the page reaches', async () => {

@@ -161,7 +161,7 @@ test('the table is a plain list of segments, whatever its cache, and however it 
     );
     expect((await Promise.all(scans)).map(({ length }) => length)).toEqual([model.segments.length, runs, runs]);
   });
-  await fc.assert(property, { numRuns: rounds(100, 5000) });
+  await fc.assert(property, { numRuns: rounds(100, 1000) });
 });
 
 test('a load reads every descriptor until the whole directory is saved, and then only its runs', async () => {

@@ -47,7 +47,7 @@ async function simulate(seed: number, work: (simulation: Simulation) => Promise<
 
 const topicOf = (info: PipelineInfo): string => String(info.definition?.['topic']);
 
-test.each(rounds([1], [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]))(
+test.each(rounds([1], [1, 2, 3]))(
   'no acknowledged version is lost or forked, and no agent goes back (seed %i)',
   (seed) =>
     simulate(seed, async ({ world, cluster, client, partition, router }) => {

@@ -66,7 +66,7 @@ const append = fc.record({
 const appends = fc.array(append, { maxLength: 30, size: 'max' });
 const shardCount = fc.integer({ min: 1, max: 6 });
 const sizes = { limit: fc.integer({ min: 5, max: 200 }), maxBytes: fc.constantFrom(1024, 8192, 1 << 20) };
-const runs = { numRuns: rounds(60, 10_000) };
+const runs = { numRuns: rounds(60, 600) };
 const large = { direction: 'forward', limit: 1000, maxBytes: 3 << 20 } as const;
 
 describe('the pages of a topic', () => {

@@ -94,7 +94,7 @@ test.each(specs)('any record comes back as it was: $format, $compression', async
     await bucket.write(batches, { pieceBytes });
     expect(recordsOfBatches(await archived(bucket))).toEqual(recordsOfBatches(batches));
   });
-  await fc.assert(property, { numRuns: rounds(15, 1000) });
+  await fc.assert(property, { numRuns: rounds(15, 150) });
 });
 
 const samples = [

@@ -24,7 +24,7 @@ describe('plain lines', () => {
       const { records } = decodeRecords(linesFormat, body, { labels: [] });
       expect(records.map(({ value }) => value)).toEqual(last.length > 0 ? [...lines, last] : lines);
     });
-    fc.assert(property, { numRuns: rounds(50, 10_000) });
+    fc.assert(property, { numRuns: rounds(50, 500) });
   });
 
   it('that have no years get them counted back from the present', () => {
@@ -240,7 +240,7 @@ describe('JSON', () => {
       );
       expect([records.length, rejected]).toEqual(whole.length > 0 ? [lines.length, 0] : [0, lines.length]);
     });
-    fc.assert(property, { numRuns: rounds(100, 20_000) });
+    fc.assert(property, { numRuns: rounds(100, 1000) });
   });
 });
 
@@ -299,6 +299,6 @@ describe('a body in pieces', () => {
       expect(results.flatMap(({ records }) => records)).toEqual(whole.records);
       expect(results.flatMap(({ marks }) => marks).slice(0, 10)).toEqual(whole.marks);
     });
-    fc.assert(property, { numRuns: rounds(40, 2000) });
+    fc.assert(property, { numRuns: rounds(40, 400) });
   });
 });

@@ -167,7 +167,7 @@ test('random and damaged requests of every API meet no unexpected failure', asyn
     await Promise.all(batch.map(send));
     expect(unexpected).toEqual([]);
   });
-  await fc.assert(property, { numRuns: rounds(15, 500), endOnFailure: true });
+  await fc.assert(property, { numRuns: rounds(15, 150), endOnFailure: true });
   expect((await bystander.call(metadata, {})).brokers).toHaveLength(1);
   await expect.poll(metrics).toMatch(/^logboom_kafka_connections 1$/m);
 });

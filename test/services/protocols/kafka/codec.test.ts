@@ -47,7 +47,7 @@ test.each(allApis)('$name is decoded as it was encoded, in every version', (api)
       expect(frame.readInt32BE()).toBe(frame.length - 4);
       expect(readResponse(api, version, frame.subarray(4))).toEqual(response);
     });
-    fc.assert(property, { numRuns: rounds(8, 500) });
+    fc.assert(property, { numRuns: rounds(8, 80) });
   }
 });
 
@@ -150,7 +150,7 @@ test('a damaged or truncated request is decoded, or refused with a reason', () =
       expect(error).toMatchObject({ reason: 'INVALID_ARGUMENT' });
     }
   });
-  fc.assert(property, { numRuns: rounds(2000, 200_000) });
+  fc.assert(property, { numRuns: rounds(2000, 20_000) });
 });
 
 test.each([

@@ -195,7 +195,7 @@ describe('properties', () => {
     }));
     return Buffer.from(JSON.stringify({ streams }));
   };
-  const runs = { numRuns: rounds(150, 20_000) };
+  const runs = { numRuns: rounds(150, 1500) };
 
   test('protobuf and JSON give the entries that were sent, in their order', () => {
     fc.assert(

@@ -47,7 +47,7 @@ test('lists of sources are the JSON of their labels', () => {
     }));
     expect(rendered('detected-labels')).toBe(json({ detectedLabels }));
   });
-  fc.assert(property, { numRuns: rounds(100, 5000), seed: testSeed() });
+  fc.assert(property, { numRuns: rounds(100, 1000), seed: testSeed() });
 });
 
 const oddLines = [

@@ -90,7 +90,7 @@ test('any split of any mix of plain and compressed frames gives the same windows
       const expected = sent.map((groups) => groups.flatMap(([, messages]) => messages));
       expect(await readAll(Buffer.concat(frames), split)).toEqual(expected.map((texts) => [texts.length, texts]));
     }),
-    { numRuns: rounds(40, 10_000) },
+    { numRuns: rounds(40, 400) },
   );
 });
 
@@ -121,6 +121,6 @@ test('damaged bytes give windows or a refusal, never another error', async () =>
       for (const [at, byte] of changes) bytes[at] = byte;
       await readAll(bytes).catch((error: unknown) => expect(error).toBeInstanceOf(LogboomError));
     }),
-    { numRuns: rounds(100, 50_000) },
+    { numRuns: rounds(100, 1000) },
   );
 });

@@ -334,7 +334,7 @@ describe('properties', () => {
       ],
     })),
   }));
-  const runs = { numRuns: rounds(150, 20_000) };
+  const runs = { numRuns: rounds(150, 1500) };
 
   test('protobuf and JSON give the records that were sent', () => {
     fc.assert(

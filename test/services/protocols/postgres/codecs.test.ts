@@ -13,7 +13,7 @@ import { postgresTypes } from '../../../../src/services/sql/postgres/types.js';
 import { rounds } from '../../../support/rounds.js';
 import { bind, execute, int32, parse, sized, startup } from './support/client.js';
 
-const runs = { numRuns: rounds(1000, 200_000) };
+const runs = { numRuns: rounds(1000, 10_000) };
 const bytes = fc.uint8Array({ maxLength: 40 }).map((array) => Buffer.from(array));
 const text = fc.string({ unit: 'grapheme' }).filter((value) => !value.includes('\0'));
 

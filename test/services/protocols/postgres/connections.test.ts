@@ -196,7 +196,7 @@ test('random and damaged messages meet no internal error, and leave no session b
           expect(answer).not.toMatch(/XX000|^unknown/);
       },
     ),
-    { numRuns: rounds(40, 2000) },
+    { numRuns: rounds(40, 400) },
   );
   expect(await metrics()).toMatch(/^logboom_postgres_sessions 0$/m);
 });

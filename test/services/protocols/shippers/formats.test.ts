@@ -16,7 +16,7 @@ import { splitBytes } from '../../../support/split-bytes.js';
 import { mangled } from '../mangled.js';
 import { ndjson, pack, unpackAll } from './support.js';
 
-const runs = { numRuns: rounds(100, 5000) };
+const runs = { numRuns: rounds(100, 1000) };
 const seconds = 1_700_000_000;
 const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 

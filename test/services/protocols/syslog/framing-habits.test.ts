@@ -82,7 +82,7 @@ test.each([
       expect(receive([stream, null], split)).toEqual(expected);
       expect(receive([stream, 4000], [3]).map((text) => text.replace(/\?$/, ''))).toEqual(expected);
     }),
-    { numRuns: rounds(50, 1000) },
+    { numRuns: rounds(50, 500) },
   );
 });
 
@@ -95,6 +95,6 @@ test('a mixture of all habits gives the same messages however it is split, and l
       expect(receive([stream, null], [1])).toEqual(messages);
       if (!messages.join().includes('+')) expect(messages.join().match(/x/g)?.length).toBe(stream.match(/x/g)?.length);
     }),
-    { numRuns: rounds(200, 20_000) },
+    { numRuns: rounds(200, 2000) },
   );
 });

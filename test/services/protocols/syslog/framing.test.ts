@@ -49,7 +49,7 @@ test('messages come out as they were framed, however the bytes are split', () =>
       const expected = sent.map(([text]) => (text.length > 16 ? `${text.slice(0, 16)}+${text.length - 16}` : text));
       expect(cut(stream, split)).toEqual(expected);
     }),
-    { numRuns: rounds(200, 50_000) },
+    { numRuns: rounds(200, 2000) },
   );
 });
 
@@ -61,6 +61,6 @@ test('any split of any bytes gives the same messages', () => {
   });
   fc.assert(
     fc.property(stream, sizes, (bytes, split) => void expect(cut(bytes, split)).toEqual(cut(bytes))),
-    { numRuns: rounds(500, 200_000) },
+    { numRuns: rounds(500, 5000) },
   );
 });

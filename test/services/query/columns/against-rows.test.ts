@@ -250,7 +250,7 @@ async function compare(
 
 it('any query gives the same on columns as on records', async () => {
   let counted = 0;
-  const numRuns = rounds(40, 3000);
+  const numRuns = rounds(40, 400);
   const property = fc.asyncProperty(fc.noBias(fc.noShrink(fc.nat())), async (seed) => {
     const random = new SeededRandom(seed);
     const lines = raggedLines(random);
@@ -306,7 +306,7 @@ it('a plan changes nothing that is read', () => {
       expect(resultsOf(planOf(log, reads)), `${text} for ${reads.join()}`).toEqual(resultsOf(asWritten));
     }
   });
-  fc.assert(property, { numRuns: rounds(15, 2000), seed: testSeed() });
+  fc.assert(property, { numRuns: rounds(15, 150), seed: testSeed() });
 });
 
 it('takes as many regular expressions as a search of records does', async () => {

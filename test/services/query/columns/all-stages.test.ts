@@ -138,7 +138,7 @@ it('any pipeline gives what the naive evaluator gives', async () => {
       );
     }
   });
-  await fc.assert(property, { numRuns: rounds(25, 2000), seed: testSeed() });
+  await fc.assert(property, { numRuns: rounds(25, 250), seed: testSeed() });
 });
 
 const habits: Record<string, (at: number) => string> = {

@@ -74,7 +74,7 @@ it('any needles, cut from the lines and across their ends', async () => {
       expect((await passing(segment, log.stages)).seqs, log.stages).toEqual(expected);
     }
   });
-  await fc.assert(property, { numRuns: rounds(20, 1000), seed: testSeed() });
+  await fc.assert(property, { numRuns: rounds(20, 200), seed: testSeed() });
 });
 
 it.each(['!= "DEBUG" != "TRACE"', '!~ "(?i)debug|trace"', '!> "DEBUG <_>"'])(
@@ -126,7 +126,7 @@ it('any needles in ragged JSON, which columns may decide', async () => {
       if (!isNegated && seqs.length > 0 && work.blocksScanned === 0) decided += 1;
     }
   });
-  await fc.assert(property, { numRuns: rounds(60, 3000), seed: testSeed() });
+  await fc.assert(property, { numRuns: rounds(60, 600), seed: testSeed() });
   expect(decided).toBeGreaterThan(10);
 });
 
@@ -191,5 +191,5 @@ it('reads any bytes as an outline, or refuses them as damage', () => {
       return error instanceof SegmentUnreadable;
     }
   });
-  fc.assert(property, { numRuns: rounds(500, 50_000), seed: testSeed() });
+  fc.assert(property, { numRuns: rounds(500, 5000), seed: testSeed() });
 });

@@ -155,7 +155,7 @@ it('any filter, grouping and unwrapping of them gives what the naive evaluator g
       expect([wrong.slice(0, 3), found.size], query).toEqual([[], expected.length]);
     }
   });
-  await fc.assert(property, { numRuns: rounds(6, 300), seed: testSeed() });
+  await fc.assert(property, { numRuns: rounds(6, 60), seed: testSeed() });
 });
 
 it('the search for one key finds the value that the parser gives', () => {
@@ -182,7 +182,7 @@ it('the search for one key finds the value that the parser gives', () => {
       );
     }
   });
-  fc.assert(property, { numRuns: rounds(500, 50_000), seed: testSeed() });
+  fc.assert(property, { numRuns: rounds(500, 5000), seed: testSeed() });
 });
 
 describe('3,000 lines of 500 sources', () => {

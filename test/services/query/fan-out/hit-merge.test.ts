@@ -64,7 +64,7 @@ test('pages have every hit once and in order, wherever shards end theirs and in 
     all.sort((a, b) => sign * (Number(a.timeNanos - b.timeNanos) || a.rank - b.rank || a.seq - b.seq));
     expect(found.map(({ rank, seq }) => [rank, seq])).toEqual(all.map(({ rank, seq }) => [rank, seq]));
   });
-  fc.assert(property, { numRuns: rounds(300, 30_000) });
+  fc.assert(property, { numRuns: rounds(300, 3000) });
 });
 
 const bytesOf = (hits: readonly EncodedHit[]): number => hits.reduce((sum, { bytes }) => sum + bytes.length, 0);

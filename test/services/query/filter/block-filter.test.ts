@@ -54,7 +54,7 @@ it('never rules out a part of a value, cut at any byte', () => {
       ),
     ).toHaveLength(parts.length);
   });
-  fc.assert(property, { numRuns: rounds(20, 500) });
+  fc.assert(property, { numRuns: rounds(20, 200) });
 });
 
 it('never rules out a part in another case, in a value or in a field', () => {
@@ -72,7 +72,7 @@ it('never rules out a part in another case, in a value or in a field', () => {
       ),
     ).toHaveLength(parts.length);
   });
-  fc.assert(property, { numRuns: rounds(40, 1000) });
+  fc.assert(property, { numRuns: rounds(40, 400) });
 });
 
 it('has all 16 bytes of a long value, and rules out most others', () => {

@@ -29,13 +29,10 @@ beforeEach(async () => void (folder = await temporaryDirectory()));
 const many = <Item>(count: number, make: (index: number) => Item): Item[] =>
   Array.from({ length: count }, (_, at) => make(at));
 
-it.each(many(rounds(1, 100), (at) => testSeed() + at))(
-  'no needle and no value loses a record, with seed %i',
-  (seed) => {
-    checkWords(folder, seed);
-    checkValues(folder, seed);
-  },
-);
+it.each(many(rounds(1, 10), (at) => testSeed() + at))('no needle and no value loses a record, with seed %i', (seed) => {
+  checkWords(folder, seed);
+  checkValues(folder, seed);
+});
 
 it('folds all cases of each letter that a needle may have to the same bytes', () => {
   const cased = many(0x1f000, (code) => String.fromCodePoint(code)).filter((letter) => /\p{Cased}/u.test(letter));

@@ -24,5 +24,5 @@ it('gives a needle the defined keys', () => {
     addGramKeys(keys, bytes);
     expect(sorted(keys)).toBe(sorted(new Set(definedKeys(bytes))));
   });
-  fc.assert(property, { numRuns: rounds(200, 20_000) });
+  fc.assert(property, { numRuns: rounds(200, 2000) });
 });

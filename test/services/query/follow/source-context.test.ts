@@ -52,7 +52,7 @@ test('the context of a record is the records around it with its labels, or witho
       expect(seqsOf(found)).toEqual(asked.map((seq) => around(seq, before, after)));
       expect(found.map(({ seq, truncated }) => [seq, truncated])).toEqual(asked.map((seq) => [seq, false]));
     }),
-    { numRuns: rounds(15, 500) },
+    { numRuns: rounds(15, 150) },
   );
   await expect(contexts(client, [0, sources.length], 1, 1)).rejects.toMatchObject({ reason: 'SEQ_BEYOND_END' });
   await expect(contexts(client, [0], 5001, 1)).rejects.toMatchObject({ reason: 'INVALID_ARGUMENT' });

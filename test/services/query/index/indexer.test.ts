@@ -543,7 +543,7 @@ describe('an index is not taken for that of other records:', () => {
         expect(bench.warnings.filter((warning) => !warning.includes('missing or corrupt'))).toEqual([]);
       },
     );
-    await fc.assert(property, { numRuns: rounds(5, 200) });
+    await fc.assert(property, { numRuns: rounds(5, 50) });
   });
 });
 

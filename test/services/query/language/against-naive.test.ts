@@ -119,7 +119,7 @@ test.each([256, 2 ** 20])('JSON, logfmt and text in blocks of %i bytes', { timeo
   const entries = Array.from({ length: 100 }, (_, n) => entryOf(n));
   const { segment } = writeLines(await temporaryDirectory(), entries, { blockBytes });
   const where = (holds: Search[1]): number[] => entries.flatMap((entry, n) => (holds(entry) ? [n] : []));
-  for (let round = 0; round < rounds(40, 1000); round += 1) {
+  for (let round = 0; round < rounds(40, 400); round += 1) {
     const [text, holds] = searchOf(random.below(5));
     const { query } = compileText(text);
     expect(

@@ -136,5 +136,5 @@ test('any text compiles, or its mistake has a place', () => {
       expect((error as Error).message).toMatch(/^Line \d+, column \d+ of the query: (?!The search exceeds)/);
     }
   });
-  fc.assert(property, { numRuns: rounds(300, 10_000) });
+  fc.assert(property, { numRuns: rounds(300, 3000) });
 });

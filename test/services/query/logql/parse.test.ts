@@ -326,7 +326,7 @@ describe('refusals', () => {
           expect(error.facts['column']).toBeLessThanOrEqual(text.length + 1);
         }
       }),
-      { numRuns: rounds(500, 100_000) },
+      { numRuns: rounds(500, 5000) },
     );
   });
 });

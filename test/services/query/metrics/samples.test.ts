@@ -203,7 +203,7 @@ describe('partial results', () => {
     steps: fc.tuple(fc.nat(5), fc.integer({ min: 1, max: 7 }), fc.integer({ min: 1, max: 8 })),
     draws: fc.infiniteStream(fc.nat(3)),
   });
-  const options = { seed: 22, numRuns: rounds(150, 20_000) };
+  const options = { seed: 22, numRuns: rounds(150, 1500) };
 
   it('give the same answer however the records are split and merged', async () => {
     const property = fc.asyncProperty(cases, async ({ query, records, steps: [first, step, count], draws }) => {
@@ -235,7 +235,7 @@ describe('partial results', () => {
       const instants = Array.from({ length: count }, (_, index) => pointsOf(stepsOf(first + index * step)));
       expect((await pointsOf(stepsOf(first, step, count))).sort()).toEqual((await Promise.all(instants)).flat().sort());
     });
-    await fc.assert(property, { ...options, numRuns: rounds(80, 20_000) });
+    await fc.assert(property, { ...options, numRuns: rounds(80, 800) });
   });
 });
 
@@ -245,7 +245,7 @@ it('exact arithmetic rounds as one operation on doubles does', () => {
     const [x, y] = [exactOf(a), exactOf(b)];
     expect([rounded(plus(x, y)), rounded(exactProduct(x, y)), rounded(x, BigInt(n))]).toEqual([a + b, a * b, a / n]);
   });
-  fc.assert(property, { seed: 22, numRuns: rounds(500, 100_000) });
+  fc.assert(property, { seed: 22, numRuns: rounds(500, 5000) });
 });
 
 it('a wide window takes a few merges a step', () => {

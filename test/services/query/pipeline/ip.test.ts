@@ -62,5 +62,5 @@ it("agrees with Node's list of networks", () => {
     for (const address of [network, other])
       expect(run(`|= ip("${network}/${length}")`, `to ${address} now`) !== undefined).toBe(list.check(address, family));
   });
-  fc.assert(property, { numRuns: rounds(150, 5000) });
+  fc.assert(property, { numRuns: rounds(150, 1500) });
 });

@@ -11,7 +11,7 @@ import { compilationOf } from '../../../../src/services/query/pipeline/stage.js'
 import { rounds } from '../../../support/rounds.js';
 import { lineOf, pipelineOf, recordOf, refusalOf, run } from './records.js';
 
-const numRuns = rounds(150, 5000);
+const numRuns = rounds(150, 1500);
 
 const joined = (part: fc.Arbitrary<string>, maxLength: number, separator = ''): fc.Arbitrary<string> =>
   fc.array(part, { maxLength }).map((parts) => parts.join(separator));

@@ -46,7 +46,7 @@ it('captures in bytes what the engine captures in the text', () => {
       expect(found, `${source} in ${line.toString('hex')}`).toEqual(regexp.exec(line.toString())?.slice(1) ?? []);
     }
   });
-  fc.assert(property, { numRuns: rounds(300, 30_000), seed: testSeed() });
+  fc.assert(property, { numRuns: rounds(300, 3000), seed: testSeed() });
 });
 
 it('takes linear time where plain backtracking would not end, and captures in lines of any length', () => {

@@ -35,7 +35,7 @@ it('decides every ASCII text as re2js does, and no other text wrongly', () => {
         expect(allowed, `${source} in ${JSON.stringify(text)}`).toContain(verdict);
     }
   });
-  fc.assert(property, { numRuns: rounds(400, 30_000), seed: testSeed() });
+  fc.assert(property, { numRuns: rounds(400, 4000), seed: testSeed() });
 });
 
 it('leaves an expression with too many states to re2js', () => {

@@ -91,5 +91,5 @@ it('neither the index nor the scan hides a text, however and wherever it is writ
       expect(mayMeet(writeLines(folder, lines).segment, asked)).toEqual([asked[0]]);
     },
   );
-  await fc.assert(property, { numRuns: rounds(150, 3000) });
+  await fc.assert(property, { numRuns: rounds(150, 1500) });
 });

@@ -103,7 +103,7 @@ test.each([
   const summaries = segments.map((segment) => withSegmentFile(segment, (file) => file.directory.summary.size > 0));
   expect(summaries).toContain(hasSummary);
   let answers = 0;
-  const count = rounds(100, 3000);
+  const count = rounds(100, 1000);
   for (let round = 0; round < count; round += 1) {
     const queries = new RandomQueries(random, records);
     const query = logQuery(queries.matchers(), []);

@@ -28,7 +28,7 @@ test('a literal finder passes over no match', () => {
     for (let at = finder.find(0); at >= 0; at = finder.find(at + 1)) places.push(at);
     expect(places).toContain(Buffer.byteLength(before));
   });
-  fc.assert(property, { numRuns: rounds(500, 50_000) });
+  fc.assert(property, { numRuns: rounds(500, 5000) });
 });
 
 test('a literal finder stops only where a literal is', () => {

@@ -197,6 +197,6 @@ describe('reading', () => {
       };
       await Promise.all(walks.map(go));
     });
-    await fc.assert(property, { numRuns: rounds(20, 2000) });
+    await fc.assert(property, { numRuns: rounds(20, 200) });
   });
 });

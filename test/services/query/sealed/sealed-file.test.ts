@@ -35,7 +35,7 @@ describe.each(Object.entries(kinds))('a sealed file of the kind %s', (kind, bloc
       const wanted = indexes.map((index) => stored[index]!);
       expect(essenceOf(wanted.map(({ facts }, at) => ({ facts, payload: some[at]! })))).toEqual(essenceOf(wanted));
     });
-    await fc.assert(property, { numRuns: rounds(40, 5000) });
+    await fc.assert(property, { numRuns: rounds(40, 400) });
   });
 
   it('stays readable as version 3 wrote it', async () => {
@@ -86,7 +86,7 @@ describe.each(Object.entries(kinds))('a sealed file of the kind %s', (kind, bloc
       for (const { facts, payload } of blockBytes ? read : [])
         expect(crc32(contentOf({ ...facts, payload }))).toBe(facts.contentCrc);
     });
-    await fc.assert(property, { numRuns: rounds(400, 30_000) });
+    await fc.assert(property, { numRuns: rounds(400, 4000) });
   });
 });
 

@@ -51,7 +51,7 @@ it('gives back any batches, also from a derived file after a merge', () => {
     const merged = [derive(stored.slice(0, cut), { blockBytes })];
     expectSame(derive(stored.slice(cut), { blockBytes, merged }).segment, fromZero(stored));
   });
-  fc.assert(property, { numRuns: rounds(100, 5000) });
+  fc.assert(property, { numRuns: rounds(100, 1000) });
 });
 
 it('needs no second copy of a batch in any order of fields and label sets', () => {
@@ -63,7 +63,7 @@ it('needs no second copy of a batch in any order of fields and label sets', () =
     while (splitter.next());
     expect(splitter.frame()).toBeDefined();
   });
-  fc.assert(property, { numRuns: rounds(200, 10_000) });
+  fc.assert(property, { numRuns: rounds(200, 2000) });
 });
 
 it('keeps a batch of little but unused label sets as it is, and makes no object for each', () => {

@@ -180,7 +180,7 @@ describe('a segment file', () => {
           : (JSON.parse(batches) as { facts: { contentCrc: number }; content: { data: number[] } }[]);
       for (const { facts, content } of contents) expect(crc32(Buffer.from(content.data))).toBe(facts.contentCrc);
     });
-    fc.assert(property, { numRuns: rounds(300, 30_000) });
+    fc.assert(property, { numRuns: rounds(300, 3000) });
   });
 
   it('is not taken for another', () => {

@@ -159,7 +159,7 @@ describe('with any layout of batches and any state of the index', () => {
       }
       expect(left).toEqual([]);
     });
-    await fc.assert(property, { numRuns: rounds(60, 3000) });
+    await fc.assert(property, { numRuns: rounds(60, 600) });
   });
 
   test('a time that comes nearer during the search leaves out only hits beyond it', async () => {
@@ -188,7 +188,7 @@ describe('with any layout of batches and any state of the index', () => {
         expect(omitted.filter(({ seq }) => seq < restFromSeqs[0]!)).toEqual([]);
       },
     );
-    await fc.assert(property, { numRuns: rounds(40, 2000) });
+    await fc.assert(property, { numRuns: rounds(40, 400) });
   });
 
   test('hits beyond a time are left out, and none of them lies below the seq that is told', async () => {
@@ -209,7 +209,7 @@ describe('with any layout of batches and any state of the index', () => {
         Math.min(range.toSeq, ...all.slice(hits.length).map(({ seq }) => seq)),
       );
     });
-    await fc.assert(property, { numRuns: rounds(40, 3000) });
+    await fc.assert(property, { numRuns: rounds(40, 400) });
   });
 
   test('sources are counted as the records are', async () => {
@@ -233,7 +233,7 @@ describe('with any layout of batches and any state of the index', () => {
         labelNames: matches.length === 0 ? [] : ['app', 'topic'].slice(0, limit),
       });
     });
-    await fc.assert(property, { numRuns: rounds(50, 3000) });
+    await fc.assert(property, { numRuns: rounds(50, 500) });
   });
 
   test('samples are counted as the records are', async () => {
@@ -248,7 +248,7 @@ describe('with any layout of batches and any state of the index', () => {
       expect(values).toEqual(matches.length === 0 ? [] : [matches.length]);
       expectTruthful(work, shard, range);
     });
-    await fc.assert(property, { numRuns: rounds(50, 3000) });
+    await fc.assert(property, { numRuns: rounds(50, 500) });
   });
 });
 

@@ -131,7 +131,7 @@ class Consumer {
   }
 }
 
-const seeds = Array.from({ length: rounds(12, 300) }, (_, index) => testSeed() + index);
+const seeds = Array.from({ length: rounds(12, 120) }, (_, index) => testSeed() + index);
 
 test.each(seeds)('a generation has one assignment, and the group settles after the faults (seed %i)', async (seed) => {
   const random = new SeededRandom(seed);

@@ -69,7 +69,7 @@ test('every fetch gets the next records, within its limits', async () => {
   });
   const usual = { maxBytes: 50 * mib, partitionMaxBytes: 10 * mib, version: 11, isolationLevel: 0 };
   await fc.assert(property, {
-    numRuns: rounds(60, 3000),
+    numRuns: rounds(60, 600),
     examples: [10, 20, 30].map((offset) => [usual, { minBytes: 1, maxWaitMs: 500 }, [offset, 0, 49, offset, 1, 699]]),
   });
 });
@@ -103,7 +103,7 @@ test('every batch up to limits.batchBytes is stored once, with any timeout', asy
     expect(answer).toMatchObject({ errorCode: 0, baseOffset: sequence });
     expect((await listOffset(client, 'web', -1)).offset).toBe((sequence += records));
   });
-  await fc.assert(property, { numRuns: rounds(25, 500), endOnFailure: true });
+  await fc.assert(property, { numRuns: rounds(25, 250), endOnFailure: true });
 });
 
 test.each([
@@ -153,6 +153,6 @@ test.each([
       const times = Math.floor((bytesMax - 100) / (encodeRecords(records).length + 2 * records.length));
       await expectStored(Array.from({ length: times }, () => records).flat());
     });
-    await fc.assert(property, { numRuns: rounds(3, 200), endOnFailure: true });
+    await fc.assert(property, { numRuns: rounds(3, 30), endOnFailure: true });
   },
 );

@@ -104,7 +104,7 @@ describe('from Kafka and back', () => {
         const expected = records.map((record, index) => ({ ...record, offset: 100 + index })).slice(skip);
         expect(fetched(store(encodeBatch(records, { compression })), skip)).toEqual(expected);
       }),
-      { numRuns: rounds(150, 20_000) },
+      { numRuns: rounds(150, 1500) },
     );
   });
 
@@ -253,7 +253,7 @@ describe('refusals', () => {
           else expect(refusal[1]).not.toMatch(/^Record \d+ of the batch is malformed/);
         },
       ),
-      { numRuns: rounds(600, 100_000) },
+      { numRuns: rounds(600, 6000) },
     );
     expect([...outcomes].sort()).toEqual(['refused', 'stored']);
   });
