@@ -98,6 +98,8 @@ export class TokenAuthenticator implements Authenticator {
   readonly isOpen = false;
   readonly passes: NodePasses;
   readonly makeToken: typeof newToken;
+  /** Whether the tokens file is invalid or unreadable, so that `fileTokens` are those of an earlier version. */
+  isFileRefused = false;
   readonly #environment: Pick<Environment, 'clock' | 'logger'>;
   readonly #refused: Counter;
   readonly #tokens: Gauge;

@@ -73,6 +73,7 @@ export class NodeSecurity {
   readonly #onLinkRenewal: (() => void)[] = [];
   readonly #onGrpcRenewal: (() => void)[] = [];
   #authenticator: TokenAuthenticator | undefined;
+  #tokensFile: WatchedFiles<TokenTable> | undefined;
   #grpc: { tls: GrpcTls; readonly server: ReplaceableCredentials } | undefined;
   #link: LinkCertificates | undefined;
   #linkHosts: readonly { readonly id: number; readonly host: string }[] = [];
@@ -190,6 +191,7 @@ export class NodeSecurity {
       parse: ([bytes]) => new TokenTable(parseTokensFile(path, String(bytes))),
       apply: (table) => this.#authenticator?.replace(table),
     });
+    this.#tokensFile = files;
     this.#authenticator = new TokenAuthenticator(this.#environment, await files.load());
   }
 
@@ -309,6 +311,7 @@ export class NodeSecurity {
   async #check(): Promise<void> {
     this.#authenticator?.endExpired();
     for (const reload of this.#reloads) await reload();
+    if (this.#authenticator !== undefined) this.#authenticator.isFileRefused = this.#tokensFile?.isRefused === true;
   }
 
   #noteInForce(listener: 'grpc' | 'links', { own, problem }: CheckedCertificate): void {

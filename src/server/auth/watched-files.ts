@@ -49,6 +49,11 @@ export class WatchedFiles<Content> {
     );
   }
 
+  /** Whether the files have changed, and the previous content is still in effect. */
+  get isRefused(): boolean {
+    return this.#refused?.isReported === true;
+  }
+
   /** @throws LogboomError CONFIGURATION_INVALID naming file and setting */
   async load(): Promise<Content> {
     const bytes = await this.#read();

@@ -96,11 +96,7 @@ export class AccessService implements NodeService<'AccessService'> {
     });
     supply();
     this.signIns = serveSignIns(parts, this.#mirror);
-    this.findings = serveFileFindings(
-      parts,
-      () => this.#authenticator?.fileTokens,
-      () => new AccessView(this.#mirror),
-    );
+    this.findings = serveFileFindings(parts, this.#authenticator, () => new AccessView(this.#mirror));
   }
 
   run(): void {

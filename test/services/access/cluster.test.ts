@@ -1,4 +1,5 @@
 /** The cluster's tokens on three nodes in this process, over their real listeners and peer connections. */
+import { writeFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { SwitchedLinks } from '../../../src/node/index.js';
 import { freePorts } from '../../integration/support/free-ports.js';
@@ -98,6 +99,11 @@ test('tokens work and end on every node, through a failover, and on a node that 
   const codes = async (): Promise<string[]> =>
     (await call('Diagnose', {})).findings.map(({ code }) => code).filter((code) => code.startsWith('TOKEN_'));
   expect(await codes()).toEqual([]);
+  for (const { tokensFile } of nodes.slice(0, 2)) await writeFile(tokensFile, 'tokens: [');
+  await expect
+    .poll(async () => (await call('Diagnose', {})).findings.filter(({ code }) => code.startsWith('TOKEN_')))
+    .toMatchObject([{ code: 'TOKEN_FILE_REFUSED', nodes: [1, 2] }]);
+  await nodes[1]!.setTokens({ ops });
   await nodes[0]!.setTokens({ ops, late: { token: 'namesake' } });
   await eventually(async () => expect(await codes()).toEqual(['TOKEN_FILES_DIFFER', 'TOKEN_NAME_SHARED']));
 }, 120_000);
