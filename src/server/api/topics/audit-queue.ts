@@ -46,6 +46,7 @@ export class AuditQueue {
     if (isFull || this.#stopping.signal.aborted) return this.#giveUp(line);
     this.#waiting.push({ line, attributes: { action, ...(token !== '' && { token }) } });
     this.#characters += line.length;
+    if (this.#isFailing) this.#logWaiting(line);
     this.#storing ??= this.#store();
   }
 
@@ -78,13 +79,21 @@ export class AuditQueue {
       if (isStored) for (const { line } of this.#waiting.splice(0, records.length)) this.#characters -= line.length;
       else {
         this.#failures.add(1);
-        if (!this.#isFailing) logger.warn(`events cannot be stored in ${topic} now; they are tried again`, { error });
+        if (!this.#isFailing && !signal.aborted) {
+          logger.warn(`events cannot be stored in ${topic} now; they are tried again`, { error });
+          for (const { line } of this.#waiting) this.#logWaiting(line);
+        }
       }
       this.#isFailing = !isStored;
       if (!isStored) await sleep(clock, retryMs, signal);
     }
     for (const { line } of this.#waiting.splice(0)) this.#giveUp(line);
     this.#storing = undefined;
+  }
+
+  /** An event may wait for as long as an outage lasts, and a crash in that time would leave no trace of it. */
+  #logWaiting(event: string): void {
+    this.#parts.environment.logger.info(`an event waits to be stored in ${this.#topic}`, { event });
   }
 
   #giveUp(event: string): void {

@@ -211,3 +211,22 @@ test("a person's refused sign-ins are counted, and do not fill the audit", async
   }
   expect(stored.map(({ omitted }) => omitted)).toEqual([undefined, undefined, 59, 59]);
 });
+
+test('reads that wait for the topic are logged once, so that a crash does not lose them', async () => {
+  const clock = new ManualClock();
+  const logged: unknown[] = [];
+  const logger = { ...noLogger, info: (_: string, { event }: { event: string }) => logged.push(JSON.parse(event)) };
+  let isDown = true;
+  const ownTopics = { append: () => (isDown ? Promise.reject(new Error('no leader')) : Promise.resolve()) };
+  const environment = { clock, logger, metrics: noMetrics };
+  const audit = new ReadAudit({ environment, ownTopics, featureLevel: () => 4 } as never);
+  for (const token of ['first', 'second', 'after the outage']) {
+    const call = audit.begin('Query', token, undefined);
+    call?.onRead('web');
+    call?.end();
+    if (token === 'second') isDown = false;
+    for (let second = 0; second < 3; second++) await clock.advance(1000);
+  }
+  expect(logged).toMatchObject([{ token: 'first', topics: ['web'] }, { token: 'second' }]);
+  await audit.stop();
+});
