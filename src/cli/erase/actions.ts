@@ -36,6 +36,9 @@ const noMatchHint =
   'Nothing matched. Check the topic and the times. |= looks only at lines: for a label or an attribute, write |= anywhere "TEXT". ' +
   'If the records were deleted or have expired, `logboom erase purge TOPIC` removes their bytes.';
 
+const viewsHint =
+  'An erasure does not change dashboards and saved searches. Check their queries with `logboom dashboard export`.';
+
 const nanosOf = (ms: number | undefined): bigint | undefined =>
   ms === undefined ? undefined : BigInt(Math.round(ms)) * 1_000_000n;
 
@@ -82,6 +85,9 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   if (isMiss) context.note(noMatchHint);
   const done = isMiss ? 'nothing matched, so nothing was removed' : bytesGone;
   if (erasure.others !== undefined) context.note(othersText(erasure.others));
+  // The records are hidden by now, so a server that cannot list views must not fail the command.
+  const views = await client.views.list({ signal }).catch(() => []);
+  if (views.length > 0) context.note(viewsHint);
   await report(client, context, erasure, { begun: `hid ${what}`, done, wait: flags.wait, isRemoving: !isMiss });
 };
 

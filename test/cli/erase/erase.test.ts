@@ -1,8 +1,11 @@
 /** `logboom erase` against a node. */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { erasureListText } from '../../../src/cli/erase/views.js';
 import { Erasure } from '../../../src/lib/proto/generated/logboom/v1/erasures.js';
+import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
 import type { CommandResult } from '../command-runner.js';
 import { ServedCommands } from '../served-commands.js';
 
@@ -88,6 +91,15 @@ test('it names a topic of the selector that does not exist, and flags that are s
   expect([partly.code, partly.errors]).toEqual([0, expect.stringContaining('no topic "ordres" that')]);
   const swapped = await run(['erase', '{}', '--since=1h', '--until=2h']);
   expect([swapped.code, swapped.errors]).toEqual([2, expect.stringMatching(/--since .* is not before --until/)]);
+});
+
+test('it says that saved searches are not erased, if there are any', async () => {
+  const notes = async (): Promise<string> => (await run(['erase', '{} |= "swordfish"', '--yes'])).errors;
+  expect(await notes()).not.toContain('saved searches');
+  const file = path.join(temporaryDirectory(), 'views.yaml');
+  writeFileSync(file, 'searches: [{ name: Leak, query: swordfish }]');
+  expect(await run(['dashboard', 'apply', file])).toMatchObject({ code: 0 });
+  expect(await notes()).toContain('does not change dashboards and saved searches');
 });
 
 test('the list calls no erasure done without naming what the bucket keeps', () => {

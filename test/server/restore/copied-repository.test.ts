@@ -12,6 +12,7 @@ import { startLocalNode, type LocalNode } from '../../integration/support/local-
 import { smallSettings } from '../../integration/support/small-settings.js';
 import { mountSmallFileSystem } from '../../integration/support/small-file-system.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
+import { isSoak } from '../../support/rounds.js';
 
 const start = (data: string, repository: string): Promise<LocalNode> =>
   startLocalNode(data, {
@@ -207,3 +208,21 @@ test('a read-only repository is verified, and a restore says to copy it', async 
   expect(await restore(mounted, newData(), '--dry-run')).toMatchObject({ code: 0 });
   expect((await restore(mounted, newData())).errors).toContain('copy it to a writable place');
 });
+
+test('an erasure names the cluster from which this one was restored, until that is deleted', async () => {
+  const { repository, cluster, stop } = await stored();
+  await stop();
+  const data = newData();
+  expect(await restore(repository, data)).toMatchObject({ code: 0 });
+  const { client, node } = await start(data, repository);
+  const env = { LOGBOOM_ADDRESS: node.addresses.grpc };
+  const erased = async (text: string): Promise<string> =>
+    (await runHere(['erase', `{} |= "${text}"`, '--yes', '--wait'], { env })).text;
+  expect(await erased('aaa')).toContain(`The prefix ${path.basename(cluster)}/ in `);
+  // Each erasure takes seconds.
+  if (!isSoak) return;
+  rmSync(cluster, { recursive: true });
+  expect(await erased('bbb')).toContain('is done: no node and no snapshot has the bytes');
+  writeFileSync(path.join(repository, (await client.cluster.describe()).clusterId, 'restore.json'), '{');
+  expect(await erased('ccc')).toMatch(/cannot be checked: .*restore\.json/);
+}, 120_000);

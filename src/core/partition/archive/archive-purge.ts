@@ -3,6 +3,7 @@
  * src/core/snapshot/gc/sweep.ts shows why this needs no grace period. The log is trimmed by the same mechanism as for a
  * disk that is running out of space.
  */
+import { isLogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { PurgeProgress, VersionsProgress } from '../../../lib/base/ports/purge.js';
@@ -52,6 +53,8 @@ export class ArchivePurge {
   readonly #ofVersions: PurgeRounds;
   /** The result of the last round of `#ofVersions`. */
   #remains = '';
+  /** A sweep finds out whether the cluster was restored, which spares most erasures a round of `#ofVersions`. */
+  #mayBeRestored = true;
 
   constructor(parts: ArchivePurgeParts) {
     this.#parts = parts;
@@ -88,6 +91,7 @@ export class ArchivePurge {
     const hasNone =
       repository === undefined ||
       (repository.problem === '' &&
+        !this.#mayBeRestored &&
         repository.inherited(partitionId).length === 0 &&
         repository.archive(partitionId).tools.store.oldVersions === undefined);
     if (hasNone) return { isDone: true, waitsFor: '', remains: '' };
@@ -135,6 +139,7 @@ export class ArchivePurge {
     await archiver.ended().catch(() => {});
     const archive = this.#repository.archive(partitionId);
     const inventory = await takeInventory(archive, { signal });
+    this.#mayBeRestored &&= await archive.hasRestorePlan(signal);
     const rule = { keptLsn: lsn, signal };
     if (!(await needsSweep(archive, inventory, rule))) return lsn;
     report('waits for its leader to take a snapshot');
@@ -158,7 +163,7 @@ export class ArchivePurge {
     await this.#parts.history.verify(archive, signal);
     const hasVersions = archive.tools.store.oldVersions !== undefined;
     const ofVersions = hasVersions ? await removeOldVersions(archive, { keptLsn: lsn, signal }, archived) : '';
-    this.#remains = [ofVersions, ...(await this.#inLeftHistories())].join(' ').trim();
+    this.#remains = [ofVersions, ...(await this.#inLeftHistories()), await this.#inRestoreSource()].join(' ').trim();
     return lsn;
   }
 
@@ -175,6 +180,24 @@ export class ArchivePurge {
       );
     }
     return sentences;
+  }
+
+  /** The cluster from which this one was restored may still run, so a purge only names its prefix. */
+  async #inRestoreSource(): Promise<string> {
+    const { partitionId, signal } = this.#parts;
+    const first = this.#repository.inherited(partitionId).at(-1) ?? this.#repository.archive(partitionId);
+    try {
+      const source = await first.remainingRestoreSource(signal);
+      if (source === undefined) return '';
+      return (
+        `The prefix ${source}/ in ${first.tools.store.description}, from which this cluster was restored, may have the ` +
+        'records: delete it when no cluster uses it and this one has a snapshot of every partition.'
+      );
+    } catch (error) {
+      // A damaged plan must not keep an erasure open for ever.
+      if (!isLogboomError(error) || error.retryable || signal.aborted) throw error;
+      return `The cluster from which this one was restored may have the records, and cannot be checked: ${error.message}`;
+    }
   }
 
   get #repository(): RepositoryAccess {

@@ -7,6 +7,7 @@ import type { ChunkSource } from './chunk-source.js';
 import { confirmationBytesMax, confirmationOf, requireConfirmation } from '../format/confirmation.js';
 import { corrupt, needsRestore, onObject } from '../common/failures.js';
 import { listAll } from '../common/listing.js';
+import { JsonFieldReader } from '../format/fields.js';
 import { manifestBytesMax, pagesOf, parseManifestInSteps } from '../format/manifest.js';
 import {
   manifestPrefix,
@@ -24,6 +25,7 @@ import { fetchPage, listObjectsOf } from './segment-pages.js';
 
 /** An LSN normally has one manifest. It has more if a writer retried after a lost response. */
 const sameLsnMax = 8;
+const restorePlanBytesMax = 16 << 20;
 
 export const isUnusable = (error: unknown): error is LogboomError =>
   isLogboomError(error, 'SNAPSHOT_CORRUPT') ||
@@ -182,6 +184,17 @@ export class ArchivedObjects implements ChunkSource {
     const { store } = this.tools;
     const object = `${this.clusterId}/${restorePlanName}`;
     return (await onObject(store, object, () => store.list(object, { signal, limit: 1 }))).length > 0;
+  }
+
+  /** Returns the id of the cluster from which this one was restored, if this repository still has objects of it. */
+  async remainingRestoreSource(signal: AbortSignal): Promise<string | undefined> {
+    if (!(await this.hasRestorePlan(signal))) return undefined;
+    const { store } = this.tools;
+    const object = `${this.clusterId}/${restorePlanName}`;
+    const plan = JsonFieldReader.parse(object, await this.#getNamed(object, restorePlanBytesMax, signal));
+    const source = plan.text('sourceClusterId', /^\w[\w.-]*$/);
+    const objects = await onObject(store, source, () => store.list(`${source}/`, { signal, limit: 1 }));
+    return objects.length > 0 ? source : undefined;
   }
 
   /** The size of each object below one of the prefixes, by the rest of its name. */
