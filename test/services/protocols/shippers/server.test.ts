@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
+import { noLogger, type Logger } from '../../../../src/lib/base/ports/logger.js';
 import { exposureViolations, loadConfiguration } from '../../../../src/server/config/index.js';
 import { Sink } from '../../../../src/services/ingest/sink.js';
 import { portOf, Sender } from '../../../support/tcp-listeners.js';
@@ -16,7 +17,7 @@ function spyOnWrites() {
 }
 
 test('Elasticsearch: probes, a status for each item, and whole-request errors for what may pass', async () => {
-  const { api, textsOf } = await startShipperNode();
+  const { api, textsOf, metrics } = await startShipperNode();
   const call = async (method: string, path: string, body?: string | Buffer, more = {}): Promise<[number, string]> => {
     const headers = { authorization: `ApiKey ${btoa(`id:${token}`)}`, ...more };
     const response = await fetch(`${api}/elasticsearch${path}`, { method, body, headers });
@@ -48,6 +49,7 @@ test('Elasticsearch: probes, a status for each item, and whole-request errors fo
     ['index 201', ndjson({ index: {} }, { message: 'of the path' })],
     ['delete 400', ndjson({ delete: { _id: '1' } })],
     ['create 403', item('secret', 'x')],
+    ['create 429', item('uncreated', 'x')],
     ['update 400', ndjson({ update: { _id: '1' } }, { doc: {} })],
     ['create 400', item('no name', 'x')],
     ['index 400', ndjson('{"index":', { log: 'x' })],
@@ -63,6 +65,8 @@ test('Elasticsearch: probes, a status for each item, and whole-request errors fo
     Object.entries(each),
   );
   expect(answers.map(([action, answer]) => `${action} ${answer.status}`)).toEqual(items.map(([expected]) => expected));
+  for (const reason of ['PERMISSION_DENIED', 'STREAM_NOT_FOUND', 'RECORD_TOO_LARGE'])
+    expect(await metrics()).toContain(`rejected_records_total{protocol="elasticsearch",reason="${reason}"} 1`);
   await call('POST', '/_bulk?message_field=text', ndjson({ index: {} }, { text: 'd' }));
   expect([await textsOf('shop'), await textsOf('shop-b')]).toEqual([
     ['a', 'b', 'c', 'd'],
@@ -82,6 +86,24 @@ test('Elasticsearch: probes, a status for each item, and whole-request errors fo
   expect((await call('POST', '/_bulk', both))[0]).toBe(429);
   expect(writes.mock.calls.slice(2).map(([{ topic }]) => topic)).toEqual(['shop']);
 });
+
+test.each(['/_bulk?pipeline=redact', '/_ingest/pipeline/redact'])(
+  '%s warns once that the pipeline is ignored',
+  async (path) => {
+    const warn = vi.fn<Logger['warn']>();
+    const logger: Logger = { ...noLogger, warn, child: () => logger };
+    const { api } = await startShipperNode({ logger });
+    const request = {
+      method: 'PUT',
+      headers: { authorization: `Bearer ${token}` },
+      body: ndjson({ index: {} }, { log: 'a' }),
+    };
+    for (const each of ['/_bulk?pipeline=_none', '/_template/other', path, path])
+      expect((await fetch(`${api}/elasticsearch${each}`, request)).status).toBe(200);
+    const warnings = warn.mock.calls.filter(([message]) => message.includes('pipeline is ignored'));
+    expect(warnings.map(([, fields]) => fields)).toEqual([{ pipeline: 'redact' }]);
+  },
+);
 
 test('HEC: events, raw lines, acknowledgements and the codes of errors', async () => {
   const { api, textsOf, recordsOf } = await startShipperNode();

@@ -2,6 +2,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { Packr } from 'msgpackr';
 import { onTestFinished } from 'vitest';
 import { LogboomClient, type LogRecord } from '../../../../src/client/index.js';
+import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { startSecuredNode } from '../../../support/secured-node.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 
@@ -17,12 +18,12 @@ export const ndjson = (...lines: (object | string)[]): string =>
   lines.map((line) => `${typeof line === 'string' ? line : JSON.stringify(line)}\n`).join('');
 
 /** Starts a node with the three protocols, whose token may use the topics that begin with `shop`. */
-export async function startShipperNode({ hasSharedKey = false, flags = [] as string[] } = {}) {
+export async function startShipperNode({ hasSharedKey = false, flags = [] as string[], logger = noLogger } = {}) {
   const directory = await temporaryDirectory();
   await mkdir(directory, { recursive: true });
   await writeFile(`${directory}/token`, token);
   await writeFile(`${directory}/key`, `${sharedKey}\n`);
-  const { node } = await startSecuredNode(
+  const { node, metrics } = await startSecuredNode(
     {
       sender: {
         token,
@@ -39,6 +40,7 @@ export async function startShipperNode({ hasSharedKey = false, flags = [] as str
       ...(hasSharedKey ? [`--fluent-shared-key-file=${directory}/key`] : []),
       ...flags,
     ],
+    { logger },
   );
   const client = new LogboomClient({ address: node.addresses.grpc, token });
   onTestFinished(() => client.close());
@@ -49,7 +51,14 @@ export async function startShipperNode({ hasSharedKey = false, flags = [] as str
   };
   const textsOf = async (topic: string): Promise<string[]> =>
     (await recordsOf(topic)).map(({ value }) => Buffer.from(value).toString());
-  return { api: node.addresses.api as string, fluent: node.addresses.fluent as string, client, recordsOf, textsOf };
+  return {
+    api: node.addresses.api as string,
+    fluent: node.addresses.fluent as string,
+    metrics,
+    client,
+    recordsOf,
+    textsOf,
+  };
 }
 
 export const fieldsOf = (record: LogRecord | undefined): Record<string, string> =>

@@ -13,13 +13,13 @@ export type ItemFailure = Pick<LogboomError, 'reason' | 'message'>;
 
 export interface WrittenItems {
   readonly split: Split;
-  /** Each entry says why its item can never be stored, and is undefined if the item is durable. */
+  /** Each entry says why its item was not stored, and is undefined if the item is durable. */
   readonly failures: readonly (ItemFailure | undefined)[];
 }
 
 /** Up to this size, splitting costs less than the trip to a worker. */
 const inPlaceBytesMax = 8 * 1024;
-/** With these statuses a topic refuses its own items, and sending them again would not help. */
+/** With these statuses a topic refuses its own items, and only an operator can change that. */
 const statusesOfItems: readonly number[] = [400, 403, 404, 409];
 
 export class ItemWriter {
@@ -58,6 +58,11 @@ export class ItemWriter {
     // A sender whose token or topic is not set up yet would drop refused items, but most keep a refused request.
     if (failures.every((failure) => failure?.reason === 'PERMISSION_DENIED' || failure?.reason === 'STREAM_NOT_FOUND'))
       throw failures[0] as LogboomError;
+    // The sink has counted oversized items, but not those of a topic that refused its whole part.
+    for (const { items } of split.parts) {
+      const failure = failures[items[0] as number];
+      if (isLogboomError(failure)) sink.dropped(protocol, items.length, failure);
+    }
     return { split, failures };
   }
 

@@ -1,4 +1,5 @@
 /** Elasticsearch's bulk API, and the requests that senders make before their first document. */
+import { LogRate } from '../../../../lib/base/log-rate.js';
 import { fieldNames } from '../../http/records/append-route.js';
 import { HttpError, httpStatusOf, jsonBody, type ResponseBody } from '../../http/server/errors.js';
 import { UrlParameters } from '../../http/server/query.js';
@@ -30,13 +31,28 @@ const errorTypes: Partial<Record<Reason, string>> = {
   PERMISSION_DENIED: 'security_exception',
   QUEUE_FULL: 'es_rejected_execution_exception',
 };
+/**
+ * Senders keep an item only after 429, so that is the status while its topic has yet to be created. No item gets 409,
+ * which they take for a document that is stored already.
+ */
+const itemStatuses: Partial<Record<Reason, number>> = { PERMISSION_DENIED: 403, STREAM_NOT_FOUND: 429 };
 /** Beyond this size, the items of a response go without their topics and messages. */
 const detailedCharactersMax = 4 * 2 ** 20;
+const pipelineWarningMs = 3_600_000;
 
 export function elasticsearchRoutes(parts: ListenerParts): HttpRoute[] {
-  const { clock } = parts.environment;
+  const { clock, logger } = parts.environment;
   const writer = new ItemWriter(parts, bulkFormat);
+  const logRate = new LogRate(pipelineWarningMs);
+  // A pipeline may be meant to remove secrets, so the operator must learn that it does not run.
+  const warnOfPipeline = (name: string | null | undefined): void => {
+    if (!name || name === '_none' || logRate.take(clock.monotonicMs()) === undefined) return;
+    logger.warn('an Elasticsearch ingest pipeline is ignored; drop and mask with `logboom ingest-rules`', {
+      pipeline: name.slice(0, 200),
+    });
+  };
   const bulk = async (exchange: Exchange): Promise<void> => {
+    warnOfPipeline(exchange.query.get('pipeline'));
     const startedMs = clock.monotonicMs();
     const written = await writer.write(
       exchange,
@@ -48,6 +64,10 @@ export function elasticsearchRoutes(parts: ListenerParts): HttpRoute[] {
   };
   const answer = (value: object) => (exchange: Exchange) => exchange.send(200, jsonBody(value), productHeader);
   const setup = setupPaths.map((path) => `/${path}/:name`);
+  const ofSetup = (value: object) => (exchange: Exchange) => {
+    if (exchange.path.includes('/_ingest/pipeline/')) warnOfPipeline(exchange.params['name']);
+    answer(value)(exchange);
+  };
   const ofIndex = (exchange: Exchange): void =>
     exchange.params['index']?.startsWith('_') ? unsupported(exchange) : answer({ acknowledged: true })(exchange);
   const bulkRoutes = routes(['POST', 'PUT'], ['/_bulk', '/:index/_bulk', '/:index/:type/_bulk'], bulk);
@@ -56,8 +76,8 @@ export function elasticsearchRoutes(parts: ListenerParts): HttpRoute[] {
     ...Object.entries(probeAnswers(parts.configuration.elasticsearch.version)).flatMap(([path, value]) =>
       routes(['GET', 'HEAD'], [path], answer(value)),
     ),
-    ...routes(['GET', 'HEAD'], setup, answer({})),
-    ...routes(['PUT', 'POST'], setup, answer({ acknowledged: true })),
+    ...routes(['GET', 'HEAD'], setup, ofSetup({})),
+    ...routes(['PUT', 'POST'], setup, ofSetup({ acknowledged: true })),
     // The clients' bulk helpers can end with a refresh. If it failed, a program might send everything again.
     ...routes(['GET', 'POST'], ['/_refresh', '/:index/_refresh'], answer({ _shards: { failed: 0 } })),
     ...routes(['PUT', 'HEAD'], ['/:index'], ofIndex),
@@ -131,9 +151,8 @@ function bulkResponse({ split: { parts, kinds }, failures }: WrittenItems, tookM
   return `{"took":${tookMs},"errors":${failures.some(Boolean)},"items":[${text.slice(1)}]}`;
 }
 
-/** No item gets 409, which senders take for a document that is stored already. */
 function itemText(kind: number, topic: string, failure: ItemFailure | undefined): string {
-  const status = failure?.reason === 'PERMISSION_DENIED' ? 403 : 400;
+  const status = (failure && itemStatuses[failure.reason]) ?? 400;
   const outcome = failure === undefined ? '201' : `${status},"error":${JSON.stringify(errorOf(failure))}`;
   return `,{"${actions[kind]}":{"_index":${JSON.stringify(topic)},"status":${outcome}}}`;
 }
