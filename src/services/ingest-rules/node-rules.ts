@@ -40,6 +40,7 @@ export class NodeRules implements RuleSource {
   /** This empty file exists while the last copy that this node had has rules. */
   readonly #marker: string;
   #marking = Promise.resolve();
+  #isMarkerAbsent = false;
   #book: RuleBook | undefined;
   #loading: Promise<RuleBook> | undefined;
   #masking: readonly RuleSet[] = [];
@@ -80,7 +81,9 @@ export class NodeRules implements RuleSource {
   get book(): RuleBook | undefined {
     if (this.#book !== undefined) return this.#book;
     const { cluster, isLevelUnconfirmed } = this.#parts;
-    return cluster.featureLevel() < fourthFeatureLevel && !isLevelUnconfirmed() ? noRules : undefined;
+    // After a crash the level may be outdated until the node has replayed its log, but the marker is not.
+    const isBelowLevel = cluster.featureLevel() < fourthFeatureLevel && !isLevelUnconfirmed();
+    return isBelowLevel && this.#isMarkerAbsent ? noRules : undefined;
   }
 
   get rightToCreate(): RuleSource['rightToCreate'] {
@@ -120,7 +123,9 @@ export class NodeRules implements RuleSource {
   }
 
   async #load(): Promise<RuleBook> {
-    const { cluster, drain } = this.#parts;
+    const { cluster, drain, environment } = this.#parts;
+    if (cluster.featureLevel() < fourthFeatureLevel)
+      this.#isMarkerAbsent = !(await environment.disk.exists(this.#marker));
     if (this.#book === undefined && cluster.featureLevel() >= fourthFeatureLevel && !(await this.mirror.refresh())) {
       // One partition's outage must not stop the ingest of a cluster that has no rules.
       const reports = await this.#reports(drain);

@@ -137,3 +137,18 @@ test('a node confirms rules only once its disk shows that there are some', async
   await rmdir(obstacle);
   expect((await command(node, 'ingest-rules apply -', manualFile)).errors).toBe('in force on all nodes\n');
 });
+
+test('a node that had rules does not write without them while its feature level is outdated', async () => {
+  const first = await startTestNode();
+  expect((await command(first, 'ingest-rules apply -', manualFile)).code).toBe(0);
+  await first.stop();
+  const level = vi.spyOn(ClusterView.prototype, 'featureLevel', 'get').mockReturnValue(3);
+  onTestFinished(() => level.mockRestore());
+  const second = await startTestNode({ flags: ['--api-enabled', '--ingest-wait-ms=1s'], directory: first.directory });
+  await eventually(async () =>
+    expect(JSON.stringify(await post(second, 'token=a'))).toMatch(/503.*INGEST_RULES_UNAVAILABLE/),
+  );
+  level.mockRestore();
+  await eventually(async () => expect(await post(second, 'token=a')).toMatchObject({ accepted: 1 }));
+  expect(new Set(await textsOf(second, 'logs'))).toEqual(new Set(['token=***']));
+});
