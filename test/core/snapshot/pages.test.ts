@@ -1,6 +1,6 @@
 /** Snapshots whose manifests have pages. A page has four segments here. */
 import { createHash } from 'node:crypto';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ArchivedNames } from '../../../src/core/partition/archive/archived-names.js';
 import { descriptorChunksOf } from '../../../src/core/snapshot/format/manifest.js';
 import {
@@ -18,6 +18,7 @@ import {
   type WrittenSnapshot,
 } from '../../../src/core/snapshot/index.js';
 import { readAllSegments } from '../../../src/core/snapshot/read/segment-pages.js';
+import { FreshChunks } from '../../../src/core/snapshot/write/fresh-chunks.js';
 import { expectResult, updateStreamCommand } from '../../../src/core/streams/index.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { asLsn } from '../../../src/lib/base/ids.js';
@@ -145,6 +146,17 @@ test('a snapshot, its checks and a collection take as many requests with 200 seg
   };
   // The new segment may or may not be in a page that is read anyway.
   expect(await requestsWith(200)).toBeLessThan(1.25 * (await requestsWith(40)));
+});
+
+test('a partition that seals nothing more does not keep the names of all its objects in memory', async () => {
+  const attempts = vi.spyOn(FreshChunks.prototype, 'beginAttempt');
+  onTestFinished(() => attempts.mockRestore());
+  const paged = await Paged.with(12);
+  const { segments } = attempts.mock.contexts[0] as FreshChunks;
+  expect(segments.size).toBe(12);
+  await paged.snapshot();
+  expect(segments.size).toBe(0);
+  await paged.expectRestorable();
 });
 
 test('a manifest has pages only if the cluster allows them, and a page would be full', async () => {
