@@ -150,7 +150,8 @@ export class ProducerWriter<KnownLimits> {
         const content = isPlain
           ? { checkpoint: undefined, checkpointedBatch: undefined, batch: message }
           : { checkpoint, checkpointedBatch: message, batch: undefined };
-        const append = { stream, producer, ...content, ...conditions, fromKafka: undefined, paced: undefined };
+        const flags = { fromKafka: undefined, paced: undefined, fromIngest: undefined };
+        const append = { stream, producer, ...content, ...conditions, ...flags };
         batch.request = sessionAppend.encode({ requestId, append });
       };
       const codec = Codec[(records?.hasLabelSets === false && this.#setup.codec) || 'zstdLabels'];

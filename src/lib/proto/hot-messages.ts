@@ -42,6 +42,7 @@ export const appendRequest = message({
   checkpointedBatch: field.message(8, recordBatch),
   fromKafka: field.optionalBool(9),
   paced: field.optionalBool(10),
+  fromIngest: field.optionalBool(11),
 });
 export const appendResponse = message({
   firstSeq: field.uint64(1),

@@ -242,7 +242,8 @@ export class WriteGroup {
       uncompressedBytes,
       compressed: Buffer.isBuffer(compressed) ? compressed : asBuffer(compressed),
     };
-    const request = { stream: plan ? streamOf(plan, shard) : shardName(topic, shard), batch, producer, paced: true };
+    const stream = plan ? streamOf(plan, shard) : shardName(topic, shard);
+    const request = { stream, batch, producer, paced: true, fromIngest: true };
     let deadlineUnixMs = 0;
     for (const write of this.#writes)
       deadlineUnixMs = Math.max(deadlineUnixMs, write.context.deadlineUnixMs ?? Infinity);

@@ -1,5 +1,6 @@
 /** Ingest rules on three nodes with tokens, in this process. */
 import { expect, test } from 'vitest';
+import { ProtobufWriter } from '../../../src/lib/base/protobuf.js';
 import { freePorts } from '../../integration/support/free-ports.js';
 import { eventually } from '../../support/patience.js';
 import { startSecuredNode } from '../../support/secured-node.js';
@@ -84,6 +85,13 @@ test('all nodes mask, share the limit of topics, and report what bypasses the ma
   expect((await Promise.all(nodes.map((node) => node.metrics()))).join()).toContain(
     'unmasked_records_total{way="producer"} 1',
   );
+  // Two of these appends are forwarded to the leader.
+  const records = new ProtobufWriter().message(1, new ProtobufWriter().string(1, 'paced')).finish();
+  const paced = { stream: 'logs', batch: { records }, paced: true };
+  for (const { node } of nodes) await callsOf(() => node.api, { authorization: 'Bearer admin' })('Append', paced);
+  const metrics = (await Promise.all(nodes.map((node) => node.metrics()))).join();
+  const counts = [...metrics.matchAll(/unmasked_records_total\{way="grpc"\} (\d+)/g)];
+  expect(counts.reduce((sum, [, count]) => sum + Number(count), 0)).toBe(3);
   for (const { directory } of nodes) {
     await eventually(async () => expect(await filesWith(directory, 'bypassing')).not.toEqual([]));
     expect(await filesWith(directory, 'hunter2')).toEqual([]);

@@ -75,7 +75,7 @@ export interface AppendOrigin {
 }
 
 /** An append of a batch that this node has made. It has the fields of an AppendRequest, and needs no decoding. */
-export interface OwnAppend extends Pick<AppendRequest, 'stream' | 'producer' | 'paced'> {
+export interface OwnAppend extends Pick<AppendRequest, 'stream' | 'producer' | 'paced' | 'fromIngest'> {
   readonly batch: Omit<RecordBatch, 'payload'> & { readonly compressed: Buffer };
 }
 
@@ -194,9 +194,8 @@ export class AppendHandler {
     return { streamEpoch };
   }
 
-  #noteWay({ stream, fromKafka, producer, paced }: AppendOptions, records: number): void {
-    // Apart from Kafka's listener, only the sink paces its appends.
-    if (fromKafka || producer !== undefined || !paced)
+  #noteWay({ stream, fromKafka, producer, fromIngest }: AppendOptions, records: number): void {
+    if (!fromIngest || producer !== undefined)
       this.onDirectAppend?.(stream, fromKafka ? 'kafka' : producer === undefined ? 'grpc' : 'producer', records);
   }
 

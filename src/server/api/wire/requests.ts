@@ -23,6 +23,7 @@ export interface AppendRequest {
   readonly checkpoint: Uint8Array | undefined;
   readonly fromKafka: boolean;
   readonly paced: boolean;
+  readonly fromIngest: boolean;
 }
 
 /** One append of a session: an AppendSessionRequest, or a SessionAppend in one, which is encoded alike. */
@@ -93,7 +94,7 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
     let expectedEpoch: number | undefined;
     let checkpoint: Uint8Array | undefined;
     let isCheckpointed = false;
-    let [fromKafka, paced] = [false, false];
+    let [fromKafka, paced, fromIngest] = [false, false, false];
     while (reader.next()) {
       switch (reader.field) {
         case 1:
@@ -128,6 +129,9 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
         case 10:
           paced = reader.bool();
           break;
+        case 11:
+          fromIngest = reader.bool();
+          break;
         default:
           reader.skip();
       }
@@ -135,7 +139,18 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
     if (batch !== undefined && isCheckpointed !== (checkpoint !== undefined)) {
       throw new ProtobufError('records go in checkpointed_batch with a checkpoint, and in batch without one');
     }
-    return { stream, batch, producer, expectedNextSeq, fencingToken, expectedEpoch, checkpoint, fromKafka, paced };
+    return {
+      stream,
+      batch,
+      producer,
+      expectedNextSeq,
+      fencingToken,
+      expectedEpoch,
+      checkpoint,
+      fromKafka,
+      paced,
+      fromIngest,
+    };
   });
 }
 

@@ -58,6 +58,7 @@ const append = fc.record({
   expectedEpoch: optional(uint53),
   fromKafka: optional(fc.boolean()),
   paced: optional(fc.boolean()),
+  fromIngest: optional(fc.boolean()),
 });
 const checkpointedAppend = fc
   .tuple(append, fc.record({ version: uint53, remove: fc.array(text, { maxLength: 2 }) }))
@@ -157,6 +158,7 @@ const shapes: Readonly<Record<string, (message: Message) => unknown>> = {
       hasCheckpoint: Boolean(message['checkpoint']),
       fromKafka: message['fromKafka'] ?? false,
       paced: message['paced'] ?? false,
+      fromIngest: message['fromIngest'] ?? false,
     };
   },
   Read: (message) => ({

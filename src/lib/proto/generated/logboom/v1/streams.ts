@@ -444,10 +444,13 @@ export interface AppendRequest {
     | undefined;
   /**
    * The sender waits for `throttle_ms` of each answer before it begins anything new. A rate limit then takes the batch on credit, up to
-   * twice ingest.bodyBytes. The listeners set this, so that no request is refused when half of it is stored. Other senders
-   * should not, because nodes then cannot warn that they bypass the masks of ingest rules.
+   * twice ingest.bodyBytes. The listeners set this, so that no request is refused when half of it is stored.
    */
-  readonly paced?: boolean | undefined;
+  readonly paced?:
+    | boolean
+    | undefined;
+  /** Only the listeners that apply ingest rules set this. Without it, the leader warns if the batch bypasses its topic's masks. */
+  readonly fromIngest?: boolean | undefined;
 }
 
 /** For a checkpoint change without records, the positions are 0. */
@@ -3256,6 +3259,7 @@ function createBaseAppendRequest(): AppendRequest {
     checkpointedBatch: undefined,
     fromKafka: undefined,
     paced: undefined,
+    fromIngest: undefined,
   };
 }
 
@@ -3290,6 +3294,9 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     }
     if (message.paced !== undefined) {
       writer.uint32(80).bool(message.paced);
+    }
+    if (message.fromIngest !== undefined) {
+      writer.uint32(88).bool(message.fromIngest);
     }
     return writer;
   },
@@ -3387,6 +3394,14 @@ export const AppendRequest: MessageFns<AppendRequest> = {
             message.paced = reader.bool();
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.fromIngest = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3422,6 +3437,7 @@ export const AppendRequest: MessageFns<AppendRequest> = {
       : undefined;
     message.fromKafka = object.fromKafka ?? undefined;
     message.paced = object.paced ?? undefined;
+    message.fromIngest = object.fromIngest ?? undefined;
     return message;
   },
 };
