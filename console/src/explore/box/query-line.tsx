@@ -11,6 +11,7 @@ const examples = [
   ['timeout OR deadlock', 'either; also AND, NOT and parentheses'],
   ['error -health', 'without a word'],
   ['service:payments', 'a label, an attribute, or a JSON or logfmt field'],
+  ['user=ann', 'that field, or else this text in the line'],
   ['http.method!=GET', 'a nested field with another value'],
   ['status>=500 took>1.5s', 'numbers, durations and sizes'],
   ['level>=warn', 'this level or a worse one'],

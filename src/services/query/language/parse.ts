@@ -20,7 +20,7 @@ export function parseSearch(text: string): Term[] {
   const selector = /^\s*\{\s*[\w.]+=[\w.*/-]+(?:, *[\w.]+=[\w.*/-]+)*\s*\}(?=\s|$)/.exec(text)?.[0];
   if (selector === undefined) return new Parser(text, searchTokensOf(text)).terms();
   // `{service=checkout}` is either a selector without its quotes, or part of a line.
-  const { tree } = merged('and', parseSearch(selector.replaceAll(/[{,}]/g, ' ')));
+  const { tree } = merged('and', parseSearch(selector.replaceAll(/[{,}]/g, ' ').replaceAll('=', '==')));
   const span = { start: selector.indexOf('{'), end: selector.length };
   const first = { kind: 'term', ...span, tree: joined('or', [tree, textOf(selector.trim())]) } as const;
   return new Parser(text, [first, ...searchTokensOf(text).filter(({ start }) => start >= span.end)]).terms();

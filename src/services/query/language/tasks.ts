@@ -9,7 +9,7 @@ import { formatQuery } from '../logql/format.js';
 import { logQueryOf } from '../pipeline/query-cache.js';
 import { compileText, treeOf, type CompiledText } from './compile.js';
 import { parseSearch, type Term } from './parse.js';
-import { isLevelName, type WrittenField } from './terms.js';
+import { isLevelName, namesFor, type WrittenField } from './terms.js';
 import { parserStages, toLogql } from './to-logql.js';
 import type { Span } from './tokens.js';
 
@@ -46,7 +46,8 @@ function stepsOfSearch(search: string): Step[] {
   const queryOfFirst = (count: number): string => toLogql(treeOf(terms.slice(0, count))).query;
   return terms.map(({ start, end, field }, at) => {
     const before = `${queryOfFirst(at)} ${parserStages}`;
-    const sampleQueries = field === undefined ? [] : [`${before} | (${nameOf(field)}!="")`, before];
+    const sampleQueries =
+      field === undefined ? [] : [...namesFor(nameOf(field)).map((name) => `${before} | (${name}!="")`), before];
     return { start, end, query: queryOfFirst(at + 1), sampleQueries };
   });
 }
@@ -138,7 +139,7 @@ function adviceOnField(
   const hits = sample.map((bytes) => Hit.decode(bytes));
   const fields = hits.flatMap((hit) => [...hit.labels, ...hit.attributes, ...hit.parsed]);
   const wanted = nameOf(field);
-  const values = [...new Set(fields.filter(({ key }) => key === wanted).map((each) => each.value))];
+  const values = [...new Set(fields.filter(({ key }) => namesFor(wanted).includes(key)).map((each) => each.value))];
   const asText = quoted(written);
   if (values.length === 0) {
     const jsonKey = `"${name.slice(name.lastIndexOf('.') + 1)}":`;

@@ -1,6 +1,6 @@
 /** The tree of a search, and the meaning of a single term such as `status>=500`. */
 import { spellings } from '../../../lib/parsers/level.js';
-import { detectedLevelLabel } from '../common/records.js';
+import { detectedLevelLabel, topicLabel } from '../common/records.js';
 import type { QuantityFilter } from '../common/syntax.js';
 
 export type Unit = QuantityFilter['type'];
@@ -12,6 +12,8 @@ export type FieldTest = { readonly type: 'field'; readonly name: string; readonl
 
 export type SearchTree =
   | { readonly type: 'text'; readonly value: string }
+  /** A text such as `user=ann`, in this case and not as a part of a longer name or value. */
+  | { readonly type: 'pair'; readonly value: string }
   | FieldTest
   | { readonly type: 'not'; readonly parts: readonly [SearchTree] }
   | { readonly type: 'and' | 'or'; readonly parts: readonly SearchTree[] };
@@ -47,6 +49,9 @@ const levelsBySpelling: ReadonlyMap<string, string> = new Map(
 
 export const isLevelName = (name: string): boolean => name.toLowerCase() === 'level' || name === detectedLevelLabel;
 
+/** OpenTelemetry and Loki's senders call the service `service_name`. */
+export const namesFor = (name: string): string[] => (name === 'service' ? [name, 'service_name'] : [name]);
+
 const quantities: readonly (readonly [Unit, RegExp])[] = [
   ['number', /^-?(?:\d{1,40}(?:\.\d{1,40})?|\.\d{1,40})(?:e[-+]?\d\d?)?$/],
   ['duration', /^(?:\d{1,12}(?:\.\d{1,9})?(?:[nuµm]?s|[mhd])){1,6}$/],
@@ -69,13 +74,34 @@ export function fieldTreeOf(field: WrittenField): SearchTree | undefined {
   return matching(detectedLevelLabel, wanted.join('|'));
 }
 
-const matching = (name: string, value: string): SearchTree => ({ type: 'field', name, operator: '=~', value });
-const equal = (name: string, value: string): SearchTree => ({ type: 'field', name, operator: '=', value });
+/** The second name counts only where the first is missing, so a record has one value. */
+function testOf(written: string, operator: '=' | '=~', value: string): SearchTree {
+  const [name = written, other] = namesFor(written);
+  const test: FieldTest = { type: 'field', name, operator, value };
+  if (other === undefined) return test;
+  const isMissing: FieldTest = { ...test, operator: '=', value: '' };
+  const ofFirst = operator === '=' && value !== '' ? test : joined('and', [not(isMissing), test]);
+  return joined('or', [ofFirst, joined('and', [isMissing, { ...test, name: other }])]);
+}
+
+const matching = (name: string, value: string): SearchTree => testOf(name, '=~', value);
+const equal = (name: string, value: string): SearchTree => testOf(name, '=', value);
 const levelOf = (value: string): string => levelsBySpelling.get(value.toLowerCase()) ?? value.toLowerCase();
 
 function equality({ name, value, isQuoted }: WrittenField): SearchTree {
   if (isQuoted || !value.includes('*')) return equal(name, value);
   return /^\*+$/.test(value) ? not(equal(name, '')) : matching(name, value.split(/\*+/).map(literalPattern).join('.*'));
+}
+
+/**
+ * Widens `user=ann` to the records that lack the field and have that text, as in a message or a URL. The others are
+ * still decided by their columns. `user:ann` stays as it is, because only a field has an index of short values.
+ */
+export function orAsPair(tree: SearchTree, { name, operator, value, isQuoted }: WrittenField): SearchTree {
+  if (operator !== '=' || isQuoted || value.includes('*') || isLevelName(name) || name === topicLabel) return tree;
+  // In `denied for user=ann, retrying`, logfmt takes the comma for a part of the value.
+  const lacksField = matching(name, String.raw`(${literalPattern(value)}[^\w /-].*)?`);
+  return joined('or', [tree, joined('and', [lacksField, { type: 'pair', value: `${name}=${value}` }])]);
 }
 
 /** A value that is no level, such as `audit` or `30`, is compared with the record's own field. */

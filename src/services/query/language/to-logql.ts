@@ -64,7 +64,7 @@ function fieldTestsOf(tree: SearchTree): FieldTest[] {
 }
 
 function wantedTexts(tree: SearchTree): string[] {
-  if (tree.type === 'text') return [tree.value];
+  if (tree.type === 'text' || tree.type === 'pair') return [tree.value];
   return tree.type === 'and' || tree.type === 'or' ? tree.parts.flatMap(wantedTexts) : [];
 }
 
@@ -77,6 +77,10 @@ function alternativeTexts(tree: SearchTree): string[] | undefined {
 const anywhere = (texts: readonly string[]): string =>
   `anywhere ${texts.map((text) => quoted(`(?i)${literalPattern(text)}`)).join(' or ')}`;
 
+/** `id=5` is in `(id=5)`, `--id=5` and `id=5.`, but not in `user-id=5`, `id=50` or `id=5.1`. */
+const patternOfPair = (pair: string): string =>
+  String.raw`(^|[^\w.-])-*${literalPattern(pair)}[.:!?]*($|[\s,;&|"')\]}<>])`;
+
 const comparisonOf = ({ name, value }: FieldTest, operator: Ordering): string =>
   `${labelName(name)} ${operator} ${value}`;
 
@@ -87,6 +91,8 @@ function conditionOf(tree: SearchTree, isNegated = false): string {
       return conditionOf(tree.parts[0], true);
     case 'text':
       return `${lineName} ${matches} ${anywhere([tree.value])}`;
+    case 'pair':
+      return `${lineName} ${matches} anywhere ${quoted(patternOfPair(tree.value))}`;
     case 'field': {
       const name = labelName(tree.name);
       if ('unit' in tree) {

@@ -5,7 +5,16 @@
 import { invalidQuery } from '../common/errors.js';
 import { compileRegexp } from '../pipeline/regexp/regexp.js';
 import { compilationOf } from '../pipeline/stage.js';
-import { fieldTreeOf, isLevelName, joined, levels, textOf, type SearchTree, type WrittenField } from './terms.js';
+import {
+  fieldTreeOf,
+  isLevelName,
+  joined,
+  levels,
+  orAsPair,
+  textOf,
+  type SearchTree,
+  type WrittenField,
+} from './terms.js';
 
 /** The offsets are in UTF-16 units, and the end is exclusive. */
 export interface Span {
@@ -156,7 +165,7 @@ class Scanner {
       start,
       end,
       field,
-      tree: mayBeText(field, written) ? joined('or', [tree, textOf(written)]) : tree,
+      tree: mayBeText(field, written) ? joined('or', [tree, textOf(written)]) : orAsPair(tree, field),
     };
   }
 

@@ -130,6 +130,64 @@ test.each([256, 2 ** 20])('JSON, logfmt and text in blocks of %i bytes', { timeo
   }
 });
 
+test.each([
+  [
+    'user=ann',
+    [
+      'user=ann',
+      '{"user":"ann"}',
+      '{"msg":"denied for user=ann"}',
+      'msg="for user=ann: no"',
+      'for user=ann, again',
+      'for user=ann.',
+      '(user=ann)',
+      'GET /a?user=ann&b=1',
+      'su --user=ann',
+      '{"msg":"a\\nuser=ann\\nb"}',
+    ],
+    [
+      'user=anna',
+      '(user=Ann)',
+      'ruser=ann',
+      'db-user=ann',
+      'user=ann.lee',
+      '(user=ann-lee)',
+      'user=anné',
+      '{"user":"bob","msg":"user=ann"}',
+    ],
+  ],
+  ['user:ann', ['user=ann'], ['(user=ann)']],
+  ...['service:pay', 'service=pay', 'service:p*', 'service=~"pay|"'].map((search): [string, string[], string[]] => [
+    search,
+    ['service=pay', 'service_name=pay', '{"service":{"name":"pay"}}'],
+    ['service=web', 'service_name=web', 'service=web service_name=pay'],
+  ]),
+  ['service:*', ['service=a', 'service_name=a'], ['app=a']],
+])('%s finds its lines, and its negation the others', async (search, wanted, others) => {
+  const entries = [...wanted, ...others].map((value, n) => ({
+    value,
+    timeNanos: 1n,
+    labels: {},
+    fields: {},
+    attributes: { n: String(n) },
+  }));
+  const { segment } = writeLines(await temporaryDirectory(), entries, { blockBytes: 64 });
+  for (const [text, lines] of [
+    [search, wanted],
+    [`-${search}`, others],
+  ] as const) {
+    expect(entries.filter((entry) => passes(compileText(text).query, entry)).map(({ value }) => value)).toEqual(lines);
+    expect((await inSegment(segment, text)).found.map((n) => entries[n]?.value)).toEqual(lines);
+  }
+});
+
+test('name=value reads no text of records that have the field', async () => {
+  const lines = Array.from({ length: 400 }, (_, n) => ({ value: `status=${n === 7 ? 502 : 200}`, timeNanos: 1n }));
+  const { segment } = writeLines(await temporaryDirectory(), lines, { blockBytes: 1024 });
+  const { found, work } = await inSegment(segment, 'status=502');
+  expect([found.length, work.blocksScanned]).toEqual([1, 0]);
+});
+
 test('a word OR a field reads only the text of blocks that have the word', async () => {
   const lines = Array.from({ length: 400 }, (_, n) => ({
     value: JSON.stringify({ msg: n === 7 ? 'Deadlock' : 'served', status: n === 300 ? 502 : 200 }),

@@ -10,6 +10,7 @@ import { rounds } from '../../../support/rounds.js';
 
 function shown(tree: SearchTree): string {
   if ('parts' in tree) return `${tree.type}(${tree.parts.map(shown).join(', ')})`;
+  if (tree.type === 'pair') return `‹${tree.value}›`;
   return tree.type === 'text' ? `«${tree.value}»` : `${tree.name} ${tree.operator} ${tree.value}`;
 }
 
@@ -42,7 +43,7 @@ test.each([
   ['', 'and()'],
   ['*', 'and()'],
   ['error: x', 'and(«error:», «x»)'],
-  ['ruser= rhost=a', 'and(«ruser=», rhost = a)'],
+  ['ruser= rhost=a', String.raw`and(«ruser=», or(rhost = a, and(rhost =~ (a[^\w /-].*)?, ‹rhost=a›)))`],
   ['foo(a, b)', 'and(«foo(a,», «b)»)'],
   ['failed (111: refused), again', 'and(«failed», «(111:», «refused),», «again»)'],
   ['“timed out” -„a b“', 'and(«timed out», not(«a b»))'],
@@ -50,7 +51,7 @@ test.each([
   ['a b OR c AND NOT d', 'or(and(«a», «b»), and(«c», not(«d»)))'],
   ['-(a OR b) NOT(c) ((d))', 'and(not(or(«a», «b»)), not(«c»), «d»)'],
   ['(a)OR(b)', 'or(«a», «b»)'],
-  ['a:1 b=2 c==3 d!=4 e != 5', 'and(a = 1, b = 2, c = 3, not(d = 4), not(e = 5))'],
+  ['a:1 b="2" c==3 d!=4 e != 5', 'and(a = 1, b = 2, c = 3, not(d = 4), not(e = 5))'],
   ['a>=1 b:<2.5 c > 1s d<=2MB', 'and(a >= 1, b < 2.5, c > 1s, d <= 2MB)'],
   ['a:* b:x.* c:"*" -d:*', 'and(not(a = ), b =~ x\\..*, c = *, d = )'],
   [String.raw`msg:"a \"b\"" p=~"\d+"`, String.raw`and(msg = a "b", p =~ \d+)`],
@@ -61,7 +62,7 @@ test.each([
   ['http.status:502', 'http.status = 502'],
   [String.raw`"user \"bob\" failed" "C:\new\"`, String.raw`and(«user "bob" failed», «C:\new\»)`],
   ['level>warn', 'detected_level =~ error|critical|fatal'],
-  ['{service=checkout} x', 'and(or(service = checkout, «{service=checkout}»), «x»)'],
+  ['{app=checkout} x', 'and(or(app = checkout, «{app=checkout}»), «x»)'],
 ])('%s means %s', (search, meaning) => expect(meaningOf(search)).toBe(meaning));
 
 test.each([
