@@ -1,4 +1,4 @@
-/** Calculates how large the volumes of a cluster must be. docs/operate/plan.md explains each term. */
+/** Calculates how large the volumes of a cluster must be. docs/operate/plan.md explains the main terms. */
 import { floorsOf } from '../../../core/disk-space/rule.js';
 import { hoursKeptOf, type Configuration } from '../../../server/config/index.js';
 import { segmentWeightOf } from '../../../services/query/common/segments.js';
