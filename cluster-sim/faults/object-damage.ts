@@ -3,7 +3,7 @@ import type { Cluster } from '../nodes/cluster.js';
 import type { Action } from '../plan.js';
 import type { FaultBudget } from './fault-budget.js';
 
-/** Rot that no size tells of is found by who restores, or by whom the repository is checked; then it is removed. */
+/** The scrub is too slow for most runs, so an operator finds and removes a corrupt chunk of the right size. */
 const removeRottenMs = 15_000;
 
 type DamageAction = Extract<Action, { readonly kind: 'objects-damage' }>;

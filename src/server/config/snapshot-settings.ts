@@ -96,7 +96,7 @@ export const snapshotSettings = {
       min: 0,
       max: 365 * dayMs,
       description:
-        'Time in which each leader downloads and checks all of its sealed segments in the repository, to repair damaged ones from a replica; 0 means never.',
+        'Time in which each leader downloads and checks all segments and chunks of its newest snapshot, to replace damaged ones; 0 means never.',
     }),
   },
 } as const;

@@ -29,7 +29,7 @@ export interface ArchivingOptions {
   /** Minimum interval between garbage collections. */
   readonly collectEveryMs: number;
   readonly graceMs: number;
-  /** The leader reads all segments in the repository once in this time. 0 disables this scrub. */
+  /** The leader reads all segments and chunks of the archived snapshot at least once in this time. 0 disables this scrub. */
   readonly scrubIntervalMs: number;
   readonly trimMarginEntries: number;
   readonly trimDelayMs: number;

@@ -7,6 +7,7 @@ import { Archiver } from '../archive/archiver.js';
 import type { ArchivingContext } from '../archive/archiving-context.js';
 import { BootstrapHolds } from '../archive/bootstrap-holds.js';
 import { CheckpointResponder } from '../archive/checkpoint-responder.js';
+import { ChunkScrub } from '../archive/chunk-scrub.js';
 import { CommittedArchive } from '../archive/committed-archive.js';
 import { EvictionProof } from '../archive/eviction-proof.js';
 import { GarbageCollection } from '../archive/garbage-collection.js';
@@ -34,6 +35,7 @@ export class ReplicaArchiving<Result, Machine extends StateMachine<Result>> {
   readonly #shared: SnapshotContext<Result, Machine>;
   readonly #isBootstrapping: () => boolean;
   readonly #bootstrapHolds: BootstrapHolds;
+  readonly #chunkScrub: ChunkScrub;
   readonly #collection: GarbageCollection;
   readonly #history: HistoryGuard;
 
@@ -87,6 +89,7 @@ export class ReplicaArchiving<Result, Machine extends StateMachine<Result>> {
       bootstrapHolds: this.#bootstrapHolds,
     });
     this.archivedSegments = new ArchivedSegments({ ...context, segments });
+    this.#chunkScrub = new ChunkScrub(context);
     const voters = new VoterAccess({ ...context, recordedRepository: parts.recordedRepository });
     const proof = new EvictionProof({ ...context, voters, history });
     this.remoteSegments = new RemoteReads({ ...context, segments, proof, archived: this.archivedSegments });
@@ -134,6 +137,7 @@ export class ReplicaArchiving<Result, Machine extends StateMachine<Result>> {
     this.#history.tick();
     this.archiver.tick();
     this.trimProposer.tick();
+    this.#chunkScrub.tick();
     if (!this.#isBootstrapping()) this.archivedSegments.tick();
   }
 
@@ -166,6 +170,7 @@ export class ReplicaArchiving<Result, Machine extends StateMachine<Result>> {
     await Promise.all([
       Promise.allSettled(abortable.map((part) => part.ended())),
       this.archivedSegments.ended(),
+      this.#chunkScrub.ended(),
       this.purge.ended(),
     ]);
   }

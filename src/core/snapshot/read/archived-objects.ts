@@ -3,7 +3,8 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId } from '../../../lib/base/ids.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { ObjectEntry, ObjectOptions } from '../../object-store/types.js';
-import type { ChunkSource } from './chunk-source.js';
+import { fetchChunk, type ChunkSource } from './chunk-source.js';
+import { Bandwidth } from '../common/bandwidth.js';
 import { confirmationBytesMax, confirmationOf, requireConfirmation } from '../format/confirmation.js';
 import { corrupt, needsRestore, onObject } from '../common/failures.js';
 import { listAll } from '../common/listing.js';
@@ -91,6 +92,11 @@ export class ArchivedObjects implements ChunkSource {
       if (isUnusable(error)) this.doubted.add(name);
       throw error;
     }
+  }
+
+  /** Reads a chunk, only to check it against its hash. @throws LogboomError SNAPSHOT_CORRUPT if it is damaged or missing */
+  async checkChunk(chunk: ManifestChunk, { signal = new AbortController().signal }: ObjectOptions): Promise<void> {
+    await this.doubting(chunk, () => fetchChunk(this, chunk, new Bandwidth(this.tools.clock, undefined), signal));
   }
 
   /** The second attempt rules out a transfer error. @throws LogboomError SNAPSHOT_CORRUPT if it is damaged or missing */
@@ -345,9 +351,13 @@ export class ArchivedObjects implements ChunkSource {
     return found.flat();
   }
 
-  /** Checks the manifest's doubted pages like audited ones. @throws LogboomError SNAPSHOT_CORRUPT */
+  /** Reads the manifest's doubted chunks again, and audits the pages among them. @throws LogboomError SNAPSHOT_CORRUPT */
   async settleDoubts(owner: string, { chunks }: Manifest, options: ObjectOptions): Promise<void> {
-    for (const page of pagesOf(chunks)) if (this.doubted.has(page.name)) await this.#audit(owner, page, options);
+    for (const chunk of chunks) {
+      if (!this.doubted.has(chunk.name)) continue;
+      await (chunk.kind === 'segments' ? this.#audit(owner, chunk, options) : this.checkChunk(chunk, options));
+      this.doubted.delete(chunk.name);
+    }
   }
 
   async #audit(owner: string, page: SegmentPage, options: ObjectOptions): Promise<string[]> {

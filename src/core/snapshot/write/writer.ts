@@ -200,9 +200,8 @@ export class SnapshotWriter {
   }
 
   /** A snapshot that was copied from another repository may have come without some of its segments. */
-  #canFollow({ lsn, paging, repositoryId, chunks }: Manifest, { sinceLsn, written }: SealedSummary): boolean {
+  #canFollow({ lsn, paging, repositoryId }: Manifest, { sinceLsn, written }: SealedSummary): boolean {
     if (repositoryId !== this.#archive.tools.repositoryId) return false;
-    if (chunks.some(({ kind, name }) => kind === 'index' && this.#archive.doubted.has(name))) return false;
     return paging?.isSettled === true && lsn === sinceLsn && written !== undefined;
   }
 
@@ -241,8 +240,10 @@ export class SnapshotWriter {
   }
 
   async #present(manifest: Manifest): Promise<readonly ManifestChunk[]> {
-    const { prefixes, tools } = this.#archive;
-    const expected = new Map(manifest.chunks.map((chunk) => [chunk.name, chunk]));
+    const { prefixes, tools, doubted } = this.#archive;
+    // A doubted page gets an audit instead, because without it the snapshot would have to check every segment.
+    const trusted = manifest.chunks.filter(({ kind, name }) => kind === 'segments' || !doubted.has(name));
+    const expected = new Map(trusted.map((chunk) => [chunk.name, chunk]));
     const present = new Set<ManifestChunk>();
     for await (const { name, bytes, needsRestore } of listAll(tools.store, prefixes.chunks, {
       signal: this.#abort.signal,

@@ -1,0 +1,68 @@
+/**
+ * Reads the chunks of the archived snapshot in turn, on the leader. Other checks compare only sizes, so without this every later
+ * snapshot would reuse a corrupt chunk until a restore needed it.
+ */
+import { nextInteger } from '../../../lib/base/ports/random.js';
+import { unlessUnusable, type ManifestChunk } from '../../snapshot/index.js';
+import type { ArchivingContext } from './archiving-context.js';
+import type { RepositoryAccess } from './repository-access.js';
+
+/** A restore needs every chunk, and most snapshots have few, so a long `scrubIntervalMs` does not slow the scrub below this. */
+const pauseMsMax = 3_600_000;
+
+export class ChunkScrub {
+  readonly #parts: ArchivingContext;
+  /** The scrub goes by names, because a chunk's place differs from one manifest to the next. */
+  #lastName: string | undefined;
+  #dueMs = 0;
+  #inProgress: Promise<void> | undefined;
+
+  constructor(parts: ArchivingContext) {
+    this.#parts = parts;
+    this.#schedule(1);
+  }
+
+  /** Call about once a second. */
+  tick(): void {
+    const { environment, options, replica, repository, committed, signal } = this.#parts;
+    if (!replica.isLeader || options.scrubIntervalMs === 0 || this.#inProgress !== undefined) return;
+    if (environment.clock.monotonicMs() < this.#dueMs || committed.state.archivedLsn === 0 || committed.isLost) return;
+    if (repository?.problem !== '' || repository.pin?.isKnown === false) return;
+    this.#schedule(1);
+    this.#inProgress = this.#checkNext(repository)
+      .catch((error: unknown) => {
+        if (signal.aborted) return;
+        const message = committed.isLost
+          ? 'the newest snapshot is damaged, and the next one replaces it; check the object store'
+          : 'a chunk in the snapshot repository could not be checked';
+        environment.logger.warn(message, { error: String(error) });
+      })
+      .finally(() => (this.#inProgress = undefined));
+  }
+
+  /** Resolves when nothing is in progress any more, after the signal has aborted. */
+  async ended(): Promise<void> {
+    await this.#inProgress;
+  }
+
+  #schedule(chunkCount: number): void {
+    const { environment, options, jitter } = this.#parts;
+    this.#dueMs = environment.clock.monotonicMs() + Math.min(jitter * pauseMsMax, options.scrubIntervalMs / chunkCount);
+  }
+
+  async #checkNext(repository: RepositoryAccess): Promise<void> {
+    const { partitionId, environment, committed, signal } = this.#parts;
+    const archive = repository.archive(partitionId);
+    const manifest = await archive.read(committed.state.manifest, { signal });
+    const chunks = manifest.chunks.toSorted((one, other) => (one.name < other.name ? -1 : 1));
+    if (chunks.length === 0) return;
+    // A random start lets a node that is often restarted reach every chunk.
+    const after = this.#lastName ?? chunks[nextInteger(environment.random, chunks.length)]?.name ?? '';
+    const chunk = chunks.find(({ name }) => name > after) ?? (chunks[0] as ManifestChunk);
+    this.#lastName = chunk.name;
+    this.#schedule(chunks.length);
+    await archive.checkChunk(chunk, { signal }).catch(unlessUnusable);
+    // The verification reads a doubted chunk again, which rules out a transfer error.
+    if (archive.doubted.has(chunk.name)) await committed.verify(repository, committed.state);
+  }
+}
