@@ -51,26 +51,36 @@ const gauges = (metrics: Metrics) => ({
   ),
 });
 
+type Gauges = ReturnType<typeof gauges>;
+
 export class SealingMetrics {
   readonly #labels: { readonly partition: string };
   readonly #counters: ReturnType<typeof counters>;
-  readonly #gauges: ReturnType<typeof gauges>;
+  readonly #gauges: { readonly name: keyof Gauges; readonly gauge: Gauges[keyof Gauges]; value: number }[];
 
   constructor(metrics: Metrics, partitionId: number) {
     this.#labels = { partition: String(partitionId) };
     this.#counters = counters(metrics);
-    this.#gauges = gauges(metrics);
+    this.#gauges = Object.entries(gauges(metrics)).map(([name, gauge]) => ({
+      name: name as keyof Gauges,
+      gauge,
+      value: 0,
+    }));
     // Counters start at 0, because a series whose first sample is 1 shows no increase.
     for (const counter of Object.values(this.#counters)) counter.add(0, this.#labels);
-    for (const gauge of Object.values(this.#gauges)) gauge.set(0, this.#labels);
+    for (const { gauge } of this.#gauges) gauge.set(0, this.#labels);
   }
 
   count(name: keyof ReturnType<typeof counters>, value = 1): void {
     this.#counters[name].add(value, this.#labels);
   }
 
-  report(values: Readonly<Record<keyof ReturnType<typeof gauges>, number | boolean>>): void {
-    for (const [name, gauge] of Object.entries(this.#gauges))
-      gauge.set(Number(values[name as keyof typeof values]), this.#labels);
+  /** Sets only the gauges that have changed, because finding a series among those of many partitions is slow. */
+  report(values: Readonly<Record<keyof Gauges, number | boolean>>): void {
+    for (const shown of this.#gauges) {
+      const value = Number(values[shown.name]);
+      if (value !== shown.value) shown.gauge.set(value, this.#labels);
+      shown.value = value;
+    }
   }
 }

@@ -160,6 +160,27 @@ export class Sealing {
   }
 }
 
+/** A task keeps its callbacks, because a node with many partitions begins thousands of rounds a second. */
+interface Task {
+  readonly round: () => Promise<void>;
+  readonly onEnd: () => void;
+  readonly onFailure: (error: unknown) => void;
+  inProgress: Promise<void> | undefined;
+}
+
+function taskOf(round: Task['round'], report: Task['onFailure']): Task {
+  const task: Task = {
+    round,
+    onEnd: () => (task.inProgress = undefined),
+    onFailure: (error) => {
+      task.onEnd();
+      report(error);
+    },
+    inProgress: undefined,
+  };
+  return task;
+}
+
 /** The periodic tasks of one replica. Each runs independently, so that a task which waits blocks no other. */
 class ReplicaSealing {
   readonly #parts: ReplicaSealingParts;
@@ -168,7 +189,7 @@ class ReplicaSealing {
   readonly #sealer: Sealer;
   readonly #reconciler: FileReconciler;
   readonly #tiers: Tiers;
-  readonly #tasks: { readonly round: () => Promise<void>; inProgress: Promise<void> | undefined }[];
+  readonly #tasks: readonly Task[];
   /** The work for other replicas and for operators, which must end before the replica stops. */
   readonly #requests = new Set<Promise<unknown>>();
   readonly #unwatch: () => void;
@@ -203,7 +224,7 @@ class ReplicaSealing {
       () => sealer.takeOverLost(),
       () => sealer.merge(),
     ];
-    this.#tasks = rounds.map((round) => ({ round, inProgress: undefined }));
+    this.#tasks = rounds.map((round) => taskOf(round, (error) => this.#failed(error)));
     this.#unwatch = replica.watchLeadership(() => sealer.onLeadership());
     replica.segments.onCopy = (...request) => {
       const copy = reconciler.copy(...request).finally(() => this.#requests.delete(copy));
@@ -222,20 +243,31 @@ class ReplicaSealing {
 
   /** Returns undefined while the replica cannot be read. */
   get status(): SealingStatus | undefined {
-    const { bytes: backlogBytes, segments: backlogSegments, growthBytes } = this.#sealer.backlog;
-    const { slowsAppends } = this;
-    const backlog = { backlogBytes, backlogSegments, growthBytes, slowsAppends, problem: this.#sealer.problem };
+    const { backlog, problem, reindexer } = this.#sealer;
+    const { outdatedLocalBytes, outdatedRemoteBytes, reindexProblem } = reindexer.status;
     try {
-      const { count: segments, fileBytes } = this.#replica.machine.segments;
+      const { count, fileBytes } = this.#replica.machine.segments;
       const { missing, downloads, downloadProblem } = this.#reconciler;
       const remoteBytes = Math.min(fileBytes, this.#tiers.remoteBytes + downloads.bytes);
-      const tiers = {
+      // Every round of every replica reads this, so it avoids spreads, which are slow.
+      return {
+        backlogBytes: backlog.bytes,
+        backlogSegments: backlog.segments,
+        growthBytes: backlog.growthBytes,
+        slowsAppends: backlog.slowsAppends,
+        problem,
         localBytes: fileBytes - remoteBytes,
         remoteBytes,
         returningBytes: downloads.bytes,
         returnProblem: downloadProblem,
+        outdatedLocalBytes,
+        outdatedRemoteBytes,
+        reindexProblem,
+        segments: count,
+        fileBytes,
+        missing,
+        lost: this.#lost,
       };
-      return { ...backlog, ...tiers, ...this.#sealer.reindexer.status, segments, fileBytes, missing, lost: this.#lost };
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       return undefined;
@@ -278,8 +310,21 @@ class ReplicaSealing {
     const { status } = this;
     if (status !== undefined) {
       this.#sealer.backlog.countAppends();
-      const files = { missingFiles: status.missing.length, lostFiles: status.lost.length };
-      this.#parts.metrics.report({ ...status, ...files, isFailing: status.problem !== '' });
+      this.#parts.metrics.report({
+        segments: status.segments,
+        fileBytes: status.fileBytes,
+        localBytes: status.localBytes,
+        remoteBytes: status.remoteBytes,
+        returningBytes: status.returningBytes,
+        outdatedLocalBytes: status.outdatedLocalBytes,
+        outdatedRemoteBytes: status.outdatedRemoteBytes,
+        backlogBytes: status.backlogBytes,
+        growthBytes: status.growthBytes,
+        slowsAppends: status.slowsAppends,
+        missingFiles: status.missing.length,
+        lostFiles: status.lost.length,
+        isFailing: status.problem !== '',
+      });
     }
     return Promise.resolve();
   }
@@ -296,12 +341,7 @@ class ReplicaSealing {
   }
 
   beginRounds(): void {
-    for (const task of this.#tasks) {
-      task.inProgress ??= task
-        .round()
-        .catch((error: unknown) => this.#failed(error))
-        .finally(() => (task.inProgress = undefined));
-    }
+    for (const task of this.#tasks) task.inProgress ??= task.round().then(task.onEnd, task.onFailure);
   }
 
   async stop(): Promise<void> {
