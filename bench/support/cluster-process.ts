@@ -133,15 +133,8 @@ export class ClusterProcesses {
     await Promise.all(this.nodes.map((node) => node.ready()));
   }
 
-  /** Knows all nodes, beginning with one of them; with `only`, that one alone. */
-  client(
-    options: Omit<ClientOptions, 'address' | 'addresses'> & { readonly only?: number; readonly first?: number } = {},
-  ): LogboomClient {
-    const { only, first = 1, ...rest } = options;
-    const all = this.nodes.map(({ address }) => address);
-    const addresses =
-      only === undefined ? [...all.slice(first - 1), ...all.slice(0, first - 1)] : [this.node(only).address];
-    const client = new LogboomClient({ addresses, ...rest });
+  client(options: Omit<ClientOptions, 'address' | 'addresses'> = {}): LogboomClient {
+    const client = new LogboomClient({ addresses: this.nodes.map(({ address }) => address), ...options });
     this.#clients.push(client);
     return client;
   }

@@ -1,0 +1,65 @@
+/** Measures the CPU time of a cluster that nobody uses: `npm run bench:idle -- --help`. */
+import { tmpdir } from 'node:os';
+import { setTimeout as delay } from 'node:timers/promises';
+import { Command } from 'commander';
+import { positiveArgument } from '../src/cli/common/context.js';
+import { ClusterProcesses } from './support/cluster-process.js';
+
+/** After the start: stores are flushed, caches are filled, and what runs once a second is compiled. */
+const settleMs = 120_000;
+/** Leaderships are handed over until they are even. Of a cluster at rest, the metadata's group may have something to say. */
+const restMessagesPerSecondMax = 10;
+const restLookMs = 5000;
+const restMsMax = 300_000;
+
+const flags = new Command('npm run bench:idle --')
+  .description('Measures the CPU time of three idle nodes on this machine.')
+  .option('--seconds <n>', 'how long to measure', positiveArgument, 30)
+  .option('--partitions <n>', 'how many partitions the cluster has', positiveArgument, 256)
+  .option('--directory <dir>', 'where the nodes keep their data', tmpdir())
+  .option('--profile <dir>', 'where each node writes a CPU profile')
+  .parse()
+  .opts<{ seconds: number; partitions: number; directory: string; profile?: string }>();
+
+async function measure(cluster: ClusterProcesses): Promise<void> {
+  console.log(`waiting at least ${settleMs / 1000} s for the cluster to come to rest`);
+  await delay(settleMs);
+  await atRest(cluster);
+  const cpuSeconds = (): number => cluster.nodes.reduce((sum, node) => sum + node.cpuSeconds(), 0);
+  const [messagesBefore, cpuBefore, begunMs] = [await sentMessages(cluster), cpuSeconds(), performance.now()];
+  await delay(flags.seconds * 1000);
+  const seconds = (performance.now() - begunMs) / 1000;
+  const percent = (100 * (cpuSeconds() - cpuBefore)) / seconds;
+  const messages = ((await sentMessages(cluster)) - messagesBefore) / seconds;
+  console.log(`the nodes together take ${percent.toFixed(1)} % of a core, and send ${messages.toFixed(1)} messages/s`);
+}
+
+async function atRest(cluster: ClusterProcesses): Promise<void> {
+  const untilMs = performance.now() + restMsMax;
+  let before = await sentMessages(cluster);
+  while (performance.now() < untilMs) {
+    await delay(restLookMs);
+    const now = await sentMessages(cluster);
+    if (now - before < (restMessagesPerSecondMax * restLookMs) / 1000) return;
+    before = now;
+  }
+  throw new Error(`the cluster has not come to rest within ${restMsMax / 1000} s`);
+}
+
+async function sentMessages(cluster: ClusterProcesses): Promise<number> {
+  let sum = 0;
+  for (const node of cluster.nodes) {
+    for (const line of (await node.metrics()).split('\n')) {
+      if (line.startsWith('logboom_link_sent_messages_total')) sum += Number(line.slice(line.lastIndexOf(' ') + 1));
+    }
+  }
+  return sum;
+}
+
+console.log(`starting three nodes with ${flags.partitions} partitions`);
+const started = await ClusterProcesses.start({
+  parentDirectory: flags.directory,
+  flags: [`--partitions=${flags.partitions}`],
+  nodeFlags: flags.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${flags.profile}`],
+});
+await measure(started).finally(() => started.stop());
