@@ -1,10 +1,9 @@
-/** `npm run bench:start [ROUNDS]`: how long commands and an empty node take to start, beside bare Node and release 0.3.0. */
+/** `npm run bench:start [ROUNDS]`: how long commands and an empty node take to start. */
 import { execFile } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { LogboomClient } from '../src/client/index.js';
-import { buildOf } from '../test/released/support/history.js';
 import { startNodeProcess } from './support/node-process.js';
 import { spreadOf } from './support/statistics.js';
 
@@ -12,8 +11,7 @@ import { spreadOf } from './support/statistics.js';
 type Timed = () => Promise<number>;
 
 const rounds = Number(process.argv[2] ?? 11);
-const today = path.dirname(import.meta.dirname);
-const released = (await buildOf('480e0bbe')).root;
+const launcher = path.resolve(import.meta.dirname, '../bin/logboom.cjs');
 const lines = Array.from({ length: 10 }, (_, index) => `request ${index} ended with a timeout`);
 const allLines = /(timeout[^]*){10}/;
 
@@ -26,15 +24,15 @@ async function timeProcess(args: readonly string[], expected: RegExp): Promise<n
 }
 
 const command =
-  (root: string, args: readonly string[], expected: RegExp): Timed =>
+  (args: readonly string[], expected: RegExp): Timed =>
   () =>
-    timeProcess([path.join(root, 'bin/logboom.cjs'), ...args], expected);
+    timeProcess([launcher, ...args], expected);
 
 const emptyNode =
-  (root: string, use?: (address: string) => Promise<unknown>): Timed =>
+  (use?: (address: string) => Promise<unknown>): Timed =>
   async () => {
     const startedMs = performance.now();
-    const node = await startNodeProcess({ parentDirectory: tmpdir(), root });
+    const node = await startNodeProcess({ parentDirectory: tmpdir() });
     try {
       await use?.(node.address);
       return performance.now() - startedMs;
@@ -55,34 +53,25 @@ async function storeAndFind(address: string): Promise<void> {
   }
 }
 
-/** The two alternate, so that both meet the same noise. A first round, which fills the caches, is not counted. */
-async function compare(name: string, ours: Timed, peer: Timed): Promise<void> {
-  const pairs: (readonly [number, number])[] = [];
-  for (let round = 0; round <= rounds; round++) pairs.push([await ours(), await peer()]);
-  const medianOf = (side: 0 | 1): number => spreadOf(pairs.slice(1).map((pair) => pair[side])).median;
-  const times = `${medianOf(0).toFixed(0)} ms to ${medianOf(1).toFixed(0)} ms`;
-  console.log(`${name.padEnd(48)}${(medianOf(0) / medianOf(1)).toFixed(2)}  (${times})`);
+/** The first round fills the caches, and is not counted. */
+async function measure(name: string, timed: Timed): Promise<void> {
+  const timesMs: number[] = [];
+  for (let round = 0; round <= rounds; round++) timesMs.push(await timed());
+  console.log(`${name.padEnd(36)}${spreadOf(timesMs.slice(1)).median.toFixed(0)} ms`);
 }
 
-const compareCommand = (name: string, args: readonly string[], expected: RegExp): Promise<void> =>
-  compare(`${name}, to 0.3.0`, command(today, args, expected), command(released, args, expected));
-
 console.log(`Node ${process.version}, medians of ${rounds} rounds`);
-await compare('--version, to node -e 0', command(today, ['--version'], /^\d/), () => timeProcess(['-e', '0'], /^$/));
-await compareCommand('--help', ['--help'], /^Commands.*:$/m);
+await measure('node -e 0', () => timeProcess(['-e', '0'], /^$/));
+await measure('--version', command(['--version'], /^\d/));
+await measure('--help', command(['--help'], /^Commands.*:$/m));
 const node = await startNodeProcess({ parentDirectory: tmpdir() });
 try {
   await storeAndFind(node.address);
   const address = `--address=${node.address}`;
-  await compareCommand('search of ten lines', ['search', 'web', 'timeout', address], allLines);
-  await compareCommand('read of ten lines', ['read', 'web', address], allLines);
-  await compareCommand('topic list', ['topic', 'list', address], /web/);
+  await measure('search of ten lines', command(['search', 'web', 'timeout', address], allLines));
+  await measure('read of ten lines', command(['read', 'web', address], allLines));
 } finally {
   await node.stop();
 }
-await compare('an empty node until it is ready, to 0.3.0', emptyNode(today), emptyNode(released));
-await compare(
-  'the same until it finds a line, to 0.3.0',
-  emptyNode(today, storeAndFind),
-  emptyNode(released, storeAndFind),
-);
+await measure('an empty node until it is ready', emptyNode());
+await measure('the same until it finds a line', emptyNode(storeAndFind));

@@ -1,5 +1,6 @@
 // Part of `npm run generate`: writes the pages of docs/ that are made from the code, the tables that are made from
-// bench/peers/results.json, and the copies of the version. Tests in test/tooling fail while they are out of date.
+// bench/peers/results.json, the README's summary of the benchmarks, and the copies of the version.
+// Tests in test/tooling fail while they are out of date.
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -10,6 +11,7 @@ import type { Results } from '../bench/peers/report/results.js';
 import { configurationPage } from './configuration-page.js';
 import { errorsPage } from './errors-page.js';
 import { metricsPage } from './metrics-page.js';
+import { comparisonsIn, speedPicture, withSpeedTable } from './speed-summary.js';
 import { topicSettingsPage } from './topic-settings-page.js';
 import { versionedFiles } from './versioned-files.js';
 
@@ -27,13 +29,15 @@ export async function generatedPages(): Promise<ReadonlyMap<string, string>> {
   const results = JSON.parse(await read('bench/peers/results.json')) as Results;
   const rerunFile = 'bench/peers/rerun.json';
   const rerun = existsSync(path.join(root, rerunFile)) ? (JSON.parse(await read(rerunFile)) as Results) : undefined;
-  for (const file of ['README.md', 'docs/overview/benchmarks.md'])
-    pages.set(file, withTables(await read(file), results, rerun));
+  const benchmarksFile = 'docs/overview/benchmarks.md';
+  const benchmarks = withTables(await read(benchmarksFile), results, rerun);
+  const comparisons = comparisonsIn(benchmarks);
+  pages.set(benchmarksFile, benchmarks).set('README.md', withSpeedTable(await read('README.md'), comparisons));
   for (const [file, text] of pages) {
     const options = await resolveConfig(path.join(root, file));
     pages.set(file, await format(text, { ...options, filepath: file }));
   }
-  return pages;
+  return pages.set('docs/images/speed.svg', speedPicture(comparisons));
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

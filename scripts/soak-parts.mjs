@@ -194,9 +194,4 @@ export const parts = {
     services: ['s3', 'confluent'],
     commands: [`${fullRounds} --project everything`],
   },
-  bench: {
-    about: 'benchmarks, as ratios to what the machine can do; reported only',
-    lane: 'alone',
-    commands: [`${tsx} bench/main.ts --check`],
-  },
 };

@@ -3,7 +3,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { buildOf } from '../../test/released/support/history.js';
 import { readPieces } from '../corpus/corpus.js';
 import { printTable, type Bounds, type Figure } from '../fleet/report.js';
 import { logboomOf, victoriaLogsIn, type System } from '../fleet/systems.js';
@@ -13,13 +12,13 @@ import { measureDay, type Cost, type Day } from './measure.js';
 
 const usage = `usage: npm run bench:day -- [FLAGS]
   --topics N,N        one run for each number of topics (1,200,2000)
-  --nodes N           with more than one, the peer is release 0.3.0, and not VictoriaLogs (1)
+  --nodes N           with more than one, Logboom is measured alone (1)
   --rate N            lines a second (1000)
   --per-request N     lines that a pod sends at once (5)
   --refresh N         seconds between two refreshes of the dashboard (5); 0 closes it
   --warm-up N         seconds before the measurement (60)
   --seconds N         the length of the measurement (60)
-  --no-peer           measure today's Logboom alone
+  --no-peer           measure Logboom alone
   --server-flag=FLAG  a further flag of Logboom
 The lines of text are made up, or taken from the real logs in LOGBOOM_BENCH_LOGS.`;
 
@@ -54,7 +53,6 @@ const boundsByTopics = new Map<number, CostBounds>([
   [1, { cpuPercent: [1.7, 1], refreshMs: [2, 0.7], memoryMb: [6, 3] }],
   [200, { cpuPercent: [3, 1.2], refreshMs: [5, 1], memoryMb: [7.5, 3.5] }],
 ]);
-const clusterBounds: CostBounds = { cpuPercent: [0.75, 0.4], memoryMb: [0.75, 0.4] };
 const tenfoldTopicsBounds: CostBounds = { cpuPercent: [2, 1], refreshMs: [2, 1] };
 
 const rows = [
@@ -82,12 +80,11 @@ const day: Omit<Day, 'topics'> = {
 };
 const hasVictoriaLogs = nodes === 1 && !values['no-peer'];
 if (hasVictoriaLogs) requireProgram('victoria-logs');
-const release = nodes > 1 && !values['no-peer'] ? { root: (await buildOf('480e0bbe')).root } : undefined;
 const parentDirectory = mkdtempSync(path.join(tmpdir(), 'logboom-bench-day-'));
 process.once('exit', () => rmSync(parentDirectory, { recursive: true, force: true }));
 
-const startLogboom = async (build?: { root: string }): Promise<System> =>
-  logboomOf(await startNodeProcess({ parentDirectory, nodes, flags: values['server-flag'], ...build }));
+const startLogboom = async (): Promise<System> =>
+  logboomOf(await startNodeProcess({ parentDirectory, nodes, flags: values['server-flag'] }));
 
 async function costOf(title: string, system: Promise<System>, topics: number): Promise<Cost> {
   console.log(`measuring ${title} for ${(day.warmUpMs + day.lengthMs) / 1000} s`);
@@ -104,12 +101,7 @@ for (const topics of topicCounts) {
   const title = topics === 1 ? 'one topic' : `${topics} topics`;
   const cost = await costOf(title, startLogboom(), topics);
   costs.set(topics, cost);
-  if (release === undefined)
-    printTable([title, figuresOf(cost, boundsByTopics.get(topics))], ['VictoriaLogs', figuresOf(victoriaLogs)]);
-  else {
-    const released = await costOf('release 0.3.0', startLogboom(release), topics);
-    printTable([title, figuresOf(cost, clusterBounds)], ['0.3.0', figuresOf(released)]);
-  }
+  printTable([title, figuresOf(cost, boundsByTopics.get(topics))], ['VictoriaLogs', figuresOf(victoriaLogs)]);
   const ofTenth = costs.get(topics / 10);
   if (ofTenth !== undefined)
     printTable([title, figuresOf(cost, tenfoldTopicsBounds)], [`${topics / 10} topics`, figuresOf(ofTenth)]);

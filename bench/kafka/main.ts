@@ -15,12 +15,11 @@ import { kafkas } from '../peers/systems/kafka/system.js';
 import { logboom } from '../peers/systems/logboom/system.js';
 import { cpuSecondsOf } from '../support/proc.js';
 import { spreadOf } from '../support/statistics.js';
-import { measureTranscoding } from './transcoding.js';
 import type { System } from '../peers/systems/system.js';
 
 const usage = `usage: npm run bench:kafka -- [--records N] [--rounds N] [--codec none|gzip|snappy|lz4|zstd]... [--batch-bytes N]
-         [--system logboom|kafka]... [--transcoding] [--directory DIR] [--profile DIR]
-Needs Java 17 and Maven. --transcoding measures only that, in this process.
+         [--system logboom|kafka]... [--directory DIR] [--profile DIR]
+Needs Java 17 and Maven.
 Data goes under DIR; Logboom's profiles to --profile.`;
 
 const { values } = parseArgs({
@@ -30,7 +29,6 @@ const { values } = parseArgs({
     codec: { type: 'string', multiple: true, default: ['none', 'lz4'] },
     'batch-bytes': { type: 'string', default: String(256 * 1024) },
     system: { type: 'string', multiple: true, default: ['logboom', 'kafka'] },
-    transcoding: { type: 'boolean' },
     directory: { type: 'string', default: tmpdir() },
     profile: { type: 'string' },
   },
@@ -161,5 +159,4 @@ if (!(records >= 1 && rounds >= 1) || systems.length !== values.system.length) {
 }
 const text = readText();
 console.log(`records of 1 KiB, cut from ${text.source}`);
-if (values.transcoding) measureTranscoding(text.bytes, Number(values['batch-bytes']));
-else await compare(systems, text.bytes);
+await compare(systems, text.bytes);

@@ -18,7 +18,6 @@ import { expectedSeconds, plan, secondsLeft, secondsWithin, sizesOf } from './pl
 import type { Step, Turn } from './plan.js';
 import { profiled, requirePerf } from './profile.js';
 import { readResults } from './read-results.js';
-import { chart } from './report/chart.js';
 import { digits, report } from './report/markdown.js';
 import { resultsFile } from './report/results.js';
 import type { Failure, Results, Row } from './report/results.js';
@@ -203,12 +202,11 @@ async function runTurn(
 }
 
 function finish(results: Results, { systems, out }: Options): void {
-  const text = report(results, { systems, workloads, ...(out === undefined ? {} : { chart: 'peers.svg' }) });
+  const text = report(results, { systems, workloads });
   process.stdout.write(`${text}\n`);
   if (out !== undefined) {
     writeResults(results, out);
     writeFileSync(path.join(out, 'peers.md'), `${text}\n`);
-    writeFileSync(path.join(out, 'peers.svg'), chart(results, systems, workloads));
   }
   if (results.failures.length > 0) process.exitCode = 1;
 }

@@ -1,7 +1,7 @@
 /** One measurement: the load process and what it asks for. */
 import { fork } from 'node:child_process';
 import path from 'node:path';
-import type { Figures } from '../support/workload.js';
+import type { Figures } from '../support/statistics.js';
 import type { Answer, Ask, FromLoad, Job, Sizes } from './load/job.js';
 import { endOf, watchOver } from './servers.js';
 import type { Servers } from './servers.js';

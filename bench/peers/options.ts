@@ -23,7 +23,7 @@ export interface Options {
   readonly directory: string | undefined;
   /** Of everything that is started, all systems alike; undefined: as it is. */
   readonly niceness: number | undefined;
-  /** Where results.json, peers.md and peers.svg go. */
+  /** Where results.json and peers.md go. */
   readonly out: string | undefined;
   /** Results files to report on, instead of measuring. */
   readonly report: readonly string[];
@@ -95,7 +95,7 @@ export const usage = `npm run bench:peers -- [OPTION...]
   --directory DIR       for the data of the servers; it decides which disk is measured
   --nice N              priority of everything that is started, -20 to 19, where other
                         work shares the machine; below 0 takes root
-  --out DIR             where results.json, peers.md and peers.svg go
+  --out DIR             where results.json and peers.md go
   --report A,B,...      no measuring: the report of these results files together
   --published           the run that the docs show: nine workloads of up to a minute, once
   --smoke               checks the set-up in a few minutes; the figures mean nothing

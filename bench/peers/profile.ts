@@ -1,7 +1,7 @@
 /** Where all cores of the machine were during a measurement, by `perf`. */
 import { execFileSync, spawn } from 'node:child_process';
 import path from 'node:path';
-import type { Figures } from '../support/workload.js';
+import type { Figures } from '../support/statistics.js';
 import { UsageError } from './options.js';
 import { sharesOf } from './report/shares.js';
 import { endOf, watchOver } from './servers.js';

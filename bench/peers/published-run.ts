@@ -19,7 +19,6 @@ export const publishedRun: ReadonlyMap<SystemName, readonly string[]> = new Map(
   ['logboom', publishedWorkloads],
   // Kafka builds no index, so this system does the same work as Kafka.
   ['logboom-no-index', ['append-1k-text', 'append-4k-text']],
-  ['logboom-release', publishedWorkloads],
   ['jetstream-batch-sync', publishedWorkloads],
   ['etcd', outages],
   ['kafka-sync', publishedWorkloads],

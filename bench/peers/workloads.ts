@@ -78,7 +78,6 @@ const appends = appendSizes.flatMap(([size, recordBytes, title]): Workload[] => 
 
 const streamsInFlight = 4096;
 const oneGroup = { etcd: 'it has one Raft group' };
-const keepsNothing = { bare: 'it keeps nothing' };
 
 export const workloads: readonly Workload[] = [
   {
@@ -104,7 +103,6 @@ export const workloads: readonly Workload[] = [
     name: 'read-text',
     description: 'catch-up read, 1 KiB, log text',
     kind: 'read',
-    without: keepsNothing,
     recordBytes: kibibyte,
     headline: byteRate,
   },
@@ -113,7 +111,6 @@ export const workloads: readonly Workload[] = [
     name: 'read-random',
     description: 'catch-up read, 1 KiB, incompressible',
     kind: 'read',
-    without: keepsNothing,
     payload: 'random',
     recordBytes: kibibyte,
     codecs: 'none',
@@ -147,7 +144,6 @@ export const workloads: readonly Workload[] = [
     name: 'failover',
     description: 'kill -9 of the leader, to the next acknowledgement',
     kind: 'failover',
-    without: { bare: 'it elects nobody' },
     headline: { figure: 'gapMs', unit: 'ms', better: 'less' },
   },
   {
@@ -155,7 +151,6 @@ export const workloads: readonly Workload[] = [
     name: 'restart',
     description: 'kill -9 of all three, to the next acknowledgement',
     kind: 'restart',
-    without: keepsNothing,
     payload: 'random',
     recordBytes: 16 * kibibyte,
     codecs: 'none',

@@ -11,6 +11,7 @@ import { everydayQuestions } from './everyday.js';
 import { NestedLines } from './nested-lines.js';
 import { nestedQuestions } from './nested-questions.js';
 import { spanMs, type Line, type Question } from './question.js';
+import { slowFleetQuestions, slowNestedQuestions } from './slow.js';
 
 export interface DataSet {
   readonly lines: number;
@@ -44,9 +45,13 @@ export const dataSets = {
   fleet: {
     lines: 2_000_000,
     make: fleetOf,
-    questions: { everyday: everydayQuestions, dashboards: dashboardQuestions },
+    questions: { everyday: everydayQuestions, dashboards: dashboardQuestions, slow: slowFleetQuestions },
   },
-  nested: { lines: 300_000, make: (plan) => new NestedLines(plan), questions: { nested: nestedQuestions } },
+  nested: {
+    lines: 300_000,
+    make: (plan) => new NestedLines(plan),
+    questions: { nested: nestedQuestions, slow: slowNestedQuestions },
+  },
 } as Readonly<Record<string, DataSet>>;
 
 const pushesFile = (directory: string): string => path.join(directory, 'pushes.jsonl');

@@ -107,7 +107,7 @@ async function measure(stored: number, peer: Ask | undefined): Promise<void> {
   let anonymousBytes = 0;
   const sampler = setInterval(() => (anonymousBytes = Math.max(anonymousBytes, node.anonymousBytes())), 50);
   await timeWorkloads(stored, peer).finally(() => clearInterval(sampler));
-  console.log(`  at most ${megabytes(anonymousBytes)} of anonymous memory`);
+  console.log(`  at most ${megabytes(anonymousBytes)} of anonymous memory, without the query processes`);
 }
 
 async function timeWorkloads(stored: number, peer: Ask | undefined): Promise<void> {

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { freeDevPorts, freePorts } from '../../test/integration/support/free-ports.js';
-import { anonymousBytesOf, cpuSecondsOf, writtenBytesOf } from './proc.js';
+import { anonymousBytesOf } from './proc.js';
 
 const root = path.resolve(import.meta.dirname, '../..');
 
@@ -12,12 +12,8 @@ export interface NodeProcess {
   readonly address: string;
   readonly dataDirectory: string;
   readonly pid: number;
-  /** User and system time, in seconds. */
-  cpuSeconds(): number;
   /** RssAnon, in bytes: without pages that are mapped from files. */
   anonymousBytes(): number;
-  /** Bytes that reached the block layer. */
-  writtenBytes(): number;
   metrics(): Promise<string>;
   kill(signal: NodeJS.Signals): Promise<void>;
   /** SIGTERM, and the data directory goes. */
@@ -32,8 +28,6 @@ export interface NodeProcessOptions {
   readonly nodeFlags?: readonly string[];
   /** Goes on with this one instead of making one. */
   readonly dataDirectory?: string;
-  /** The built checkout to run in place of this one. */
-  readonly root?: string;
   /** With more than one, the process is that of `cluster local`, and the address is its first node's. */
   readonly nodes?: number;
 }
@@ -46,7 +40,7 @@ export async function startNodeProcess(options: NodeProcessOptions): Promise<Nod
     process.execPath,
     [
       ...(options.nodeFlags ?? []),
-      path.join(options.root ?? root, 'bin/logboom.cjs'),
+      path.join(root, 'bin/logboom.cjs'),
       ...(nodes === 1 ? ['dev'] : ['cluster', 'local', `--nodes=${nodes}`]),
       `--data-dir=${dataDirectory}`,
       `--port=${port}`,
@@ -68,9 +62,7 @@ export async function startNodeProcess(options: NodeProcessOptions): Promise<Nod
     address: `127.0.0.1:${port}`,
     dataDirectory,
     pid,
-    cpuSeconds: () => cpuSecondsOf(pid),
     anonymousBytes: () => anonymousBytesOf(pid),
-    writtenBytes: () => writtenBytesOf(pid),
     metrics: async () => (await fetch(`http://127.0.0.1:${port + 1}/metrics`)).text(),
     kill,
     stop: async () => {

@@ -80,18 +80,16 @@ export function peakResidentBytesOf(pid: number): number {
   return Number(/^VmHWM:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) * 1024;
 }
 
-/** Bytes that reached the block layer. */
-export function writtenBytesOf(pid: number): number {
-  return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
-}
-
 export interface CpuTime {
   readonly seconds: number;
   readonly mainThreadSeconds: number;
 }
 
-/** The returned function answers the CPU time that the process has taken since this call. */
+/** The returned function answers the CPU time that the process and its descendants have taken since this call. */
 export function watchCpu(pid: number): () => CpuTime {
-  const [before, mainBefore] = [cpuSecondsOf(pid), mainThreadSecondsOf(pid)];
-  return () => ({ seconds: cpuSecondsOf(pid) - before, mainThreadSeconds: mainThreadSecondsOf(pid) - mainBefore });
+  const [before, mainBefore] = [usageOfTree(pid).cpuSeconds, mainThreadSecondsOf(pid)];
+  return () => ({
+    seconds: usageOfTree(pid).cpuSeconds - before,
+    mainThreadSeconds: mainThreadSecondsOf(pid) - mainBefore,
+  });
 }

@@ -3,6 +3,9 @@ export function quantile(sorted: readonly number[], at: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(at * sorted.length))] ?? Number.NaN;
 }
 
+/** Figures by name; the unit is the end of the name. */
+export type Figures = Readonly<Record<string, number>>;
+
 export interface Spread {
   readonly min: number;
   readonly median: number;

@@ -3,14 +3,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { today } from '../../test/released/support/build.js';
 import { readPieces } from '../corpus/corpus.js';
-import { verdictOf } from '../fleet/report.js';
-import { ingest } from '../history/ingest.js';
-import { note, say, startNode, stopNode, type Node, type Side } from '../history/sides.js';
+import { verdictOf, type Bounds, type Figure } from '../fleet/report.js';
 import { findProgram } from '../ingest/servers.js';
 import { startBucket } from './bucket.js';
+import { ingest } from './ingest.js';
 import { leaveDisk, measureQuestion, newNodeSeconds, readRate, restarted, tierQuestionsOf } from './measure.js';
+import { say, startNode, stopNode, type Node } from './nodes.js';
 
 const usage = `usage: npm run bench:tiers -- [FLAGS]
   --parts LIST           some of search,read,node (all)
@@ -57,49 +56,49 @@ process.once('exit', () => rmSync(directory, { recursive: true, force: true, max
 process.once('SIGINT', () => process.exit(130));
 const { origin, pieces } = readPieces();
 say(`the lines are from ${origin}`);
-// With merging, the local limit would have the tail sealed and uploaded while the bucket's requests are counted.
-const flags = ['--sealing-merge=false', ...values['server-flag']];
-const side: Side = { name: 'checkout', root: today.root, seals: true, flags, nodeFlags: [], figures: [] };
-const start = (name: string): Promise<Node> => startNode(side, bucket.urlOf(name), [], path.join(directory, name));
+const start = (name: string): Promise<Node> =>
+  startNode(path.join(directory, name), [`--snapshots-repository=${bucket.urlOf(name)}`, ...values['server-flag']]);
+const figures: Figure[] = [];
+const note = (name: string, value: number, bounds?: Bounds): void => void figures.push({ name, value, bounds });
 
 let node = await start('tenth');
 try {
   let tenthSeconds = Number.NaN;
   if (parts.includes('node')) {
-    await ingest([node], pieces, { lines: Math.ceil(lines / 10), linesPerRequest });
+    await ingest(node, pieces, { lines: Math.ceil(lines / 10), linesPerRequest });
     await leaveDisk(node);
-    note(node, 'a new node with a tenth of the history: ready, s', (tenthSeconds = await newNodeSeconds(node)));
+    note('a new node with a tenth of the history: ready, s', (tenthSeconds = await newNodeSeconds(node)));
   }
   await stopNode(node);
 
   node = await start('whole');
-  const sent = await ingest([node], pieces, { lines, linesPerRequest });
+  const sent = await ingest(node, pieces, { lines, linesPerRequest });
   const localRate = parts.includes('read') ? await readRate((node = await restarted(node)), recordsToRead) : Number.NaN;
   const storedBytes = await leaveDisk(node);
   if (storedBytes === 0) throw new Error('no segment was sealed: give more --lines');
-  note(node, 'in the repository alone, MB', storedBytes / 1e6);
+  note('in the repository alone, MB', storedBytes / 1e6);
   for (const question of parts.includes('search') ? tierQuestionsOf(sent.scope) : [])
-    await measureQuestion((node = await restarted(node)), question, { bucket, sent, storedBytes });
+    figures.push(...(await measureQuestion((node = await restarted(node)), question, { bucket, sent, storedBytes })));
   if (parts.includes('read')) {
     const rate = await readRate((node = await restarted(node)), recordsToRead);
-    note(node, 'catch-up read: from the disk, records/s', localRate);
-    note(node, 'catch-up read: from the repository, records/s', rate);
-    note(node, 'catch-up read: to the local rate', rate / localRate, [0.5, 0.9]);
+    note('catch-up read: from the disk, records/s', localRate);
+    note('catch-up read: from the repository, records/s', rate);
+    note('catch-up read: to the local rate', rate / localRate, [0.5, 0.9]);
   }
   if (parts.includes('node')) {
     const seconds = await newNodeSeconds(node);
-    note(node, 'a new node: ready, s', seconds);
-    note(node, 'a new node: to the time with a tenth of the history', seconds / tenthSeconds, [2, 1]);
+    note('a new node: ready, s', seconds);
+    note('a new node: to the time with a tenth of the history', seconds / tenthSeconds, [2, 1]);
   }
 } finally {
   await stopNode(node);
 }
 
-const width = Math.max(...side.figures.map(({ name }) => name.length));
-for (const { name, value, bounds } of side.figures) {
+const width = Math.max(...figures.map(({ name }) => name.length));
+for (const { name, value, bounds } of figures) {
   const judged = bounds === undefined ? '' : `floor ${bounds[0]}, goal ${bounds[1]}: ${verdictOf(value, bounds)}`;
   console.log(`${name.padEnd(width)}  ${String(Number(value.toPrecision(3))).padStart(8)}  ${judged}`);
 }
-if (values.json !== undefined) writeFileSync(values.json, JSON.stringify(side.figures, undefined, 2));
+if (values.json !== undefined) writeFileSync(values.json, JSON.stringify(figures, undefined, 2));
 // The S3 server and the proxy end with this process.
 process.exit();

@@ -3,14 +3,12 @@ import { mkdtempSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { user } from '../fleet/fleet.js';
 import { check, linesMax, questionsOf, total, type Question, type Scope } from '../fleet/questions.js';
-import type { Bounds } from '../fleet/report.js';
+import type { Bounds, Figure } from '../fleet/report.js';
 import { logboomOf } from '../fleet/systems.js';
-import type { Sent } from '../history/ingest.js';
-import { archiveAndTrim, untilVoter } from '../history/replica.js';
-import { expectEqual, metricIn, note, partition, say, startNode, stopNode } from '../history/sides.js';
-import type { Node } from '../history/sides.js';
 import { apiPortOf, topic } from '../ingest/servers.js';
 import type { Bucket } from './bucket.js';
+import type { Sent } from './ingest.js';
+import { archiveAndTrim, metricIn, partition, say, startNode, stopNode, untilVoter, type Node } from './nodes.js';
 
 /** In percent of the stored bytes. */
 const shareBounds: Readonly<Record<string, Bounds>> = {
@@ -44,7 +42,7 @@ export async function restarted(node: Node): Promise<Node> {
   const { dataDirectory } = node.server;
   await node.client.close();
   await node.server.kill('SIGTERM');
-  return startNode(node.side, node.repository, [], dataDirectory);
+  return startNode(dataDirectory, node.flags);
 }
 
 /** Resolves with the bytes of the files that only the repository has then. */
@@ -63,7 +61,7 @@ export async function readRate(node: Node, records: number): Promise<number> {
   const startedMs = performance.now();
   let read = 0;
   for await (const page of node.client.readPages(topic, { limit: records })) read += [...page].length;
-  expectEqual(node, 'the number of records read', read, records);
+  if (read !== records) throw new Error(`${read} records were read, not ${records}`);
   return (1000 * records) / (performance.now() - startedMs);
 }
 
@@ -71,21 +69,20 @@ export async function measureQuestion(
   node: Node,
   question: Question,
   { bucket, sent, storedBytes }: { readonly bucket: Bucket; readonly sent: Sent; readonly storedBytes: number },
-): Promise<void> {
+): Promise<Figure[]> {
   const { name } = question;
+  say(`asking: ${name}`);
   const [before, startedMs] = [await bucket.traffic(), performance.now()];
   const answer = await logboomOf(node.server).ask(question, sent.scope);
   const [seconds, after] = [(performance.now() - startedMs) / 1000, await bucket.traffic()];
   const expected = question.expected(sent.tally);
   check(question, answer, expected, expected);
-  note(
-    node,
-    `${name}: fetched, % of the stored bytes`,
-    (100 * (after.bytes - before.bytes)) / storedBytes,
-    shareBounds[name],
-  );
-  note(node, `${name}: requests`, after.requests - before.requests);
-  note(node, `${name}: s`, seconds);
+  const share = (100 * (after.bytes - before.bytes)) / storedBytes;
+  return [
+    { name: `${name}: fetched, % of the stored bytes`, value: share, bounds: shareBounds[name] },
+    { name: `${name}: requests`, value: after.requests - before.requests },
+    { name: `${name}: s`, value: seconds },
+  ];
 }
 
 /** From the start of its process until it votes. The old node has lost its quorum afterwards. */
@@ -94,14 +91,14 @@ export async function newNodeSeconds(old: Node): Promise<number> {
   const directory = mkdtempSync(`${old.server.dataDirectory}-second-`);
   const flags = ['--node-id=2', `--join=127.0.0.1:${apiPortOf(old.server) - 1}`];
   const startedMs = performance.now();
-  const node = await startNode(old.side, old.repository, flags, directory);
+  const node = await startNode(directory, [...old.flags, ...flags]);
   try {
     // The second node of a cluster gets no replicas by itself.
     await old.client.cluster.setSetting('replication-factor', '2');
-    await untilVoter(old);
+    await untilVoter(old, 2);
     const seconds = (performance.now() - startedMs) / 1000;
     const installs = metricIn(await node.server.metrics(), 'bootstrap_seconds_count');
-    expectEqual(node, 'whether a snapshot was installed', installs > 0, true);
+    if (installs === 0) throw new Error('the new node installed no snapshot');
     return seconds;
   } finally {
     await stopNode(node);

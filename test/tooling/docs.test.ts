@@ -7,7 +7,7 @@ import type { Requirement } from '../../src/server/auth/permissions.js';
 
 const root = path.resolve(import.meta.dirname, '../..');
 
-test('the reference pages and the benchmark tables are up to date (npm run generate)', async () => {
+test('the reference pages, the benchmark tables and their picture are up to date (npm run generate)', async () => {
   for (const [file, text] of await generatedPages()) {
     expect(await readFile(path.join(root, file), 'utf8'), file).toBe(text);
   }

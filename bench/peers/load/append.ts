@@ -1,5 +1,4 @@
-import { latencies } from '../../support/statistics.js';
-import type { Figures } from '../../support/workload.js';
+import { latencies, type Figures } from '../../support/statistics.js';
 import type { PeerStream } from '../systems/system.js';
 import type { LoadContext } from './context.js';
 import { DiskWrites } from './disk.js';

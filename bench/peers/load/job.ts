@@ -1,5 +1,5 @@
 /** What passes between the benchmark and the process that makes the load. */
-import type { Figures } from '../../support/workload.js';
+import type { Figures } from '../../support/statistics.js';
 import type { SystemName } from '../systems/system.js';
 import type { Workload } from '../workloads.js';
 

@@ -2,7 +2,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { makePayloads } from '../../support/payloads.js';
 import { inFlightBytesMax } from '../workloads.js';
-import type { Figures } from '../../support/workload.js';
+import type { Figures } from '../../support/statistics.js';
 import type { Connect, PeerClient, SystemName } from '../systems/system.js';
 import { runAppend } from './append.js';
 import type { LoadContext } from './context.js';
@@ -33,8 +33,7 @@ async function clientOf(system: SystemName): Promise<Connect> {
   if (system.startsWith('logboom')) return (await import('../systems/logboom/client.js')).connectLogboom;
   if (system.startsWith('jetstream')) return (await import('../systems/jetstream/client.js')).connectJetStream;
   if (system.startsWith('kafka')) return (await import('../systems/kafka/client.js')).connectKafka;
-  if (system === 'etcd') return (await import('../systems/etcd/client.js')).connectEtcd;
-  return (await import('../systems/bare/client.js')).connectBare;
+  return (await import('../systems/etcd/client.js')).connectEtcd;
 }
 
 async function runJob(job: Job): Promise<Figures> {

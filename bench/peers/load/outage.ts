@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Figures } from '../../support/workload.js';
+import type { Figures } from '../../support/statistics.js';
 import type { PeerStream } from '../systems/system.js';
 import { checkStored } from './append.js';
 import type { LoadContext } from './context.js';

@@ -1,4 +1,4 @@
-import type { Figures } from '../../support/workload.js';
+import type { Figures } from '../../support/statistics.js';
 import type { PeerStream } from '../systems/system.js';
 import type { LoadContext } from './context.js';
 import { fill } from './fill.js';

@@ -109,11 +109,9 @@ export function fairness(systems: readonly System[]): string {
 export interface ReportOptions {
   readonly systems: readonly System[];
   readonly workloads: readonly Workload[];
-  /** As it is to be linked to; without it the report has no chart. */
-  readonly chart?: string;
 }
 
-export function report(results: Results, { systems, workloads, chart }: ReportOptions): string {
+export function report(results: Results, { systems, workloads }: ReportOptions): string {
   const measured = workloads.filter(({ name }) => results.rows.some(({ workload }) => workload === name));
   const missing = Object.entries(results.missing).map(([system, reason]) => `- ${system} is not here: ${reason}`);
   const failed = results.failures.map(
@@ -123,7 +121,6 @@ export function report(results: Results, { systems, workloads, chart }: ReportOp
   return [
     `Three nodes and the client on one machine: ${results.machine}; Logboom at ${results.commit}, ${results.startedAt}. Log text: ${results.textSource}.`,
     'Medians over the rounds, with the least and the most; each system with its best codec. A ratio of **2** means that Logboom is twice as good.',
-    ...(chart === undefined ? [] : [`![${'What Logboom and its peers reach, workload by workload'}](${chart})`]),
     comparison(results, systems, measured),
     fairness(systems),
     details(results, systems, measured),

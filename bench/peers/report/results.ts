@@ -1,7 +1,6 @@
 /** What was measured, and what it comes to over the rounds: no I/O. */
-import { spreadOf } from '../../support/statistics.js';
+import { spreadOf, type Figures } from '../../support/statistics.js';
 import type { Spread } from '../../support/statistics.js';
-import type { Figures } from '../../support/workload.js';
 import type { System, SystemName } from '../systems/system.js';
 import type { Workload } from '../workloads.js';
 

@@ -1,5 +1,5 @@
 /** What the samples of a profile were at, for systems that run on Node: no I/O. */
-import type { Figures } from '../../support/workload.js';
+import type { Figures } from '../../support/statistics.js';
 
 interface Activity {
   readonly name: string;

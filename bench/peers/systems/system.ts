@@ -4,15 +4,13 @@ import type { Part } from '../install/install.js';
 export type SystemName =
   | 'logboom'
   | 'logboom-no-index'
-  | 'logboom-release'
   | 'jetstream'
   | 'jetstream-sync'
   | 'jetstream-batch'
   | 'jetstream-batch-sync'
   | 'etcd'
   | 'kafka'
-  | 'kafka-sync'
-  | 'bare';
+  | 'kafka-sync';
 
 export const nodeCount = 3;
 
@@ -44,7 +42,7 @@ export const portsPerNode = 3;
 export interface System {
   readonly name: SystemName;
   readonly title: string;
-  /** False for Logboom's builds and the bare relay, which never count as the best peer. */
+  /** False for Logboom's own modes, which never count as the best peer. */
   readonly isPeer: boolean;
   /** Its servers compile their code while they run (V8, Java), and need the long warm-up. */
   readonly hasJit: boolean;

@@ -9,7 +9,6 @@ test('without options everything is measured, against every mode of each peer', 
   expect(names(options.systems)).toEqual([
     'logboom',
     'logboom-no-index',
-    'logboom-release',
     'jetstream',
     'jetstream-sync',
     'jetstream-batch',
@@ -17,25 +16,23 @@ test('without options everything is measured, against every mode of each peer', 
     'etcd',
     'kafka',
     'kafka-sync',
-    'bare',
   ]);
   expect(options.workloads).toEqual(workloads);
   expect(options).toMatchObject({ rounds: 3, minutes: undefined, together: false, everyCodec: true });
 });
 
-test('the published run has nine workloads of a minute, the last release and the peers that sync', () => {
+test('the published run has nine workloads of a minute, and the peers that sync', () => {
   const options = parseOptions(['--published']);
   expect(names(options.systems)).toEqual([
     'logboom',
     'logboom-no-index',
-    'logboom-release',
     'jetstream-batch-sync',
     'etcd',
     'kafka-sync',
     'kafka',
   ]);
   expect(options.workloads).toHaveLength(9);
-  expect(options.systems[4]?.only).toEqual(['failover', 'restart']);
+  expect(options.systems[3]?.only).toEqual(['failover', 'restart']);
   expect(options).toMatchObject({ rounds: 1, together: true, everyCodec: false, sizes: { seconds: 60 } });
 });
 

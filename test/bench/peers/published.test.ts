@@ -6,13 +6,11 @@ import { workloads } from '../../../bench/peers/workloads.js';
 
 const medians: Record<string, number> = {
   logboom: 40,
-  'logboom-release': 100,
   kafka: 80,
   'kafka-sync': 20,
   etcd: 15,
-  // These are measured, and not published.
+  // This is measured, and not published.
   jetstream: 1000,
-  bare: 500,
 };
 
 const rows = [1, 2, 3].flatMap((round) =>
@@ -44,10 +42,12 @@ test('only the marked part of a page is replaced, the same way each time', () =>
   expect(() => page('nothing')).toThrow('there is no table "nothing"');
 });
 
-test('a ratio is below 1 where Logboom loses, for rates and for times', () => {
-  expect(page('headlines')).toContain('log text | 40 MB/s | **2.0** (Kafka with sync) | **0.50** |\n');
-  expect(page('ratios')).toContain('log text | 40 MB/s | **2.0** (Kafka with sync) | **0.50** | **0.40** |');
-  expect(page('ratios')).toContain('| 40 ms p50 | **0.25** (JetStream with batches and sync) | **2.0** | **2.5** |');
+test('each published system that has run gets a column', () => {
+  expect(page('systems')).toMatch(/\| Logboom \| Logboom, index off \|.*\| Kafka with sync \| Kafka \|\n/);
+  expect(page('systems')).toMatch(/log text \(MB\/s\) \| 40 \(39..41\) \|.*\| 20 \(19..21\) \| 80 \(79..81\) \|\n/);
+  expect(page('systems')).not.toContain('999');
+  const indexed = { ...complete, rows: rows.filter(({ system }) => system !== 'logboom-no-index') };
+  expect(page('systems', indexed)).not.toContain('index off');
 });
 
 test('a failed round is shown, and a missing measurement is refused', () => {
@@ -66,8 +66,8 @@ test('a rerun replaces all figures of its workloads, and needs every peer', () =
     .filter(({ workload }) => workload === 'append-4k-text')
     .map((row) => ({ ...row, figures: { mbPerSecond: row.system === 'logboom-no-index' ? 9 : 3 } }));
   const rerun = { ...complete, commit: 'def', rows: again };
-  const text = withTables(page('index') + page('run'), complete, rerun);
-  expect(text).toMatch(/append-1k-text.*\*2\.0\*.*\*0\.50\*.*\n.*append-4k-text.*\*1\.0\*.*\*3\.0\*/);
+  const text = withTables(page('systems') + page('run'), complete, rerun);
+  expect(text).toMatch(/1 KiB.*\| 40 \(39..41\) .*\n.*4 KiB.*\| 3 \(3..3\) \| 9 \(9..9\) /);
   expect(text).toMatch(/Commit abc.*Commit def/s);
   const partial = { ...rerun, rows: again.filter(({ system }) => system !== 'kafka') };
   expect(() => withTables('', complete, partial)).toThrow('kafka has not run append-4k-text');

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import { chart } from '../../../bench/peers/report/chart.js';
 import { comparison, details, digits, report } from '../../../bench/peers/report/markdown.js';
 import { best, bestOf, leadOverBest, merge, resultsFile, timesAsGood } from '../../../bench/peers/report/results.js';
 import type { Results, Row } from '../../../bench/peers/report/results.js';
@@ -107,15 +106,10 @@ describe('the lead over the best peer', () => {
     return lead && [lead.peer.name, lead.ratio];
   };
 
-  test("is over the peer's best mode and codec, and never over the bare relay or Logboom itself", () => {
+  test("is over the peer's best mode and codec, and never over Logboom itself", () => {
     const rate = (system: Row['system'], codec: string, mbPerSecond: number) =>
       row(system, 'append-4k-text', codec, 1, { mbPerSecond });
-    const rows = [
-      ...appends.rows,
-      rate('jetstream-batch', 'none', 30),
-      rate('bare', 'zstd', 200),
-      rate('logboom-release', 'zstd', 300),
-    ];
+    const rows = [...appends.rows, rate('jetstream-batch', 'none', 30), rate('logboom-no-index', 'zstd', 300)];
     expect(leadOf(rows, 'append-4k-text')).toEqual(['jetstream-batch', 3]);
     expect(leadOf([...rows, rate('kafka', 'none', 10), rate('kafka', 'lz4', 180)], 'append-4k-text')).toEqual([
       'kafka',
@@ -190,29 +184,5 @@ describe('report', () => {
       '| append-4k-text | Logboom | zstd | 1 | 9,000 | 90 |  |  |  |  |  |  |  |  |  |  |  |',
       '| append-4k-text | JetStream | none | 1 | 2,000 | 20 |  |  |  |  |  |  |  |  |  |  |  |',
     ]);
-  });
-});
-
-describe('chart', () => {
-  const lengths = (svg: string): readonly number[] =>
-    [...svg.matchAll(/<rect x="370" y="[\d.]+" width="(\d+)"/g)].map(([, width]) => Number(width));
-
-  test('the best has the longest bar, whether more or less is better', () => {
-    expect(lengths(chart(appends, shown, [workload('append-4k-text')]))).toEqual([360, 80]);
-    const gaps = results([
-      row('logboom', 'failover', 'zstd', 1, { gapMs: 1000 }),
-      row('jetstream', 'failover', 'none', 1, { gapMs: 4000 }),
-    ]);
-    expect(lengths(chart(gaps, shown, [workload('failover')]))).toEqual([360, 90]);
-  });
-
-  test('it is well-formed, and its values are those of the results', () => {
-    const svg = chart(appends, shown, workloads);
-    expect(svg).toContain('>90 MB/s</text>');
-    expect(svg).toContain('>20 MB/s</text>');
-    expect(svg.startsWith('<svg ') && svg.endsWith('</svg>\n')).toBe(true);
-    // Every element but the outer one is closed where it stands.
-    expect(svg.match(/<rect [^>]*[^/]>/g)).toBeNull();
-    expect(svg.match(/<text /g)?.length).toBe(svg.match(/<\/text>/g)?.length);
   });
 });

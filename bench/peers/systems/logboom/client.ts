@@ -1,7 +1,6 @@
 import { today } from '../../../../test/released/support/build.js';
 import { atMost } from '../at-most.js';
 import type { Connect } from '../system.js';
-import { release } from './system.js';
 
 /** Of what is done once a stream. */
 const concurrentCalls = 32;
@@ -9,7 +8,7 @@ const concurrentCalls = 32;
 export const connectLogboom: Connect = async (settings) => {
   const { system, endpoints, codec, prefix, inFlightBytesMax, inFlightRecordsMax } = settings;
   // As it ships, not as a development tool compiles it.
-  const { LogboomClient } = await (system === 'logboom-release' ? await release() : today).library();
+  const { LogboomClient } = await today.library();
   const client = new LogboomClient({ addresses: endpoints, codec: codec as 'zstd' | 'none' });
   const stop = new AbortController();
   let names: readonly string[] = [];

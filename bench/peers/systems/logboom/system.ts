@@ -1,6 +1,5 @@
 import path from 'node:path';
-import { today, type Build } from '../../../../test/released/support/build.js';
-import { buildOf } from '../../../../test/released/support/history.js';
+import { today } from '../../../../test/released/support/build.js';
 import { portsPerNode } from '../system.js';
 import type { ClusterLayout, ClusterSettings, System } from '../system.js';
 
@@ -16,26 +15,18 @@ export const logboom: System = {
   codecs: ['none', 'zstd'],
   recommendedCodec: 'zstd',
   needs: [],
-  layOut: async (settings) => layOut(today, settings),
+  layOut: async (settings) => layOut(settings),
 };
 
 /** The index costs most in these. */
 const indexed = ['append-100b-one', 'append-100b-text', 'append-1k-text', 'append-4k-text', 'streams-1000'];
 
-export const release = (): Promise<Build> => buildOf('b7b91147');
-
 export const logbooms: readonly System[] = [
   logboom,
   { ...logboom, name: 'logboom-no-index', title: 'Logboom, index off', only: indexed },
-  {
-    ...logboom,
-    name: 'logboom-release',
-    title: 'Logboom 0.2.0',
-    layOut: async (settings) => layOut(await release(), settings),
-  },
 ];
 
-function layOut(build: Build, { directory, ports, partitions }: ClusterSettings): ClusterLayout {
+function layOut({ directory, ports, partitions }: ClusterSettings): ClusterLayout {
   const at = (node: number, port: number): number => ports[node * portsPerNode + port] as number;
   const members = [0, 1, 2].map((node) => `${node + 1}@127.0.0.1:${at(node, 2)}`).join(',');
   return {
@@ -43,7 +34,7 @@ function layOut(build: Build, { directory, ports, partitions }: ClusterSettings)
     nodes: [0, 1, 2].map((node) => ({
       program: process.execPath,
       args: [
-        ...build.server,
+        ...today.server,
         `--node-id=${node + 1}`,
         '--host=127.0.0.1',
         `--port=${at(node, 0)}`,

@@ -1,15 +1,6 @@
 import { expect, test } from 'vitest';
 import { verdictOf } from '../../bench/fleet/report.js';
-import { fullSpeedSeconds } from '../../bench/history/replica.js';
-import { metricIn } from '../../bench/history/sides.js';
-
-test('a new replica is at full speed only from when it has the data and stays indexed', () => {
-  const samplesOf = (...states: [hasData: boolean, unindexedRecords: number][]) =>
-    states.map(([hasData, unindexedRecords], seconds) => ({ seconds, hasData, unindexedRecords, indexRounds: 0 }));
-  expect(fullSpeedSeconds(samplesOf([false, 0], [true, 0], [true, 900_000], [true, 80], [true, 80]))).toBe(3);
-  expect(fullSpeedSeconds(samplesOf([false, 0], [true, 0], [true, 0]))).toBe(1);
-  expect(fullSpeedSeconds(samplesOf([true, 0], [true, 900_000]))).toBeNaN();
-});
+import { metricIn } from '../../bench/tiers/nodes.js';
 
 test('a cost must stay below its bounds, and a rate above them', () => {
   expect([0.01, 0.1, 0.2].map((ratio) => verdictOf(ratio, [0.1, 0.05]))).toEqual(['goal met', 'floor met', 'MISSED']);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { runQuietPartition } from '../../bench/history/quiet-partition.js';
+import { runQuietPartition } from './support/quiet-partition.js';
 
 test("after three years, quiet topics' segments follow their text, and their tails have stayed bounded", async () => {
   const options = { segmentBytes: 64 * 1024, segmentBatches: 100, tailBatches: 3 };

@@ -2,10 +2,10 @@
  * Takes one partition of quiet topics through three years on a simulated clock. The state machine, sealing, merging and the
  * files' format are the real ones. The store and the disk are in memory, and the topics have no search index.
  */
-import type { SealingOptions } from '../../src/core/sealing/types.js';
-import { decodeCommand } from '../../src/core/streams/commands/codec.js';
-import type { Disk, DiskFile } from '../../src/lib/base/ports/disk.js';
-import { SealingNode } from '../../test/core/sealing/support/sealing-node.js';
+import type { SealingOptions } from '../../../../src/core/sealing/types.js';
+import { decodeCommand } from '../../../../src/core/streams/commands/codec.js';
+import type { Disk, DiskFile } from '../../../../src/lib/base/ports/disk.js';
+import { SealingNode } from './sealing-node.js';
 
 export interface QuietLoad {
   readonly topics: number;
@@ -27,7 +27,7 @@ export interface QuietOutcome {
   readonly mergesMax: number;
 }
 
-export const threeYearsMs = 3 * 365 * 86_400_000;
+const threeYearsMs = 3 * 365 * 86_400_000;
 /** The sealer measures so many tails in a second. */
 const tailsPerTick = 64;
 
@@ -53,7 +53,7 @@ function filesInMap(): Partial<Disk> {
   };
 }
 
-export async function runQuietPartition(load: QuietLoad, onYear?: (year: number) => void): Promise<QuietOutcome> {
+export async function runQuietPartition(load: QuietLoad): Promise<QuietOutcome> {
   const node = await SealingNode.open({ merge: true, scrubIntervalMs: threeYearsMs, ...load.options });
   const { partition, clock } = node;
   Object.assign(node.disk, filesInMap());
@@ -67,7 +67,7 @@ export async function runQuietPartition(load: QuietLoad, onYear?: (year: number)
     appends.push(await partition.appendCommand(name, ['x'.repeat(load.lineBytes)]));
   }
   const startMs = clock.wallMs();
-  let [tailBatchesMax, year] = [0, 0];
+  let tailBatchesMax = 0;
   for (let batch = 1; batch <= load.batches; batch += 1) {
     partition.timeMs = startMs + (batch * threeYearsMs) / load.batches;
     partition.group(appends);
@@ -76,7 +76,6 @@ export async function runQuietPartition(load: QuietLoad, onYear?: (year: number)
     await node.tick(Math.ceil(load.topics / tailsPerTick));
     await partition.release();
     tailBatchesMax = Math.max(tailBatchesMax, partition.store.records.size);
-    if (3 * batch >= (year + 1) * load.batches) onYear?.(++year);
   }
   await node.tick(Math.ceil(load.topics / tailsPerTick));
   const segments = node.sealed;
