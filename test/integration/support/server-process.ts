@@ -91,8 +91,9 @@ export class ServerProcess {
 
   /** Its errors, but for a slow sync: on a busy machine one can outlast the election timeout. The node rightly says so, and goes on. */
   get faults(): readonly Record<string, unknown>[] {
-    const ofSlowSync = 'the disk hangs: a WAL write has not completed';
-    return this.logLines.filter(({ level, msg }) => level === 'error' && msg !== ofSlowSync);
+    // The second wording is that of release 0.1.0.
+    const ofSlowSync = /^the disk hangs: a (WAL write has not completed|write to the log does not come to an end)$/;
+    return this.logLines.filter(({ level, msg }) => level === 'error' && !ofSlowSync.test(String(msg)));
   }
 
   /** Resolves when the node serves; rejects, with its log, when it ends before. */
