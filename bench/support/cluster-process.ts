@@ -14,7 +14,7 @@ const root = path.resolve(import.meta.dirname, '../..');
 const portsPerNode = 3;
 const readyMsMax = 120_000;
 
-export class ClusterNode {
+class ClusterNode {
   readonly id: number;
   readonly address: string;
   readonly logFile: string;
@@ -123,12 +123,6 @@ export class ClusterProcesses {
     return cluster;
   }
 
-  node(id: number): ClusterNode {
-    const node = this.nodes[id - 1];
-    if (node === undefined) throw new Error(`there is no node ${id}`);
-    return node;
-  }
-
   async ready(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.ready()));
   }
@@ -137,16 +131,6 @@ export class ClusterProcesses {
     const client = new LogboomClient({ addresses: this.nodes.map(({ address }) => address), ...options });
     this.#clients.push(client);
     return client;
-  }
-
-  /** The node that leads a partition now, and the term. */
-  async leaderOf(partition: number, client: LogboomClient): Promise<number> {
-    for (;;) {
-      const { leaders } = await client.cluster.describe({ ownView: true });
-      const leader = leaders.find((known) => known.partition === partition);
-      if (leader !== undefined) return leader.node;
-      await delay(20);
-    }
   }
 
   async stop(): Promise<void> {
