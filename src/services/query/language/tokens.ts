@@ -39,7 +39,7 @@ const patterns = {
   phrase: /"((?:\\"|[^"])+)"|[“„”]([^“”]+)[”“]/y,
   head: new RegExp(String.raw`(${name})(:?[<>]=?|[=!]~(?=["“])|!=|==?|:)`, 'y'),
   spacedHead: new RegExp(String.raw`(${name}) *([<>]=?|!=|==?(?= )) *`, 'y'),
-  listHead: new RegExp(String.raw`(${name})(?::|!?=)(?=\()`, 'y'),
+  listHead: new RegExp(String.raw`(${name})(:|!?=)(?=\()`, 'y'),
   quotedValue: /"((?:[^"\\]|\\[^])*)"|[“„”]([^“”]*)[”“]|'([^']*)'/y,
   stage: /\|(?:[=~] *["`]| *(?:json|logfmt)(?=\s|$))/y,
   nextValue: /\s+(?!(?:AND|OR|NOT)\b)[\p{L}\d"/]/uy,
@@ -57,8 +57,8 @@ class Scanner {
   readonly #grouping = new Set<number>();
   /** The offsets of the parentheses that would group if they had a partner. */
   readonly #unpaired: number[] = [];
-  /** Each open group has an entry, which within `name:(a OR b)` is that name. */
-  readonly #listNames: (string | undefined)[] = [];
+  /** Each open group has an entry, which within `name:(a OR b)` is that name and operator. */
+  readonly #lists: (Pick<WrittenField, 'name' | 'operator'> | undefined)[] = [];
 
   constructor(text: string) {
     this.#text = text;
@@ -93,8 +93,8 @@ class Scanner {
   #tokensAt(start: number): SearchToken[] {
     if (this.#grouping.has(start)) {
       const kind = this.#text[start] as '(' | ')';
-      if (kind === '(') this.#listNames.push(this.#listNames.at(-1));
-      else this.#listNames.pop();
+      if (kind === '(') this.#lists.push(this.#lists.at(-1));
+      else this.#lists.pop();
       return [{ kind, start, end: start + 1 }];
     }
     if (this.#match('stage', start))
@@ -106,9 +106,9 @@ class Scanner {
     const keyword = this.#match('keyword', start)?.[0] as 'AND' | 'OR' | 'NOT' | undefined;
     if (keyword !== undefined) return [{ kind: keyword, start, end: start + keyword.length }];
     if (this.#match('minus', start)) return [{ kind: 'NOT', start, end: start + 1 }];
-    const [head, listName] = this.#match('listHead', start) ?? [];
+    const [head, listName = '', operator = ''] = this.#match('listHead', start) ?? [];
     if (head !== undefined && this.#grouping.has(start + head.length)) {
-      this.#listNames.push(listName);
+      this.#lists.push({ name: listName, operator });
       const open = { kind: '(', start, end: start + head.length + 1 } as const;
       return head.includes('!') ? [{ ...open, kind: 'NOT' }, open] : [open];
     }
@@ -126,16 +126,16 @@ class Scanner {
   }
 
   #listedAt(start: number): SearchToken | undefined {
-    const listName = this.#listNames.at(-1);
-    if (listName === undefined) return undefined;
+    const list = this.#lists.at(-1);
+    if (list === undefined) return undefined;
     const [ordering = ''] = /^[<>]=?/.exec(this.#text.slice(start, start + 2)) ?? [];
     const { end, ...value } = this.#valueAt(start + ordering.length, 'quotedValue');
-    const field = { name: listName, operator: `:${ordering}`, ...value };
+    const field = { name: list.name, operator: `:${ordering}`, ...value };
     const tree = fieldTreeOf(field);
     if (tree === undefined) throw this.#notOrdered(field, start);
     if (ordering === '' && !value.value.includes('*') && this.#text[start - 1] !== '-' && this.#match('nextValue', end))
-      throw invalidQuery(this.#text, end, `A field has one value. For either, write ${listName}:(a OR b).`);
-    return { kind: 'term', start, end, tree };
+      throw invalidQuery(this.#text, end, `A field has one value. For either, write ${list.name}:(a OR b).`);
+    return { kind: 'term', start, end, tree: ordering === '' ? orAsPair(tree, { ...field, ...list }) : tree };
   }
 
   #fieldAt(start: number, form: 'head' | 'spacedHead'): SearchToken | undefined {

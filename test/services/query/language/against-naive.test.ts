@@ -156,6 +156,7 @@ test.each([
       '{"user":"bob","msg":"user=ann"}',
     ],
   ],
+  ['user=(ann OR bob)', ['user=ann', 'GET /a?user=bob'], ['GET /a?user=eve']],
   ['user:ann', ['user=ann'], ['(user=ann)']],
   ...['service:pay', 'service=pay', 'service:p*', 'service=~"pay|"'].map((search): [string, string[], string[]] => [
     search,
