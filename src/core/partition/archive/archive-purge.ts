@@ -191,7 +191,8 @@ export class ArchivePurge {
       if (source === undefined) return '';
       return (
         `The prefix ${source}/ in ${first.tools.store.description}, from which this cluster was restored, may have the ` +
-        'records: delete it when no cluster uses it and this one has a snapshot of every partition.'
+        'records, as may those from which it was itself restored or forked. Delete them when no cluster uses them and this ' +
+        'one has a snapshot of every partition.'
       );
     } catch (error) {
       // A damaged plan must not keep an erasure open for ever.

@@ -56,7 +56,7 @@ export class ChunkScrub {
     const manifest = await archive.read(committed.state.manifest, { signal });
     const chunks = manifest.chunks.toSorted((one, other) => (one.name < other.name ? -1 : 1));
     if (chunks.length === 0) return;
-    // A random start lets a node that is often restarted reach every chunk.
+    // The start is random, so that restarts do not make it read the same chunks again.
     const after = this.#lastName ?? chunks[nextInteger(environment.random, chunks.length)]?.name ?? '';
     const chunk = chunks.find(({ name }) => name > after) ?? (chunks[0] as ManifestChunk);
     this.#lastName = chunk.name;

@@ -93,7 +93,8 @@ export class CommittedArchive {
     } catch (error) {
       const isLost = isLogboomError(error, 'SNAPSHOT_CORRUPT') || isLogboomError(error, 'SNAPSHOT_NOT_FOUND');
       if (isLost) {
-        this.#lostLsn = archivedLsn;
+        // A late check of an older snapshot must not hide that the newest one is lost.
+        if (!this.isLost) this.#lostLsn = archivedLsn;
         repository.noteArchived(this.#parts.partitionId, false);
       }
       throw error;
