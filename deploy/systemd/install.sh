@@ -41,6 +41,11 @@ else
   fail "$PWD is not a folder that \`logboom cluster setup\` wrote"
 fi
 
+# A failed `logboom token create > agent.token` leaves the file empty, and the agent would not start again.
+if [ -f agent.token ] && [ ! -s agent.token ]; then
+  fail "$PWD/agent.token is empty: write a token into it with \`logboom token create\`"
+fi
+
 if [ -n "$host" ]; then
   # The copy has secrets, so it is removed also after a failure. The second connection has a terminal for sudo's password.
   copy=.logboom-setup

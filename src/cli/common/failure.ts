@@ -138,7 +138,8 @@ const hints: Readonly<Record<string, string>> = {
     'Give a token with --token-file FILE or LOGBOOM_TOKEN; `logboom token create` creates one. Or run `logboom login URL`.',
   TOKEN_INVALID:
     'Check the token, or ask for a new one; `logboom token list` shows those that exist. If you have signed in, see `logboom whoami`.',
-  TOKEN_NAME_TAKEN: 'See `logboom token list`.',
+  TOKEN_NAME_TAKEN:
+    'See `logboom token list`. If an earlier attempt failed without showing the token, `logboom token revoke NAME` frees the name.',
   TOKENS_OFF: 'Make the first token with `logboom token create --name admin --cluster admin,access --add-to FILE`.',
   ACCESS_UNAVAILABLE: 'Try another node, or run `logboom status` with a token of the tokens file.',
   ACCESS_NOT_FOUND: 'See `logboom token list`, `logboom role list` or `logboom user list`.',

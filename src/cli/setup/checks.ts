@@ -66,7 +66,9 @@ export async function checkBucket(context: CommandContext, url: string, credenti
   const { probeRepository } = await import('../../node/index.js');
   // The stores take credentials from the process's environment, where the user's own must not mix with the nodes'.
   const own = process.env;
-  const others = Object.entries(own).filter(([name]) => !/^(AWS_(?!EC2_METADATA_DISABLED)|AZURE_|GOOGLE_)/.test(name));
+  const others = Object.entries(own).filter(
+    ([name]) => !/^(AWS_(?!EC2_METADATA_DISABLED|SDK_JS_)|AZURE_|GOOGLE_)/.test(name),
+  );
   if (credentials !== '') process.env = { ...Object.fromEntries(others), ...parseEnv(credentials) };
   try {
     const clusters = await probeRepository(url, context.signal);
