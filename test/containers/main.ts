@@ -29,13 +29,21 @@ const systemdBytesMax = 40_000_000;
 async function buildImage(): Promise<void> {
   await step('the image is built', async () => {
     await run(['docker', 'build', '--network=host', '-t', image, root], { timeoutMs: 20 * 60_000 });
-    const layers = await text(['docker', 'history', '--format', '{{.Size}} {{.CreatedBy}}', '--human=false', image]);
+    const layers = await text([
+      'docker',
+      'history',
+      '--format',
+      '{{.Size}} {{.CreatedBy}}',
+      '--human=false',
+      '--no-trunc',
+      image,
+    ]);
     const added = layers.split('\n').filter((line) => /COPY|RUN|\/bin\/sh/.test(line));
     const bytes = added.reduce((sum, line) => sum + Number.parseInt(line, 10), 0);
     const du = ['--entrypoint', 'du', image, '-sb', '/opt/logboom/node_modules/@duckdb'];
     const duckDbBytes = Number.parseInt(await text(['docker', 'run', '--rm', '--network', 'none', ...du]), 10);
     assert.ok(duckDbBytes < duckDbBytesMax, `DuckDB takes ${duckDbBytes} bytes`);
-    const systemdBytes = Number.parseInt(added.find((line) => line.includes('systemd')) ?? '', 10);
+    const systemdBytes = Number.parseInt(added.find((line) => line.includes('apt-get install')) ?? '', 10);
     assert.ok(systemdBytes < systemdBytesMax, `systemd takes ${systemdBytes} bytes`);
     await run(['docker', 'run', '--rm', '--network', 'none', '--entrypoint', 'journalctl', image, '--version']);
     const rest = bytes - duckDbBytes - systemdBytes;
