@@ -12,8 +12,10 @@ COPY src src
 COPY console console
 COPY scripts/build.mjs scripts/
 COPY scripts/build scripts/build
-# Types are for those who install the package.
-RUN npm run build bundles modules console
+# The server runs from the bundles, so only the client needs its modules. The package has the types and source maps.
+RUN npm run build bundles modules console \
+  && find dist -mindepth 1 -maxdepth 1 ! -name bundles ! -name client ! -name console ! -name lib -exec rm -r {} + \
+  && find dist -name '*.map' -delete
 # What runs needs neither the tools, nor binaries for other platforms, nor the sources and types of packages.
 RUN npm prune --omit=dev --ignore-scripts --loglevel=error \
   && find node_modules -type d -path '*/prebuilds/*' ! -name "linux-$(node -p process.arch)*" -prune -exec rm -r {} + \
