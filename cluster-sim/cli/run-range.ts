@@ -16,6 +16,27 @@ export interface RangeOptions extends SeedOptions {
 
 /** The exit status of a range whose runs passed, but which did not meet what it was to meet. */
 const notCovered = 1;
+const lengthFactorMax = 4;
+
+/**
+ * Yields the range's seeds, and then the following ones while a required event is missing. A range that always met the rarest
+ * event would have to be several times as long.
+ *
+ * @param reports grows as the runs end
+ */
+export function* seedsToRun(
+  { profile, seeds }: Pick<RangeOptions, 'profile' | 'seeds'>,
+  reports: readonly Pick<SeedReport, 'counts' | 'outcome'>[],
+): Generator<number, undefined> {
+  yield* seeds;
+  if (seeds.length < coverageSeedsMin) return;
+  const last = seeds.reduce((one, other) => Math.max(one, other));
+  for (let extra = 1; seeds.length + extra <= lengthFactorMax * seeds.length; extra += 1) {
+    if (reports.some(({ outcome }) => outcome.type !== 'passed')) return;
+    if (missingCoverage(profile, sumOfCounts(reports)).length === 0) return;
+    yield last + extra;
+  }
+}
 
 /** Answers the exit status. */
 export async function runRange(options: RangeOptions): Promise<number> {
@@ -29,9 +50,9 @@ export async function runRange(options: RangeOptions): Promise<number> {
     print(describeReport(report));
   };
   const startedMs = performance.now();
-  const queue = [...seeds];
+  const queue = seedsToRun(options, reports);
   const next = (): number | undefined =>
-    reports.length > 0 && performance.now() - startedMs > options.forMs ? undefined : queue.shift();
+    reports.length > 0 && performance.now() - startedMs > options.forMs ? undefined : queue.next().value;
   if (jobs <= 1) await runHere(options, next, onReport);
   else await runInChildren(options, next, onReport);
   const wallMs = performance.now() - startedMs;
@@ -147,7 +168,7 @@ export function serveAsWorker(): void {
 /** Told also when they never happened. */
 const alwaysTold = ['elections', 'snapshots archived', 'snapshots installed', 'trims'];
 
-function sumOfCounts(reports: readonly SeedReport[]): Record<string, number> {
+function sumOfCounts(reports: readonly Pick<SeedReport, 'counts'>[]): Record<string, number> {
   const sum = new Map<string, number>(alwaysTold.map((name) => [name, 0]));
   for (const { counts } of reports) {
     for (const [name, count] of Object.entries(counts)) sum.set(name, (sum.get(name) ?? 0) + count);

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { invariants } from '../../cluster-sim/checkers/invariants.js';
-import { concludeRange, inMacrotask } from '../../cluster-sim/cli/run-range.js';
+import { concludeRange, inMacrotask, seedsToRun } from '../../cluster-sim/cli/run-range.js';
 import { describeReport, statusOf } from '../../cluster-sim/cli/run-seed.js';
 import { parseDuration, parseSeeds } from '../../cluster-sim/cli/seeds.js';
 import { makePlan } from '../../cluster-sim/faults/make-plan.js';
@@ -96,4 +96,17 @@ test('the page of a failed run says what the invariant means, and lists the last
   expect(page).toContain('Deliberate bug: a leader counts its own entries');
   expect(page).toMatch(/<td>node \d<\/td><td>leads partition/);
   expect(page).toMatch(/<pre>partition 1: /);
+});
+
+test.each([
+  { count: 30, meetsAt: 5, last: 30 },
+  { count: 30, meetsAt: 41, last: 41 },
+  { count: 30, meetsAt: 500, last: 120 },
+  { count: 29, meetsAt: 41, last: 29 },
+])('a range of $count seeds ends at $last if only seed $meetsAt meets all events', ({ count, meetsAt, last }) => {
+  const all = Object.fromEntries(missingCoverage('quiet', {}).map((name) => [name, 1]));
+  const reports: { seed: number; outcome: Outcome; counts: Record<string, number> }[] = [];
+  for (const seed of seedsToRun({ profile: 'quiet', seeds: parseSeeds(`1..${count}`) }, reports))
+    reports.push({ seed, outcome: passed, counts: seed === meetsAt ? all : {} });
+  expect(reports.map(({ seed }) => seed)).toEqual(parseSeeds(`1..${last}`));
 });
