@@ -8,6 +8,10 @@ import { nodeIds, type Site } from './site.js';
 
 export interface TopicDesign extends Promises {
   readonly name: string;
+  /** The default is the plan's. */
+  readonly localAgeMs?: number;
+  /** The default is a second. */
+  readonly lookEveryMs?: number;
   /** Is called once for each stored record, in the order of its shard. */
   readonly keyOf: (record: LogRecord) => string;
 }
@@ -19,6 +23,7 @@ export class AuditedTopic implements Workload {
   readonly #run: Run;
   readonly #site: Site;
   readonly #streams: readonly string[];
+  readonly #lookEveryMs: number;
   readonly #finished = new AbortController();
   #hasLeftTheDisks = false;
 
@@ -29,10 +34,12 @@ export class AuditedTopic implements Workload {
     this.#run = run;
     this.#site = site;
     this.#streams = streams;
+    this.#lookEveryMs = design.lookEveryMs ?? 1000;
   }
 
   static async create(run: Run, site: Site, design: TopicDesign): Promise<AuditedTopic> {
-    const options = { shards: design.shards, retentionAgeMs: design.retentionMs, localAgeMs: run.plan.localAgeMs };
+    const { localAgeMs = run.plan.localAgeMs } = design;
+    const options = { shards: design.shards, retentionAgeMs: design.retentionMs, localAgeMs };
     // A new cluster refuses it until it has raised its feature level.
     const { shards } = await until(`the topic ${design.name}`, () =>
       site.owner.topics.create(design.name, { ...options, ifNotExists: true }),
@@ -61,7 +68,7 @@ export class AuditedTopic implements Workload {
   }
 
   work(): Promise<void> {
-    return this.#run.repeat(`looks at ${this.name}`, 1000, () => this.#noteBeginnings().then(() => true));
+    return this.#run.repeat(`looks at ${this.name}`, this.#lookEveryMs, () => this.#noteBeginnings().then(() => true));
   }
 
   /** Resolves when the ledger has all that is stored now. */

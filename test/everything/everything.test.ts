@@ -8,8 +8,10 @@ import { leaveNothingBehind } from './leave-nothing.js';
 import { planOf } from './plan.js';
 import { Run, type Workload } from './run.js';
 import { startSite } from './site.js';
+import { Access } from './workloads/access.js';
 import { agents } from './workloads/agents.js';
 import { alerts } from './workloads/alerts.js';
+import { assistant } from './workloads/assistant.js';
 import { coldReads } from './workloads/cold-reads.js';
 import { dashboards } from './workloads/dashboards.js';
 import { erasure } from './workloads/erasure.js';
@@ -17,6 +19,10 @@ import { lakeExport } from './workloads/export.js';
 import { FleetSenders } from './workloads/fleet.js';
 import { kafkaGroup } from './workloads/kafka-group.js';
 import { Orders } from './workloads/orders.js';
+import { quietTopics } from './workloads/quiet-topics.js';
+import { recording } from './workloads/recording.js';
+import { savedViews } from './workloads/saved-views.js';
+import { shippers } from './workloads/shippers.js';
 import { statements } from './workloads/sql.js';
 
 const [s3, python] = [installedProgram('s3'), installedProgram('confluent')];
@@ -74,21 +80,28 @@ test.skipIf(s3 === '' || python === '')(
     const fleet = await FleetSenders.create(run, site);
     const files = await agents(run, site, gauges);
     const orders = await Orders.create(run, site);
-    const topics = [fleet.topic, files.topic, orders.topic];
+    const shipping = await shippers(run, site);
+    const topics = [fleet.topic, files.topic, orders.topic, ...shipping.topics];
     // This is the order of the last checks: those of the topics end their retention, and that of the erasure stops the nodes.
     const workloads = [
       ...topics,
+      await quietTopics(run, site),
       fleet,
       files,
       orders,
       await kafkaGroup(run, site, { python, topic: fleet.topic, members: 2 }),
       await kafkaGroup(run, site, { python, topic: files.topic, members: 1 }),
       await lakeExport(run, site, fleet.topic),
+      new Access(run, site),
+      savedViews(run, site),
+      await assistant(run, site, fleet),
+      await recording(run, site, orders.topic),
       await alerts(run, site, orders),
       dashboards(run, site, fleet),
       statements(run, site, fleet, topics),
       coldReads(run, site, topics),
       erasure(run, site, orders),
+      shipping,
       nodes,
       gauges,
     ];

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { diskBytesOf } from '../../bench/fleet/usage.js';
 import { anonymousBytesOf, usageOfTree } from '../../bench/support/proc.js';
 import type { ServerProcess } from '../integration/support/server-process.js';
+import { DiskFloor, listingOf } from './disks.js';
 import { bounds, Level, type Bound } from './levels.js';
 import type { Run, Workload } from './run.js';
 import { nodeIds, survivor, type Site } from './site.js';
@@ -14,6 +15,7 @@ const counters = {
   snapshots: 'logboom_snapshot_seconds_count',
   snapshotSeconds: 'logboom_snapshot_seconds_sum',
   'segments sealed': 'logboom_sealing_segments_total',
+  merges: 'logboom_sealing_merges_total',
   'files left to the repository': 'logboom_sealing_given_up_total',
   'reads of the repository': 'logboom_cold_requests_total',
   bootstraps: 'logboom_bootstraps_total',
@@ -49,7 +51,16 @@ export class Gauges implements Workload {
     );
     for (const node of nodeIds) {
       const { dataDirectory } = site.cluster.node(node);
-      this.#watch(`disk of node ${node}`, bounds.disk, () => diskBytesOf(dataDirectory) / mebibyte);
+      const floor = new DiskFloor(run.plan.lengthMs);
+      // The survivor compacts at a regular pace, so the median of its whole disk is steady.
+      if (node === survivor)
+        this.#watch(`disk of node ${node}`, bounds.disk, () => diskBytesOf(dataDirectory) / mebibyte);
+      else
+        this.#watch(
+          `disk floor of node ${node}`,
+          bounds.disk,
+          () => floor.measure(run.elapsedMs, listingOf(dataDirectory)) / mebibyte,
+        );
       this.#watch(`WAL of node ${node}`, bounds.wal, () => diskBytesOf(path.join(dataDirectory, 'wal')) / mebibyte);
     }
     this.#watch('repository', bounds.repository, () => diskBytesOf(site.repositoryDirectory) / mebibyte);
@@ -88,7 +99,13 @@ export class Gauges implements Workload {
 
   async check(): Promise<string> {
     const run = this.#run;
-    for (const name of ['snapshots', 'segments sealed', 'files left to the repository', 'reads of the repository'])
+    for (const name of [
+      'snapshots',
+      'segments sealed',
+      'merges',
+      'files left to the repository',
+      'reads of the repository',
+    ])
       run.requireLately(name);
     if (!run.plan.judgesLevels) return 'not judged, because the run is too short';
     const rising = [...this.#levels].filter(([, { verdict }]) => !verdict.isLevel);

@@ -1,7 +1,7 @@
 /** What the workloads of a run share: its clock, its end, and what has been done and found. */
 import { setMaxListeners } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
-import { isClientError, isLogboomError } from '../../src/client/index.js';
+import { isLogboomError } from '../../src/client/index.js';
 import { SeededRandom } from '../integration/support/random.js';
 import type { Plan } from './plan.js';
 
@@ -21,9 +21,9 @@ const examplesMax = 5;
 /** What a killed node or an election may cause. */
 function isPassing(error: unknown): boolean {
   if (isLogboomError(error)) return error.retryable || error.reason === 'DEADLINE_EXCEEDED';
-  if (isClientError(error)) return ['UNREACHABLE', 'CONNECTION_LOST', 'OUTCOME_UNKNOWN'].includes(error.code);
   const { code = '', message } = error as NodeJS.ErrnoException;
   return (
+    ['UNREACHABLE', 'CONNECTION_LOST', 'OUTCOME_UNKNOWN'].includes(code) ||
     ['ECONNREFUSED', 'ECONNRESET', 'EPIPE', 'ERR_STREAM_PREMATURE_CLOSE', 'ABORT_ERR'].includes(code) ||
     /^(429|503|504): /.test(message)
   );

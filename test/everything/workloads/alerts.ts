@@ -14,11 +14,16 @@ const rules = [
   },
   // A line that is not evaluated within its window is missed, so this is longer than any failover.
   { alert: 'slow', expr: 'sum by (incident) (count_over_time({topic="orders"} |= "slow" | logfmt [45s]))' },
-  { alert: 'flood', expr: 'sum by (app) (count_over_time({topic="fleet"} |= "rror" [30s])) > 1e9' },
+];
+const flood = { alert: 'flood', expr: 'sum by (app) (count_over_time({topic="fleet"} |= "rror" [30s])) > 1e9' };
+const groups = [
+  { name: 'orders', intervalMs: 5000, rules },
+  // On two busy cores, a query of the fleet can take over five seconds, and a rule that falls behind raises an alert.
+  { name: 'fleet', intervalMs: 20_000, rules: [flood] },
 ];
 
 export async function alerts(run: Run, { owner, webhook }: Site, orders: Orders): Promise<Workload> {
-  await run.persist('rules', () => owner.alerts.apply('shop', [{ name: 'orders', intervalMs: 5000, rules }]));
+  await run.persist('rules', () => owner.alerts.apply('shop', groups));
   const expected = new Set<string>();
   const heard = (): Map<string, object> =>
     new Map(

@@ -25,7 +25,7 @@ interface Push {
 }
 
 const connections = 32;
-const linesPerRequest = 10;
+const linesPerRequest = 20;
 const stepMs = 5000;
 
 export class FleetSenders implements Workload {
