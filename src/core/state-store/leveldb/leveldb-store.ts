@@ -18,6 +18,7 @@ import {
   type StoreRange,
   type StoreSnapshot,
 } from '../common/ordered-store.js';
+import { dropMessages, lastLoggedError } from './messages.js';
 import type { TableCheck } from './table-check.js';
 import { planTablePurge } from './table-purge.js';
 import { fileNumber, TableSync } from './table-sync.js';
@@ -40,6 +41,8 @@ const scanStepBytes = 1 << 20;
 const scanStepEntries = 1024;
 /** A table is mapped, and its file descriptor closed at once: this bounds mappings, not descriptors. */
 const openTablesMax = 500;
+/** LevelDB's messages are kept for this many flushes. A busy database writes 100 MB of them a day. */
+const messageFlushesMax = 100;
 
 /**
  * Directories that this process has open. LevelDB's own lock is not enough: `open` deletes the logs before LevelDB
@@ -181,6 +184,7 @@ class LevelDbStore implements OrderedStore {
   readonly #path: string;
   readonly #onClose: (() => Promise<void>) | undefined;
   readonly #scans = new Set<Promise<unknown>>();
+  #flushCount = 0;
   #lastWrite: Promise<void> | undefined;
   #failed: StoreFailure | undefined;
   #closing: Promise<void> | undefined;
@@ -329,6 +333,8 @@ class LevelDbStore implements OrderedStore {
     } catch (error) {
       throw this.#fail(`a flush failed${await lastLoggedError(this.#disk, this.#path)}`, error);
     }
+    this.#flushCount += 1;
+    if (this.#flushCount % messageFlushesMax === 0) await dropMessages(this.#disk, this.#path);
     // A write that failed during the flush may have left a gap in the flushed data.
     if (this.#failed !== undefined) throw this.#failed as StoreFailure;
   }
@@ -430,31 +436,6 @@ function newestLog(path: string, names: readonly string[]): string {
   const [newest] = names.filter(isLog).sort((a, b) => fileNumber(b) - fileNumber(a));
   if (newest === undefined) throw new StoreFailure(`${path} has no log: another process deleted it`);
   return newest;
-}
-
-/** Only the end of `LOG` is read, because it grows as long as the database is open, by 100 MB or more per day. */
-const loggedBytesMax = 64 * 1024;
-
-/** Returns the last error in LevelDB's newest messages. LevelDB reports the cause of a background error nowhere else. */
-async function lastLoggedError(disk: Disk, path: string): Promise<string> {
-  try {
-    const lines = (await readEnd(disk, `${path}/LOG`, loggedBytesMax)).toString().split('\n');
-    const line = lines.findLast((candidate) => /error/i.test(candidate));
-    return line === undefined ? '' : `; LevelDB says: ${line}`;
-  } catch {
-    return '';
-  }
-}
-
-async function readEnd(disk: Disk, path: string, bytesMax: number): Promise<Buffer> {
-  const file = await disk.open(path, 'read');
-  try {
-    const sizeBytes = await file.sizeBytes();
-    const end = Buffer.alloc(Math.min(sizeBytes, bytesMax));
-    return end.subarray(0, await file.read(end, sizeBytes - end.length));
-  } finally {
-    await file.close();
-  }
 }
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('hex');

@@ -1,5 +1,5 @@
 /** LevelDB tells why something failed in the background in its own messages only. */
-import { appendFile } from 'node:fs/promises';
+import { appendFile, readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import type { Disk } from '../../../../src/lib/base/ports/disk.js';
 import { nodeDisk } from '../../../../src/lib/platform/node-disk.js';
@@ -37,4 +37,13 @@ test('a failed flush read all messages into memory, which are gigabytes after we
   await expect(store.flush()).rejects.toThrow('LevelDB says: Compaction error: No space left on device');
   expect(bytesRead).toBeLessThanOrEqual(64 * 1024);
   await store.close();
+});
+
+test('an open database keeps the messages of its last flushes only', async () => {
+  const directory = `${await temporaryDirectory()}/records`;
+  const store = await new LevelDbProvider({ disk: nodeDisk, clock: realClock }).open(directory, smallSizes.records);
+  for (let flushes = 0; flushes < 103; flushes++) await store.flush();
+  await store.close();
+  const messages = await readFile(`${directory}/LOG`, 'utf8');
+  expect(messages.match(/Level-0 table #\d+: started/g)).toHaveLength(3);
 });
