@@ -51,6 +51,12 @@ const anyToken: Requirement = { on: 'token' };
 const onStream = (...anyOf: StreamPermission[]): Requirement => ({ on: 'stream', anyOf });
 const onCluster = (...anyOf: ClusterPermission[]): Requirement => ({ on: 'cluster', anyOf });
 
+/**
+ * The node that has stored such a change waits for all nodes to confirm it, which takes seconds if one is down. No later leader
+ * can repeat its answer, such as a new token's secret.
+ */
+const confirmedByAll = { isIdempotent: false, outlivesLeadership: true };
+
 /** Waits for a read of the stream or topic that `bytes` name. When retention has deleted its records, an export may have them. */
 async function pointingToExports<Answer>(
   { archives }: Services,
@@ -363,17 +369,17 @@ export const methodTable: MethodTable = {
 
   ApplyIngestRules: { requires: onCluster('admin'), route: routes.ingestRulesLeader({ isIdempotent: true }) },
   ListIngestRules: { requires: onCluster('admin'), route: routes.ingestRulesLeader({ isIdempotent: true }) },
-  DeleteIngestRules: { requires: onCluster('admin'), route: routes.ingestRulesLeader({ isIdempotent: false }) },
+  DeleteIngestRules: { requires: onCluster('admin'), route: routes.ingestRulesLeader(confirmedByAll) },
 
-  CreateToken: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: false }) },
+  CreateToken: { requires: onCluster('access'), route: routes.accessLeader(confirmedByAll) },
   ListTokens: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: true }) },
-  RevokeToken: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: false }) },
+  RevokeToken: { requires: onCluster('access'), route: routes.accessLeader(confirmedByAll) },
   SetRole: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: true }) },
   ListRoles: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: true }) },
-  DeleteRole: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: false }) },
+  DeleteRole: { requires: onCluster('access'), route: routes.accessLeader(confirmedByAll) },
   ListUsers: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: true }) },
   SignOutUser: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: true }) },
-  RemoveUser: { requires: onCluster('access'), route: routes.accessLeader({ isIdempotent: false }) },
+  RemoveUser: { requires: onCluster('access'), route: routes.accessLeader(confirmedByAll) },
   WhoAmI: { requires: anyToken, route: routes.thisNode },
 
   // A view's owner and the topics of its panels decide what these four allow.

@@ -81,7 +81,17 @@ test('tokens work and end on every node, through a failover, and on a node that 
   expect(change?.unconfirmedNodes).toEqual([leader]);
   expect(change?.untilUnixMs).toBeGreaterThan(0);
   expect(await statusOf(other, leaked.token)).toBe(401);
-  const late = await at(other)('CreateToken', { name: 'late', rights });
+  // The leadership moves while the leader waits for the node that is cut off, and the secret must still arrive.
+  const forwarder = nodes[(leader + 1) % 3]!;
+  const handOver = (to: SecuredNode) =>
+    eventually(() => at(to)('TransferLeadership', { partition: 1, node: nodes.indexOf(to) + 1 }));
+  await handOver(other);
+  const [late] = await Promise.all([
+    at(forwarder)('CreateToken', { name: 'late', rights }),
+    eventually(async () =>
+      expect((await at(other)('ListTokens', {})).tokens.map(({ name }) => name)).toContain('late'),
+    ).then(() => handOver(forwarder)),
+  ]);
   expect([await statusOf(other, late.token), await statusOf(cutOff, late.token)]).toEqual([200, 503]);
   expect(await ended()).toEqual(['ACCESS_UNAVAILABLE', 'FATAL 57P03', 'end']);
   expect(await Promise.all([leaked.token, 'ops', 'mistyped'].map((token) => statusOf(cutOff, token)))).toEqual([

@@ -37,8 +37,8 @@ export interface ForwardedMethod {
   /** Whether the method's requests may have a ReadBound. */
   readonly takesBound?: boolean;
   /**
-   * Whether the method changes the leadership itself, so that the old leader still responds after another node has
-   * taken over.
+   * Whether the old leader still responds after another node has taken over, because the method changes the leadership
+   * itself, or waits after its commit.
    */
   readonly outlivesLeadership?: boolean;
   /** Whether the call waits at the leader for long, as a tail does. */
