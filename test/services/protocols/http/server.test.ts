@@ -309,3 +309,16 @@ it('asks for a client certificate, and shows a renewed one of its own', async ()
   expect(await shownName(tlsOf('client'))).toBe('new');
   await expect(shownName({ ca: authority.certificate })).rejects.toThrow(/certificate required|closed after: $/);
 });
+
+it('warns of plain HTTP at a TLS port, but not of every request, nor of a probe', async () => {
+  const { certificate: cert, key } = new TestAuthority().issue('node', { hosts: ['127.0.0.1'] });
+  const warnings: unknown[] = [];
+  const logger = { ...noLogger, warn: (_: string, fields: unknown) => void warnings.push(fields) };
+  const environment = { clock: new ManualClock(), logger, random: seededRandom(1) };
+  const { port, ask } = await start({ tls: { cert, key }, environment });
+  await once(connect(port, '127.0.0.1').end().resume(), 'close');
+  for (const body of ['a', 'b']) await expect(ask(post('/echo', body))).rejects.toThrow(/closed|ECONNRESET/);
+  expect(warnings).toEqual([
+    { remote: '127.0.0.1', cause: expect.stringContaining('https://') as string, heldBack: 0 },
+  ]);
+});

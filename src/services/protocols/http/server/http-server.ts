@@ -3,13 +3,14 @@ import { setMaxListeners } from 'node:events';
 import * as http from 'node:http';
 import * as https from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
-import type { TlsOptions } from 'node:tls';
+import type { TlsOptions, TLSSocket } from 'node:tls';
 import findMyWay from 'find-my-way';
 import { shuttingDown } from '../../../../server/api/common/admission.js';
 import { ErrorReporter } from '../../../../server/api/common/error-reporter.js';
 import type { Authenticator } from '../../../../server/auth/authenticator.js';
 import { isLoopback, listenHost } from '../../../../lib/base/address.js';
 import { LogboomError } from '../../../../lib/base/errors.js';
+import { LogRate } from '../../../../lib/base/log-rate.js';
 import type { Environment } from '../../../../lib/base/ports/environment.js';
 import { formatAddress, listenError } from '../../../../lib/platform/listen.js';
 import { BodyReader, type BodyReaderParts } from './body.js';
@@ -42,6 +43,7 @@ const headerBytesMax = 64 * 1024;
  */
 const surplusConnectionsMax = 256;
 const pipelinedRequestsMax = 128;
+const handshakeLogMs = 30_000;
 const methods: readonly HttpRoute['method'][] = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE'];
 
 export class HttpServer {
@@ -57,6 +59,7 @@ export class HttpServer {
   /** The connections within the limit. */
   readonly #admitted = new Set<Socket>();
   readonly #pipelined = new WeakMap<Socket, number>();
+  readonly #handshakeLog = new LogRate(handshakeLogMs);
   #unanswered = 0;
   #onAnswered: (() => void) | undefined;
 
@@ -101,6 +104,8 @@ export class HttpServer {
     server.maxConnections = parts.connectionsMax + surplusConnectionsMax;
     server.on('connection', (socket: Socket) => keepWhileOpen(this.#sockets, socket));
     server.on(tls ? 'secureConnection' : 'connection', (socket: Socket) => void this.#admit(socket));
+    // Node's own listener destroys the socket, which then has no address.
+    server.prependListener('tlsClientError', this.#logHandshake);
     server.on('request', this.#accept).on('checkContinue', this.#accept);
     server.on('upgrade', (request: http.IncomingMessage, _socket, head: Buffer) => {
       const response = responseToUpgrade(request, head);
@@ -146,6 +151,18 @@ export class HttpServer {
       for (const socket of this.#sockets) socket.destroy();
     });
   }
+
+  readonly #logHandshake = (error: NodeJS.ErrnoException, socket: TLSSocket): void => {
+    // `authorizationError` is null unless a certificate was refused. A reset without it is only a probe of the port.
+    const code = (socket.authorizationError as unknown as string | null) ?? error.code ?? error.message;
+    if (code === 'ECONNRESET') return;
+    const { clock, logger } = this.#parts.environment;
+    const heldBack = this.#handshakeLog.take(clock.monotonicMs());
+    if (heldBack === undefined) return;
+    const cause =
+      code === 'ERR_SSL_HTTP_REQUEST' ? 'the client sent plain HTTP; its URL must begin with https://' : code;
+    logger.warn('a TLS handshake with the HTTP API failed', { remote: socket.remoteAddress, cause, heldBack });
+  };
 
   #admit(socket: Socket): boolean {
     if (this.#admitted.has(socket)) return true;
