@@ -76,6 +76,18 @@ describe('links with mutual TLS', () => {
     },
   );
 
+  it.each([
+    [undefined, 'CLUSTER_NOT_FORMED'],
+    ['c1', 'NODE_NOT_FOUND'],
+  ])('refuse an unknown node without blaming its certificate; cluster: %s', async (clusterId, reason) => {
+    const one = await startNode(1, { tls: cluster });
+    const two = await startNode(2, { tls: { ...cluster, namesOf: () => [] }, identity: { clusterId } });
+    one.links.setPeer(two.id, two.address);
+    await until(() => statusOf(one, two).lastRefusal !== undefined, 'the refusal');
+    expect(statusOf(one, two).lastRefusal?.error).toMatchObject({ reason });
+    expect(isConnected(one, two)).toBe(false);
+  });
+
   it('take certificates that have been renewed for connections from then on', async () => {
     const current = { ...stranger };
     const tls: LinkTls = {

@@ -199,6 +199,9 @@ export class LinkServer {
   #admit(headers: IncomingHttpHeaders, { certificate }: IncomingSession, access: CallMethod['access']): Hello {
     const { host, tls } = this.#parts;
     const hello = readHello(headers);
+    // During a join, one node learns of the other first. The other has no name yet to check a certificate against.
+    if (access === 'members' && isMember(hello) && tls?.namesOf(hello.nodeId).length === 0)
+      throw unknownPeer(hello, host.identity().clusterId !== undefined);
     // Check the certificate before trusting anything that the peer claims about itself.
     const rejection = access === 'certified' ? undefined : tls && certificateRefusal(tls, certificate, hello);
     if (rejection !== undefined) throw rejection;
@@ -328,6 +331,14 @@ export class LinkServer {
 function peerCertificate({ socket }: ServerHttp2Session): X509Certificate | undefined {
   // An `in` check would fail: a session's socket is a proxy that forwards property reads, but not `in` checks.
   return (socket as Partial<Pick<TLSSocket, 'getPeerX509Certificate'>>).getPeerX509Certificate?.();
+}
+
+function unknownPeer({ nodeId }: MemberHello, hasCluster: boolean): LogboomError {
+  return new LogboomError(
+    hasCluster ? 'NODE_NOT_FOUND' : 'CLUSTER_NOT_FORMED',
+    `the called node does not know node ${nodeId} as a member, which is normal for a moment while one of them joins`,
+    { facts: { node: nodeId } },
+  );
 }
 
 function runsTwice({ nodeId, incarnation }: MemberHello): LogboomError {
