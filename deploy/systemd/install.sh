@@ -99,4 +99,12 @@ systemctl daemon-reload
 [ $start = yes ] || exit 0
 systemctl enable $name
 if [ $replace = yes ]; then systemctl restart $name; else systemctl start $name; fi
+# systemd calls a service started before the program has read its configuration.
+echo "checking that $name keeps running"
+for _ in 1 2 3 4 5; do
+  sleep 1
+  if systemctl is-active --quiet $name; then continue; fi
+  journalctl -u $name -n 20 -o cat --no-pager >&2 || true
+  fail "$name has stopped, and its log above says why. Correct the cause, and install again with --replace before you go on to another machine"
+done
 echo "\`journalctl -u $name\` shows the log of the service"
