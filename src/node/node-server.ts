@@ -49,7 +49,8 @@ import type { TableParts } from '../services/sql/feed/tables.js';
 import type { SqlService } from '../services/sql/sql-service.js';
 import type { NodeFacts } from '../server/api/admin/cluster-service.js';
 import type { NodeServiceName } from '../server/api/common/service-methods.js';
-import type { NodeService, NodeServiceParts } from '../server/api/node-service.js';
+import { serveAgentFindings } from '../server/api/agent-findings.js';
+import type { FetchFindings, NodeService, NodeServiceParts } from '../server/api/node-service.js';
 
 /** How long clients that were asked to leave may take before their connections are closed. */
 const leaveMs = 500;
@@ -95,6 +96,7 @@ export class NodeServer {
   #ingestApi: IngestApi | undefined;
   #ingestRules: IngestRuleService | undefined;
   #api: Api | undefined;
+  #agentFindings: FetchFindings | undefined;
   #nodeServices: NodeServices | undefined;
   #access: AccessService | undefined;
   #groups: GroupService | undefined;
@@ -270,6 +272,7 @@ export class NodeServer {
     const isLevelUnconfirmed = (): boolean => opened(this.#storage.member).isUnconfirmed;
     this.#ingestRules =
       checkRuleSets && this.#run(new IngestRuleService({ ...parts, nodeId, isLevelUnconfirmed }, checkRuleSets));
+    this.#agentFindings = serveAgentFindings(parts);
     this.#access = this.#run(new AccessService({ ...parts, authenticator, nodeId }));
     this.#groups = this.#run(new GroupService(parts));
     const exports = exportPorts && this.#run(new ExportService({ ...parts, ...this.#groups.shared, ...exportPorts }));
@@ -314,7 +317,7 @@ export class NodeServer {
   async #serviceFindings(context: CallContext): Promise<Finding[]> {
     // Every service listens to this signal, and some do so once for each node.
     setMaxListeners(0, context.signal);
-    const services = Object.values(opened(this.#nodeServices));
+    const services = [...Object.values(opened(this.#nodeServices)), { findings: this.#agentFindings }];
     return (await Promise.all(services.map(async (service) => (await service?.findings?.(context)) ?? []))).flat();
   }
 

@@ -112,3 +112,16 @@ test('agent list shows who runs which version and why one failed, as text', asyn
     { id: 'o' },
   ]);
 });
+
+test("agent list and status show an agent's problem until it ends", async () => {
+  const report = (problem: string) =>
+    served.client.agents.heartbeat({ group: 'shop', id: 's', progress: { sourceCount: 0, lagBytes: 0, problem } });
+  const failing = async () => Number(/from (\d+) agents? with a problem/.exec((await run(['status'])).text)?.[1] ?? 0);
+  const before = await failing();
+  await report('cannot search /var/log/shop\u0007');
+  expect((await run(['agent', 'list'])).text).toContain('s: cannot search /var/log/shop\\x07');
+  expect((await run(['status'])).text).not.toContain('all is well');
+  expect(await failing()).toBe(before + 1);
+  await report('');
+  expect(await failing()).toBe(before);
+});

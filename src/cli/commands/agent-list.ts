@@ -9,7 +9,7 @@ import { withJsonOption } from './pipeline.js';
 
 const help = `
 Lists the agents that name a group, with the version of each central pipeline
-that they run, and why a version failed.
+that they run, why a version failed, and each agent's first problem.
 
 Examples:
   logboom agent list
@@ -44,11 +44,12 @@ function textOf(agents: readonly AgentInfo[], { columns, palette }: CommandConte
     const heard = `${formatDuration(Math.max(0, Date.now() - lastHeartbeatUnixMs))} ago${silent ? ' (silent)' : ''}`;
     return [id, group, host, programVersion, heard, pipelines.map(pipelineText).join(', ') || '-'].map(escapeControls);
   });
-  const failures = agents.flatMap(({ id, pipelines }) =>
-    pipelines
+  const failures = agents.flatMap(({ id, pipelines, progress }) => [
+    ...pipelines
       .filter(({ failedVersion }) => failedVersion > 0)
       .map(({ name, failedVersion, error }) => `${id}: ${name} v${failedVersion} failed: ${error}`),
-  );
+    ...(progress?.problem ? [`${id}: ${progress.problem}`] : []),
+  ]);
   const table = formatTable(['AGENT', 'GROUP', 'HOST', 'VERSION', 'HEARTBEAT', 'PIPELINES'], rows, columns);
   const below = failures.map((line) => `${palette.red(escapeControls(line))}\n`).join('');
   return below === '' ? table : `${table}\n${below}`;

@@ -3,9 +3,11 @@
  * seconds.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
+import { plural } from '../../../lib/base/format.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/agents.js';
 import { redactionOf } from '../../pipelines/redaction.js';
+import { finding, type Finding } from '../diagnosis/finding.js';
 import { historyLimits, type PipelineHistory } from './pipeline-history.js';
 
 const silentMs = 60_000;
@@ -63,6 +65,24 @@ export class AgentRegistry {
     return { agents, nextPageToken: '' };
   }
 
+  /** The finding quotes nothing, because any agent can choose its texts. A silent agent's machine may be gone for good. */
+  findings(): Finding[] {
+    const oldestMs = this.#clock.monotonicMs() - silentMs;
+    const { length: count } = [...this.#agents.values()].filter(
+      ({ request, monotonicMs }) => monotonicMs > oldestMs && hasProblem(request),
+    );
+    if (count === 0) return [];
+    return [
+      finding({
+        code: 'AGENT_FAILING',
+        severity: 'degraded',
+        what: `logs may be missing from ${plural(count, 'agent')} with a problem`,
+        action: '`logboom agent list` shows the cause.',
+        details: { agents: String(count) },
+      }),
+    ];
+  }
+
   #describe({ request, wallMs, monotonicMs }: Heard, history: PipelineHistory): messages.Agent {
     const { group, id, host, programVersion, progress } = request;
     const pipelines = new Map(request.pipelines.map((report) => [report.name, { ...report, wantedVersion: 0 }]));
@@ -104,6 +124,9 @@ export class AgentRegistry {
     this.#agents.delete(key);
   }
 }
+
+const hasProblem = ({ progress, pipelines }: messages.HeartbeatRequest): boolean =>
+  Boolean(progress?.problem) || pipelines.some(({ failedVersion }) => failedVersion > 0);
 
 /** Validates the heartbeat, and returns an estimate of its size in memory. */
 function checkedBytes(request: messages.HeartbeatRequest): number {

@@ -12,6 +12,7 @@ import type { AppendAdmission } from '../common/admission.js';
 import type { CallContext } from '../common/context.js';
 import type { SystemStreamParts } from '../streams/system-stream.js';
 import { SystemTable } from '../streams/system-table.js';
+import type { Finding } from '../diagnosis/finding.js';
 import { AgentRegistry } from './agent-registry.js';
 import { PipelineHistory, type PipelinePlan, type VersionStamp, type StoredVersion } from './pipeline-history.js';
 
@@ -99,6 +100,10 @@ export class AgentMethods {
   async listAgents(request: messages.ListAgentsRequest, { signal }: CallContext): Promise<messages.ListAgentsResponse> {
     const history = await this.#read(signal);
     return this.#agents().list(request, history);
+  }
+
+  findings(): Finding[] {
+    return this.#agents().findings();
   }
 
   /** Every response is read linearizably: a deposed leader must not take an agent back to an older version. */

@@ -58,6 +58,7 @@ export type FindingCode =
   | 'EXPORT_PAUSED'
   | 'OWNER_LEFT'
   | 'ERASURE_STUCK'
+  | 'AGENT_FAILING'
   | 'MASKS_BYPASSED'
   | 'ALERT_RULE_FAILING'
   | 'REMOTE_WRITE_FAILING'

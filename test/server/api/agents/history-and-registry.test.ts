@@ -101,3 +101,14 @@ test('pages hold every agent once, and an oversized heartbeat is refused', () =>
   ] as const)
     expect(() => registry.record(heartbeat('z', more))).toThrow(message);
 });
+
+test('a finding counts the agents with a problem or a failed version, until they fall silent', async () => {
+  const clock = new ManualClock();
+  const registry = new AgentRegistry(clock);
+  registry.record(heartbeat('well'));
+  registry.record(heartbeat('a', { progress: { sourceCount: 0, lagBytes: 0, problem: 'no' } }));
+  registry.record(heartbeat('b', { pipelines: [{ name: 'p', version: 1, failedVersion: 2, error: 'no' }] }));
+  expect(registry.findings()).toMatchObject([{ code: 'AGENT_FAILING', details: { agents: '2' } }]);
+  await clock.advance(60_000);
+  expect(registry.findings()).toEqual([]);
+});
