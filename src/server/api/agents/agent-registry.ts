@@ -75,7 +75,8 @@ export class AgentRegistry {
     return [
       finding({
         code: 'AGENT_FAILING',
-        severity: 'degraded',
+        // A rolling restart waits until nothing is degraded, which one machine of a fleet must not prevent.
+        severity: 'note',
         what: `logs may be missing from ${plural(count, 'agent')} with a problem`,
         action: '`logboom agent list` shows the cause.',
         details: { agents: String(count) },
