@@ -37,7 +37,7 @@ async function start(bucket: MockGcs, directory: string, merges: boolean) {
   await expect.poll(() => client.cluster.listSnapshots(1)).toBeDefined();
   const run = async (...args: string[]): Promise<string> => {
     const result = await runHere(args, { env: { LOGBOOM_ADDRESS: address } });
-    expect(result).toMatchObject({ code: 0 });
+    expect(result.code, `${args.join(' ')}: ${result.errors}`).toBe(0);
     return result.text;
   };
   const segments = async () => (await client.cluster.partitions())[0]?.replicas[0]?.sealing?.segments;
@@ -73,7 +73,8 @@ test('a history that is restored from pages after an erasure reads the same whil
   const { client, run, segments } = await start(bucket, `${directory}/second`, true);
   let exportCount = 0;
   const readers: Record<string, (topic: string) => Promise<string>> = {
-    read: (topic) => run('read', topic, '--limit', '1000'),
+    // One page fetches up to 160 segments in turn, which on a busy machine outlasts the default deadline.
+    read: (topic) => run('read', topic, '--limit', '1000', '--deadline', '2m'),
     search: (topic) => run('search', topic, 'line', '--limit', '1000'),
     sql: async (topic) => JSON.stringify((await client.sql.query(`SELECT line FROM ${topic}`)).rows),
     export: async (topic) => {

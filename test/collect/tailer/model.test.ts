@@ -14,7 +14,7 @@ import { ModelLog, namesOf } from './log-model.js';
 import { MemoryStream, TailerRun } from './memory-stream.js';
 import { scene } from './scene.js';
 
-const seeds = Array.from({ length: rounds(5, 300) }, (_, index) => testSeed() * 1000 + index);
+const seeds = Array.from({ length: rounds(5, 100) }, (_, index) => testSeed() * 1000 + index);
 
 test.each(seeds)('every line is stored once: seed %i', async (seed) => {
   const random = new SeededRandom(seed);

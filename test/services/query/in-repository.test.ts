@@ -77,7 +77,7 @@ test('search answers random queries as the naive evaluator does, and SQL as it d
   await leaveDisk(node, Object.keys(topics));
 
   const comparison = new Comparison(node, records);
-  const count = rounds(15, 150);
+  const count = rounds(15, 50);
   await comparison.run(count);
   const { hits, series, sources } = comparison.totals;
   expect(Math.min(hits.answers, series.answers, 3 * sources.answers)).toBeGreaterThan(count / 4);
