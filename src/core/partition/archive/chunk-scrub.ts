@@ -3,7 +3,7 @@
  * snapshot would reuse a corrupt chunk until a restore needed it.
  */
 import { nextInteger } from '../../../lib/base/ports/random.js';
-import { unlessUnusable, type ManifestChunk } from '../../snapshot/index.js';
+import { unlessUnusable } from '../../snapshot/index.js';
 import type { ArchivingContext } from './archiving-context.js';
 import type { RepositoryAccess } from './repository-access.js';
 
@@ -55,10 +55,11 @@ export class ChunkScrub {
     const archive = repository.archive(partitionId);
     const manifest = await archive.read(committed.state.manifest, { signal });
     const chunks = manifest.chunks.toSorted((one, other) => (one.name < other.name ? -1 : 1));
-    if (chunks.length === 0) return;
+    const [first] = chunks;
+    if (first === undefined) return;
     // The start is random, so that restarts do not make it read the same chunks again.
     const after = this.#lastName ?? chunks[nextInteger(environment.random, chunks.length)]?.name ?? '';
-    const chunk = chunks.find(({ name }) => name > after) ?? (chunks[0] as ManifestChunk);
+    const chunk = chunks.find(({ name }) => name > after) ?? first;
     this.#lastName = chunk.name;
     this.#schedule(chunks.length);
     await archive.checkChunk(chunk, { signal }).catch(unlessUnusable);
