@@ -341,4 +341,14 @@ export const storedSeeds: readonly StoredSeed[] = [
     reindexes: true,
     found: 'a reindexed file that no snapshot had was given up, though the repository had the one before (rebuild.ts)',
   },
+  {
+    seed: 84000010,
+    profile: 'operator',
+    durationMs: 10_000,
+    seals: true,
+    reindexes: true,
+    merges: true,
+    found:
+      "after one failed read, a fork replaced intact segments by its clone's, which lacked erased records (takeover.ts)",
+  },
 ];

@@ -10,7 +10,7 @@ import { asLsn } from '../../lib/base/ids.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import type { BatchTable } from '../../lib/base/ports/segment-codec.js';
 import { decodeSegmentValue, segmentKey, type SealedSegment } from '../streams/index.js';
-import { fetchOldBatches } from './old-batches.js';
+import { fetchOldBatches, lacksObject } from './old-batches.js';
 import type { Rewriter } from './rewriter.js';
 import type { ReplicaSealingParts } from './types.js';
 
@@ -59,7 +59,7 @@ export class Takeover {
     const values = await replica.leftHistories.valuesOf(segmentKey(lost.streamId, lost.toSeq), lost.sealLsn, signal);
     const rewritten = values.map(decodeSegmentValue).find((other) => mayHold(other, lost));
     if (rewritten === undefined) return false;
-    if (isGone()) return true;
+    if (isGone() || (await this.#hasObject(lost, signal))) return true;
     while (await this.#rewriter.waitsForSnapshot()) {
       await sleep(environment.clock, options.intervalMs, signal);
       signal.throwIfAborted();
@@ -81,6 +81,17 @@ export class Takeover {
       facts,
     );
     return true;
+  }
+
+  /** A segment may count as lost without having been read. A takeover cannot be undone, so it asks the repository itself. */
+  async #hasObject(segment: SealedSegment, signal: AbortSignal): Promise<boolean> {
+    try {
+      await this.#parts.replica.segments.fromRepository(segment, signal);
+      return true;
+    } catch (error) {
+      if (lacksObject(error)) return false;
+      throw error;
+    }
   }
 }
 

@@ -135,18 +135,19 @@ export class ArchivedSegments {
   }
 
   /**
-   * Whether this is the first snapshot after a fork, and the history before it is here but lacks the segment. If so, this stores the
-   * fork point for left-histories.ts, because the snapshot is about to replace the archived LSN that tells it.
+   * Returns undefined unless this is the first snapshot after a fork, and the history before it is here. If that lacks the segment, this
+   * stores the fork point for left-histories.ts, because the snapshot is about to replace the archived LSN that tells it.
    */
-  async wasLostBeforeFork(segment: SegmentRef, signal: AbortSignal): Promise<boolean> {
+  async loadFromBeforeFork(segment: SegmentRef, signal: AbortSignal): Promise<Uint8Array | 'lost' | undefined> {
     const { partitionId, repository, committed } = this.#parts;
     const { remoteLsn } = committed;
     const inherited = repository?.inherited(partitionId) ?? [];
     const lsns = await Promise.all(inherited.map(({ claims }) => claims.confirmedLsn({ signal })));
-    if (lsns.every((lsn) => lsn === 0) || (await this.archive.claims.confirmedLsn({ signal })) > 0) return false;
-    if ((await this.readAny(segment, signal).catch(unlessUnusable)) !== undefined) return false;
+    if (lsns.every((lsn) => lsn === 0) || (await this.archive.claims.confirmedLsn({ signal })) > 0) return undefined;
+    const bytes = await this.readAny(segment, signal).catch(unlessUnusable);
+    if (bytes !== undefined) return bytes;
     await repository?.archive(partitionId).claims.storeForkPoint(remoteLsn, { signal });
-    return true;
+    return 'lost';
   }
 
   /** @throws LogboomError SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE, ... */

@@ -44,7 +44,7 @@ export interface ArchiverParts extends ArchivingContext {
   readonly collection: Pick<GarbageCollection, 'tick' | 'ended'>;
   readonly throttle: SnapshotThrottle;
   readonly history: Pick<HistoryGuard, 'claim'>;
-  readonly wasLostBeforeFork: NonNullable<WriteSnapshotParts['wasLostBeforeFork']>;
+  readonly loadFromBeforeFork: NonNullable<WriteSnapshotParts['loadFromBeforeFork']>;
   readonly onAbsent: NonNullable<WriteSnapshotParts['onAbsent']>;
   readonly facts: Pick<SnapshotFacts, 'nodeId' | 'softwareVersion'>;
   readonly metrics: ArchivingMetrics;
@@ -242,7 +242,7 @@ export class Archiver {
           facts: { lsn, term, confState, stateHash: state.stateHash, replicaId: replica.replicaId, ...facts },
           loadSegment: (segment, loading) => this.#parts.segments.load(segment, loading),
           hasFile: (segment) => this.#parts.segments.files.takesSpace(segment),
-          wasLostBeforeFork: this.#parts.wasLostBeforeFork,
+          loadFromBeforeFork: this.#parts.loadFromBeforeFork,
           onAbsent: this.#parts.onAbsent,
           remoteLsn: committed.remoteLsn,
           isFirst: committed.state.archivedLsn === 0,

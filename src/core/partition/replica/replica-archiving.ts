@@ -97,7 +97,7 @@ export class ReplicaArchiving<Result, Machine extends StateMachine<Result>> {
       ...context,
       segments,
       history,
-      wasLostBeforeFork: (segment, loading) => this.archivedSegments.wasLostBeforeFork(segment, loading),
+      loadFromBeforeFork: (segment, loading) => this.archivedSegments.loadFromBeforeFork(segment, loading),
       onAbsent: (ids) => this.archivedSegments.noteAbsent(ids),
       schedule: this.schedule,
       collection: this.#collection,

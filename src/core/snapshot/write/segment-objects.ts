@@ -26,8 +26,8 @@ export interface SegmentSources {
   readonly remoteLsn?: number;
   /** The group has no archived snapshot yet. */
   readonly isFirst?: boolean;
-  /** Whether the history from which the cluster has just forked had the only copy of the segment, and has lost it. */
-  readonly wasLostBeforeFork?: (segment: SegmentRef, signal: AbortSignal) => Promise<boolean>;
+  /** Asks the history from which the cluster has just forked for a checked file. The result is undefined if there is no such history. */
+  readonly loadFromBeforeFork?: (segment: SegmentRef, signal: AbortSignal) => Promise<Uint8Array | 'lost' | undefined>;
   /** Whether this replica has a file of the segment, sound or not. */
   readonly hasFile?: (segment: SegmentRef) => boolean;
   /** This is told all evicted segments that the repository lacks, when the snapshot fails for one of them. */
@@ -225,8 +225,11 @@ export async function keepSegment(
     // A cluster may be restored from one repository and started with another, which then lacks the objects that the
     // restore has copied.
     if (isFirst && (await archive.hasRestorePlan(signal))) return 'missing';
-    if (await sources.wasLostBeforeFork?.(segment, signal)) return 'missing';
-    throw found.hasCopy && found.state === 'none' ? error : notMoved(archive, segment, error);
+    const inherited = await sources.loadFromBeforeFork?.(segment, signal);
+    if (inherited === 'lost') return 'missing';
+    if (inherited === undefined)
+      throw found.hasCopy && found.state === 'none' ? error : notMoved(archive, segment, error);
+    bytes = inherited;
   }
   await storeSegment(archive, segment, bytes, signal);
   return 'uploaded';

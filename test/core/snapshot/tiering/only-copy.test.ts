@@ -15,11 +15,12 @@ const { signal } = new AbortController();
 const tiered = { localBytes: 1 };
 
 /** Neither a peer nor the repository gives a file. */
-const writeWithoutFiles = (history: History, archive: PartitionArchive) =>
+const writeWithoutFiles = (history: History, archive: PartitionArchive, more = {}) =>
   history.write(archive, {
     remoteLsn: history.log.log.length,
     hasFile: () => false,
     loadSegment: () => Promise.reject(new LogboomError('SEGMENT_UNAVAILABLE', 'nobody answers')),
+    ...more,
   });
 
 /** Answers the ids of the segments that were found damaged. */
@@ -51,6 +52,18 @@ test('a segment whose object is there is not called missing because it cannot be
   history.store.objects.delete(archive.prefixes.manifests + name);
   await history.seal(0);
   await expect(writeWithoutFiles(history, await history.repository.archive(2))).rejects.toThrow(/^nobody answers$/);
+});
+
+test('the first snapshot of a fork calls no segment absent that the earlier history gives at the second attempt', async () => {
+  const history = await History.of(2, tiered);
+  const onAbsent = vi.fn();
+  const { manifest } = await writeWithoutFiles(history, await history.repository.archive(), {
+    loadFromBeforeFork: async ({ id }) => fileOf(id),
+    onAbsent,
+  });
+  expect(manifest.segments).toMatchObject([{ place: 'remote' }, { place: 'remote' }]);
+  expect(history.objects).toHaveLength(2);
+  expect(onAbsent).not.toHaveBeenCalled();
 });
 
 test('a copy of a missing segment stays, whatever its name, until a snapshot takes it up', async () => {
