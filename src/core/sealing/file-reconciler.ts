@@ -26,6 +26,8 @@ export interface MissingSegment {
 }
 
 const retryIntervalsMax = 30;
+/** A rebuild may replay the whole log, so it is repeated less often than a fetch. */
+const rebuildRetryIntervals = 300;
 const logEveryMs = 60_000;
 const noCopyFact = 'no_copy';
 
@@ -40,8 +42,8 @@ export class FileReconciler {
   readonly #parts: ReplicaSealingParts;
   readonly #tiers: Tiers;
   readonly #rebuilds: SegmentRebuilds;
-  /** The ids of the lost objects for which a rebuild was tried. */
-  readonly #triedLost = new Set<number>();
+  /** By segment id: when the rebuild of a lost object may be tried again. Only one that has failed with an error is. */
+  readonly #rebuildAtMs = new Map<number, number>();
   /** The key is the segment id. */
   readonly #missing = new Map<number, MissingSegment>();
   readonly #logRate = new LogRate(logEveryMs);
@@ -162,12 +164,14 @@ export class FileReconciler {
 
   /** The log may still have a segment whose object was lost soon after its eviction. The repository is then repaired from the file. */
   async #rebuildLostObjects(): Promise<void> {
-    const { replica, fetches, signal } = this.#parts;
+    const { replica, environment, options, fetches, signal } = this.#parts;
     for (const segment of replica.machine.segments.withIds(replica.segments.remote.lost)) {
-      if (this.#triedLost.has(segment.id) || replica.segments.files.has(segment)) continue;
-      this.#triedLost.add(segment.id);
+      const nowMs = environment.clock.monotonicMs();
+      if (nowMs < (this.#rebuildAtMs.get(segment.id) ?? 0) || replica.segments.files.has(segment)) continue;
+      this.#rebuildAtMs.set(segment.id, nowMs + rebuildRetryIntervals * options.intervalMs);
       const bytes = await this.#rebuilds.rebuild(segment);
       if (bytes !== undefined) await this.#store(segment, () => Promise.resolve(bytes), fetches, signal);
+      this.#rebuildAtMs.set(segment.id, Infinity);
     }
   }
 

@@ -5,7 +5,7 @@
  * costs it none.
  */
 import { InvariantViolation } from '../../lib/base/assert.js';
-import { LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { asLsn } from '../../lib/base/ids.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import type { BatchTable } from '../../lib/base/ports/segment-codec.js';
@@ -32,7 +32,7 @@ export class Takeover {
 
   /** Calls must not overlap. @throws LogboomError while the replica cannot be read */
   async round(signal: AbortSignal): Promise<void> {
-    const { replica, environment, options } = this.#parts;
+    const { replica, environment } = this.#parts;
     const { remote, files } = replica.segments;
     // Until the next snapshot, a restore would take these segments for lost.
     if (!remote.holds({ sealLsn: this.#sealLsn })) replica.askToPurge(this.#sealLsn);
@@ -45,7 +45,7 @@ export class Takeover {
       } catch (error) {
         if (error instanceof InvariantViolation) throw error;
         if (signal.aborted) return;
-        this.#retryAtMs = environment.clock.monotonicMs() + retryIntervals * options.intervalMs;
+        this.#pause();
         const facts = { partition: replica.partitionId, segment: id, error };
         environment.logger.warn('a lost segment cannot be taken from the history before the fork yet', facts);
       }
@@ -59,13 +59,17 @@ export class Takeover {
     const values = await replica.leftHistories.valuesOf(segmentKey(lost.streamId, lost.toSeq), lost.sealLsn, signal);
     const rewritten = values.map(decodeSegmentValue).find((other) => mayHold(other, lost));
     if (rewritten === undefined) return false;
-    if (isGone() || (await this.#hasObject(lost, signal))) return true;
+    if (isGone()) return true;
     while (await this.#rewriter.waitsForSnapshot()) {
       await sleep(environment.clock, options.intervalMs, signal);
       signal.throwIfAborted();
       if (!replica.isLeader) throw new LogboomError('LEADERSHIP_LOST', 'this replica no longer leads');
     }
     try {
+      if (await this.#hasCopy(lost, signal)) {
+        this.#pause();
+        return true;
+      }
       const source = await fetchOldBatches(replica, rewritten, signal);
       if (!listsBatchesOf(lost, await source.table(rewritten, signal), rewritten.bytesBefore)) return false;
       await this.#rewriter.replace(lost, source, signal);
@@ -83,15 +87,20 @@ export class Takeover {
     return true;
   }
 
-  /** A segment may count as lost without having been read. A takeover cannot be undone, so it asks the repository itself. */
-  async #hasObject(segment: SealedSegment, signal: AbortSignal): Promise<boolean> {
+  /** A segment may count as lost without having been read, and a takeover cannot be undone. A read also has its object repaired. */
+  async #hasCopy(segment: SealedSegment, signal: AbortSignal): Promise<boolean> {
     try {
-      await this.#parts.replica.segments.fromRepository(segment, signal);
+      await this.#parts.replica.segments.remote.readWhole(segment, signal);
       return true;
     } catch (error) {
-      if (lacksObject(error)) return false;
+      if (isLogboomError(error, 'DATA_CORRUPT') && lacksObject(error.cause)) return false;
       throw error;
     }
+  }
+
+  #pause(): void {
+    const { environment, options } = this.#parts;
+    this.#retryAtMs = environment.clock.monotonicMs() + retryIntervals * options.intervalMs;
   }
 }
 

@@ -1,6 +1,6 @@
 export { needsRestore, onObjectStore } from './common/failures.js';
 export { PartitionArchive } from './archive.js';
-export { lostManifests, unlessUnusable } from './read/archived-objects.js';
+export { isUnusable, lostManifests, unlessUnusable, withSecondRead } from './read/archived-objects.js';
 export type { ChunkSource } from './read/chunk-source.js';
 export { CollectionMemory } from './gc/collector.js';
 export { removeOldVersions } from './gc/old-versions.js';

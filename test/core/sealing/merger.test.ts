@@ -174,7 +174,7 @@ test('a merged file that no snapshot has is rebuilt from the objects of its firs
   expect([counts(), await read(), node.status.missing]).toEqual([[8], sent, []]);
 });
 
-test('a lost segment is taken out of the file into which another history has merged it', async () => {
+test('a lost segment is taken out of the file into which another history has merged it, unless it can still be read', async () => {
   const other = await start(8, {}, { localBytes: 1 });
   await other.upgrade();
   await other.evict();
@@ -185,11 +185,14 @@ test('a lost segment is taken out of the file into which another history has mer
   await evict();
   const { id } = node.sealed[3]!;
   node.snapshots.length = 0;
-  node.objects.delete(id);
   node.objects.set(merged.id, other.node.objects.get(merged.id)!);
   node.leftValues = [encodeSegmentValue(merged)];
   node.remote.lost.set(id, 'it is missing');
   await node.tick(5);
+  expect(node.sealed[3]).toMatchObject({ id, generation: 0 });
+
+  node.objects.delete(id);
+  await node.tick(35);
   expect([await read(), node.status.lost]).toEqual([sent, []]);
 });
 

@@ -1,6 +1,11 @@
 /** A rewritten segment loses its only file before a snapshot has it. */
 import { expect, test } from 'vitest';
-import { encodeSegmentValue, historyReader, readBatches } from '../../../src/core/streams/index.js';
+import {
+  encodeSegmentValue,
+  historyReader,
+  readBatches,
+  updateStreamCommand,
+} from '../../../src/core/streams/index.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { decodeValues } from '../streams/support/records.js';
 import { SealingNode } from './support/sealing-node.js';
@@ -99,4 +104,23 @@ test('an object and a log from before a finished erasure bring nothing back', as
   forgetMarks();
   await loseFile();
   expect([await giveUp(), await node.fileNames()]).toEqual(['given-up', []]);
+});
+
+test('the rebuild of a lost object is repeated after an outage of the repository', async () => {
+  const { node, old, trim } = await reindexed();
+  const { partition, segments } = node;
+  const segment = node.sealed[0]!;
+  trim();
+  await node.archive();
+  partition.run(updateStreamCommand(partition.view('app'), { localBytes: 1 }, partition.limits));
+  await node.tick(10);
+  node.objects.delete(segment.id);
+  node.remote.lost.set(segment.id, 'it is missing');
+  node.objectErrors.set(old.id, new LogboomError('REPOSITORY_UNAVAILABLE', 'it does not answer'));
+  await node.tick(5);
+  expect(segments.files.has(segment)).toBe(false);
+
+  node.objectErrors.clear();
+  await node.tick(305);
+  expect(segments.files.has(segment)).toBe(true);
 });

@@ -9,6 +9,7 @@ import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import {
   parseSegmentObjectName,
   unlessUnusable,
+  withSecondRead,
   type ManifestSegment,
   type PartitionArchive,
 } from '../../snapshot/index.js';
@@ -124,7 +125,9 @@ export class ArchivedSegments {
     for (const archive of [own, ...(repository?.inherited(partitionId) ?? [])]) {
       for (const copy of await archive.copiesOf(segment, { signal })) {
         try {
-          return await (archive === own ? this.read(copy, signal) : archive.readSegment(copy, signal));
+          return await withSecondRead(() =>
+            archive === own ? this.read(copy, signal) : archive.readSegment(copy, signal),
+          );
         } catch (error) {
           if (!isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
           failure = error;

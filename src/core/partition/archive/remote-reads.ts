@@ -5,7 +5,13 @@
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PlacedSegment } from '../../../lib/base/ports/segment-codec.js';
-import { needsRestore, unlessUnusable, type ManifestSegment, type PartitionArchive } from '../../snapshot/index.js';
+import {
+  isUnusable,
+  needsRestore,
+  unlessUnusable,
+  type ManifestSegment,
+  type PartitionArchive,
+} from '../../snapshot/index.js';
 import type { RemoteSegments } from '../segments/remote-segments.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
 import type { ArchivedSegments } from './archived-segments.js';
@@ -91,6 +97,9 @@ export class RemoteReads implements RemoteSegments {
       return await segments.fetch(segment, signal);
     } catch (error) {
       if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE')) throw error;
+      // That error does not tell an outage from a loss, so the repository is asked once more.
+      const answer = await this.#bytesOrLoss(segment, signal);
+      if (answer instanceof Uint8Array) return answer;
       // Another repository than the cluster's proves no loss.
       await this.#requireOwnRepository(segment, signal);
       if (await archived.isRetired(segment.id, segment.sealLsn, signal).catch(() => false)) {
@@ -103,8 +112,18 @@ export class RemoteReads implements RemoteSegments {
         'DATA_CORRUPT',
         `${recordsOf(segment)} are missing or damaged in the snapshot repository ${repository?.location ?? ''}: ` +
           `${error.message}. See "An object is lost" in docs/operate/tiering.md.`,
-        { facts: { partition: partitionId, ...factsOf(segment) } },
+        { facts: { partition: partitionId, ...factsOf(segment) }, cause: answer },
       );
+    }
+  }
+
+  async #bytesOrLoss(segment: PlacedSegment, signal: AbortSignal): Promise<Uint8Array | LogboomError> {
+    try {
+      return await this.#parts.archived.readAny(segment, signal);
+    } catch (error) {
+      if (signal.aborted || !isLogboomError(error)) throw error;
+      if (needsRestore(error) || isUnusable(error)) return error;
+      throw this.unavailable(segment, problemOf(error), error);
     }
   }
 

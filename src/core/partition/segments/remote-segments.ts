@@ -4,7 +4,8 @@ import type { PlacedSegment } from '../../../lib/base/ports/segment-codec.js';
 
 /**
  * The reads throw LogboomError REPOSITORY_UNAVAILABLE, which is retryable and names the repository; DATA_CORRUPT, with the facts
- * `segment`, `from_seq` and `to_seq`, if no sound copy is left anywhere; and the signal's reason.
+ * `segment`, `from_seq` and `to_seq`, and the repository's answer as its cause, if no sound copy is left anywhere; and the
+ * signal's reason.
  */
 export interface RemoteSegments {
   /** Whether the segment was uploaded, so that a replica without the file can read it. */

@@ -39,6 +39,13 @@ export function unlessUnusable(error: unknown): undefined {
   return undefined;
 }
 
+/** Repeats a read that finds its object unusable, because a transfer error must not pass for a loss. */
+export const withSecondRead = <Value>(read: () => Promise<Value>): Promise<Value> =>
+  read().catch((error: unknown) => {
+    if (!isUnusable(error)) throw error;
+    return read();
+  });
+
 /** Whether a manifest is intact, and only in the wrong place, as after its folder was renamed. */
 export const isMisplaced = ({ facts }: LogboomError): boolean => 'home' in facts;
 
@@ -99,10 +106,9 @@ export class ArchivedObjects implements ChunkSource {
     await this.doubting(chunk, () => fetchChunk(this, chunk, new Bandwidth(this.tools.clock, undefined), signal));
   }
 
-  /** The second attempt rules out a transfer error. @throws LogboomError SNAPSHOT_CORRUPT if it is damaged or missing */
+  /** @throws LogboomError SNAPSHOT_CORRUPT if it is damaged or missing */
   readPage(page: SegmentPage, options: ObjectOptions): Promise<ManifestSegment[]> {
-    const read = (): Promise<ManifestSegment[]> => fetchPage(this, page, options);
-    return this.doubting(page, async () => (await read().catch(unlessUnusable)) ?? read());
+    return this.doubting(page, () => withSecondRead(() => fetchPage(this, page, options)));
   }
 
   /** Reads at most one page. @throws LogboomError as `readPage` does */
@@ -138,21 +144,9 @@ export class ArchivedObjects implements ChunkSource {
     return bytes;
   }
 
-  /**
-   * Returns whether a segment's object exists and is intact. A failed check is repeated once, to rule out a transfer
-   * error.
-   */
+  /** Returns whether a segment's object exists and is intact. */
   async isSound(segment: ManifestSegment, signal: AbortSignal): Promise<boolean> {
-    try {
-      await this.readSegment(segment, signal).catch((error: unknown) => {
-        if (!isUnusable(error)) throw error;
-        return this.readSegment(segment, signal);
-      });
-      return true;
-    } catch (error) {
-      if (!isUnusable(error)) throw error;
-      return false;
-    }
+    return (await withSecondRead(() => this.readSegment(segment, signal)).catch(unlessUnusable)) !== undefined;
   }
 
   /**
@@ -291,8 +285,10 @@ export class ArchivedObjects implements ChunkSource {
     const { store } = this.tools;
     const object = `${this.prefixes.confirmations}${name}`;
     const limits = { ...options, bytesMax: confirmationBytesMax };
-    const bytes = await onObject(store, object, () => store.get(object, limits));
-    requireConfirmation(object, bytes, confirmationOf(manifest, name));
+    await withSecondRead(async () => {
+      const bytes = await onObject(store, object, () => store.get(object, limits));
+      requireConfirmation(object, bytes, confirmationOf(manifest, name));
+    });
   }
 
   /** @throws LogboomError SNAPSHOT_CORRUPT, SNAPSHOT_NOT_FOUND, SNAPSHOT_VERSION_UNSUPPORTED */
@@ -303,8 +299,10 @@ export class ArchivedObjects implements ChunkSource {
       throw new LogboomError('SNAPSHOT_NOT_FOUND', `'${name}' is not a manifest name`, { facts: { object } });
     }
     const { store } = this.tools;
-    const bytes = await onObject(store, object, () => store.get(object, { ...options, bytesMax: manifestBytesMax }));
-    const manifest = await inSlices(this.tools.clock, parseManifestInSteps(object, bytes));
+    const manifest = await withSecondRead(async () => {
+      const bytes = await onObject(store, object, () => store.get(object, { ...options, bytesMax: manifestBytesMax }));
+      return inSlices(this.tools.clock, parseManifestInSteps(object, bytes));
+    });
     if (manifest.clusterId !== this.clusterId || manifest.partitionId !== this.partitionId) {
       const owner = `partition ${manifest.partitionId} of cluster ${manifest.clusterId}`;
       const home = `${manifest.clusterId}/${manifest.partitionId}/`;

@@ -1,7 +1,7 @@
 import type { IndexEntry } from '../../../lib/base/state-machine.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import type { RecordsEntry } from '../../state-store/index.js';
-import type { ArchivedObjects } from './archived-objects.js';
+import { withSecondRead, type ArchivedObjects } from './archived-objects.js';
 import { Bandwidth } from '../common/bandwidth.js';
 import { hexOf, indexEntriesOf, recordsEntriesOf } from '../format/chunk-check.js';
 import { fetchChunk } from './chunk-source.js';
@@ -23,7 +23,8 @@ export async function readIndexEntries(
   const entries: IndexEntry[] = [];
   for (const chunk of indexChunksOf(manifest.chunks)) {
     const object = `${archive.prefixes.chunks}${chunk.name}`;
-    entries.push(...indexEntriesOf(object, chunk, await fetchChunk(archive, chunk, bandwidth, signal)));
+    const content = await withSecondRead(() => fetchChunk(archive, chunk, bandwidth, signal));
+    entries.push(...indexEntriesOf(object, chunk, content));
   }
   return entries;
 }
@@ -53,6 +54,7 @@ export async function readRecordsEntries(
   chunk: RecordsChunk,
   signal: AbortSignal,
 ): Promise<RecordsEntry[]> {
-  const content = await fetchChunk(archive, chunk, new Bandwidth(archive.tools.clock, undefined), signal);
+  const bandwidth = new Bandwidth(archive.tools.clock, undefined);
+  const content = await withSecondRead(() => fetchChunk(archive, chunk, bandwidth, signal));
   return recordsEntriesOf(archive.objectOf(chunk), chunk, content);
 }

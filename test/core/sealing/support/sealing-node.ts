@@ -99,7 +99,12 @@ export class SealingNode {
   readonly remote = {
     holds: ({ sealLsn }: { sealLsn: number }) => sealLsn <= this.archivedLsn,
     isKept: async ({ id }: { id: number }) => this.objects.has(id),
-    readWhole: async ({ id }: { id: number }) => this.objects.get(id)!.slice(),
+    readWhole: async ({ id }: { id: number }) => {
+      const bytes = this.objects.get(id);
+      if (bytes !== undefined) return bytes.slice();
+      const cause = new LogboomError('SNAPSHOT_NOT_FOUND', 'it has no copy');
+      throw new LogboomError('DATA_CORRUPT', 'its records are missing', { cause });
+    },
     readRange: async ({ id }: { id: number }, at: number, bytes: number) => this.objects.get(id)!.slice(at, at + bytes),
     lost: new Map<number, string>(),
   };
