@@ -26,7 +26,7 @@ const underNode = (service, what) => ({
   commands: [`bash scripts/test-under-node.sh ${service}`],
 });
 
-/** The parts of one lane run one after another, and the lanes side by side. The lane `alone` runs when the others are done. */
+/** The parts of one lane run one after another, and lanes side by side if there are cores enough. The lane `alone` runs when the others are done. */
 export const parts = {
   swarm: {
     about: 'simulator: 50 new seeds of the whole server, with all faults',

@@ -2,6 +2,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync, writeSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import path from 'node:path';
 import { setInterval } from 'node:timers';
 import { stripVTControlCharacters } from 'node:util';
@@ -11,6 +12,8 @@ import { parts, seed, sim, simulatorNiceness } from './soak-parts.mjs';
 const root = path.dirname(import.meta.dirname);
 const logDirectory = path.join(root, 'artifacts', 'soak');
 const progressIntervalMs = 60_000;
+/** With fewer cores, real nodes miss heartbeats, and hold elections that their tests do not expect. */
+const coresPerLane = 2;
 
 /** A test that lacks one of its part's services fails, instead of being skipped. */
 function environmentOf({ services = [] }) {
@@ -77,6 +80,17 @@ async function runLane(lane, names) {
   for (const name of names) if (parts[name].lane === lane && !isInterrupted) await runPart(name);
 }
 
+async function runRealLanes(names) {
+  const waiting = [...new Set(names.map((name) => parts[name].lane))].filter(
+    (lane) => lane !== 'alone' && lane !== 'simulator',
+  );
+  const width = Math.max(1, Math.floor(availableParallelism() / coresPerLane));
+  const work = async () => {
+    while (waiting.length > 0) await runLane(waiting.shift(), names);
+  };
+  await Promise.all(Array.from({ length: width }, work));
+}
+
 const list = Object.entries(parts).map(([name, { about }]) => `  ${name.padEnd(12)}${about}`);
 program
   .name('npm run soak --')
@@ -103,8 +117,7 @@ setInterval(() => {
 
 mkdirSync(logDirectory, { recursive: true });
 say(`seed ${seed}; the output of each part is in ${path.relative(root, logDirectory)}/PART.log`);
-const lanes = new Set(names.map((name) => parts[name].lane).filter((lane) => lane !== 'alone'));
-await Promise.all([...lanes].map((lane) => runLane(lane, names)));
+await Promise.all([runLane('simulator', names), runRealLanes(names)]);
 await runLane('alone', names);
 
 for (const { failures } of results.values()) for (const failure of failures) console.log(`\n${failure}`);

@@ -2,6 +2,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { smallSettings } from '../integration/support/small-settings.js';
+import { eventually } from '../support/patience.js';
 import { isSoak } from '../support/rounds.js';
 import type { Build } from './support/build.js';
 import { today } from './support/build.js';
@@ -26,7 +27,7 @@ async function ledBy(
   let stream = await client.streams.create('web');
   while (!(await nodesOf(stream.partition)).includes(3)) stream = await client.streams.create(`${stream.name}1`);
   const holder = (await nodesOf(stream.partition)).find((id) => id !== 3)!;
-  await client.cluster.transferLeadership(stream.partition, { node: 3 });
+  await eventually(() => client.cluster.transferLeadership(stream.partition, { node: 3 }));
   await client.append(stream.name, lines);
   return { cluster, stream, holder };
 }
@@ -78,7 +79,7 @@ describe.runIf(isSoak).each(releases.filter(hasServices))('release $version', ({
     const query = `quantile_over_time(0.5, ${unwrapped}) by () + sum(count_over_time({} [1h])) + sum(sum_over_time(${unwrapped}))`;
     const answerOf = (id: number): Promise<unknown> => cluster.node(id).client().search.metrics(query);
     expect(await answerOf(3 - holder)).toMatchObject({ series: [{ values: [14] }] });
-    await cluster.client().cluster.transferLeadership(stream.partition, { node: holder });
+    await eventually(() => cluster.client().cluster.transferLeadership(stream.partition, { node: holder }));
     expect(await answerOf(3)).toMatchObject({ series: [{ values: [14] }] });
   });
 });

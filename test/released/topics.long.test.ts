@@ -2,6 +2,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { smallSettings } from '../integration/support/small-settings.js';
+import { eventually } from '../support/patience.js';
 import { isSoak } from '../support/rounds.js';
 import { today } from './support/build.js';
 import type { Build } from './support/build.js';
@@ -23,7 +24,7 @@ describe.runIf(isSoak).each(releases.filter((one) => !hasServices(one)))('releas
     const { partition } = await client.streams.create('web');
     const unsupported = { reason: 'FEATURE_LEVEL_UNSUPPORTED' };
     for (const node of [2, 3]) {
-      await client.cluster.transferLeadership(partition, { node });
+      await eventually(() => client.cluster.transferLeadership(partition, { node }));
       await topics.delete('web');
       await expect(topics.create('web', { shards: 2 })).rejects.toMatchObject(unsupported);
       await expect(topics.create('web', { indexDisabled: true })).rejects.toMatchObject(unsupported);
@@ -66,7 +67,7 @@ test.runIf(isSoak)(
     await client.topics.create('web', { shards: 2 });
     const setTime = () => client.topics.update('web', { time: 'auto' });
     for (const node of [2, 3]) {
-      await client.cluster.transferLeadership(1, { node });
+      await eventually(() => client.cluster.transferLeadership(1, { node }));
       await expect(setTime()).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
       await client.topics.update('web', { retentionBytes: node << 20 });
     }

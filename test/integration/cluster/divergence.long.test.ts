@@ -6,7 +6,7 @@ import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { editedBuild } from '../support/edited-build.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import type { LogboomClient } from '../../../src/client/index.js';
-import { patienceMs } from '../../support/patience.js';
+import { eventually, patienceMs } from '../../support/patience.js';
 
 /** To the defect, an update with this retention is one that it stores wrongly, once in the life of a process and partition. */
 const trigger = 86_400_321;
@@ -54,8 +54,8 @@ test.each(['at a snapshot', 'without a repository, when states are compared'])(
 
     // Partition 1 is led by the defective node, which follows in partition 2.
     await until(async () => {
-      await client.cluster.transferLeadership(1, { node: 3 });
-      await client.cluster.transferLeadership(2, { node: 1 });
+      await eventually(() => client.cluster.transferLeadership(1, { node: 3 }));
+      await eventually(() => client.cluster.transferLeadership(2, { node: 1 }));
       // What was decided before leaderships were held may still come.
       await pause(1000);
       return (await cluster.leaderOf(1, client)) === 3 && (await cluster.leaderOf(2, client)) === 1;
@@ -89,7 +89,7 @@ test.each(['at a snapshot', 'without a repository, when states are compared'])(
       return placements.every(({ replicas }) => replicas.every(({ state }) => state === 'settled'));
     });
     await until(() => areEqual(client));
-    for (const partition of [1, 2]) await client.cluster.transferLeadership(partition, { node: 3 });
+    for (const partition of [1, 2]) await eventually(() => client.cluster.transferLeadership(partition, { node: 3 }));
     for (const stream of streamOf.values()) {
       expect((await client.streams.get(stream)).retentionAgeMs).toBe(trigger);
       const texts: string[] = [];

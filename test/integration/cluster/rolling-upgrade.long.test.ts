@@ -9,7 +9,7 @@ import { editedBuild } from '../support/edited-build.js';
 import type { Edit } from '../support/edited-build.js';
 import type { LogboomClient } from '../../../src/client/index.js';
 import type { Settings } from '../support/server-process.js';
-import { patienceMs } from '../../support/patience.js';
+import { eventually, patienceMs } from '../../support/patience.js';
 
 const settings: Settings = {
   partitions: 3,
@@ -102,7 +102,7 @@ test('a build with one more command takes over node by node, and uses it when al
   const everywhere = async (): Promise<void> => {
     // Whoever leads writes what the level allows; one after another all nodes do.
     for (const node of [1, 2, 3]) {
-      for (const partition of [1, 2, 3]) await client.cluster.transferLeadership(partition, { node });
+      for (const partition of [1, 2, 3]) await eventually(() => client.cluster.transferLeadership(partition, { node }));
       expect(await updatedAges(client)).toEqual(old);
     }
   };

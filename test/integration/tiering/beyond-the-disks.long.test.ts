@@ -7,7 +7,7 @@ import type { LogboomClient } from '../../../src/client/index.js';
 import { runProcess } from '../../cli/command-runner.js';
 import { KafkaClient } from '../../services/protocols/kafka/support/kafka-client.js';
 import { fetchOne } from '../../services/protocols/kafka/support/record-calls.js';
-import { patienceMs } from '../../support/patience.js';
+import { eventually, patienceMs } from '../../support/patience.js';
 import { isSoak, rounds } from '../../support/rounds.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { freePorts } from '../support/free-ports.js';
@@ -190,7 +190,7 @@ test.runIf(isSoak && s3ServerBinary !== undefined)(
     await append(client, batches - 1, batches);
     expect(segmentBytesOn(newcomer)).toBeLessThanOrEqual(2 * localBytes);
     await cluster.start();
-    await client.cluster.transferLeadership(1, { node: replaced });
+    await eventually(() => client.cluster.transferLeadership(1, { node: replaced }));
     await expectAllRead(newcomer, kafkaPorts + replaced);
 
     for (const id of [0, 1]) await client.cluster.createSnapshot(id);
