@@ -31,12 +31,20 @@ function usedBytes(place: string): number {
   }
 }
 
+/** The plan allows for lines of many fields, whose index is larger than that of plain text. */
 function accessLine(random: SeededRandom): string {
   const pick = (items: readonly string[]): string => items[random.below(items.length)] ?? '';
-  const page = `/${pick(['shop', 'cart', 'search', 'account'])}/${random.below(5000)}`;
-  const request = `${pick(['GET', 'GET', 'POST'])} ${page} HTTP/1.1`;
-  const agent = pick(['Mozilla/5.0 (X11; Linux x86_64) Firefox/140.0', 'curl/8.5.0']);
-  return `10.0.${random.below(4)}.${random.below(256)} [${new Date().toISOString()}] "${request}" 200 ${random.below(90_000)} "${agent}"`;
+  return JSON.stringify({
+    time: new Date().toISOString(),
+    client: `10.0.${random.below(4)}.${random.below(256)}`,
+    method: pick(['GET', 'GET', 'POST']),
+    path: `/${pick(['shop', 'cart', 'search', 'account'])}/${random.below(5000)}`,
+    status: 200,
+    bytes: random.below(90_000),
+    duration_ms: random.below(2000),
+    user: random.below(100_000),
+    agent: pick(['Mozilla/5.0 (X11; Linux x86_64) Firefox/140.0', 'curl/8.5.0']),
+  });
 }
 
 test('every volume stays below its plan, and uses more than half of it', { timeout: 2 * runMs }, async () => {
@@ -109,7 +117,7 @@ test('every volume stays below its plan, and uses more than half of it', { timeo
     expect(peaks.get(part), part).toBeLessThanOrEqual(bytes);
     expect(peaks.get(part), part).toBeGreaterThan(bytes / 2);
   }
-  // These lines take less than the planned share, and the two shards seldom have their spare segments at once.
+  // The two shards seldom have their spare segments at once.
   expect(peaks.get('search-index')).toBeLessThanOrEqual(index);
   // Nodes log too little to fill their files; test/lib/own-logs does that.
   expect(peaks.get('logs')).toBeLessThanOrEqual(all.logs);
