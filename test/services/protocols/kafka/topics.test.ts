@@ -1,4 +1,6 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { LogboomError } from '../../../../src/lib/base/errors.js';
+import { TopicChanges } from '../../../../src/server/api/topics/topic-changes.js';
 import * as messages from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { describeTopic } from '../../../../src/services/protocols/kafka/cluster/metadata.js';
 import { configsOf } from '../../../../src/services/protocols/kafka/cluster/topic-configs.js';
@@ -179,3 +181,33 @@ test('CreateTopics refuses what it cannot do, and says why', async () => {
   );
   expect(await topicsOf(client, null)).toEqual({});
 });
+
+test.each(['before', 'after'])(
+  'a change that an election interrupts %s its effect is repeated within its timeout',
+  async (when) => {
+    const client = await (await startKafkaNode()).connect();
+    const interruptOnce = (method) => {
+      const change = TopicChanges.prototype[method];
+      const spy = vi.spyOn(TopicChanges.prototype, method).mockImplementation(async function (...call) {
+        spy.mockRestore();
+        if (when === 'after') await change.apply(this, call);
+        throw new LogboomError('TOPIC_CHANGE_INTERRUPTED', 'a shard has lost its leader');
+      });
+    };
+    const request = { topics: [{ name: 'web', numPartitions: 2, replicationFactor: 1, count: 3 }], timeoutMs: 60_000 };
+    const done = [{ name: 'web', errorCode: 0 }];
+
+    interruptOnce('create');
+    expect((await client.call(createTopics, request)).topics).toMatchObject(done);
+    interruptOnce('update');
+    expect((await client.call(createPartitions, request)).results).toMatchObject(done);
+    expect(await topicsOf(client, null)).toEqual({ web: 3 });
+    interruptOnce('delete');
+    expect((await client.call(deleteTopics, request)).responses).toMatchObject(done);
+    expect(await topicsOf(client, null)).toEqual({});
+
+    interruptOnce('create');
+    const { topics } = await client.call(createTopics, { ...request, timeoutMs: 0 });
+    expect(topics).toMatchObject([{ errorCode: ErrorCode.requestTimedOut }]);
+  },
+);

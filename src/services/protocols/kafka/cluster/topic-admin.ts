@@ -1,10 +1,11 @@
-/** Serves CreateTopics, CreatePartitions and DeleteTopics. Each is answered when it is done, whatever its timeout. */
+/** Serves CreateTopics, CreatePartitions and DeleteTopics. Each is answered when it is done; its timeout only ends the repeats. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { topicShardsMax } from '../../../../lib/base/shards.js';
 import { localLimitNames, pickSettings } from '../../../../lib/base/topic-settings.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { createPartitions, createTopics, deleteTopics } from './messages.js';
+import { throughElections } from './through-elections.js';
 import { requireRepository } from './tier-configs.js';
 import { configsOf, newTopicSettingsOf } from './topic-configs.js';
 import {
@@ -22,20 +23,21 @@ import type { Handler, KafkaCall } from '../wire/handler.js';
 import type { KafkaRequestOf } from '../wire/schema.js';
 import type { KafkaClusterParts } from './topics.js';
 
+interface Attempt {
+  readonly context: RequestContext;
+  readonly validateOnly: boolean;
+  /** An interrupted attempt came before, so finding the change already made is a success. */
+  readonly isRepeat: boolean;
+}
+
 export function topicAdminHandlers(parts: KafkaClusterParts): Handler[] {
   return [
-    handler(createTopics, async ({ topics, validateOnly }, call) => ({
-      topics: await outcomes(parts, topics, call, (topic) => create(parts, topic, validateOnly, call.context)),
-    })),
-    handler(createPartitions, async ({ topics, validateOnly }, call) => ({
-      results: await outcomes(parts, topics, call, (topic) => grow(parts, topic, validateOnly, call.context)),
-    })),
+    handler(createTopics, async (request, call) => ({ topics: await outcomes(parts, request, call, create) })),
+    handler(createPartitions, async (request, call) => ({ results: await outcomes(parts, request, call, grow) })),
     handler(deleteTopics, async (request, call) => {
       const { named, unknown } = await byName(parts, request.topics, call.context);
       const topics = [...named, ...request.topicNames.map((name) => ({ name }))];
-      const deleted = await outcomes(parts, topics, call, (topic) =>
-        parts.api.call('DeleteTopic', topic, call.context),
-      );
+      const deleted = await outcomes(parts, { ...request, topics, validateOnly: false }, call, remove);
       return { responses: [...deleted.map((each) => ({ ...each, topicId: topicIdOf(each.name) })), ...unknown] };
     }),
   ];
@@ -43,18 +45,23 @@ export function topicAdminHandlers(parts: KafkaClusterParts): Handler[] {
 
 function outcomes<Topic extends { readonly name: string }>(
   parts: KafkaClusterParts,
-  topics: readonly Topic[],
+  request: { readonly topics: readonly Topic[]; readonly timeoutMs: number; readonly validateOnly: boolean },
   call: KafkaCall,
-  change: (topic: Topic) => Promise<object>,
+  change: (parts: KafkaClusterParts, topic: Topic, attempt: Attempt) => Promise<object>,
 ): Promise<{ name: string }[]> {
+  const { topics, timeoutMs, validateOnly } = request;
+  const { context } = call;
+  const bounds = { clock: parts.environment.clock, signal: context.signal, timeoutMs };
   return eachTopic(
     topics,
     ({ name }) => name,
     call,
-    async (topic) => ({
-      name: topic.name,
-      ...(await change(topic).catch((error: unknown) => topicErrorOf(parts, error))),
-    }),
+    async (topic) => {
+      const changing = throughElections(bounds, (isRepeat) =>
+        change(parts, topic, { context, validateOnly, isRepeat }),
+      );
+      return { name: topic.name, ...(await changing.catch((error: unknown) => topicErrorOf(parts, error))) };
+    },
   );
 }
 
@@ -68,8 +75,7 @@ async function create(
     assignments,
     configs,
   }: KafkaRequestOf<typeof createTopics>['topics'][number],
-  validateOnly: boolean,
-  context: RequestContext,
+  { context, validateOnly, isRepeat }: Attempt,
 ): Promise<object> {
   requireKafkaName(name);
   requireAdmin(parts, 'CreateTopic', name, context);
@@ -83,7 +89,7 @@ async function create(
   const config = newTopicSettingsOf(configs, defaults);
   requireRepository(parts.configuration, config);
   const answer = validateOnly ? undefined : await parts.api.call('CreateTopic', { name, shards, config }, context);
-  const isNew = answer?.created ?? (await isMissing(parts, name, context));
+  const isNew = answer === undefined ? await isMissing(parts, name, context) : answer.created || isRepeat;
   if (!isNew) throw new KafkaRefusal(ErrorCode.topicAlreadyExists, `topic ${name} already exists`);
   const replicas = parts.cluster.placementOf(name).replicas.length;
   return {
@@ -97,13 +103,25 @@ async function create(
 async function grow(
   parts: KafkaClusterParts,
   { name, count, assignments }: KafkaRequestOf<typeof createPartitions>['topics'][number],
-  validateOnly: boolean,
-  context: RequestContext,
+  { context, validateOnly, isRepeat }: Attempt,
 ): Promise<object> {
   requireAdmin(parts, 'UpdateTopic', name, context);
   requireNoAssignments(assignments ?? []);
-  requireShardCount(count, shardCountOf(await findTopic(parts, name, context)) + 1);
+  requireShardCount(count, shardCountOf(await findTopic(parts, name, context)) + (isRepeat && !validateOnly ? 0 : 1));
   if (!validateOnly) await parts.api.call('UpdateTopic', { name, shards: count }, context);
+  return {};
+}
+
+async function remove(
+  parts: KafkaClusterParts,
+  { name }: { readonly name: string },
+  { context, isRepeat }: Attempt,
+): Promise<object> {
+  try {
+    await parts.api.call('DeleteTopic', { name }, context);
+  } catch (error) {
+    if (!isRepeat || !isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+  }
   return {};
 }
 
