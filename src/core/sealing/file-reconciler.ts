@@ -42,7 +42,7 @@ export class FileReconciler {
   readonly #parts: ReplicaSealingParts;
   readonly #tiers: Tiers;
   readonly #rebuilds: SegmentRebuilds;
-  /** By segment id: when the rebuild of a lost object may be tried again. Only one that has failed with an error is. */
+  /** The time of each lost object's next rebuild, by segment id. A rebuild is repeated only after an error. */
   readonly #rebuildAtMs = new Map<number, number>();
   /** The key is the segment id. */
   readonly #missing = new Map<number, MissingSegment>();

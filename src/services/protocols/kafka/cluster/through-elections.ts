@@ -10,17 +10,19 @@ const pauseMs = 200;
 /** The last error should reach the client before its own request timeout, which is usually 30 s. */
 const patienceMsMax = 20_000;
 
-/** Repeats the change until it succeeds, or the request's timeout has passed. An earlier attempt may have taken effect. */
+/** Repeats the change until it succeeds, or the request's timeout has passed. The change is told whether an earlier attempt may have taken effect. */
 export async function throughElections<Result>(
   { clock, signal, timeoutMs }: { readonly clock: Clock; readonly signal: AbortSignal; readonly timeoutMs: number },
-  change: (isRepeat: boolean) => Promise<Result>,
+  change: (mayBeApplied: boolean) => Promise<Result>,
 ): Promise<Result> {
   const lastStartMs = clock.monotonicMs() + Math.min(timeoutMs, patienceMsMax) - pauseMs;
-  for (let isRepeat = false; ; isRepeat = true) {
+  let mayBeApplied = false;
+  for (;;) {
     try {
-      return await change(isRepeat);
+      return await change(mayBeApplied);
     } catch (error) {
       if (!isLogboomError(error) || !interruptions.has(error.reason) || clock.monotonicMs() > lastStartMs) throw error;
+      mayBeApplied ||= error.reason !== 'NOT_LEADER';
       await sleep(clock, pauseMs, signal);
       if (signal.aborted) throw error;
     }

@@ -26,8 +26,8 @@ import type { KafkaClusterParts } from './topics.js';
 interface Attempt {
   readonly context: RequestContext;
   readonly validateOnly: boolean;
-  /** An interrupted attempt came before, so finding the change already made is a success. */
-  readonly isRepeat: boolean;
+  /** An earlier attempt has an unknown outcome, so finding the change already made is a success. */
+  readonly mayBeApplied: boolean;
 }
 
 export function topicAdminHandlers(parts: KafkaClusterParts): Handler[] {
@@ -57,8 +57,8 @@ function outcomes<Topic extends { readonly name: string }>(
     ({ name }) => name,
     call,
     async (topic) => {
-      const changing = throughElections(bounds, (isRepeat) =>
-        change(parts, topic, { context, validateOnly, isRepeat }),
+      const changing = throughElections(bounds, (mayBeApplied) =>
+        change(parts, topic, { context, validateOnly, mayBeApplied }),
       );
       return { name: topic.name, ...(await changing.catch((error: unknown) => topicErrorOf(parts, error))) };
     },
@@ -75,7 +75,7 @@ async function create(
     assignments,
     configs,
   }: KafkaRequestOf<typeof createTopics>['topics'][number],
-  { context, validateOnly, isRepeat }: Attempt,
+  { context, validateOnly, mayBeApplied }: Attempt,
 ): Promise<object> {
   requireKafkaName(name);
   requireAdmin(parts, 'CreateTopic', name, context);
@@ -89,7 +89,7 @@ async function create(
   const config = newTopicSettingsOf(configs, defaults);
   requireRepository(parts.configuration, config);
   const answer = validateOnly ? undefined : await parts.api.call('CreateTopic', { name, shards, config }, context);
-  const isNew = answer === undefined ? await isMissing(parts, name, context) : answer.created || isRepeat;
+  const isNew = answer === undefined ? await isMissing(parts, name, context) : answer.created || mayBeApplied;
   if (!isNew) throw new KafkaRefusal(ErrorCode.topicAlreadyExists, `topic ${name} already exists`);
   const replicas = parts.cluster.placementOf(name).replicas.length;
   return {
@@ -103,11 +103,14 @@ async function create(
 async function grow(
   parts: KafkaClusterParts,
   { name, count, assignments }: KafkaRequestOf<typeof createPartitions>['topics'][number],
-  { context, validateOnly, isRepeat }: Attempt,
+  { context, validateOnly, mayBeApplied }: Attempt,
 ): Promise<object> {
   requireAdmin(parts, 'UpdateTopic', name, context);
   requireNoAssignments(assignments ?? []);
-  requireShardCount(count, shardCountOf(await findTopic(parts, name, context)) + (isRepeat && !validateOnly ? 0 : 1));
+  requireShardCount(
+    count,
+    shardCountOf(await findTopic(parts, name, context)) + (mayBeApplied && !validateOnly ? 0 : 1),
+  );
   if (!validateOnly) await parts.api.call('UpdateTopic', { name, shards: count }, context);
   return {};
 }
@@ -115,12 +118,12 @@ async function grow(
 async function remove(
   parts: KafkaClusterParts,
   { name }: { readonly name: string },
-  { context, isRepeat }: Attempt,
+  { context, mayBeApplied }: Attempt,
 ): Promise<object> {
   try {
     await parts.api.call('DeleteTopic', { name }, context);
   } catch (error) {
-    if (!isRepeat || !isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+    if (!mayBeApplied || !isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
   }
   return {};
 }
