@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { RemoteReads } from '../../../../src/core/partition/archive/remote-reads.js';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 
-const failing = (reason) => () => Promise.reject(new LogboomError(reason, 'it fails'));
+const failing = (reason: LogboomError['reason']) => () => Promise.reject(new LogboomError(reason, 'it fails'));
 const file = Uint8Array.of(1, 2, 3);
 
 test.each([
@@ -21,6 +21,6 @@ test.each([
   };
   const reads = new RemoteReads({ partitionId: 1, archived, segments: { fetch: failing('SEGMENT_UNAVAILABLE') } });
   const reading = reads.readWhole({ id: 7, fromSeq: 0, toSeq: 3 }, new AbortController().signal);
-  expect(await reading.catch(({ reason }) => reason)).toEqual(expected);
+  expect(await reading.catch((error: unknown) => (error as LogboomError).reason)).toEqual(expected);
   expect(archived.noteLost).toHaveBeenCalledTimes(losses);
 });

@@ -1,13 +1,20 @@
 /** Deletions and give-ups follow from an unusable object, so one bad transfer must not make it so. */
 import { expect, test, vi } from 'vitest';
-import { readIndexEntries, readRecordsEntries } from '../../../../src/core/snapshot/index.js';
+import {
+  readIndexEntries,
+  readRecordsEntries,
+  type Manifest,
+  type PartitionArchive,
+} from '../../../../src/core/snapshot/index.js';
 import { flip, History } from '../history.js';
 import { reasonOf } from '../support.js';
 
 const { signal } = new AbortController();
-const recordsChunkOf = ({ chunks }) => chunks.find(({ kind }) => kind === 'records');
+const recordsChunkOf = ({ chunks }: Manifest) => chunks.find((chunk) => chunk.kind === 'records')!;
 
-test.each([
+type Read = (archive: PartitionArchive, written: { name: string; manifest: Manifest }) => Promise<unknown>;
+
+test.each<[string, Read]>([
   ['a manifest', (archive, { name }) => archive.read(name)],
   ['a confirmation', (archive, { name, manifest }) => archive.requireConfirmed(manifest, name)],
   ['an index chunk', (archive, { manifest }) => readIndexEntries(archive, manifest)],
@@ -18,7 +25,7 @@ test.each([
   const written = await history.write(archive);
   const expected = await read(archive, written);
   const get = history.store.get.bind(history.store);
-  const garbled = async (name, options) => flip(await get(name, options));
+  const garbled: typeof get = async (name, options) => flip(await get(name, options));
 
   const spy = vi.spyOn(history.store, 'get').mockImplementationOnce(garbled);
   expect(await read(archive, written)).toEqual(expected);

@@ -58,7 +58,7 @@ test('the first snapshot of a fork calls no segment absent that the earlier hist
   const history = await History.of(2, tiered);
   const onAbsent = vi.fn();
   const { manifest } = await writeWithoutFiles(history, await history.repository.archive(), {
-    loadFromBeforeFork: async ({ id }) => fileOf(id),
+    loadFromBeforeFork: async ({ id }: { id: number }) => fileOf(id),
     onAbsent,
   });
   expect(manifest.segments).toMatchObject([{ place: 'remote' }, { place: 'remote' }]);

@@ -186,9 +186,12 @@ test.each(['before', 'after'])(
   'a change that an election interrupts %s its effect is repeated within its timeout',
   async (when) => {
     const client = await (await startKafkaNode()).connect();
-    const interruptOnce = (method) => {
+    const interruptOnce = (method: 'create' | 'update' | 'delete') => {
       const change = TopicChanges.prototype[method];
-      const spy = vi.spyOn(TopicChanges.prototype, method).mockImplementation(async function (...call) {
+      const spy = vi.spyOn(TopicChanges.prototype, method).mockImplementation(async function (
+        this: TopicChanges,
+        ...call
+      ) {
         spy.mockRestore();
         if (when === 'after') await change.apply(this, call);
         throw new LogboomError('TOPIC_CHANGE_INTERRUPTED', 'a shard has lost its leader');
