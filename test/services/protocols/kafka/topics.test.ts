@@ -202,6 +202,10 @@ test.each(['before', 'after'])(
 
     interruptOnce('create');
     expect((await client.call(createTopics, request)).topics).toMatchObject(done);
+    interruptOnce('create');
+    expect((await client.call(createTopics, request)).topics).toMatchObject([
+      { errorCode: ErrorCode.topicAlreadyExists },
+    ]);
     interruptOnce('update');
     expect((await client.call(createPartitions, request)).results).toMatchObject(done);
     expect(await topicsOf(client, null)).toEqual({ web: 3 });
@@ -214,3 +218,17 @@ test.each(['before', 'after'])(
     expect(topics).toMatchObject([{ errorCode: ErrorCode.requestTimedOut }]);
   },
 );
+
+test('a repeated deletion spares a topic that has been created again', async () => {
+  const { node, connect } = await startKafkaNode();
+  const client = await connect();
+  await node.api.call('CreateTopic', { name: 'web', shards: 2 }, {});
+  vi.spyOn(TopicChanges.prototype, 'delete').mockImplementationOnce(async () => {
+    await node.api.call('DeleteTopic', { name: 'web' }, {});
+    await node.api.call('CreateTopic', { name: 'web', shards: 3 }, {});
+    throw new LogboomError('LEADERSHIP_LOST', 'the outcome is unknown');
+  });
+  const { responses } = await client.call(deleteTopics, { topics: [{ name: 'web' }], timeoutMs: 60_000 });
+  expect(responses).toMatchObject([{ errorCode: 0 }]);
+  expect(await topicsOf(client, null)).toEqual({ web: 3 });
+});

@@ -5,7 +5,7 @@ import { localLimitNames, pickSettings } from '../../../../lib/base/topic-settin
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { createPartitions, createTopics, deleteTopics } from './messages.js';
-import { throughElections } from './through-elections.js';
+import { throughElections, type Repeat } from './through-elections.js';
 import { requireRepository } from './tier-configs.js';
 import { configsOf, newTopicSettingsOf } from './topic-configs.js';
 import {
@@ -23,11 +23,11 @@ import type { Handler, KafkaCall } from '../wire/handler.js';
 import type { KafkaRequestOf } from '../wire/schema.js';
 import type { KafkaClusterParts } from './topics.js';
 
-interface Attempt {
+interface ChangeOptions {
   readonly context: RequestContext;
   readonly validateOnly: boolean;
-  /** An earlier attempt has an unknown outcome, so finding the change already made is a success. */
-  readonly mayBeApplied: boolean;
+  /** Each change first looks at the topic, so that a repeat can tell its own effect from what was there before. */
+  readonly repeat: Repeat;
 }
 
 export function topicAdminHandlers(parts: KafkaClusterParts): Handler[] {
@@ -47,19 +47,17 @@ function outcomes<Topic extends { readonly name: string }>(
   parts: KafkaClusterParts,
   request: { readonly topics: readonly Topic[]; readonly timeoutMs: number; readonly validateOnly: boolean },
   call: KafkaCall,
-  change: (parts: KafkaClusterParts, topic: Topic, attempt: Attempt) => Promise<object>,
+  change: (parts: KafkaClusterParts, topic: Topic, options: ChangeOptions) => Promise<object>,
 ): Promise<{ name: string }[]> {
   const { topics, timeoutMs, validateOnly } = request;
   const { context } = call;
-  const bounds = { clock: parts.environment.clock, signal: context.signal, timeoutMs };
+  const repeat = throughElections(parts.environment.clock, context.signal, timeoutMs);
   return eachTopic(
     topics,
     ({ name }) => name,
     call,
     async (topic) => {
-      const changing = throughElections(bounds, (mayBeApplied) =>
-        change(parts, topic, { context, validateOnly, mayBeApplied }),
-      );
+      const changing = change(parts, topic, { context, validateOnly, repeat });
       return { name: topic.name, ...(await changing.catch((error: unknown) => topicErrorOf(parts, error))) };
     },
   );
@@ -75,7 +73,7 @@ async function create(
     assignments,
     configs,
   }: KafkaRequestOf<typeof createTopics>['topics'][number],
-  { context, validateOnly, mayBeApplied }: Attempt,
+  { context, validateOnly, repeat }: ChangeOptions,
 ): Promise<object> {
   requireKafkaName(name);
   requireAdmin(parts, 'CreateTopic', name, context);
@@ -88,8 +86,15 @@ async function create(
   const defaults = pickSettings(parts.configuration.newTopics, localLimitNames);
   const config = newTopicSettingsOf(configs, defaults);
   requireRepository(parts.configuration, config);
-  const answer = validateOnly ? undefined : await parts.api.call('CreateTopic', { name, shards, config }, context);
-  const isNew = answer === undefined ? await isMissing(parts, name, context) : answer.created || mayBeApplied;
+  const wasMissing = await repeat(() => isMissing(parts, name, context));
+  // The call is made for an existing topic too, because it finishes a creation that a crash has interrupted.
+  const answer = validateOnly
+    ? undefined
+    : await repeat(async (mayBeApplied) => {
+        const { topic, created } = await parts.api.call('CreateTopic', { name, shards, config }, context);
+        return { topic, isNew: created || (mayBeApplied && wasMissing) };
+      });
+  const isNew = answer?.isNew ?? wasMissing;
   if (!isNew) throw new KafkaRefusal(ErrorCode.topicAlreadyExists, `topic ${name} already exists`);
   const replicas = parts.cluster.placementOf(name).replicas.length;
   return {
@@ -103,28 +108,31 @@ async function create(
 async function grow(
   parts: KafkaClusterParts,
   { name, count, assignments }: KafkaRequestOf<typeof createPartitions>['topics'][number],
-  { context, validateOnly, mayBeApplied }: Attempt,
+  { context, validateOnly, repeat }: ChangeOptions,
 ): Promise<object> {
   requireAdmin(parts, 'UpdateTopic', name, context);
   requireNoAssignments(assignments ?? []);
-  requireShardCount(
-    count,
-    shardCountOf(await findTopic(parts, name, context)) + (mayBeApplied && !validateOnly ? 0 : 1),
-  );
-  if (!validateOnly) await parts.api.call('UpdateTopic', { name, shards: count }, context);
+  requireShardCount(count, shardCountOf(await repeat(() => findTopic(parts, name, context))) + 1);
+  if (!validateOnly) await repeat(() => parts.api.call('UpdateTopic', { name, shards: count }, context));
   return {};
 }
 
 async function remove(
   parts: KafkaClusterParts,
   { name }: { readonly name: string },
-  { context, mayBeApplied }: Attempt,
+  { context, repeat }: ChangeOptions,
 ): Promise<object> {
-  try {
-    await parts.api.call('DeleteTopic', { name }, context);
-  } catch (error) {
-    if (!mayBeApplied || !isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
-  }
+  requireAdmin(parts, 'DeleteTopic', name, context);
+  const { stream } = await repeat(() => parts.api.call('GetStream', { name }, context));
+  await repeat(async (mayBeApplied) => {
+    try {
+      // The epoch keeps a repeat from deleting a topic that somebody has created again since.
+      await parts.api.call('DeleteTopic', { name, expectedEpoch: stream?.epoch }, context);
+    } catch (error) {
+      const isGone = isLogboomError(error, 'STREAM_NOT_FOUND') || isLogboomError(error, 'STREAM_EPOCH_MISMATCH');
+      if (!mayBeApplied || !isGone) throw error;
+    }
+  });
   return {};
 }
 
