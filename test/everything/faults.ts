@@ -71,7 +71,10 @@ export function faults(run: Run, { cluster, owner }: Site): Workload {
           (error: unknown) => run.say(`no leader moves to node ${node}: ${String(error)}`),
         );
         doomed.add(cluster.node(node).process);
+        const interruptsErasure = run.isErasing;
         await (run.elapsedMs >= replaceAtMs && !run.done.has('replacements') ? replace(node) : kill(node));
+        // An erasure needs every node, and waits a minute after a leader's restart, so a kill every minute could hold it for ever.
+        while (interruptsErasure && run.isErasing && !run.isOver) await run.pause(1000);
         nextMs = Math.max(nextMs, run.elapsedMs + killEveryMs / 4);
       }
     },

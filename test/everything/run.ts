@@ -35,6 +35,7 @@ export class Run {
   readonly done = new Map<string, number>();
   /** How often each was tried again, and the last cause. */
   readonly retried = new Map<string, { count: number; cause: string }>();
+  isErasing = false;
   readonly #findings = new Map<string, { count: number; readonly examples: string[] }>();
   /** When each was last done. */
   readonly #doneAtMs = new Map<string, number>();

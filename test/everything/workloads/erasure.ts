@@ -27,11 +27,13 @@ export function erasure(run: Run, { owner, cluster, repositoryDirectory }: Site,
       const { id } = await run.persist('erasures', () => owner.erasures.erase(query, { deadlineMs }));
       topic.ledger.erased(Date.now());
       run.say(`${keys.length} records are hidden`);
+      run.isErasing = true;
       await until('the erasure is done', async () => {
         const [{ state, waitsFor } = { state: 'not listed', waitsFor: '' }] = await owner.erasures.list({ id });
         if (state !== 'done') throw new Error(`it is ${state}: ${waitsFor}`);
         return true;
       });
+      run.isErasing = false;
       run.say('the erasure is done');
     },
     async check() {
