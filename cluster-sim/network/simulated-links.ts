@@ -13,7 +13,7 @@ import type { Environment } from '../../src/lib/base/ports/environment.js';
 import { decodeMessage, encodeMessage } from '../../src/core/raft/index.js';
 import type { WireMessage } from '../../src/core/raft/types.js';
 import { decodeError, encodeError } from '../../src/core/transport/common/error-codec.js';
-import { linkFailure, nodeUnreachable } from '../../src/core/transport/common/failures.js';
+import { linkFailure, missingMethod, nodeUnreachable } from '../../src/core/transport/common/failures.js';
 import {
   hellosDisagree,
   isMember,
@@ -317,7 +317,7 @@ export class SimulatedLinks implements NodeLinks {
   async serve(name: string, request: Uint8Array, hello: Hello, timeoutMs: number): Promise<Uint8Array> {
     const method = this.#methods.get(name);
     this.#admit(hello, method?.access ?? 'members');
-    if (method === undefined || method.kind !== 'unary') throw new LogboomError('UNIMPLEMENTED', `no method '${name}'`);
+    if (method === undefined || method.kind !== 'unary') throw missingMethod(name, this.parts.host.isStarting);
     const ending = new AbortController();
     const timer = this.parts.clock.setTimer(timeoutMs, () =>
       ending.abort(new LogboomError('DEADLINE_EXCEEDED', `${name} did not finish within ${timeoutMs} ms`)),

@@ -192,6 +192,7 @@ export class NodeServer {
     await this.#storage.start();
     const encodedApi = await this.#startServices(opened(this.#storage.member));
     const otherHandlers = await this.#parts.onApi?.();
+    opened(this.#storage.member).onServicesStarted();
     const address = await this.#listen(encodedApi, otherHandlers ?? []);
     this.#health.setPhase('serving');
     return address;

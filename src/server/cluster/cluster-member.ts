@@ -172,6 +172,11 @@ export class ClusterMember {
     return this.#links;
   }
 
+  /** Call when every service has registered its peer methods. */
+  onServicesStarted(): void {
+    this.#links.isStarting = false;
+  }
+
   /** The admin API's access to the membership. It works on the metadata leader only. */
   get membership(): MembershipAdmin {
     return {

@@ -43,6 +43,18 @@ describe('calls with one answer', () => {
     expect(await one.links.call(two.id, 'echo', bytes(3))).toEqual(Buffer.from(bytes(3)));
   });
 
+  it('may be repeated if the other node is starting, and lacks the method so far', async () => {
+    const [one, two] = [await startNode(1), await startNode(2, { isStarting: true })];
+    one.links.setPeer(two.id, two.address);
+    await expect(one.links.call(two.id, 'echo', bytes(3))).rejects.toMatchObject({
+      reason: 'NODE_UNREACHABLE',
+      retryable: true,
+      facts: { outcome: 'not-sent' },
+    });
+    two.links.handle('echo', echo);
+    expect(await one.links.call(two.id, 'echo', bytes(3))).toEqual(Buffer.from(bytes(3)));
+  });
+
   it('tell of a port that is none of links, as that of gRPC', async () => {
     const other = createServer();
     other.on('stream', (stream: ServerHttp2Stream) => {

@@ -12,6 +12,13 @@ export function nodeUnreachable(detail: string, outcome: CallOutcome, cause?: un
   });
 }
 
+/** Callers take UNIMPLEMENTED for an older release and do not ask again, so a node that is starting must not answer with it. */
+export function missingMethod(name: string, isStarting = false): LogboomError {
+  return isStarting
+    ? nodeUnreachable(`the node is starting, and does not serve '${name}' yet`, 'not-sent')
+    : new LogboomError('UNIMPLEMENTED', `this node has no peer method '${name}'`);
+}
+
 /** Converts any error from communication with another node to a LogboomError. */
 export function linkFailure(error: unknown, outcome: CallOutcome): LogboomError {
   if (isLogboomError(error)) return error;

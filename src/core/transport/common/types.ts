@@ -37,6 +37,8 @@ export type LossScope = readonly PartitionId[] | 'all';
 
 /** The node as its links see it. */
 export interface LinkHost {
+  /** Whether methods may still be registered. Raft needs the connections before the node's services can start. */
+  readonly isStarting?: boolean;
   /** This is called for every stream, because a node's identity changes when it joins a cluster. */
   identity(): LinkIdentity;
   /**

@@ -11,7 +11,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import { encodeError } from '../common/error-codec.js';
-import { linkFailure } from '../common/failures.js';
+import { linkFailure, missingMethod } from '../common/failures.js';
 import { encodeFrame, FrameKind } from '../common/frame.js';
 import { hellosDisagree, helloHeaders, isMember, readHello, type Hello, type MemberHello } from '../common/identity.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
@@ -264,7 +264,7 @@ export class LinkServer {
     const name = path.startsWith(callPathPrefix) ? path.slice(callPathPrefix.length) : '';
     const method = this.#methods.get(name);
     const hello = this.#admit(headers, state, method?.access ?? 'members');
-    if (method === undefined) throw new LogboomError('UNIMPLEMENTED', `this node has no peer method '${name}'`);
+    if (method === undefined) throw missingMethod(name, this.#parts.host.isStarting);
     if (this.#isDraining) throw shuttingDown();
     const { callsMax } = this.#parts.options;
     if (state.calls >= callsMax) {

@@ -47,6 +47,7 @@ export interface ClusterLinksParts {
 }
 
 export class ClusterLinks implements LinkHost, ReplicaTransport {
+  isStarting = true;
   readonly #parts: ClusterLinksParts;
   readonly #links: NodeLinks;
   readonly #listens: boolean;

@@ -44,6 +44,7 @@ export interface TestNode {
 
 export interface TestNodeSetup {
   readonly port?: number;
+  readonly isStarting?: boolean;
   readonly identity?: Partial<LinkIdentity>;
   readonly options?: Partial<LinkOptions>;
   readonly tls?: LinkTls;
@@ -73,6 +74,7 @@ export async function startNode(id: number, setup: TestNodeSetup = {}): Promise<
     options: { ...quickOptions, ...setup.options },
     ...(setup.tls === undefined ? {} : { tls: setup.tls }),
     host: {
+      isStarting: setup.isStarting ?? false,
       identity: () => ({ nodeId, incarnation: `i${id}`, clusterId: 'c1', featureLevel: 1, ...setup.identity }),
       admit: setup.admit ?? (() => undefined),
       deliver: (from, deliveries) => {
