@@ -79,7 +79,9 @@ test('a writer pipelines batches and changes in order, and a checkpoint of many 
   const restore = ['snapshot', 'restore', '--repository', repository, `--data-dir=${directory}/data`, '--partitions=1'];
   expect(await runHere(restore)).toMatchObject({ code: 0 });
 
-  const again = clientOf(await startTestNode({ directory: `${directory}/data`, flags: ['--partitions=1'] }));
+  await node.stop();
+  const flags = ['--partitions=1', `--snapshots-repository=${repository}`];
+  const again = clientOf(await startTestNode({ directory: `${directory}/data`, flags }));
   const { epoch, streamEpoch } = writer.saved;
   const next = { producer: { id: 'p', epoch, firstRecordNumber: 4 }, checkpoint: { version: 5 } };
   const goesOn = again.checkpoints.update('s', { ...next, expectedEpoch: streamEpoch });
