@@ -14,7 +14,7 @@ const search: Source = { ...fleet, heading: 'Search' };
 const cluster: Source = { heading: 'Three nodes beside Kafka and JetStream', own: 'Logboom', peer: 'Kafka with sync' };
 
 const chosen: readonly (readonly [title: string, source: Source, rowStart: string, unit: string])[] = [
-  ['CPU time to take 2 million lines', fleet, 'ingest', 's'],
+  ['CPU for 2 million lines in small pushes', fleet, 'ingest', 's'],
   ['disk for them, without the write-ahead log', fleet, 'disk', 'MB'],
   ['memory at 1,000 lines a second', day, 'memory', 'MB'],
   ['refresh a dashboard', day, 'refresh', 'ms'],
