@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
+import { ShardSync } from '../../../../src/server/api/topics/shard-sync.js';
 import { TopicChanges } from '../../../../src/server/api/topics/topic-changes.js';
 import * as messages from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { describeTopic } from '../../../../src/services/protocols/kafka/cluster/metadata.js';
@@ -231,4 +232,19 @@ test('a repeated deletion spares a topic that has been created again', async () 
   const { responses } = await client.call(deleteTopics, { topics: [{ name: 'web' }], timeoutMs: 60_000 });
   expect(responses).toMatchObject([{ errorCode: 0 }]);
   expect(await topicsOf(client, null)).toEqual({ web: 3 });
+});
+
+test('the next request finishes a deletion that was left half done, and a shard is no topic', async () => {
+  const { node, connect } = await startKafkaNode();
+  const client = await connect();
+  await node.api.call('CreateTopic', { name: 'web', shards: 2 }, {});
+  const deleting = async (name: string) =>
+    (await client.call(deleteTopics, { topics: [{ name }], timeoutMs: 0 })).responses[0]?.errorCode;
+  expect(await deleting('web#9')).toBe(ErrorCode.invalidTopic);
+  const sync = vi.spyOn(ShardSync.prototype, 'sync').mockRejectedValue(new LogboomError('QUEUE_FULL', 'no room'));
+  expect(await deleting('web')).toBe(ErrorCode.requestTimedOut);
+  sync.mockRestore();
+  expect(await deleting('web')).toBe(0);
+  await expect(node.api.call('GetStream', { name: 'web#1' }, {})).rejects.toMatchObject({ reason: 'STREAM_NOT_FOUND' });
+  expect(await deleting('web')).toBe(ErrorCode.unknownTopicOrPartition);
 });

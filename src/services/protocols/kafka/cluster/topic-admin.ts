@@ -123,17 +123,30 @@ async function remove(
   { context, repeat }: ChangeOptions,
 ): Promise<object> {
   requireAdmin(parts, 'DeleteTopic', name, context);
-  const { stream } = await repeat(() => parts.api.call('GetStream', { name }, context));
+  const expectedEpoch = await repeat(() => epochOf(parts, name, context));
   await repeat(async (mayBeApplied) => {
     try {
       // The epoch keeps a repeat from deleting a topic that somebody has created again since.
-      await parts.api.call('DeleteTopic', { name, expectedEpoch: stream?.epoch }, context);
+      await parts.api.call('DeleteTopic', { name, expectedEpoch }, context);
     } catch (error) {
       const isGone = isLogboomError(error, 'STREAM_NOT_FOUND') || isLogboomError(error, 'STREAM_EPOCH_MISMATCH');
-      if (!mayBeApplied || !isGone) throw error;
+      if (!isGone) throw error;
+      if (!mayBeApplied)
+        throw new KafkaRefusal(ErrorCode.unknownTopicOrPartition, `topic ${name} has just been deleted`);
     }
   });
   return {};
+}
+
+/** A half-deleted topic has an epoch too, so that the next request can finish its deletion. */
+async function epochOf(parts: KafkaClusterParts, name: string, context: RequestContext): Promise<number> {
+  try {
+    return (await findTopic(parts, name, context)).epoch;
+  } catch (error) {
+    const epoch = isLogboomError(error, 'STREAM_NOT_FOUND') ? error.facts['deleting_epoch'] : undefined;
+    if (epoch === undefined) throw error;
+    return Number(epoch);
+  }
 }
 
 async function isMissing(parts: KafkaClusterParts, name: string, context: RequestContext): Promise<boolean> {
