@@ -22,7 +22,8 @@ const chosen: readonly (readonly [title: string, source: Source, rowStart: strin
   ['find a part of an id', search, '16 bytes', 'ms'],
   ['append records of 100 B', cluster, 'append 100 B, 512', 'records/s'],
   ['append records of 4 KiB', cluster, 'append 4 KiB', 'MB/s'],
-  ['pause when the leader is killed', cluster, 'kill -9 of the leader', 'ms'],
+  // Kafka's pause is 10 or 20 s by chance, with or without sync, so this names the column that has the shorter one.
+  ['pause when the leader is killed', { ...cluster, peer: 'Kafka' }, 'kill -9 of the leader', 'ms'],
 ];
 
 export interface Comparison {
