@@ -19,7 +19,7 @@ const chosen: readonly (readonly [title: string, source: Source, rowStart: strin
   ['memory at 1,000 lines a second', day, 'memory', 'MB'],
   ['refresh a dashboard', day, 'refresh', 'ms'],
   ['find a trace id', fleet, 'a trace id', 'ms'],
-  ['find a part of an id', search, '16 bytes', 'ms'],
+  ['find 16 characters of a long id', search, '16 bytes', 'ms'],
   ['append records of 100 B', cluster, 'append 100 B, 512', 'records/s'],
   ['append records of 4 KiB', cluster, 'append 4 KiB', 'MB/s'],
   // Kafka's pause is 10 or 20 s by chance, with or without sync, so this names the column that has the shorter one.
