@@ -4,6 +4,7 @@ import { ShardSync } from '../../../../src/server/api/topics/shard-sync.js';
 import { TopicChanges } from '../../../../src/server/api/topics/topic-changes.js';
 import * as messages from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { describeTopic } from '../../../../src/services/protocols/kafka/cluster/metadata.js';
+import { topicIdOf } from '../../../../src/services/protocols/kafka/cluster/topics.js';
 import { configsOf } from '../../../../src/services/protocols/kafka/cluster/topic-configs.js';
 import type { Configuration } from '../../../../src/server/config/index.js';
 import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
@@ -247,4 +248,19 @@ test('the next request finishes a deletion that was left half done, and a shard 
   expect(await deleting('web')).toBe(0);
   await expect(node.api.call('GetStream', { name: 'web#1' }, {})).rejects.toMatchObject({ reason: 'STREAM_NOT_FOUND' });
   expect(await deleting('web')).toBe(ErrorCode.unknownTopicOrPartition);
+});
+
+test('a deletion that was left half done is finished by the id of the topic too', async () => {
+  const { node, connect } = await startKafkaNode();
+  const client = await connect();
+  await node.api.call('CreateTopic', { name: 'web', shards: 2 }, {});
+  const request = { topics: [{ name: null, topicId: topicIdOf('web') }], timeoutMs: 0 };
+  const deleting = async () => (await client.call(deleteTopics, request)).responses[0]?.errorCode;
+  const sync = vi.spyOn(ShardSync.prototype, 'sync').mockRejectedValue(new LogboomError('QUEUE_FULL', 'no room'));
+  expect(await deleting()).toBe(ErrorCode.requestTimedOut);
+  expect(await topicsOf(client, null)).toEqual({});
+  sync.mockRestore();
+  expect(await deleting()).toBe(0);
+  await expect(node.api.call('GetStream', { name: 'web#1' }, {})).rejects.toMatchObject({ reason: 'STREAM_NOT_FOUND' });
+  expect(await deleting()).toBe(ErrorCode.unknownTopicId);
 });

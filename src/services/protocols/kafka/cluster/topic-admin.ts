@@ -35,7 +35,7 @@ export function topicAdminHandlers(parts: KafkaClusterParts): Handler[] {
     handler(createTopics, async (request, call) => ({ topics: await outcomes(parts, request, call, create) })),
     handler(createPartitions, async (request, call) => ({ results: await outcomes(parts, request, call, grow) })),
     handler(deleteTopics, async (request, call) => {
-      const { named, unknown } = await byName(parts, request.topics, call.context);
+      const { named, unknown } = await byName(parts, request.topics, call.context, { withHalfDeleted: true });
       const topics = [...named, ...request.topicNames.map((name) => ({ name }))];
       const deleted = await outcomes(parts, { ...request, topics, validateOnly: false }, call, remove);
       return { responses: [...deleted.map((each) => ({ ...each, topicId: topicIdOf(each.name) })), ...unknown] };

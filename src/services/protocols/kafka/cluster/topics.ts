@@ -51,13 +51,22 @@ export async function findTopic(
   return stream;
 }
 
+interface ListOptions {
+  /** A deletion sets this, so that it can finish one that was interrupted. */
+  readonly withHalfDeleted?: boolean;
+}
+
 /** Lists the topics on which the token has a permission. */
-export async function listTopics({ api }: KafkaParts, context: RequestContext): Promise<Topic[]> {
+export async function listTopics(
+  { api }: KafkaParts,
+  context: RequestContext,
+  { withHalfDeleted = false }: ListOptions = {},
+): Promise<Topic[]> {
   const found: Topic[] = [];
   let pageToken = '';
   do {
     const page = await api.call('ListTopics', { limit: 1000, pageToken }, context);
-    found.push(...page.topics.filter(({ name, deleting }) => isKafkaName(name) && !deleting));
+    found.push(...page.topics.filter(({ name, deleting }) => isKafkaName(name) && (withHalfDeleted || !deleting)));
     pageToken = page.nextPageToken;
   } while (pageToken !== '');
   return found;
@@ -77,11 +86,12 @@ export async function byName(
   parts: KafkaParts,
   topics: readonly { readonly name: string | null; readonly topicId: string }[],
   context: RequestContext,
+  options?: ListOptions,
 ): Promise<{
   readonly named: { readonly name: string }[];
   readonly unknown: { readonly topicId: string; readonly errorCode: ErrorCode }[];
 }> {
-  const listed = topics.some(({ name }) => name === null) ? await listTopics(parts, context) : [];
+  const listed = topics.some(({ name }) => name === null) ? await listTopics(parts, context, options) : [];
   const names = new Map(listed.map(({ name }) => [topicIdOf(name), name]));
   const found = topics.map(({ name, topicId }) => ({ name: name ?? names.get(topicId), topicId }));
   return {
