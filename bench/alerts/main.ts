@@ -95,7 +95,12 @@ async function measure(client: LogboomClient, forSeconds: number, work: () => Pr
   const ticks = grown(`${delayMetric}_count`);
   const { p50Ms, maxMs } = latencies(timesMs);
   const elections = after.terms - before.terms;
-  if (elections !== 0 || maxMs > notificationMsMax) process.exitCode = 1;
+  if (elections !== 0 || maxMs > notificationMsMax) {
+    console.log(
+      `MISSED: the longest notification took ${Math.round(maxMs)} ms (limit ${notificationMsMax}), with ${elections} elections (limit 0)`,
+    );
+    process.exitCode = 1;
+  }
   return {
     'lines a second': linesPerSecond,
     'append to notification, median ms': p50Ms,
