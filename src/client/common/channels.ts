@@ -2,8 +2,9 @@
 import type { EventEmitter } from 'node:events';
 import { Client, connectivityState } from '@grpc/grpc-js';
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
+import { limitLinger } from '../../lib/async/session-linger.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
-import { pingAfterGoaway, watchSessions } from './pings.js';
+import { pingAfterGoaway, pingAfterShutdown, watchTransports } from './pings.js';
 
 /**
  * A connection attempt of grpc-js has no time limit: when a peer vanishes between accepting it and its first HTTP/2
@@ -46,8 +47,11 @@ export const makeGrpcClient: MakeGrpcClient = (address, credentials, options) =>
   // Connections belong to this client and are gone when it is closed.
   const client = new Client(address, credentials, { ...options, 'grpc.use_local_subchannel_pool': 1 });
   const windowBytes = options[connectionWindowOption] as number | undefined;
-  watchSessions(client, (session) => {
+  watchTransports(client, (transport) => {
+    const { session } = transport;
     pingAfterGoaway(session);
+    pingAfterShutdown(transport);
+    limitLinger(session);
     if (windowBytes !== undefined && !session.destroyed) session.setLocalWindowSize(windowBytes);
   });
   return client;

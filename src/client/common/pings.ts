@@ -6,10 +6,10 @@
  * connection, with an unknown outcome. Both its clients and its servers do so.
  */
 import type { Client } from '@grpc/grpc-js';
+import type { LingeringSession } from '../../lib/async/session-linger.js';
 
-/** The part of Node's HTTP/2 session that this file uses. */
-interface Http2Session {
-  readonly destroyed: boolean;
+/** The part of Node's HTTP/2 session that the client uses. */
+interface Http2Session extends LingeringSession {
   setLocalWindowSize(bytes: number): void;
   ping(onAnswer: (error: Error | null) => void): boolean;
 }
@@ -20,8 +20,29 @@ export function pingAfterGoaway(session: Http2Session): void {
   session.ping = session.ping.bind(asIfOpen);
 }
 
+/** The part of a connection of grpc-js that the client uses. */
+interface Transport {
+  readonly session: Http2Session;
+  keepaliveWithoutCalls: boolean;
+  maybeStartKeepalivePingTimer(): void;
+  shutdown(): void;
+}
+
+/**
+ * grpc-js pings only during calls. A connection that it has shut down stays open until its last write ends, so without a
+ * ping it would wait forever for a peer that has stopped reading.
+ */
+export function pingAfterShutdown(transport: Transport): void {
+  const shutdown = transport.shutdown.bind(transport);
+  transport.shutdown = () => {
+    shutdown();
+    transport.keepaliveWithoutCalls = true;
+    transport.maybeStartKeepalivePingTimer();
+  };
+}
+
 interface Connector {
-  connect(...parameters: unknown[]): Promise<{ readonly session: Http2Session }>;
+  connect(...parameters: unknown[]): Promise<Transport>;
 }
 
 interface ChannelInternals {
@@ -35,22 +56,22 @@ interface ChannelInternals {
  *
  * @param client a new client, with `grpc.use_local_subchannel_pool`: other channels of the process are left alone
  */
-export function watchSessions(client: Client, onSession: (session: Http2Session) => void): void {
+export function watchTransports(client: Client, onTransport: (transport: Transport) => void): void {
   const { subchannelPool: pool } = (client.getChannel() as unknown as ChannelInternals).internalChannel;
   const getOrCreate = pool.getOrCreateSubchannel.bind(pool);
   pool.getOrCreateSubchannel = (...parameters) => {
     const subchannel = getOrCreate(...parameters);
     const isWatched = Object.hasOwn(subchannel.connector, 'connect');
-    if (!isWatched) watchConnector(subchannel.connector, onSession);
+    if (!isWatched) watchConnector(subchannel.connector, onTransport);
     return subchannel;
   };
 }
 
-function watchConnector(connector: Connector, onSession: (session: Http2Session) => void): void {
+function watchConnector(connector: Connector, onTransport: (transport: Transport) => void): void {
   const connect = connector.connect.bind(connector);
   connector.connect = async (...parameters) => {
     const transport = await connect(...parameters);
-    onSession(transport.session);
+    onTransport(transport);
     return transport;
   };
 }

@@ -3,6 +3,7 @@ import { connect, constants, createSecureServer, createServer } from 'node:http2
 import type { ClientHttp2Session, Http2SecureServer, Http2Server, Http2Session, Settings } from 'node:http2';
 import { isIP } from 'node:net';
 import { checkServerIdentity, type ConnectionOptions } from 'node:tls';
+import { limitLinger } from '../../../lib/async/session-linger.js';
 import type { LinkOptions } from '../common/options.js';
 import type { LinkParts, LinkTls, NodeAddress } from '../common/types.js';
 
@@ -75,6 +76,7 @@ export function openSession({ options, tls }: LinkParts, address: NodeAddress): 
     ...(tls === undefined ? {} : tlsOptions(tls)),
     ...(tls?.serverName === undefined ? {} : expecting(tls.serverName)),
   });
+  limitLinger(session);
   session.once('connect', (_session, socket) => {
     // Small messages must not wait for acknowledgements of others.
     socket.setNoDelay(true);
@@ -117,6 +119,7 @@ export function makeServer({ options, tls }: LinkParts): Http2Server | Http2Secu
   server.maxConnections = options.sessionsMax;
   server.on('connection', (socket: ConnectionSocket) => socket.setNoDelay(true));
   server.on('session', (session) => session.setLocalWindowSize(options.sessionWindowBytes));
+  server.on('session', limitLinger);
   return server;
 }
 

@@ -2,6 +2,7 @@
 import { Server, logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
 import { HealthImplementation } from 'grpc-health-check';
 import { pingAfterGoaway } from '../../../client/common/pings.js';
+import { limitLinger } from '../../../lib/async/session-linger.js';
 import { isEverywhere } from '../../../lib/base/address.js';
 import { formatAddress, listenError } from '../../../lib/platform/listen.js';
 import { rejectUnauthenticated } from './auth-interceptor.js';
@@ -98,6 +99,7 @@ export class GrpcServer implements ServesGrpc {
             dropLongTimeouts(http2Server);
             http2Server.on('session', pingAfterGoaway);
             http2Server.on('session', retireAfterManyResets);
+            http2Server.on('session', limitLinger);
             // A failed accept, for lack of descriptors, must affect only that client.
             http2Server.on('error', () => {});
           }

@@ -1,5 +1,7 @@
 /** What becomes of calls when a server says GOAWAY, over real connections. */
+import { once } from 'node:events';
 import http2 from 'node:http2';
+import type { AddressInfo } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { credentials, Metadata, ServerCredentials } from '@grpc/grpc-js';
 import type { ChannelOptions, sendUnaryData, ServiceError } from '@grpc/grpc-js';
@@ -8,6 +10,7 @@ import { makeGrpcClient } from '../../../../src/client/common/channels.js';
 import { errorOfCall } from '../../../../src/client/wire/status.js';
 import { unaryCall } from '../../../../src/server/api/forwarding/remote-calls.js';
 import { GrpcServer } from '../../../../src/services/protocols/grpc/grpc-server.js';
+import { destroyAndLinger } from '../../../core/transport/support/linger.js';
 import { startProxy } from '../../../core/transport/support/proxy.js';
 import type { Authenticator } from '../../../../src/server/auth/authenticator.js';
 import { methods } from '../../../../src/lib/proto/methods.js';
@@ -74,6 +77,48 @@ test('a node that vanishes while it drains is still noticed', async () => {
   await pause(30 * oftenMs);
   proxy.hold(true);
   expect(await outcome).toMatchObject({ code: 'CONNECTION_LOST' });
+});
+
+test.each(['client', 'server'] as const)('a %s frees a connection whose peer never closes its side', async (side) => {
+  const [connects, servers] = [vi.spyOn(http2, 'connect'), vi.spyOn(http2, 'createServer')];
+  onTestFinished(() => void vi.restoreAllMocks());
+  const { waiting, port } = await startServer();
+  const accepted = once(servers.mock.results[0]!.value as http2.Http2Server, 'session');
+  const proxy = await startProxy({ host: '127.0.0.1', port });
+  void appendsTo(proxy.address.port, {})();
+  await expect.poll(() => waiting.length).toBe(1);
+  const session = (side === 'client' ? connects.mock.results[0]!.value : (await accepted)[0]) as http2.Http2Session;
+  const onClose = vi.fn();
+  proxy.hold(true);
+  session.close(onClose);
+  destroyAndLinger(session);
+  await expect.poll(() => onClose).toHaveBeenCalled();
+});
+
+test('a closed client gives up a connection on which a call that has ended left a stuck write', async () => {
+  // This is more than the kernel buffers for a connection.
+  const bytes = 64 * 2 ** 20;
+  const server = http2.createServer({ settings: { initialWindowSize: bytes } }).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  server.on('session', (session) => session.setLocalWindowSize(bytes));
+  await once(server, 'listening');
+  const proxy = await startProxy({ host: '127.0.0.1', port: (server.address() as AddressInfo).port });
+  const connects = vi.spyOn(http2, 'connect');
+  onTestFinished(() => connects.mockRestore());
+  const client = makeGrpcClient(`127.0.0.1:${proxy.address.port}`, credentials.createInsecure(), {
+    'grpc.keepalive_time_ms': 1500,
+    'grpc.keepalive_timeout_ms': oftenMs,
+  });
+  await new Promise((resolve) => client.waitForReady(Infinity, resolve));
+  const session = connects.mock.results[0]!.value as http2.Http2Session;
+  // After this round trip, the client knows the server's windows.
+  await new Promise((resolve) => session.ping(resolve));
+  proxy.hold(true);
+  const call = unaryCall(client, '/stuck', Buffer.alloc(bytes), new Metadata(), { deadline: Date.now() + 500 });
+  await expect(call).rejects.toThrow();
+
+  client.close();
+  await expect.poll(() => session.destroyed).toBe(true);
 });
 
 // Node 24 tells of it by failing the write, Node 20 by closing the stream.
