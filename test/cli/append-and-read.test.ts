@@ -1,4 +1,5 @@
 /** Records in and out by the command line, in this process, against a node: `append`, `read`, `tail`. */
+import { isUtf8 } from 'node:buffer';
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { appendFile, readdir, rename, rm, truncate, utimes, writeFile } from 'node:fs/promises';
@@ -10,7 +11,7 @@ import type { CommandResult } from './command-runner.js';
 import { lines, ServedCommands } from './served-commands.js';
 import { eventually } from '../support/patience.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
-import { provideLogFiles } from '../support/log-files.js';
+import { asRead, provideLogFiles } from '../support/log-files.js';
 
 const server = new ServedCommands(['--retention-check-interval-ms=200ms']);
 const { run, file, raw } = server;
@@ -269,11 +270,11 @@ describe('append and read', () => {
     const { directory: found, files } = provideLogFiles(await temporaryDirectory());
     for (const { name, content } of files) {
       const { code, errors } = await run(['append', `loghub/${name}`, path.join(found, name), '--time=none']);
-      expect([code, errors]).toEqual([0, '']);
+      expect(code).toBe(0);
+      // The made-up files have invalid bytes, and only the first such line is reported.
+      expect(errors).toMatch(isUtf8(content) ? /^$/ : /^line 102 of .*: the line is not valid UTF-8; .*\n$/);
       const read = await raw(`loghub/${name}`);
-      expect(read.equals(content.at(-1) === 10 ? content : Buffer.concat([content, Buffer.from('\n')])), name).toBe(
-        true,
-      );
+      expect(read.equals(asRead({ name, content })), name).toBe(true);
     }
   });
 });
