@@ -1,4 +1,4 @@
-/** Measures the CPU time of a cluster that nobody uses: `npm run bench:idle -- --help`. */
+/** Measures the CPU time of a cluster that nobody uses: `npm run bench -- idle --help`. */
 import { tmpdir } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Command } from 'commander';
@@ -12,7 +12,7 @@ const restMessagesPerSecondMax = 10;
 const restLookMs = 5000;
 const restMsMax = 300_000;
 
-const flags = new Command('npm run bench:idle --')
+const flags = new Command('npm run bench -- idle')
   .description('Measures the CPU time of three idle nodes on this machine.')
   .option('--seconds <n>', 'how long to measure', positiveArgument, 30)
   .option('--partitions <n>', 'how many partitions the cluster has', positiveArgument, 256)

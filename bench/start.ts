@@ -1,4 +1,4 @@
-/** `npm run bench:start [ROUNDS]`: how long commands and an empty node take to start. */
+/** `npm run bench -- start [ROUNDS]`: how long commands and an empty node take to start. */
 import { execFile } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import path from 'node:path';

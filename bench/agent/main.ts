@@ -16,7 +16,7 @@ import type { StartAgent } from './agents.js';
 import type { Input } from './inputs.js';
 
 const cases = [...Object.keys(inputs), 'memory', 'idle', 'files'];
-const usage = `usage: npm run bench:agent -- [${cases.join('|')}]... [--short] [--no-peer] [--peer-zstd] [--directory DIR] [--profile DIR]
+const usage = `usage: npm run bench -- agent [${cases.join('|')}]... [--short] [--no-peer] [--peer-zstd] [--directory DIR] [--profile DIR]
 --short takes a fifth of the data and of the time. Files go under DIR; profiles of the agent's threads to --profile.`;
 
 const { values, positionals } = parseArgs({

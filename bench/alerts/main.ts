@@ -15,7 +15,7 @@ import { latencies } from '../support/statistics.js';
 import { Probe, probeGroup } from './probe.js';
 import { fleetRules } from './rules.js';
 
-const usage = `usage: npm run bench:alerts -- [FLAGS]
+const usage = `usage: npm run bench -- alerts [FLAGS]
   --rules N     half with a log query, and half with a metric query (1000)
   --interval N  seconds between the evaluations of a metric query (60)
   --rate N      the fleet's lines a second (5000)

@@ -10,7 +10,7 @@ import { requireProgram } from '../ingest/servers.js';
 import { startNodeProcess } from '../support/node-process.js';
 import { measureDay, type Cost, type Day } from './measure.js';
 
-const usage = `usage: npm run bench:day -- [FLAGS]
+const usage = `usage: npm run bench -- day [FLAGS]
   --topics N,N        one run for each number of topics (1,200,2000)
   --nodes N           with more than one, Logboom is measured alone (1)
   --rate N            lines a second (1000)

@@ -10,7 +10,7 @@ import { measure, type Run } from './measure.js';
 import { printTable, type Figure } from './report.js';
 import { logboomIn, victoriaLogsIn } from './systems.js';
 
-const usage = `usage: npm run bench:fleet -- [FLAGS]
+const usage = `usage: npm run bench -- fleet [FLAGS]
   --lines N            lines in all (2000000)
   --per-request N      lines that a pod sends at once (10)
   --minutes N          the time that the lines span (360 for every 2000000 lines)

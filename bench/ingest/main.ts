@@ -11,7 +11,7 @@ import { countRecords, logboomUrl, requireProgram, startLogboom, startVictoriaLo
 import type { Load, Protocol } from './requests.js';
 import type { Server } from './servers.js';
 
-const usage = `usage: npm run bench:ingest -- [CORPUS | --megabytes N] [--protocol ${protocols.join('|')}]... [--no-single] [--no-peer]
+const usage = `usage: npm run bench -- ingest [CORPUS | --megabytes N] [--protocol ${protocols.join('|')}]... [--no-single] [--no-peer]
          [--no-cluster] [--directory DIR] [--profile DIR]
 ${corpusUsage}
 Data goes under DIR; profiles of the node's threads to --profile.`;

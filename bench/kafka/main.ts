@@ -17,7 +17,7 @@ import { cpuSecondsOf } from '../support/proc.js';
 import { spreadOf } from '../support/statistics.js';
 import type { System } from '../peers/systems/system.js';
 
-const usage = `usage: npm run bench:kafka -- [--records N] [--rounds N] [--codec none|gzip|snappy|lz4|zstd]... [--batch-bytes N]
+const usage = `usage: npm run bench -- kafka [--records N] [--rounds N] [--codec none|gzip|snappy|lz4|zstd]... [--batch-bytes N]
          [--system logboom|kafka]... [--directory DIR] [--profile DIR]
 Needs Java 17 and Maven.
 Data goes under DIR; Logboom's profiles to --profile.`;

@@ -5,8 +5,8 @@ import { Miner } from '../../src/lib/patterns/miner.js';
 import { groupingAccuracy } from './accuracy.js';
 import { measureRequests } from './requests.js';
 
-const usage = `Usage: npm run bench:patterns -- DIRECTORY [NAME...]
-       npm run bench:patterns -- --requests [RATE]
+const usage = `Usage: npm run bench -- patterns DIRECTORY [NAME...]
+       npm run bench -- patterns --requests [RATE]
 
 --requests measures whole requests to a built node that holds an hour of the demo's shop,
 at RATE requests a second (20).

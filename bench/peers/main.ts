@@ -1,5 +1,5 @@
 /**
- * Logboom beside its peers, three nodes each on loopback: `npm run bench:peers`. Installs what it compares, starts each
+ * Logboom beside its peers, three nodes each on loopback: `npm run bench -- peers`. Installs what it compares, starts each
  * system for its turn only, and stops everything it started, also on Ctrl-C. See README.md beside this file.
  */
 import { execFileSync } from 'node:child_process';
@@ -138,7 +138,7 @@ async function emptyResults(parent: string, missing: Results['missing']): Promis
   return {
     startedAt: new Date().toISOString().slice(0, 16).replace('T', ' '),
     commit: commit(),
-    command: ['npm run bench:peers --', ...process.argv.slice(2)].join(' '),
+    command: ['npm run bench -- peers', ...process.argv.slice(2)].join(' '),
     machine: `${processors}, ${Math.round(totalmem() / 2 ** 30)} GiB, Node ${process.version}, ${disk}`,
     textSource: makePayloads().textSource,
     rows: [],

@@ -76,7 +76,7 @@ const smokeWorkloads = [
   'restart',
 ];
 
-export const usage = `npm run bench:peers -- [OPTION...]
+export const usage = `npm run bench -- peers [OPTION...]
 
   --systems A,B,...     ${systems.map(({ name }) => name).join(', ')}
                         (all by default)

@@ -16,7 +16,7 @@ function positive(text: string): number {
   return Number(text);
 }
 
-const flags = new Command('npm run bench:questions --')
+const flags = new Command('npm run bench -- questions')
   .addOption(new Option('--data <name>', 'only this data set').choices(Object.keys(dataSets)))
   .option('--only <expression>', 'only the questions whose "SET KIND NAME" matches', '')
   .option('--scale <factor>', 'of the number of lines', positive, 1)

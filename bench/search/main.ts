@@ -10,7 +10,7 @@ import { startNodeProcess, type NodeProcess } from '../support/node-process.js';
 import { watchCpu } from '../support/proc.js';
 import { workloadsOf, type Answer, type Question, type Workload } from './questions.js';
 
-const usage = `usage: npm run bench:search -- [CORPUS | --megabytes N] [--copies N] [--no-peer] [--directory DIR] [--profile DIR]
+const usage = `usage: npm run bench -- search [CORPUS | --megabytes N] [--copies N] [--no-peer] [--directory DIR] [--profile DIR]
 ${corpusUsage}
 With --copies the corpus is then stored N times.
 Data goes under DIR; profiles of the node's threads to --profile.`;

@@ -12,7 +12,7 @@ import { startNodeProcess } from '../support/node-process.js';
 import { peakResidentBytesOf } from '../support/proc.js';
 import { appenderRate } from './appender.js';
 
-const usage = `usage: npm run bench:sql -- [CORPUS | --megabytes N] [--copies N] [--directory DIR]
+const usage = `usage: npm run bench -- sql [CORPUS | --megabytes N] [--copies N] [--directory DIR]
 ${corpusUsage}
 With --copies the corpus is then stored N times.
 Data goes under DIR. The exit code is 1 if a floor is missed.`;

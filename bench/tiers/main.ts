@@ -11,7 +11,7 @@ import { ingest } from './ingest.js';
 import { leaveDisk, measureQuestion, newNodeSeconds, readRate, restarted, tierQuestionsOf } from './measure.js';
 import { say, startNode, stopNode, type Node } from './nodes.js';
 
-const usage = `usage: npm run bench:tiers -- [FLAGS]
+const usage = `usage: npm run bench -- tiers [FLAGS]
   --parts LIST           some of search,read,node (all)
   --lines N              the fleet's lines (20000000); a segment takes about 150000
   --lines-per-request N  of each push (10)

@@ -19,7 +19,7 @@ const row = (system: Row['system'], name: string, codec: string, round: number, 
 const results = (rows: readonly Row[], more: Partial<Results> = {}): Results => ({
   startedAt: '2026-01-01 00:00',
   commit: 'abc',
-  command: 'npm run bench:peers',
+  command: 'npm run bench -- peers',
   machine: 'a machine',
   textSource: 'made-up log lines',
   rows,

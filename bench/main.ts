@@ -1,0 +1,38 @@
+/** `npm run bench -- NAME [FLAGS]` runs one benchmark. Each reads its own flags. */
+
+type Benchmark = readonly [name: string, load: () => Promise<unknown>, summary: string];
+
+const benchmarks: readonly Benchmark[] = [
+  ['day', () => import('./day/main.js'), 'a steady load and one open dashboard, beside VictoriaLogs'],
+  ['fleet', () => import('./fleet/main.js'), 'small requests of 400 pods, then a dashboard, beside VictoriaLogs'],
+  ['questions', () => import('./questions/main.js'), 'everyday queries on two data sets, beside VictoriaLogs'],
+  ['search', () => import('./search/main.js'), 'look-ups and counts in plain text, beside VictoriaLogs'],
+  ['ingest', () => import('./ingest/main.js'), 'large requests of each protocol, beside VictoriaLogs'],
+  ['peers', () => import('./peers/main.js'), 'appends, reads and failover, beside Kafka, JetStream and etcd'],
+  ['kafka', () => import('./kafka/main.js'), "Produce and Fetch with Kafka's Java client, beside Kafka"],
+  ['agent', () => import('./agent/main.js'), 'tailing files, beside the OpenTelemetry Collector'],
+  ['ingest-rules', () => import('./ingest/rules.js'), 'the CPU time that ten ingest rules add'],
+  ['sql', () => import('./sql/main.js'), "SQL, beside search and DuckDB's appender"],
+  ['tiers', () => import('./tiers/main.js'), 'queries and reads of history that is only in an object store'],
+  ['alerts', () => import('./alerts/main.js'), 'the delay of notifications, and the cost of many rules'],
+  ['patterns', () => import('./patterns/main.js'), 'the accuracy and speed of the pattern miner'],
+  ['start', () => import('./start.js'), 'the start-up time of commands and of an empty node'],
+  ['idle', () => import('./idle.js'), 'the CPU time of an idle cluster'],
+];
+
+const usage = `Usage: npm run bench -- NAME [FLAGS]
+
+${benchmarks.map(([name, , summary]) => `  ${name.padEnd(14)}${summary}`).join('\n')}
+
+NAME --help lists a benchmark's flags. docs/overview/benchmarks.md has the methods and the figures.`;
+
+const [chosen = '--help'] = process.argv.splice(2, 1);
+const [, load] = benchmarks.find(([name]) => name === chosen) ?? [];
+if (load !== undefined) {
+  await load();
+} else if (chosen === '--help' || chosen === '-h') {
+  console.log(usage);
+} else {
+  console.error(`error: there is no benchmark "${chosen}"\n\n${usage}`);
+  process.exitCode = 2;
+}
