@@ -7,7 +7,7 @@ WORKDIR /build
 # All native packages come with binaries; no script of a package is run.
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts --loglevel=error
-COPY tsconfig.json tsconfig.build.json ./
+COPY tsconfig.json ./
 COPY src src
 COPY console console
 COPY scripts/build.mjs scripts/

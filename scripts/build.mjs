@@ -6,13 +6,7 @@ import path from 'node:path';
 
 const root = path.dirname(import.meta.dirname);
 const dist = path.join(root, 'dist');
-const commonSources = [
-  'package-lock.json',
-  'tsconfig.json',
-  'tsconfig.build.json',
-  'scripts/build.mjs',
-  'scripts/build',
-];
+const commonSources = ['package-lock.json', 'tsconfig.json', 'scripts/build.mjs', 'scripts/build'];
 
 /** `outputs` matches paths below dist/. The tools are imported late, because loading them takes longer than the comparison. */
 const parts = {

@@ -6,24 +6,20 @@ import path from 'node:path';
 const root = path.dirname(import.meta.dirname);
 const concurrencyMax = 2;
 
-/** Name to npm script; the slowest first. */
+/** The slowest check comes first. */
 const checks = new Map([
-  ['lint', 'lint'],
-  ['types', 'types'],
-  ['dead code', 'dead-code'],
-  ['layers', 'layers'],
-  ['format', 'format:check'],
+  ['lint', 'npm run --silent lint'],
+  ['types', 'npm run --silent types'],
+  ['dead-code', 'knip --config .config/knip.json --no-progress'],
+  ['layers', 'depcruise --config .config/dependency-cruiser.cjs --output-type err-long .'],
+  ['format', 'prettier --check --log-level warn .'],
 ]);
 
-function runCheck(name, script) {
+function runCheck(name, command) {
   const startedMs = performance.now();
   return new Promise((resolve) => {
     const output = [];
-    const child = spawn('npm', ['run', '--silent', script], {
-      cwd: root,
-      stdio: ['ignore', 'pipe', 'pipe'],
-      shell: process.platform === 'win32',
-    });
+    const child = spawn(command, { cwd: root, stdio: ['ignore', 'pipe', 'pipe'], shell: true });
     child.stdout.on('data', (chunk) => output.push(chunk));
     child.stderr.on('data', (chunk) => output.push(chunk));
     child.on('error', (error) => output.push(Buffer.from(`${error.message}\n`)));
@@ -31,7 +27,7 @@ function runCheck(name, script) {
       const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
       const text = Buffer.concat(output).toString().trimEnd();
       const passed = code === 0;
-      if (!passed && text) console.log(`\n--- ${name} (npm run ${script}) ---\n${text}\n`);
+      if (!passed && text) console.log(`\n--- ${name} (${command}) ---\n${text}\n`);
       console.log(`${passed ? 'ok    ' : 'FAILED'} ${name} (${seconds} s)`);
       resolve({ name, passed });
     });

@@ -19,7 +19,7 @@ const nodeChannels = ['client/common/channels.ts', 'client/common/never-sent.ts'
 
 /**
  * The folders of src/ with their layers, both from the bottom up, and what each layer may import: imports go down only. An
- * entry is a layer, or a sub-folder or a file of one. The rules of .dependency-cruiser.cjs are generated from this table,
+ * entry is a layer, or a sub-folder or a file of one. The rules of .config/dependency-cruiser.cjs are generated from this table,
  * and test/tooling/tidy.test.ts fails on a folder that it does not name.
  *
  * @type {Readonly<Record<string, Readonly<Record<string, readonly string[]>>>>}

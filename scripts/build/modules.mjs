@@ -21,7 +21,8 @@ export async function buildModules(root) {
 
 export async function buildClientTypes(root) {
   const tsc = path.join(createRequire(import.meta.url).resolve('typescript-7/package.json'), '../bin/tsc');
-  const compiler = spawn(process.execPath, [tsc, '-p', 'tsconfig.build.json'], { cwd: root, stdio: ['ignore', 2, 2] });
+  const project = path.join(import.meta.dirname, 'tsconfig.client.json');
+  const compiler = spawn(process.execPath, [tsc, '-p', project], { cwd: root, stdio: ['ignore', 2, 2] });
   const [code] = await once(compiler, 'close');
   if (code !== 0) throw new Error("tsc could not write the client's types.");
 }

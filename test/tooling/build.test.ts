@@ -9,7 +9,7 @@ const root = path.resolve(import.meta.dirname, '../..');
 test('the build compiles only after a source or an output has changed', async () => {
   const directory = await temporaryDirectory();
   const at = (name: string): string => path.join(directory, name);
-  for (const name of ['scripts', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'])
+  for (const name of ['scripts', 'package-lock.json', 'tsconfig.json'])
     cpSync(path.join(root, name), at(name), { recursive: true });
   symlinkSync(path.join(root, 'node_modules'), at('node_modules'));
   mkdirSync(at('src'));

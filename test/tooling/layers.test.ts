@@ -79,7 +79,12 @@ let tree: PlantedTree;
 let reported: readonly string[];
 
 beforeAll(async () => {
-  tree = await makePlantedTree(['.dependency-cruiser.cjs', 'scripts/layers.cjs', 'tsconfig.json', 'package.json']);
+  tree = await makePlantedTree([
+    '.config/dependency-cruiser.cjs',
+    'scripts/layers.cjs',
+    'tsconfig.json',
+    'package.json',
+  ]);
   await tree.plant(allowed);
   await tree.plant(Object.fromEntries(forbidden.map(({ file, text }) => [file, text])));
   const { summary } = await cruise(tree.directory);
@@ -98,7 +103,7 @@ test('nothing else is reported', () => {
 
 function cruise(directory: string): Promise<CruiseResult> {
   const command = path.join(projectRoot, 'node_modules/dependency-cruiser/bin/dependency-cruise.mjs');
-  const args = [command, '--config', '.dependency-cruiser.cjs', '--output-type', 'json', '.'];
+  const args = [command, '--config', '.config/dependency-cruiser.cjs', '--output-type', 'json', '.'];
   return new Promise((resolve, reject) => {
     execFile(process.execPath, args, { cwd: directory, maxBuffer: 64 << 20 }, (error, stdout, stderr) => {
       // With this output type the exit code is the number of errors.

@@ -4,7 +4,8 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 
 const root = path.resolve(import.meta.dirname, '../..');
-const folders = 'bench bin cluster-sim console deploy docker docs examples proto scripts src test'.split(' ');
+const folders =
+  '.config .github bench bin cluster-sim console deploy docker docs examples proto scripts src test'.split(' ');
 const files = [
   ...readdirSync(root),
   ...folders.flatMap((folder) =>

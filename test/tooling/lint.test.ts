@@ -108,10 +108,10 @@ let tree: PlantedTree;
 let findings: readonly { filename: string; code: string }[];
 
 beforeAll(async () => {
-  tree = await makePlantedTree(['oxlint.config.mjs', 'scripts/lint-rules.mjs', 'tsconfig.json', 'package.json']);
+  tree = await makePlantedTree(['.oxlint.config.mjs', '.config/lint-rules.mjs', 'tsconfig.json', 'package.json']);
   await tree.plant(Object.fromEntries(cases.map(({ file, code }) => [file, `${code}\n`])));
   const linter = path.join(projectRoot, 'node_modules/oxlint/bin/oxlint');
-  const args = [linter, '--config', 'oxlint.config.mjs', '--format', 'json', 'src', 'cluster-sim'];
+  const args = [linter, '--config', '.oxlint.config.mjs', '--format', 'json', 'src', 'cluster-sim'];
   const { stdout } = spawnSync(process.execPath, args, { cwd: tree.directory, encoding: 'utf8' });
   const report = JSON.parse(stdout) as { diagnostics: typeof findings; number_of_files: number };
   expect(report.number_of_files).toBe(cases.length);

@@ -6,16 +6,7 @@ import ts from 'typescript';
 import { temporaryDirectory } from './temporary-directory.js';
 
 const root = path.resolve(import.meta.dirname, '../../..');
-const copied = [
-  'bin',
-  'src',
-  'scripts',
-  'proto',
-  'package.json',
-  'package-lock.json',
-  'tsconfig.json',
-  'tsconfig.build.json',
-];
+const copied = ['bin', 'src', 'scripts', 'proto', 'package.json', 'package-lock.json', 'tsconfig.json'];
 const compilerOptions = { target: ts.ScriptTarget.ES2023, verbatimModuleSyntax: true, removeComments: true };
 
 export interface Edit {

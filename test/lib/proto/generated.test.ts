@@ -16,7 +16,10 @@ function filesIn(base: string): Record<string, string> {
 test('src/lib/proto/generated is up to date (npm run generate)', async () => {
   const output = await temporaryDirectory();
   const PATH = `${path.join(root, 'node_modules/.bin')}${path.delimiter}${process.env['PATH']}`;
-  execFileSync('buf', ['generate', '--output', output], { cwd: root, env: { ...process.env, PATH } });
+  execFileSync('buf', ['generate', '--template', '.config/buf.gen.yaml', '--output', output], {
+    cwd: root,
+    env: { ...process.env, PATH },
+  });
   const generated = filesIn(output);
   expect(Object.keys(generated)).toContain('logboom/v1/streams.ts');
   expect(filesIn(root)).toEqual(generated);

@@ -1,4 +1,4 @@
-// The project's own rules for the linter. oxlint.config.mjs says where they apply.
+// The project's own rules for the linter. .oxlint.config.mjs says where they apply.
 
 /** `new Date(timeMs)` stays allowed, because it only formats a time that came from the clock port. */
 const noCurrentDate = {

@@ -1,6 +1,6 @@
 'use strict';
 
-const { layers, pathOf, rooms, confinedPackages } = require('./scripts/layers.cjs');
+const { layers, pathOf, rooms, confinedPackages } = require('../scripts/layers.cjs');
 
 const literal = (text) => text.replace(/[.]/g, '[.]');
 

@@ -1,3 +1,4 @@
+// This file cannot move to .config/, because Oxlint reads its patterns relative to its folder.
 import { builtinModules } from 'node:module';
 import { defineConfig } from 'oxlint';
 
@@ -255,7 +256,7 @@ const overrides = [
 
 export default defineConfig({
   plugins: ['typescript'],
-  jsPlugins: ['./scripts/lint-rules.mjs'],
+  jsPlugins: ['./.config/lint-rules.mjs'],
   options: { typeAware: true, reportUnusedDisableDirectives: 'error' },
   env: { builtin: true, node: true },
   ignorePatterns: [
