@@ -1,8 +1,7 @@
 /** Log files to append: the samples of https://github.com/logpai/loghub where they are, otherwise made up to be like them. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-
-const shared = path.resolve(import.meta.dirname, '../../../shared');
+import { loghubFiles } from './outside-data.js';
 
 export interface LogFile {
   readonly name: string;
@@ -16,15 +15,13 @@ export interface LogFiles {
   readonly origin: string;
 }
 
-/** @throws Error where real ones should be, and cannot be read: made-up ones would hide that they are not tried */
 export function provideLogFiles(directory: string): LogFiles {
-  const isReal = existsSync(shared);
-  const place = isReal ? path.join(shared, 'data/loghub') : path.join(directory, 'logs');
-  if (!isReal) makeUp(place);
+  const [sample] = loghubFiles();
+  const place = sample ? path.dirname(sample) : path.join(directory, 'logs');
+  if (!sample) makeUp(place);
   const names = readdirSync(place).filter((name) => name.endsWith('.log'));
-  if (names.length === 0) throw new Error(`there are no log files in ${place}`);
   const files = names.toSorted().map((name) => ({ name, content: readFileSync(path.join(place, name)) }));
-  return { directory: place, files, origin: isReal ? place : `made-up logs: there is no ${shared}` };
+  return { directory: place, files, origin: sample ? place : 'made-up logs' };
 }
 
 /** `read --output raw` ends every record with an LF, also the last one. */

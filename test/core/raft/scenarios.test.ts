@@ -1,14 +1,12 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { replay } from '../../scenarios/replay.js';
+import { etcdScenarioFiles } from '../../support/outside-data.js';
 
 const own = fileURLToPath(new URL('../../scenarios', import.meta.url));
-/** Transcripts of etcd-io/raft, where they are at hand; they are not part of this repository. */
-const others = fileURLToPath(new URL('../../../../shared/scenarios/raft', import.meta.url));
 
 function filesBelow(folder: string): string[] {
-  if (!existsSync(folder)) return [];
   return readdirSync(folder, { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.txt'))
     .sort()
@@ -70,14 +68,11 @@ describe('scenarios', () => {
     expect(filesBelow(own).length).toBeGreaterThanOrEqual(5);
   });
 
-  it.skipIf(!existsSync(others)).each(filesBelow(others).map((path) => [path.slice(others.length + 1), path]))(
-    '%s of etcd-io/raft',
-    (_, path) => {
-      const { facts, differences } = replay(readFileSync(path, 'utf8'), 'outcomes');
-      expect(differences).toEqual([]);
-      expect(facts).toBeGreaterThan(0);
-    },
-  );
+  it.each(etcdScenarioFiles())('%s of etcd-io/raft', (path) => {
+    const { facts, differences } = replay(readFileSync(path, 'utf8'), 'outcomes');
+    expect(differences).toEqual([]);
+    expect(facts).toBeGreaterThan(0);
+  });
 });
 
 describe('the scenario runner', () => {

@@ -3,12 +3,13 @@
  * each, sends one as one request, and answers `true` when it was acknowledged and otherwise `false`.
  */
 import { spawn } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { onTestFinished } from 'vitest';
 import type { ClusterHosts } from './cluster-hosts.js';
 import { freePorts } from './free-ports.js';
+import { loghubFiles } from '../../support/outside-data.js';
 
 export const senderProgram = (name: string): string =>
   path.join(import.meta.dirname, '../third-party/testdata/senders', name);
@@ -72,11 +73,8 @@ const awkwardLines = [
   'long '.repeat(40_000),
 ];
 
-const loghub = path.resolve(import.meta.dirname, '../../../../shared/data/loghub');
-
 /** Awkward lines, and those of real log files where there are some. None is empty or has a line feed. */
 export function sampleLines(): string[] {
-  const files = existsSync(loghub) ? readdirSync(loghub).filter((name) => name.endsWith('.log')) : [];
-  const real = files.flatMap((name) => readFileSync(path.join(loghub, name), 'utf8').split('\n'));
+  const real = loghubFiles().flatMap((file) => readFileSync(file, 'utf8').split('\n'));
   return [...awkwardLines, ...real.filter((line) => line !== '')];
 }

@@ -1,6 +1,5 @@
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, existsSync } from 'node:fs';
-import path from 'node:path';
 import { promisify } from 'node:util';
 import fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -9,6 +8,7 @@ import { ServerZstd } from '../../../src/lib/zstd/server-zstd.js';
 import { contentOfStoredFrame, storedZstdFrame, zstdContentBytes } from '../../../src/lib/zstd/frame.js';
 import { SeededRandom, testSeed } from '../../integration/support/random.js';
 import { readText } from '../../../bench/corpus/corpus.js';
+import { loghubFiles } from '../../support/outside-data.js';
 
 const seeded = new SeededRandom(testSeed());
 
@@ -80,9 +80,9 @@ describe('what is compressed comes back', () => {
     },
   );
 
-  const log = path.resolve(import.meta.dirname, '../../../../shared/data/loghub/HDFS_2k.log');
+  const log = loghubFiles().find((file) => file.endsWith('HDFS_2k.log'));
   test('log text shrinks', async () => {
-    const bytes = existsSync(log) ? readFileSync(log) : readText().bytes;
+    const bytes = log ? readFileSync(log) : readText().bytes;
     expect((await compress(bytes)).length).toBeLessThan(bytes.length / 4);
   });
 });
