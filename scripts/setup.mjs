@@ -17,11 +17,11 @@ function run(command, args, options = {}) {
 }
 
 function install() {
-  // What is installed depends on the lock, on the platform and, for native packages, on Node's ABI.
+  // The native packages are built on Node-API, so one installation serves every version of Node.js.
   const lockHash = createHash('sha256')
     .update(readFileSync(inRoot('package-lock.json')))
     .digest('hex');
-  const wanted = `${lockHash} ${process.platform}-${process.arch} abi-${process.versions.modules}\n`;
+  const wanted = `${lockHash} ${process.platform}-${process.arch}\n`;
   const stampPath = inRoot('node_modules', '.logboom-setup');
   if (existsSync(stampPath) && readFileSync(stampPath, 'utf8') === wanted) return;
 

@@ -102,9 +102,9 @@ export const parts = {
     lane: 'rest',
     services: [
       ...servicesOfCi,
-      ...['python', 'jssenders', 'pysenders', 'rsyslog', 'syslogng', 'lumber', 'logrotate', 'nginx', 'ripgrep'],
+      ...['python', 'pysenders', 'rsyslog', 'syslogng', 'lumber', 'logrotate', 'nginx', 'ripgrep'],
       ...['kafkago', 'kafkajs', 'kafkapython', 'postgresql', 'psycopg', 'postgresjs', 'pyarrow', 'azurite'],
-      ...['node20', 'node22', 'node24'],
+      'node22',
     ],
     commands: [`${fullRounds} --project third-party --maxWorkers 2`],
   },

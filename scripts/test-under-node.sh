@@ -14,6 +14,5 @@ node scripts/ci-services.mjs --required "$1"
 PATH=$(dirname "$(node scripts/ci-services.mjs --where "$1")"):$PATH
 echo "Node $(node --version)"
 
-# The native packages are built on Node-API, so the same node_modules serves. `npm test` would install anew for another ABI.
 exec node node_modules/vitest/vitest.mjs run --maxWorkers 2 \
   --project unit --project component --project mocked --project integration "${tests[@]}"

@@ -26,7 +26,7 @@ export const projects = {
   component: '**',
 };
 
-/** These do not fit into the 35 minutes of CI: most third-party clients, and slow cases of real clusters. */
+/** These do not fit into the 45 minutes of CI: most third-party clients, and slow cases of real clusters. */
 export const onlyInSoak = [
   projects.collector,
   projects.kafka,
@@ -44,8 +44,8 @@ export const onlyInSoak = [
   'node/storage-together',
   '{node/purge,services/erasure/{cluster,compressed}}',
   'integration/third-party/{agent,export-pyarrow,kafka-clients,logrotate,nginx-proxy}',
-  'integration/third-party/{monitoring,otlp-loki,postgres-dialect,python-client,ripgrep}',
-  'integration/third-party/{shippers,stores}/*',
+  'integration/third-party/{monitoring,postgres-dialect,python-client,ripgrep}',
+  'integration/third-party/{shippers/*,stores/azure}',
   'services/{protocols/postgres/dialect,query/erasure/against-naive,query/in-repository,sql/limits,sql/segments}',
   'integration/node/full-disk-deletion',
   'console/{owners,pages}',
@@ -53,7 +53,10 @@ export const onlyInSoak = [
 ];
 
 /** `npm test` has at least one file of every kind, and follows a record from its append to a replica's bootstrap. */
-export const quickExamples = ['integration/snapshots/append-to-bootstrap', 'integration/third-party/curl'];
+const quickExamples = ['integration/snapshots/append-to-bootstrap', 'integration/third-party/curl'];
+
+/** CI runs `npm test` on Node.js 20, and the rest on the image's version. These files depend on the version, so both run them. */
+export const inBothSuites = [...quickExamples];
 
 /** `npm test` leaves these to `npm run test:all`, to stay short. Add a file that takes over three seconds. */
 export const slow = [
@@ -146,7 +149,7 @@ const variesInSoak = /\/rounds\.js'|'fast-check'|\b(testSeed|soakProgram)\(/;
 
 const matchers = Object.entries(projects).map(([project, pattern]) => ({ project, matches: picomatch(pattern) }));
 const isOnlyInSoak = picomatch(onlyInSoak);
-const isQuickExample = picomatch(quickExamples);
+const isInBothSuites = picomatch(inBothSuites);
 const isSlow = picomatch(slow);
 const isAgainSealed = picomatch(Object.values(againSealed).flat(), {
   ignore: process.env['LOGBOOM_TEST_TIERED'] === '1' ? notAgainTiered : [],
@@ -158,7 +161,8 @@ function classify(name: string) {
   let { project } = matchers.find(({ matches }) => matches(name))!;
   if (['unit', 'component'].includes(project) && needsOwnProcess.test(text)) project = 'mocked';
   const suites: Suite[] = [];
-  if (!isOnlyInSoak(name)) suites.push(isSlow(name) && !isQuickExample(name) ? 'rest' : 'quick');
+  if (isInBothSuites(name)) suites.push('quick', 'rest');
+  else if (!isOnlyInSoak(name)) suites.push(isSlow(name) ? 'rest' : 'quick');
   if (isOnlyInSoak(name) || variesInSoak.test(text) || project === 'upgrade') suites.push('soak');
   const run = { name, file: `test/${name}.test.ts`, project, suites };
   if (!isAgainSealed(name)) return [run];

@@ -3,7 +3,7 @@ import path from 'node:path';
 import picomatch from 'picomatch';
 import { expect, test, vi } from 'vitest';
 import { profiles } from '../../cluster-sim/plan.js';
-import { againSealed, onlyInSoak, projects, quickExamples, slow, testFiles } from '../suites.js';
+import { againSealed, inBothSuites, onlyInSoak, projects, slow, testFiles } from '../suites.js';
 
 async function soakParts(seed: number) {
   vi.stubEnv('LOGBOOM_TEST_SEED', String(seed));
@@ -38,7 +38,7 @@ test('every pattern matches a file', () => {
   const patterns = [
     ...Object.values({ ...projects, ...againSealed }).flat(),
     ...onlyInSoak,
-    ...quickExamples,
+    ...inBothSuites,
     ...slow,
   ].flatMap(alternatives);
   const matchesAFile = (matches: picomatch.Matcher): boolean => testFiles.some(({ name }) => matches(name));
@@ -63,8 +63,9 @@ test('CI installs the programs that its tests look for, and no others', () => {
   const needed = testFiles
     .filter(({ suites }) => suites.includes('quick') || suites.includes('rest'))
     .flatMap(({ file }) => servicesIn(withHelpers(file).replaceAll(/soakProgram\(|isSoak && .*/g, '')));
-  // The tests of the console find Chromium on the PATH.
-  expect(new Set(readFileSync('.ci/services', 'utf8').trim().split('\n'))).toEqual(new Set([...needed, 'chromium']));
+  // The tests find these two on the PATH.
+  const onPath = ['chromium', `node${/^FROM node:(\d+)/m.exec(readFileSync('Dockerfile', 'utf8'))![1]}`];
+  expect(new Set(readFileSync('.ci/services', 'utf8').trim().split('\n'))).toEqual(new Set([...needed, ...onPath]));
 });
 
 test('no file that CI leaves out has a case that the soak skips', () => {
@@ -95,6 +96,10 @@ test.each([
   const runsInCi = /(?<=\btest(\.skipIf\((isSoak|s3ServerBinary === undefined)\))?\(\s*['`]).*/g;
   expect(text.match(runsInCi)).toContainEqual(expect.stringContaining(title));
   expect(text.slice(0, text.indexOf(title))).not.toMatch(/\bdescribe\.(runIf|skip)/);
+});
+
+test.each(['stores/s3', 'otlp-loki'])('CI runs %s against the real program', (wanted) => {
+  expect(testFiles.find(({ name }) => name === `integration/third-party/${wanted}`)?.suites).toContain('rest');
 });
 
 test('the soak runs every profile of the simulator from the seed that it drew', async () => {
