@@ -18,6 +18,7 @@ try_package() {
   echo '{ "private": true }' >package.json
   npm install --omit=dev "$2"
   test -f node_modules/logboom/dist/client/index.d.ts
+  test -f node_modules/logboom/dist/bundles/logboom.cdx.json
   test ! -e node_modules/typescript
 
   local port

@@ -28,6 +28,18 @@ jobs:
       - uses: ./.github/actions/toolchains
       - run: .ci/run
 
+  # This also runs every night, because advisories appear without a change here.
+  audit:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: node scripts/setup.mjs
+      - uses: ./.github/actions/audit
+
   soak-parts:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04

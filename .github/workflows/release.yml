@@ -31,6 +31,7 @@ jobs:
             exit 1
           fi
       - run: npm pack
+      - uses: ./.github/actions/audit
       - uses: actions/upload-artifact@v5
         with:
           name: package

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { build } from 'esbuild';
+import { billOfMaterials, packageOf } from './bill-of-materials.mjs';
 
 /** bin/logboom.cjs starts `cli`, and src/lib/platform/package-files.ts finds the others. */
 const programs = {
@@ -24,11 +25,6 @@ const external = ['@aws-sdk/*', '@cloudpss/zstd', '@duckdb/*', '@node-rs/crc32',
 /** Bundled CommonJS packages need `require` for the modules of Node. */
 const banner = `import { createRequire as createBundleRequire } from 'node:module';
 const require = createBundleRequire(import.meta.url);`;
-
-function packageOf(file) {
-  const [folder, name] = /^.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(file.replaceAll(path.sep, '/')) ?? [];
-  return folder === undefined ? undefined : { folder, name };
-}
 
 /** The gRPC packages find their .proto files from `__dirname`, which must therefore name the installed package. */
 const installedLocations = {
@@ -115,4 +111,5 @@ export async function buildBundles(root) {
   };
   const files = await Promise.all(Object.entries(programs).map(bundle));
   writeFileSync(path.join(output, 'LICENSES.txt'), licensesOf(root, files.flat()));
+  writeFileSync(path.join(output, 'logboom.cdx.json'), JSON.stringify(billOfMaterials(root, files.flat()), null, 2));
 }

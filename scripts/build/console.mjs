@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 // Later versions of Vite, such as the one that Vitest brings, need Node 20.19.
 import { build } from 'vite-6';
+import { consolePackages } from './bill-of-materials.mjs';
 
 const isWatching = process.argv.includes('--watch');
 
@@ -36,7 +37,7 @@ function licenses(root) {
   return {
     name: 'licenses',
     generateBundle() {
-      this.emitFile({ type: 'asset', fileName: 'LICENSES.txt', source: ['preact', 'uplot'].map(textOf).join('\n\n') });
+      this.emitFile({ type: 'asset', fileName: 'LICENSES.txt', source: consolePackages.map(textOf).join('\n\n') });
     },
   };
 }
