@@ -6,14 +6,15 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { open, readdir, rm } from 'node:fs/promises';
-import type { FileHandle } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LogboomError } from '../../../lib/base/errors.js';
+import { openSocketDirectory } from './socket-directory.js';
+import type { SocketDirectory } from './socket-directory.js';
 import type { StatusReport } from './status.js';
 
 const socketName = /^agent-[\da-f]+\.sock$/;
@@ -22,12 +23,6 @@ const connectionsMax = 16;
 const responseTimeoutMs = 10_000;
 /** A connection is reset when the listener closes before it has accepted it. */
 const nobodyListens = ['ECONNREFUSED', 'ECONNRESET', 'ENOENT', 'ENOTSOCK'];
-
-/** A socket's path is limited to about 100 bytes. A path through the directory's descriptor is short at any depth. */
-function shortPath(directory: string, handle: FileHandle): string {
-  const throughProc = `/proc/self/fd/${handle.fd}`;
-  return existsSync(throughProc) ? throughProc : directory;
-}
 
 /** Returns undefined if no process is listening. */
 async function reach(file: string): Promise<Socket | undefined> {
@@ -43,10 +38,10 @@ async function reach(file: string): Promise<Socket | undefined> {
 
 export class StatusSocket {
   readonly #file: string;
-  readonly #handle: FileHandle;
+  readonly #handle: SocketDirectory;
   readonly #server: Server;
 
-  private constructor(file: string, handle: FileHandle, report: () => Promise<StatusReport>) {
+  private constructor(file: string, handle: SocketDirectory, report: () => Promise<StatusReport>) {
     this.#file = file;
     this.#handle = handle;
     this.#server = createServer((socket) => {
@@ -71,7 +66,7 @@ export class StatusSocket {
     for (let attempt = 0; attempt < lockAttempts; attempt++) {
       if (attempt > 0) await sleep(Math.random() * 200);
       const file = path.join(directory, `agent-${randomBytes(6).toString('hex')}.sock`);
-      const socket = new StatusSocket(file, await open(directory), report);
+      const socket = new StatusSocket(file, await openSocketDirectory(directory), report);
       let isAlone = false;
       try {
         isAlone = await socket.#listen();
@@ -91,14 +86,14 @@ export class StatusSocket {
   }
 
   async close(): Promise<void> {
-    // This deletes the socket's file, through the directory's descriptor.
+    // This deletes the socket's file, through the short path, which must therefore still be open.
     this.#server.close();
     await this.#handle.close();
   }
 
   async #listen(): Promise<boolean> {
     const own = path.basename(this.#file);
-    const directory = shortPath(path.dirname(this.#file), this.#handle);
+    const directory = this.#handle.path;
     await once(this.#server.listen(path.join(directory, own)), 'listening');
     // A connection that cannot be accepted, for lack of descriptors, must not end the agent.
     this.#server.on('error', () => {});
@@ -115,16 +110,16 @@ export class StatusSocket {
 
 /** Returns undefined if no agent is running with this state directory. */
 export async function askStatus(directory: string): Promise<StatusReport | undefined> {
-  let handle: FileHandle;
+  let handle: SocketDirectory;
   try {
-    handle = await open(directory);
+    handle = await openSocketDirectory(directory);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     throw error;
   }
   try {
     for (const name of (await readdir(directory)).filter((each) => socketName.test(each))) {
-      const socket = await reach(path.join(shortPath(directory, handle), name));
+      const socket = await reach(path.join(handle.path, name));
       if (!socket) continue;
       socket.setTimeout(responseTimeoutMs, () => socket.destroy()).write('status\n');
       try {
