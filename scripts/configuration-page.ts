@@ -1,10 +1,55 @@
 // Generates docs/reference/configuration.md from the table of a node's settings.
+import picomatch from 'picomatch';
 import { settingEntries } from '../src/server/config/setting-entries.js';
 import type { SettingEntry } from '../src/server/config/setting-entries.js';
+
+/** The page begins with these, in this order. */
+const mainKeys = [
+  'nodeId',
+  'zone',
+  'dataDir',
+  'host',
+  'port',
+  'advertisedAddresses',
+  'partitions',
+  'memoryBytes',
+  'cluster.nodes',
+  'cluster.join',
+  'snapshots.repository',
+  'newTopics.retentionAgeMs',
+  'newTopics.right',
+  'api.enabled',
+  'security.tokensFile',
+  'security.allowInsecureListen',
+  'tls.certificateFile',
+  'tls.keyFile',
+  'tls.nodeCaFile',
+  'cluster.linkCertificateFile',
+  'cluster.linkKeyFile',
+  'cluster.linkCaFile',
+];
+
+/** These turn a feature on, or describe the installation. Any other setting is marked as tuning. */
+const isSetup = picomatch([
+  '{nodeName,httpHost,httpPort}',
+  'cluster.{autoJoin,link*,replicationFactor}',
+  '{tls,oidc,otlp,elasticsearch,hec,lumberjack,fluent,newTopics}.*',
+  '{api,kafka,postgres,syslog}.{enabled,host,port}',
+  '{api.allowedHosts,api.traceUrl,kafka.advertisedAddress,security.auditReads,export.allowedLocations}',
+  'syslog.{tls,udp,timeZone}',
+  'alerts.*{Url,Urls,Headers,Labels}',
+  'log.{level,format,file}',
+  '*.{topic,*File}',
+]);
 
 const introduction = `# Configuration
 
 <!-- Made by scripts/generate-docs.ts from src/server/config/settings.ts; do not edit. -->
+
+Most installations need only the main settings, and [\`logboom cluster setup\`](../operate/production.md) writes a configuration for you.
+`;
+
+const sources = `## Giving a setting
 
 Every setting can come from four places. A flag wins over an environment variable, a variable over the configuration
 file, the file over the default:
@@ -33,21 +78,39 @@ function row({ key, flag, shortFlag, variable, setting }: SettingEntry): string 
   return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
 }
 
-/** Returns the whole page, ending with a line feed. */
+const others = `## Optional features and tuning
+
+In each section, the settings that set a feature up come first. The rest are marked as **tuning**: keep their defaults, unless
+an error, a page of this manual or a measurement tells you to change one.
+`;
+
+function table(title: string, entries: readonly SettingEntry[]): string {
+  if (entries.length === 0) return '';
+  const head = [`| ${title} | form | default | meaning | flag and variable |`, '| --- | --- | --- | --- | --- |'];
+  return [...head, ...entries.map(row)].join('\n');
+}
+
+const sectionOf = ({ key }: SettingEntry): string => (key.includes('.') ? key.slice(0, key.indexOf('.')) : 'Node');
+
+function section(name: string): string[] {
+  const entries = settingEntries.filter((entry) => sectionOf(entry) === name);
+  const main = entries.filter(({ key }) => mainKeys.includes(key)).map(({ key }) => `\`${key}\``);
+  const rest = entries.filter(({ key }) => !mainKeys.includes(key));
+  const setup = rest.filter(({ key }) => isSetup(key));
+  const tuning = rest.filter(({ key }) => !isSetup(key));
+  const pointer = main.length > 0 ? `The [main settings](#main-settings) have ${main.join(', ')}.` : '';
+  return [`### ${name}`, pointer, table('setting', setup), table('tuning', tuning)];
+}
+
+function entryOf(key: string): SettingEntry {
+  const entry = settingEntries.find((each) => each.key === key);
+  if (entry === undefined) throw new Error(`The list of main settings has ${key}, which is no setting.`);
+  return entry;
+}
+
+/** Returns the whole page, not yet formatted. */
 export function configurationPage(): string {
-  const sections = new Map<string, SettingEntry[]>();
-  for (const entry of settingEntries) {
-    const section = entry.key.includes('.') ? entry.key.slice(0, entry.key.indexOf('.')) : '';
-    sections.set(section, [...(sections.get(section) ?? []), entry]);
-  }
-  const tables = [...sections].map(([section, entries]) =>
-    [
-      section === '' ? '## Node' : `## ${section}`,
-      '',
-      '| setting | form | default | meaning | flag and variable |',
-      '| --- | --- | --- | --- | --- |',
-      ...entries.map(row),
-    ].join('\n'),
-  );
-  return `${introduction}\n${tables.join('\n\n')}\n`;
+  const main = table('setting', mainKeys.map(entryOf));
+  const sections = [...new Set(settingEntries.map(sectionOf))].flatMap(section);
+  return [introduction, '## Main settings', main, sources, others, ...sections].join('\n\n');
 }

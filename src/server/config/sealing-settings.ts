@@ -71,7 +71,7 @@ export const sealingSettings = {
       min: 100,
       max: 365 * dayMs,
       description:
-        "Time within which each of the node's segments is checked against its hash. A replica checks at most one in each interval.",
+        "Time within which each of the node's segments is checked against its hash. It takes longer if a replica would have to check more than one segment per sealing.intervalMs.",
     }),
   },
 };
