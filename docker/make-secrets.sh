@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What compose.secure.yml mounts: an authority, a certificate for each of the nodes n1, n2 and n3, a token that may do
-# everything, and one for the agent. Needs OpenSSL 3 and the image.
+# Makes the files that compose.secure.yml mounts: an authority, a certificate for each of the nodes n1, n2 and n3, a token for the
+# administrator, and one for the agent. Needs OpenSSL 3 and the image.
 #
 #   docker/make-secrets.sh DIRECTORY
 #
@@ -24,7 +24,7 @@ token() {
   docker run --rm --network none --user "$(id -u):$(id -g)" --volume "$PWD/authority:/out" "${IMAGE:-logboom}" \
     token create --add-to /out/tokens.yaml --name "$@" >"authority/$1.token"
 }
-token ops --grant 'append,read,admin:*' --cluster read,admin,pipelines
+token ops --grant 'append,read,admin:*' --cluster read,admin,pipelines,access
 token agent --agent cluster
 
 for node in n1 n2 n3; do
@@ -39,7 +39,7 @@ mkdir client agent
 cp authority/ca.pem authority/agent.token agent/
 cp authority/ca.pem authority/ops.token client/
 
-# Who is neither root nor that user has to give the files away by other means.
+# Only root can give files to another user, so anybody else gets a hint.
 chown -R "$owner" n1 n2 n3 client 2>/dev/null || [[ $(id -u):$(id -g) == "$owner" ]] ||
   echo "let user $owner read n1, n2, n3 and client" >&2
 echo "made $PWD; keep authority/ elsewhere, and offline"
