@@ -11,7 +11,7 @@ import type { CommandResult } from './command-runner.js';
 import { lines, ServedCommands } from './served-commands.js';
 import { eventually } from '../support/patience.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
-import { asRead, provideLogFiles } from '../support/log-files.js';
+import { asRead, provideLogFiles } from '../support/samples/log-files.js';
 
 const server = new ServedCommands(['--retention-check-interval-ms=200ms']);
 const { run, file, raw } = server;

@@ -16,8 +16,8 @@ import { ComposeCluster, image, nodeNames, root } from './compose-cluster.js';
 import type { NodeName } from './compose-cluster.js';
 import { Engine } from './engine.js';
 import { Load } from './load.js';
-import { asRead, provideLogFiles } from '../support/log-files.js';
-import type { LogFiles } from '../support/log-files.js';
+import { asRead, provideLogFiles } from '../support/samples/log-files.js';
+import type { LogFiles } from '../support/samples/log-files.js';
 
 /** Of what the image adds to its base: the program and its packages, and no tools. */
 const imageAddsBytesMax = 60_000_000;

@@ -32,7 +32,8 @@ test('it has every package that the source maps of the bundles name', () => {
       .flatMap((file) => (JSON.parse(read(`dist/bundles/${file}`)) as { sources: string[] }).sources)
       .flatMap((source) => /.*node_modules\/((@[^/]+\/)?[^/]+)/.exec(source)?.[1] ?? []),
   );
-  // This one is a folder of the MCP SDK's own sources.
+  // These two are no packages, but the folders in which two listed packages were built.
+  mapped.delete('@js-sdsl/.build-data');
   mapped.delete('@modelcontextprotocol/core-internal');
   expect(mapped).toContain('ajv');
   expect([...mapped].filter((name) => !names.includes(name))).toEqual([]);

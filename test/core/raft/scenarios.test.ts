@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { replay } from '../../scenarios/replay.js';
-import { etcdScenarioFiles } from '../../support/outside-data.js';
+import { etcdScenarioFiles } from '../../support/samples/outside-data.js';
 
 const own = fileURLToPath(new URL('../../scenarios', import.meta.url));
 

@@ -7,7 +7,7 @@ import { SeededRandom, testSeed } from '../support/random.js';
 import { restlessSettings, ServerHost } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { isSoak, sampled } from '../../support/rounds.js';
-import { asRead, provideLogFiles } from '../../support/log-files.js';
+import { asRead, provideLogFiles } from '../../support/samples/log-files.js';
 
 const root = path.resolve(import.meta.dirname, '../../..');
 

@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline';
 import { onTestFinished } from 'vitest';
 import type { ClusterHosts } from './cluster-hosts.js';
 import { freePorts } from './free-ports.js';
-import { loghubFiles } from '../../support/outside-data.js';
+import { loghubFiles } from '../../support/samples/outside-data.js';
 
 export const senderProgram = (name: string): string =>
   path.join(import.meta.dirname, '../third-party/testdata/senders', name);

@@ -8,7 +8,7 @@ import { ServerZstd } from '../../../src/lib/zstd/server-zstd.js';
 import { contentOfStoredFrame, storedZstdFrame, zstdContentBytes } from '../../../src/lib/zstd/frame.js';
 import { SeededRandom, testSeed } from '../../integration/support/random.js';
 import { readText } from '../../../bench/corpus/corpus.js';
-import { loghubFiles } from '../../support/outside-data.js';
+import { loghubFiles } from '../../support/samples/outside-data.js';
 
 const seeded = new SeededRandom(testSeed());
 
