@@ -3,12 +3,15 @@ import { setMaxListeners } from 'node:events';
 import { linkAbort } from '../../../lib/async/abort.js';
 import type {
   LocalShards,
+  ShardMember,
   ShardResult,
   ShardSearch,
   ShardSearcher,
   ShardSearchOptions,
 } from '../common/shard-search.js';
-import { SearchPass, SegmentFailed, type SearcherOptions } from './search.js';
+import type { SearcherOptions } from './pass-context.js';
+import { SegmentFailed } from './pending-parts.js';
+import { SearchPass } from './search.js';
 import type { SearchSegment } from '../common/segments.js';
 
 /** After this many restarts, the search scans batches in place of all derived files. */
@@ -23,6 +26,16 @@ export class Searcher implements ShardSearcher {
 
   async search(shards: LocalShards, search: ShardSearch, options: ShardSearchOptions): Promise<ShardResult> {
     const { signal, workers = this.#options.workers } = options;
+    const { index, clock, configuration } = this.#options;
+    const { threads, series, resultBytes } = configuration.query;
+    const { members, joint } = shards;
+    const taskInput = {
+      search,
+      topic: (members[0] as ShardMember).topic,
+      shard: joint.indexes[0] as number,
+      joint: members.length > 1 ? joint : undefined,
+      limits: { series, resultBytes },
+    };
     const unreadable = new Set<string>();
     let needsText = search.type === 'hits' || search.type === 'shapes';
     for (let restarts = 0; ; restarts += 1) {
@@ -34,8 +47,8 @@ export class Searcher implements ShardSearcher {
       setMaxListeners(0, stop.signal);
       const unlink = linkAbort(stop, signal);
       try {
-        const pass = new SearchPass({ ...this.#options, workers }, shards, search, stop, options);
-        return await pass.run(isUsable, needsText);
+        const context = { workers, index, clock, threads, shards, taskInput, caller: options, signal: stop.signal };
+        return await new SearchPass(context, stop, { isUsable, needsText }).run();
       } catch (error) {
         if (!(error instanceof SegmentFailed)) throw error;
         if (error.why === 'textless') needsText = true;

@@ -1,0 +1,138 @@
+/** Lists the parts that a search pass has yet to read, and replaces or cuts those that cannot be read as listed. */
+import { firstIndexWhere } from '../../../core/streams/index.js';
+import type { LogboomError } from '../../../lib/base/errors.js';
+import { orAborted } from '../../../lib/async/abort.js';
+import type { SeqRange } from '../common/records.js';
+import type { SearchSegment } from '../common/segments.js';
+import type { ShardMember } from '../common/shard-search.js';
+import { recordsIn, shifted } from '../common/spans.js';
+import { isBehind } from '../scan/top-hits.js';
+import { Frontier } from './frontier.js';
+import { batchesPart, type BatchesPart, type ShardPart, type SegmentPart } from './parts.js';
+import { isRuledOut } from './shard-walk.js';
+import { inLoads, isShort } from '../common/short-ranges.js';
+import { batchesInstead, jointPartsOf } from './joint-parts.js';
+import type { MemberWalks } from './member-walks.js';
+import type { PassContext } from './pass-context.js';
+import type { ResultBuilder } from './result-builder.js';
+
+/**
+ * The search must restart: some blocks of the segment are already in the result, and the rest form no seq range to scan
+ * instead.
+ */
+export class SegmentFailed extends Error {
+  readonly segment: SearchSegment;
+  readonly why: 'unreadable' | 'textless';
+
+  constructor(segment: SearchSegment, why: SegmentFailed['why']) {
+    super(`the segment ${segment.path} is ${why}`);
+    this.segment = segment;
+    this.why = why;
+  }
+}
+
+/** Says which segments a pass may read. It scans batches in place of the others. */
+export interface SegmentPolicy {
+  readonly isUsable: (segment: SearchSegment) => boolean;
+  /** If set, a segment without text is not read. */
+  readonly needsText: boolean;
+}
+
+export class PendingParts {
+  readonly frontier: Frontier;
+  /** Each item has the unindexed ends of many shards, which are loaded and scanned together. */
+  shortLoads: BatchesPart[][] = [];
+  /** The seqs to search in the first shard, without those that retention has deleted. */
+  range: SeqRange = { fromSeq: 0, toSeq: 0 };
+  readonly #context: PassContext;
+  readonly #walks: MemberWalks;
+  readonly #result: ResultBuilder;
+  readonly #policy: SegmentPolicy;
+
+  constructor(context: PassContext, walks: MemberWalks, result: ResultBuilder, policy: SegmentPolicy) {
+    this.#context = context;
+    this.#walks = walks;
+    this.#result = result;
+    this.#policy = policy;
+    this.frontier = new Frontier(context.taskInput.search);
+  }
+
+  async list(): Promise<void> {
+    const members = this.#context.shards.members.map((member) => {
+      const { range, start, stream } = member;
+      this.#result.stats.recordsTotal += Math.max(0, recordsIn(range));
+      if (stream.firstSeq <= range.fromSeq) return member;
+      return { ...member, range: shifted(this.#result.retained(shifted(range, start)), -start) };
+    });
+    this.range = (members[0] as ShardMember).range;
+    const parts = await orAborted(jointPartsOf(this.#context.index, members, this.#result.time), this.#context.signal);
+    this.#result.stats.recordsDone = parts.reduce(
+      (left, { records }) => left - records,
+      this.#result.stats.recordsTotal,
+    );
+    const isEnd = (part: ShardPart): part is BatchesPart =>
+      members.length > 1 && part.type === 'batches' && isShort(part) && !isRuledOut(part, { time: this.#result.time });
+    this.shortLoads = inLoads(parts.filter(isEnd));
+    this.addWanted(parts.filter((part) => !isEnd(part)));
+  }
+
+  /** Parts are filtered before they are sorted, because most of a long history is outside the time range. */
+  addWanted(parts: Iterable<ShardPart>): void {
+    const { search } = this.#context.taskInput;
+    const wanted: ShardPart[] = [];
+    const filter = { time: this.#result.time };
+    for (const part of parts) {
+      if (isRuledOut(part, filter) || (search.type === 'hits' && isBehind(part, search)))
+        this.#result.countSkipped(part);
+      else if (part.type !== 'segment') wanted.push(part);
+      else if (!this.#policy.isUsable(part.segment)) this.scanInstead(part, 'unreadable');
+      else if (this.#policy.needsText && !part.segment.hasText) this.scanInstead(part, 'textless');
+      else wanted.push(part);
+    }
+    this.frontier.add(wanted);
+  }
+
+  scanInstead(part: SegmentPart, why: SegmentFailed['why']): void {
+    if (part.blocks !== undefined) throw new SegmentFailed(part.segment, why);
+    // The times of a sealed file are in its descriptor, and stay true whatever has happened to the file.
+    const known = why === 'textless' ? part : part.segment.isSealed ? { ...part, blockCount: 0 } : undefined;
+    const parts = batchesInstead(part, known);
+    const together = new Set(parts.length > 1 ? parts.filter(isShort) : []);
+    this.shortLoads.push(...inLoads([...together]));
+    this.frontier.add(parts.filter((each) => !together.has(each)));
+  }
+
+  /** Returns the skipped parts. */
+  skip(isUnwanted: (part: ShardPart) => boolean): ShardPart[] {
+    const parts = this.frontier.remove(isUnwanted);
+    for (const part of parts) this.#result.countSkipped(part);
+    return parts;
+  }
+
+  /**
+   * Fails the records of the part that are only in the repository. They are a prefix of the part, because the oldest records leave
+   * the disks first, so a binary search finds their end.
+   */
+  giveUpRemote(part: ShardPart, outage: LogboomError): void {
+    const isLocal = (index: number): boolean => !this.#walks.isRemoteAt(part.fromSeq + index);
+    const count = part.type === 'segment' ? recordsIn(part) : Math.max(1, firstIndexWhere(recordsIn(part), isLocal));
+    const toSeq = part.fromSeq + count;
+    if (toSeq === part.toSeq) this.#result.fail(part, outage);
+    else if (part.type === 'bundle') this.addWanted(part.open());
+    else this.failWithin(part, { fromSeq: part.fromSeq, toSeq }, outage);
+  }
+
+  failWithin(part: ShardPart, range: SeqRange, error: LogboomError): void {
+    this.#result.fail(this.cutOut(part, range), error);
+  }
+
+  /** Returns the range as a part, and leaves the records around it to be scanned. */
+  cutOut(part: ShardPart, { fromSeq, toSeq }: SeqRange): BatchesPart {
+    const within = (range: SeqRange): BatchesPart => batchesPart(range, { ...part, blockCount: 0 });
+    this.frontier.add([
+      within({ fromSeq: part.fromSeq, toSeq: fromSeq }),
+      within({ fromSeq: toSeq, toSeq: part.toSeq }),
+    ]);
+    return within({ fromSeq, toSeq });
+  }
+}

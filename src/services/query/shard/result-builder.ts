@@ -1,0 +1,141 @@
+/** Collects the hits, partial aggregates, statistics and gaps of a search pass, and tells which parts can still change them. */
+import type { LogboomError } from '../../../lib/base/errors.js';
+import type { SeqRange, TimeRange } from '../common/records.js';
+import {
+  lostGap,
+  noSearchStats,
+  remoteWorkOf,
+  type HitKey,
+  type ShardGap,
+  type ShardResult,
+  type SearchStats,
+} from '../common/shard-search.js';
+import { joinSeqRanges, recordsIn, shifted } from '../common/spans.js';
+import type { ScanOutput } from '../scan/batch-scan.js';
+import { firstKey, TopHits, keyOrder } from '../scan/top-hits.js';
+import { unpackHits } from '../scan/packing.js';
+import { Failures } from './failures.js';
+import { partialsOf, type Partials } from './partials.js';
+import type { BatchesPart, ShardPart } from './parts.js';
+import { isRuledOut } from './shard-walk.js';
+import type { MemberWalks } from './member-walks.js';
+import type { PassContext } from './pass-context.js';
+
+export class ResultBuilder {
+  readonly partials: Partials;
+  readonly stats: Record<keyof SearchStats, number> = { ...noSearchStats };
+  readonly failures: Failures;
+  /** The time range of the search. If the caller gives none, a task may report it. */
+  time: TimeRange | undefined;
+  readonly #context: PassContext;
+  readonly #walks: MemberWalks;
+  readonly #page: TopHits | undefined;
+  readonly #trimmed: SeqRange[] = [];
+  readonly #lost: BatchesPart[] = [];
+
+  constructor(context: PassContext, walks: MemberWalks) {
+    this.#context = context;
+    this.#walks = walks;
+    const { workers, taskInput, caller, shards, signal } = context;
+    const { search } = taskInput;
+    this.failures = new Failures(caller.gapReasons ?? []);
+    this.#page = search.type === 'hits' ? new TopHits(search, undefined, shards.joint) : undefined;
+    this.partials = partialsOf(workers, taskInput, signal);
+    this.time = search.type === 'samples' ? caller.time : search.time;
+  }
+
+  /** No hit after this key is needed. */
+  get bound(): HitKey | undefined {
+    this.#page?.endAt(this.#context.caller.untilNanos?.());
+    return this.#page?.bound;
+  }
+
+  get statsSoFar(): SearchStats {
+    return { ...this.stats, ...remoteWorkOf(this.#walks.usage) };
+  }
+
+  mayImprovePage(part: ShardPart): boolean {
+    return this.#comesBefore(part, this.bound);
+  }
+
+  /** Whether the part sorts after a fatally failed part. Its hits then cannot fill the page before the failure matters. */
+  comesAfterFailure(part: ShardPart): boolean {
+    const { search } = this.#context.taskInput;
+    return (
+      search.type === 'hits' && this.failures.fatal.some((failed) => !this.#comesBefore(part, firstKey(failed, search)))
+    );
+  }
+
+  addHits({ hits, restFromSeqs }: Pick<ScanOutput, 'hits' | 'restFromSeqs'>): void {
+    this.#page?.add(unpackHits(hits));
+    this.#page?.settle();
+    this.#page?.leaveOutRest(restFromSeqs);
+  }
+
+  addLost(part: BatchesPart): void {
+    this.#lost.push(part);
+    this.stats.recordsDone += recordsIn(part);
+  }
+
+  countSkipped({ blockCount, records }: ShardPart): void {
+    this.stats.blocksSkipped += blockCount;
+    this.stats.recordsDone += records;
+  }
+
+  /** Records the part of the range that retention has deleted, and returns the rest. */
+  retained({ fromSeq, toSeq }: SeqRange): SeqRange {
+    const { shard, start } = this.#walks.walkOf({ fromSeq });
+    const firstSeq = Math.min(toSeq, start + shard.stream().firstSeq);
+    if (firstSeq <= fromSeq) return { fromSeq, toSeq };
+    this.#trimmed.push({ fromSeq, toSeq: firstSeq });
+    this.stats.recordsDone += firstSeq - fromSeq;
+    return { fromSeq: firstSeq, toSeq };
+  }
+
+  /**
+   * Records a part that cannot be read. A search for hits continues, because its page may fill without the part.
+   *
+   * @throws the error if it is certain to fail the search
+   */
+  fail(part: ShardPart, error: LogboomError): void {
+    this.failures.add(part, error);
+    this.stats.recordsDone += part.records;
+    if (this.#page === undefined && this.failures.fatal.length > 0) throw error;
+  }
+
+  async finish(skipped: readonly ShardPart[]): Promise<ShardResult> {
+    const page = this.#page;
+    for (const part of [...skipped, ...this.failures.parts]) {
+      if (part.type === 'segment' && part.wanted !== undefined) page?.leaveOutAll(part.wanted, part);
+      else page?.leaveOut(part.fromSeq);
+    }
+    const hits = page?.settle() ?? [];
+    const matters = (part: ShardPart): boolean => this.mayImprovePage(part) && !isRuledOut(part, { time: this.time });
+    const gaps = [
+      ...this.failures.gaps(matters),
+      ...joinSeqRanges(this.#lost.filter(matters)).map((lost) => this.#lostGap(lost)),
+    ];
+    const ends = this.#context.shards.members.map(({ start, range }) => start + range.toSeq);
+    const restFromSeqs = ends.map((end, at) => Math.min(end, page?.restFromSeqs[at] ?? end));
+    const partial = await this.partials.finish();
+    return {
+      hits,
+      hasMore: page?.isFull === true && restFromSeqs.some((seq, at) => seq !== ends[at]),
+      restFromSeqs,
+      partial,
+      work: this.statsSoFar,
+      trimmed: joinSeqRanges(this.#trimmed),
+      gaps,
+    };
+  }
+
+  #comesBefore(part: ShardPart, key: HitKey | undefined): boolean {
+    const { search } = this.#context.taskInput;
+    return search.type !== 'hits' || key === undefined || keyOrder(search.direction)(firstKey(part, search), key) < 0;
+  }
+
+  /** The gap's range is in joint seqs, but its message quotes the shard's own seqs. */
+  #lostGap(lost: SeqRange): ShardGap {
+    return { ...lostGap(shifted(lost, -this.#walks.walkOf(lost).start)), ...lost };
+  }
+}
