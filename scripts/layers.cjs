@@ -48,7 +48,7 @@ const areas = {
     metadata: ['base'],
     wal: [...basics, 'disk-space', 'raft/types.ts'],
     'state-store': [...basics, 'disk-space'],
-    'object-store': basics,
+    'object-store': [...basics, 'platform/http-request.ts'],
     snapshot: [...basics, 'disk-space', 'raft/types.ts', 'object-store', 'state-store'],
     partition: [...basics, 'disk-space', 'raft', 'wal', 'state-store', 'object-store', 'snapshot'],
     retention: [...basics, 'streams', 'state-store', 'partition'],

@@ -2,6 +2,7 @@
 import http from 'node:http';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import https from 'node:https';
+import { readChunks, sendRequest } from '../../lib/platform/http-request.js';
 import { joined, totalBytes } from './parts.js';
 
 export interface HttpRequest {
@@ -38,13 +39,8 @@ export class HttpClient {
       const declared = headers['content-length'];
       if (Number(declared) > bytesMax) return tooLong;
       if (status < 300) request.onLength?.(Number(declared ?? bytesMax));
-      const parts: Uint8Array[] = [];
-      let bytes = 0;
-      for await (const part of response as AsyncIterable<Uint8Array>) {
-        bytes += part.length;
-        if (bytes > bytesMax) return tooLong;
-        parts.push(part);
-      }
+      const parts = await readChunks(response, bytesMax);
+      if (parts === undefined) return tooLong;
       // A single part may be a view of the socket's memory.
       return { status, headers, body: parts.length === 1 ? new Uint8Array(joined(parts)) : joined(parts) };
     } finally {
@@ -57,26 +53,20 @@ export class HttpClient {
     this.#secure.destroy();
   }
 
-  #open({ method, url, headers, body = [] }: HttpRequest, signal: AbortSignal): Promise<IncomingMessage> {
-    const isSecure = url.startsWith('https:');
+  async #open({ method, url, headers, body = [] }: HttpRequest, signal: AbortSignal): Promise<IncomingMessage> {
     const length = method === 'POST' || method === 'PUT' ? { 'content-length': totalBytes(body) } : {};
-    const options = {
+    const { request, responded } = sendRequest({
+      url: new URL(url),
       method,
-      signal,
       headers: { ...headers, ...length },
-      agent: isSecure ? this.#secure : this.#plain,
-    };
-    return new Promise((resolve, reject) => {
-      const request = (isSecure ? https : http).request(url, options, (response) => {
-        // A response may arrive before the whole request body is sent. The upload must then stop, because the caller
-        // may reuse its buffers.
-        response.on('close', () => request.writableFinished || request.destroy());
-        resolve(response);
-      });
-      request.on('error', reject);
-      for (const part of body) request.write(part);
-      request.end();
+      body,
+      signal,
+      agent: url.startsWith('https:') ? this.#secure : this.#plain,
     });
+    const response = await responded;
+    // A response may arrive before the whole request body is sent. The upload must then stop, because the caller
+    // may reuse its buffers.
+    return response.on('close', () => request.writableFinished || request.destroy());
   }
 }
 

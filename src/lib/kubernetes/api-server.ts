@@ -1,7 +1,5 @@
 /** Locates the Kubernetes API server and creates its client, for the agent and the operator. */
 import { readFile } from 'node:fs/promises';
-import { request as requestPlain } from 'node:http';
-import { request as requestTls } from 'node:https';
 import path from 'node:path';
 import { JsonApi } from './json-api.js';
 
@@ -29,16 +27,17 @@ export function findApiServer(
 
 export const isHttpUrl = (url: string): boolean => /^https?:\/\//.test(url) && URL.canParse(url);
 
-export function kubernetesApi({ url, tokenFile, caFile }: ApiAccess): JsonApi {
-  return new JsonApi(async (target) => {
+export function kubernetesApi({ url: address, tokenFile, caFile }: ApiAccess): JsonApi {
+  return new JsonApi(async () => {
+    const url = new URL(address);
     // `kubectl proxy` needs no token, and none is sent unencrypted.
-    if (url.startsWith('http:')) return requestPlain(url, target);
+    if (url.protocol !== 'https:') return { url };
     // The token is read for each request, because the kubelet replaces it about every hour.
     const token = tokenFile === undefined ? undefined : (await readFile(tokenFile, 'utf8')).trim();
-    return requestTls(url, {
-      ...target,
+    return {
+      url,
       headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
       ca: caFile === undefined ? undefined : await readFile(caFile),
-    });
+    };
   });
 }

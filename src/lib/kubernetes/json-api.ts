@@ -1,8 +1,9 @@
 /** A minimal HTTP client for the Docker and Kubernetes APIs, which send one JSON document or one per line. */
-import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { linkAbort } from '../async/abort.js';
 import { backoffMs, withJitter } from '../async/backoff.js';
 import { sleep } from '../base/ports/clock.js';
+import { readChunks, sendRequest, type HttpRequestOptions } from '../platform/http-request.js';
 import { nodeClock } from '../platform/node-clock.js';
 import { LineSplitter } from '../content/line-splitter.js';
 
@@ -18,23 +19,23 @@ export class HttpStatusError extends Error {
   }
 }
 
+/** The address of a server, and the credentials for it. */
+interface ApiTarget extends Pick<HttpRequestOptions, 'url' | 'socketPath' | 'ca'> {
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
 /** Errors never quote a response, because responses hold the containers' environments. */
 export class JsonApi {
-  readonly #request: (options: RequestOptions) => ClientRequest | Promise<ClientRequest>;
+  readonly #target: () => ApiTarget | Promise<ApiTarget>;
 
-  /** @param request adds address and credentials */
-  constructor(request: (options: RequestOptions) => ClientRequest | Promise<ClientRequest>) {
-    this.#request = request;
+  /** @param target is called for each request */
+  constructor(target: () => ApiTarget | Promise<ApiTarget>) {
+    this.#target = target;
   }
 
   async get<Document>(path: string, signal: AbortSignal): Promise<Document> {
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    for await (const chunk of (await this.#open(path, signal)) as AsyncIterable<Buffer>) {
-      bytes += chunk.length;
-      if (bytes > documentBytesMax) throw new Error(`its answer has more than ${documentBytesMax} bytes`);
-      chunks.push(chunk);
-    }
+    const chunks = await readChunks(await this.#open(path, signal), documentBytesMax);
+    if (chunks === undefined) throw new Error(`its answer has more than ${documentBytesMax} bytes`);
     return parse(Buffer.concat(chunks).toString());
   }
 
@@ -56,20 +57,21 @@ export class JsonApi {
 
   async #open(path: string, signal: AbortSignal, method = 'GET', patch?: object): Promise<IncomingMessage> {
     signal.throwIfAborted();
-    const request = await this.#request({ method, path, signal, timeout: responseTimeoutMs, agent: false });
-    if (patch) request.setHeader('content-type', 'application/merge-patch+json');
-    return new Promise((resolve, reject) => {
-      request.on('error', reject);
-      request.on('timeout', () => request.destroy(new Error(`it did not answer within ${responseTimeoutMs / 1000} s`)));
-      request.on('response', (response) => {
-        // The reader of the response still gets the error, even if it starts later.
-        response.on('error', () => {});
-        if (response.statusCode === 200 || response.statusCode === 202) return resolve(response);
-        request.destroy();
-        reject(new HttpStatusError(response.statusCode ?? 0, path, method));
-      });
-      request.end(patch && JSON.stringify(patch));
+    const target = await this.#target();
+    const { request, responded } = sendRequest({
+      ...target,
+      method,
+      path,
+      headers: { ...target.headers, ...(patch && { 'content-type': 'application/merge-patch+json' }) },
+      body: patch && JSON.stringify(patch),
+      signal,
+      timeout: responseTimeoutMs,
     });
+    request.on('timeout', () => request.destroy(new Error(`it did not answer within ${responseTimeoutMs / 1000} s`)));
+    const response = await responded;
+    if (response.statusCode === 200 || response.statusCode === 202) return response;
+    request.destroy();
+    throw new HttpStatusError(response.statusCode ?? 0, path, method);
   }
 }
 

@@ -1,5 +1,4 @@
 /** Finds containers through the Docker Engine API, which Podman has too: by its events, and by a periodic full listing. */
-import { request } from 'node:http';
 import path from 'node:path';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
@@ -63,7 +62,7 @@ export class Docker implements Runtime {
   readonly #known = new Map<string, { readonly container: Container; readonly state: string }>();
   /** The containers that were started and have not been inspected since. */
   readonly #started = new Map<string, DockerEvent['Actor']>();
-  /** One container's tasks run in order, so a late response cannot bring it back. */
+  /** One container's tasks run in order, so a late response cannot restore a container that was removed. */
   readonly #tasks = new Map<string, Semaphore>();
   #dataDirectory = '';
   #lastEventMs: number | undefined;
@@ -71,7 +70,7 @@ export class Docker implements Runtime {
 
   constructor(options: DockerOptions) {
     this.#options = options;
-    this.#api = new JsonApi((target) => request({ ...target, socketPath: options.socket }));
+    this.#api = new JsonApi(() => ({ url: new URL('http://localhost'), socketPath: options.socket }));
   }
 
   start(): Promise<void> {

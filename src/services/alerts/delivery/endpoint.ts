@@ -3,13 +3,13 @@
  * repeat them.
  */
 import { readFile } from 'node:fs/promises';
-import http, { type IncomingMessage } from 'node:http';
-import https from 'node:https';
+import { STATUS_CODES } from 'node:http';
 import { unescape } from 'node:querystring';
 import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
 import { messageOf } from '../../../lib/base/problem.js';
 import { decodeTextFile } from '../../../lib/base/text-file.js';
 import { formatDurationMs } from '../../../lib/base/units.js';
+import { sendRequest } from '../../../lib/platform/http-request.js';
 
 export interface EndpointOptions {
   readonly kind: 'alertmanager' | 'webhook' | 'remoteWrite';
@@ -27,7 +27,7 @@ export class StatusError extends Error {
   readonly answer: string;
 
   constructor(status: number, advice: string, answer: string) {
-    super(`it answered ${status} ${http.STATUS_CODES[status] ?? ''}; ${advice}`);
+    super(`it answered ${status} ${STATUS_CODES[status] ?? ''}; ${advice}`);
     this.status = status;
     this.answer = answer;
   }
@@ -52,10 +52,10 @@ export class Endpoint {
   }
 
   /** Returns the content type of the response. @throws as `post` */
-  async postBytes(body: Buffer, ofBody: Readonly<Record<string, string>>, signal: AbortSignal): Promise<string> {
+  async postBytes(body: Buffer, bodyHeaders: Readonly<Record<string, string>>, signal: AbortSignal): Promise<string> {
     const { kind, url, timeoutMs } = this.#options;
     const headers = {
-      ...ofBody,
+      ...bodyHeaders,
       'content-length': body.length,
       'user-agent': 'Logboom',
       ...this.#options.headers,
@@ -63,12 +63,12 @@ export class Endpoint {
     };
     const trust = url.protocol === 'https:' ? await this.#secureContext() : {};
     signal.throwIfAborted();
-    const target = `${url.origin}${url.pathname}${url.search}`;
-    const request = (url.protocol === 'https:' ? https : http).request(target, {
+    const target = new URL(`${url.origin}${url.pathname}${url.search}`);
+    const { request, responded } = sendRequest({
+      url: target,
       method: 'POST',
       headers,
-      // Each request opens a new connection, because a pooled one may have gone stale.
-      agent: false,
+      body: [body],
       signal,
       ...trust,
     });
@@ -79,9 +79,7 @@ export class Endpoint {
     let status: number;
     let answer = '';
     try {
-      const response = await new Promise<IncomingMessage>((resolve, reject) =>
-        request.on('response', resolve).on('error', reject).end(body),
-      );
+      const response = await responded;
       status = response.statusCode ?? 0;
       if (status >= 200 && status < 300) return response.headers['content-type'] ?? '';
       if (kind === 'remoteWrite') answer = String((await response[Symbol.asyncIterator]().next()).value ?? '');
