@@ -8,7 +8,7 @@ import { sizeOf, type MergeCandidate } from './merge/merge-choice.js';
 
 /** The table of a remote file takes a request each for the footer, the directory and the headers. */
 const tableRequests = 3;
-const sizeCache = { bytesMax: 2 ** 21, ageMsMax: Infinity };
+const sizeCacheBytes = 2 ** 21;
 const cachedSizeBytes = 100;
 
 export class Candidates {
@@ -20,7 +20,7 @@ export class Candidates {
   constructor(parts: ReplicaSealingParts, mayRequest: (streamId: number, requests: number) => boolean) {
     this.#parts = parts;
     this.#mayRequest = mayRequest;
-    this.#plainSizes = new LruCache(parts.environment.clock, sizeCache);
+    this.#plainSizes = new LruCache(sizeCacheBytes);
   }
 
   /** The result ends before the first segment whose size cannot be found now. @throws LogboomError as `SegmentReader` does */

@@ -383,7 +383,7 @@ test("a replica reads one page for an object's name, and its scrub goes through 
   const { archive, store } = paged;
   const all = await paged.named();
   const committed = { state: { manifest: paged.last.name } as never };
-  const names = new ArchivedNames({ committed, clock: paged.repository.clock, stopping: signal, onChanged: () => {} });
+  const names = new ArchivedNames({ committed, stopping: signal, onChanged: () => {} });
   const before = store.operations.length;
   const some = all.slice(20, 24);
   expect(await Promise.all(some.map(({ id }) => names.current(archive, id, signal)))).toEqual(some);

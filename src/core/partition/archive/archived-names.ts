@@ -1,7 +1,6 @@
 /** Finds the objects that a partition's archived snapshot references. The manifest and its pages are read on demand. */
 import { orAborted } from '../../../lib/async/abort.js';
 import { LruCache } from '../../../lib/base/caching/lru-cache.js';
-import type { Clock } from '../../../lib/base/ports/clock.js';
 import { pageIndexOf, pagesOf, unlessUnusable } from '../../snapshot/index.js';
 import type { Manifest, ManifestSegment, PartitionArchive, SegmentPage } from '../../snapshot/index.js';
 import type { CommittedArchive } from './committed-archive.js';
@@ -11,13 +10,12 @@ export type MissingSegments = ReadonlyMap<number, string>;
 
 export interface ArchivedNamesParts {
   readonly committed: Pick<CommittedArchive, 'state'>;
-  readonly clock: Clock;
   readonly stopping: AbortSignal;
   readonly onChanged: (missing: MissingSegments, before: MissingSegments) => void;
 }
 
 /** Each cache counts the bytes of names, and holds a few thousand. */
-const cacheLimits = { bytesMax: 512 << 10, ageMsMax: Infinity };
+const cacheBytes = 512 << 10;
 
 export class ArchivedNames {
   readonly #parts: ArchivedNamesParts;
@@ -35,8 +33,8 @@ export class ArchivedNames {
 
   constructor(parts: ArchivedNamesParts) {
     this.#parts = parts;
-    this.#cache = new LruCache(parts.clock, cacheLimits);
-    this.#found = new LruCache(parts.clock, cacheLimits);
+    this.#cache = new LruCache(cacheBytes);
+    this.#found = new LruCache(cacheBytes);
   }
 
   /** Whether the manifest that was read last is the archived one. */

@@ -51,7 +51,6 @@ export class ArchivedSegments {
     const { environment, options, jitter, committed, signal } = parts;
     this.names = new ArchivedNames({
       committed,
-      clock: environment.clock,
       stopping: signal,
       onChanged: (missing, before) => this.#takeMarks(missing, before),
     });

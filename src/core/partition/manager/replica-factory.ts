@@ -46,7 +46,7 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
     this.#offerSlots = new Semaphore(options.offersMax ?? 1);
     this.#importPermits = new ImportPermits(options.importsMax ?? 1);
     this.#throttle = new SnapshotThrottle(environment.clock, this.replicaOptions.archiving);
-    this.#segmentCache = options.segmentCodec && new SegmentCache(environment.clock, options.segmentCodec);
+    this.#segmentCache = options.segmentCodec && new SegmentCache(options.segmentCodec);
     this.coldCache = new ColdCache(
       environment,
       options.space,

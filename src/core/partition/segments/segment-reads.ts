@@ -5,7 +5,6 @@
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { LruCache } from '../../../lib/base/caching/lru-cache.js';
-import type { Clock } from '../../../lib/base/ports/clock.js';
 import {
   SegmentUnreadable,
   type BatchTable,
@@ -30,16 +29,13 @@ export class SegmentCache {
   readonly tables: Shared<BatchTable>;
   readonly spans: Shared<Float64Array>;
 
-  constructor(clock: Clock, codec: SegmentCodec) {
+  constructor(codec: SegmentCodec) {
     this.codec = codec;
     this.tables = shared(
-      new LruCache(clock, { bytesMax: cacheBytes.tables, ageMsMax: Infinity }),
+      new LruCache(cacheBytes.tables),
       ({ lsns, producers }) => tableBytes.batch * lsns.length + tableBytes.producer * producers.length,
     );
-    this.spans = shared(
-      new LruCache(clock, { bytesMax: cacheBytes.spans, ageMsMax: Infinity }),
-      (spans) => spans.byteLength + tableBytes.producer,
-    );
+    this.spans = shared(new LruCache(cacheBytes.spans), (spans) => spans.byteLength + tableBytes.producer);
   }
 }
 

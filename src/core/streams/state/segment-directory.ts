@@ -45,7 +45,7 @@ export class SegmentDirectory {
   /** @param reader is undefined until the state is loaded */
   constructor(reader: Pick<StateReader, 'getIndex'> | undefined, cacheBytes: number) {
     this.#reader = reader;
-    this.#cache = new LruCache({ monotonicMs: () => 0 }, { bytesMax: cacheBytes, ageMsMax: Infinity });
+    this.#cache = new LruCache(cacheBytes);
   }
 
   /** Returns a published descriptor. @throws LogboomError DATA_CORRUPT, STATE_STORE_FAILED */

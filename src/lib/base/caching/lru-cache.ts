@@ -1,44 +1,60 @@
-/** A size-limited cache whose values expire. When it is full, the least recently used value is evicted. */
+/** A size-limited cache whose values may expire. When it is full, the least recently used value is evicted. */
 import type { Clock } from '../ports/clock.js';
 
-export class LruCache<Value> {
-  readonly #clock: Pick<Clock, 'monotonicMs'>;
+interface Expiry {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly ageMsMax: number;
+}
+
+export class LruCache<Value, Key = string> {
   readonly #bytesMax: number;
-  readonly #ageMsMax: number;
-  readonly #items = new Map<string, { readonly value: Value; readonly bytes: number; readonly sinceMs: number }>();
+  readonly #expiry: Expiry | undefined;
+  /** The items, least recently used first. */
+  readonly #items = new Map<Key, { readonly value: Value; readonly bytes: number; readonly sinceMs: number }>();
   #bytes = 0;
 
-  constructor(
-    clock: Pick<Clock, 'monotonicMs'>,
-    { bytesMax, ageMsMax }: { readonly bytesMax: number; readonly ageMsMax: number },
-  ) {
-    this.#clock = clock;
+  constructor(bytesMax: number, expiry?: Expiry) {
     this.#bytesMax = bytesMax;
-    this.#ageMsMax = ageMsMax;
+    this.#expiry = expiry;
   }
 
-  get(key: string): Value | undefined {
+  get(key: Key): Value | undefined {
     const item = this.#items.get(key);
-    if (item === undefined || this.#clock.monotonicMs() - item.sinceMs > this.#ageMsMax) return undefined;
+    if (item === undefined) return undefined;
+    if (this.#expiry && this.#expiry.clock.monotonicMs() - item.sinceMs > this.#expiry.ageMsMax) return undefined;
     this.#items.delete(key);
     this.#items.set(key, item);
     return item.value;
   }
 
-  set(key: string, value: Value, valueBytes: number): Value {
-    const bytes = key.length + valueBytes;
-    this.#delete(key);
-    this.#items.set(key, { value, bytes, sinceMs: this.#clock.monotonicMs() });
+  /** A key that is a string counts towards the limit too. */
+  set(key: Key, value: Value, valueBytes: number): Value {
+    const bytes = (typeof key === 'string' ? key.length : 0) + valueBytes;
+    this.delete(key);
+    this.#items.set(key, { value, bytes, sinceMs: this.#expiry?.clock.monotonicMs() ?? 0 });
     this.#bytes += bytes;
-    for (const oldest of this.#items.keys()) {
-      if (this.#bytes <= this.#bytesMax) break;
-      this.#delete(oldest);
-    }
+    if (this.#bytes > this.#bytesMax) this.#evict();
     return value;
   }
 
-  #delete(key: string): void {
+  delete(key: Key): void {
     this.#bytes -= this.#items.get(key)?.bytes ?? 0;
     this.#items.delete(key);
+  }
+
+  deleteWhere(matches: (value: Value) => boolean): void {
+    for (const [key, { value }] of this.#items) if (matches(value)) this.delete(key);
+  }
+
+  clear(): void {
+    this.#items.clear();
+    this.#bytes = 0;
+  }
+
+  #evict(): void {
+    for (const oldest of this.#items.keys()) {
+      this.delete(oldest);
+      if (this.#bytes <= this.#bytesMax) return;
+    }
   }
 }

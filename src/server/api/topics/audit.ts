@@ -55,7 +55,7 @@ export class Audit {
   constructor(parts: AuditParts) {
     this.#parts = parts;
     this.#queue = new AuditQueue(auditTopic, parts);
-    this.#refusals = new LruCache(parts.environment.clock, { bytesMax: 2 ** 20, ageMsMax: Infinity });
+    this.#refusals = new LruCache(2 ** 20);
   }
 
   /** Runs `work`, which deletes a topic or a stream. */

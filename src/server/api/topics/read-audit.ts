@@ -58,7 +58,7 @@ export class ReadAudit {
   constructor(parts: ReadAuditParts) {
     this.#parts = parts;
     this.#queue = new AuditQueue(readAuditTopic, parts);
-    this.#recent = new LruCache(parts.environment.clock, { bytesMax: 2 ** 23, ageMsMax: repeatMs });
+    this.#recent = new LruCache(2 ** 23, { clock: parts.environment.clock, ageMsMax: repeatMs });
   }
 
   /** Returns undefined for a node's own pass, with which it evaluates rules. */

@@ -59,9 +59,9 @@ export class ArchiveService implements ArchiveMethods, Archives {
       workers: parts.workers,
       loads: new Semaphore(loadsMax, waitingReads(waitingItems)),
       // Objects never change, but old ones may be deleted.
-      listings: new LruCache(clock, { bytesMax: 8 * mib, ageMsMax: 10_000 }),
-      entries: new LruCache(clock, { bytesMax: 8 * mib, ageMsMax: 600_000 }),
-      pieces: new LruCache(clock, { bytesMax: 64 * mib, ageMsMax: 600_000 }),
+      listings: new LruCache(8 * mib, { clock, ageMsMax: 10_000 }),
+      entries: new LruCache(8 * mib, { clock, ageMsMax: 600_000 }),
+      pieces: new LruCache(64 * mib, { clock, ageMsMax: 600_000 }),
     };
   }
 

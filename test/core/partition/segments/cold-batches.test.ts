@@ -34,7 +34,7 @@ async function open(segmentCount: number, payloadBytes = 20_000) {
   const sha256 = async (bytes: Uint8Array): Promise<string> => createHash('sha256').update(bytes).digest('hex');
   const files = await SegmentFiles.open({ disk: nodeDisk, sha256, logger: noLogger }, await temporaryDirectory());
   const codec = inProcessSegmentCodec({ disk: nodeDisk, compressor: {} as Compressor });
-  const reads = new SegmentReads(files, new SegmentCache(bench.clock, codec), () => true, bench.cold);
+  const reads = new SegmentReads(files, new SegmentCache(codec), () => true, bench.cold);
   const read = async (at: number, index = 0): Promise<void> => {
     const neighbour = (distance: number): PlacedSegment | undefined => segments[at + distance];
     const [payload] = await reads.payloads(segments[at]!, { indexes: [index], isCompact: false, neighbour });

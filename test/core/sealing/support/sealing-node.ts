@@ -186,7 +186,7 @@ export class SealingNode {
       replicaId: asReplicaId(1),
       files: await SegmentFiles.open(environment, '/data/1.segments'),
       batchTools: environment,
-      cache: new SegmentCache(this.clock, this.codec),
+      cache: new SegmentCache(this.codec),
       coldCache: new ColdCache(environment, space, uncachedOptions, '/data/cold-cache'),
       ask: (_partition, _to, _request, { signal }) => this.ask(signal),
       peers: () => this.voters.slice(1).map(asReplicaId),

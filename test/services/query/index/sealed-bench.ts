@@ -84,8 +84,7 @@ export class SealedBench {
   private constructor(directory: string, files: SegmentFiles, objects: SegmentFiles) {
     const { partition } = this;
     [this.#directory, this.files] = [directory, files];
-    const readsOf = (own: SegmentFiles) =>
-      new SegmentReads(own, new SegmentCache(this.clock, codec), () => this.hasOtherCopies);
+    const readsOf = (own: SegmentFiles) => new SegmentReads(own, new SegmentCache(codec), () => this.hasOtherCopies);
     const cold = (this.repository = new FakeRepository(objects, readsOf(objects)));
     partition.featureLevel = 3;
     partition.timeMs = 1_800_000_000_000;
