@@ -83,9 +83,9 @@ export interface TestNode {
   readonly stop: () => Promise<void>;
 }
 
-/** Stopped at the end of the test. `flags` win over those of all test nodes. */
+/** The node stops at the end of the test, unless it `isShared` by several tests. `flags` win over those of all test nodes. */
 export async function startTestNode(
-  options: { flags?: readonly string[]; directory?: string; start?: StartOptions } = {},
+  options: { flags?: readonly string[]; directory?: string; start?: StartOptions; isShared?: boolean } = {},
 ): Promise<TestNode> {
   const directory = options.directory ?? path.join(await temporaryDirectory(), 'data');
   const overridden = new Set((options.flags ?? []).map((flag) => flag.split('=')[0]));
@@ -99,7 +99,7 @@ export async function startTestNode(
     cluster.close();
     await node.stop();
   };
-  onTestFinished(stop);
+  if (options.isShared !== true) onTestFinished(stop);
   const call = unary<StreamResponses>(streams);
   return {
     node,

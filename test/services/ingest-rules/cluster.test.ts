@@ -1,56 +1,77 @@
-/** Ingest rules on three nodes with tokens, in this process. */
-import { expect, test } from 'vitest';
+/** Ingest rules on three nodes with tokens, in this process. The cases share one cluster, and run in order. */
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ProtobufWriter } from '../../../src/lib/base/protobuf.js';
 import { freePorts } from '../../integration/support/free-ports.js';
 import { eventually } from '../../support/patience.js';
-import { startSecuredNode } from '../../support/secured-node.js';
+import { tokensFileOf } from '../../support/secured-node.js';
 import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { filesWith } from '../erasure/support.js';
 import { callsOf } from '../groups/support.js';
 import { command, manualFile, post, textsOf } from './support.js';
 
-test('all nodes mask, share the limit of topics, and report what bypasses the masks', async () => {
-  const first = await freePorts(12);
-  const listed = [0, 1, 2].map((index) => `${index + 1}@127.0.0.1:${first + 4 * index + 2}`);
-  const tokens = {
-    admin: { token: 'admin', grants: [{ streams: '*', rights: ['read', 'append', 'admin'] }], cluster: ['admin'] },
-    narrow: { token: 'narrow', grants: [{ streams: ['logs', 'team-y'], rights: ['append'] }] },
-  } as const;
-  const flagsOf = (index: number): string[] => [
+const tokens = {
+  admin: { token: 'admin', grants: [{ streams: '*', rights: ['read', 'append', 'admin'] }], cluster: ['admin'] },
+  narrow: { token: 'narrow', grants: [{ streams: ['logs', 'team-y'], rights: ['append'] }] },
+} as const;
+const file = manualFile.replace('maxTopics: 50', 'maxTopics: 2');
+const nodes: TestNode[] = [];
+let one: TestNode;
+let root: string;
+let firstPort: number;
+const call = callsOf(() => one.node.api, { authorization: 'Bearer admin' });
+
+async function start(index: number): Promise<void> {
+  const listed = [0, 1, 2].map((each) => `${each + 1}@127.0.0.1:${firstPort + 4 * each + 2}`);
+  const flags = [
     `--cluster-nodes=${listed.join(',')}`,
     '--partitions=1',
     '--api-enabled',
     `--node-id=${index + 1}`,
-    `--port=${first + 4 * index}`,
+    `--port=${firstPort + 4 * index}`,
+    `--security-tokens-file=${path.join(root, 'tokens.json')}`,
   ];
-  const secured = await Promise.all([0, 1, 2].map((index) => startSecuredNode(tokens, flagsOf(index))));
-  const nodes: TestNode[] = [...secured];
-  const [one, away] = [secured[0]!, secured[2]!];
-  const call = callsOf(() => one.node.api, { authorization: 'Bearer admin' });
-  const file = manualFile.replace('maxTopics: 50', 'maxTopics: 2');
-  await eventually(() => call('CreateTopic', { name: 'security', shards: 3, ifNotExists: true }));
+  nodes[index] = await startTestNode({ directory: path.join(root, `node-${index + 1}`), flags, isShared: true });
+}
 
-  // The first rules come while a node is stopped.
-  await away.stop();
+beforeAll(async () => {
+  root = await mkdtemp(path.join(tmpdir(), 'logboom-server-'));
+  await writeFile(path.join(root, 'tokens.json'), tokensFileOf(tokens));
+  firstPort = await freePorts(12);
+  await Promise.all([0, 1, 2].map(start));
+  one = nodes[0]!;
+  await eventually(() => call('CreateTopic', { name: 'security', shards: 3, ifNotExists: true }));
+});
+
+afterAll(async () => {
+  await Promise.all(nodes.map((node) => node.stop()));
+  await rm(root, { recursive: true, force: true, maxRetries: 10 });
+});
+
+test('all nodes mask, including one that was stopped when the first rules came', async () => {
+  await nodes[2]!.stop();
   await eventually(async () =>
     expect((await command(one, 'ingest-rules apply -', file)).errors).toContain('confirmed it: 3'),
   );
-  nodes[2] = await startTestNode({
-    directory: away.directory,
-    flags: [...flagsOf(2), `--security-tokens-file=${away.tokensFile}`],
-  });
+  await start(2);
   for (const [index, node] of nodes.toReversed().entries())
     expect(await post(node, `${index} password=hunter2`, `label=kind=audit&key=${index}`)).toMatchObject({
       accepted: 1,
     });
   expect(new Set(await textsOf(one, 'security'))).toEqual(new Set([0, 1, 2].map((index) => `${index} password=***`)));
   await eventually(async () => expect((await command(one, 'ingest-rules apply -', file)).code).toBe(0));
+});
 
+test('a line is not routed to a topic that its token may not append to', async () => {
   expect(await post(one, 'denied', 'label=team=x', 'narrow')).toMatchObject({
     accepted: 1,
     marks: [{ kind: 'route', message: 'line 1: not routed to team-x: the token may not append to it' }],
   });
-  // A token that may not create a topic takes nothing from the limit.
+});
+
+test('the nodes share the limit of topics, and a token that may not create one takes nothing from it', async () => {
   expect(await post(one, 'denied', 'label=team=y', 'narrow')).toMatchObject({
     accepted: 1,
     marks: [{ message: expect.stringContaining('needs the admin right') as unknown }],
@@ -65,18 +86,28 @@ test('all nodes mask, share the limit of topics, and report what bypasses the ma
   expect(new Set(stored.flat())).toEqual(
     new Set(['denied', ...lines.flat().map((line) => line.replace('hunter2', '***'))]),
   );
+});
 
+test('a route creates its topic again after a deletion', async () => {
   await call('DeleteTopic', { name: 'security' });
   expect(await post(one, 'again', 'label=kind=audit')).toMatchObject({ accepted: 1 });
   expect(await textsOf(one, 'security')).toContain('again');
+});
+
+test('--reset-topics lets routes create topics again', async () => {
   await command(one, 'ingest-rules apply - --reset-topics', file);
   expect(await post(one, 'new', 'label=team=new')).not.toHaveProperty('marks');
+});
+
+test('a line is not routed to a stream with a fencing token', async () => {
   await call('CreateStream', { name: 'team-fenced', fencingToken: 'mine' });
   expect(await post(one, 'kept', 'label=team=fenced')).toMatchObject({
     accepted: 1,
     marks: [{ message: 'line 1: not routed to team-fenced: it has a fencing token' }],
   });
+});
 
+test('a producer that bypasses the masks is reported', async () => {
   const bypassed = async () => (await call('Diagnose', {})).findings.filter(({ code }) => code === 'MASKS_BYPASSED');
   expect(await bypassed()).toEqual([]);
   await post(nodes[1]!, 'password=bypassing', 'producer_id=p&record_number=0');
@@ -85,6 +116,9 @@ test('all nodes mask, share the limit of topics, and report what bypasses the ma
   expect((await Promise.all(nodes.map((node) => node.metrics()))).join()).toContain(
     'unmasked_records_total{way="producer"} 1',
   );
+});
+
+test('an unmasked gRPC append is counted once, even if it is forwarded', async () => {
   // Two of these appends are forwarded to the leader.
   const records = new ProtobufWriter().message(1, new ProtobufWriter().string(1, 'paced')).finish();
   const paced = { stream: 'logs', batch: { records }, paced: true };
@@ -92,6 +126,9 @@ test('all nodes mask, share the limit of topics, and report what bypasses the ma
   const metrics = (await Promise.all(nodes.map((node) => node.metrics()))).join();
   const counts = [...metrics.matchAll(/unmasked_records_total\{way="grpc"\} (\d+)/g)];
   expect(counts.reduce((sum, [, count]) => sum + Number(count), 0)).toBe(3);
+});
+
+test('no file of any node holds the masked text', async () => {
   for (const { directory } of nodes) {
     await eventually(async () => expect(await filesWith(directory, 'bypassing')).not.toEqual([]));
     expect(await filesWith(directory, 'hunter2')).toEqual([]);
