@@ -61,7 +61,7 @@ export class SegmentChecker {
   }
 
   /** Whether the node has the whole file, and would have it after a power loss. */
-  hasSoundFile(node: SimulatedNode, segment: KnownSegment): boolean {
+  hasIntactFile(node: SimulatedNode, segment: KnownSegment): boolean {
     return isSegment(node.disk.durableContents(segmentPath(segment)), segment);
   }
 
@@ -108,7 +108,7 @@ export class SegmentChecker {
     const node = this.#cluster.node(nodeId) as SimulatedNode;
     const merge = this.merges.builds(build);
     if (merge === undefined) return 0;
-    if (merge.parts.some((part) => this.tiers.mayBeRemote(part) && !this.hasSoundFile(node, part)))
+    if (merge.parts.some((part) => this.tiers.mayBeRemote(part) && !this.hasIntactFile(node, part)))
       this.#cluster.count('merges of parts from the repository');
     const [part] = merge.parts as [KnownSegment];
     this.onMergeOf(this.history.of(merge.partitionId).allStreams.get(part.streamId)?.name ?? '', part.fromSeq);
@@ -144,7 +144,7 @@ export class SegmentChecker {
     const generations = segment.generation === 0 ? [segment] : [...history.sealed.values()].filter(holdsSeq);
     this.#cluster.count('segments released');
     this.#cluster.verdict.require(
-      generations.some((each) => this.#mayLack(node, each) || this.hasSoundFile(node, each)),
+      generations.some((each) => this.#mayLack(node, each) || this.hasIntactFile(node, each)),
       'replicas-read-their-own-disks',
       () =>
         `node ${nodeId}, partition ${partitionId}: deletes the batches of ${segmentPath(segment)} without that file`,
@@ -197,7 +197,7 @@ export class SegmentChecker {
   }
 
   #isOnAnyDisk(segment: KnownSegment): boolean {
-    return this.#cluster.nodes.some((node) => this.hasSoundFile(node, segment));
+    return this.#cluster.nodes.some((node) => this.hasIntactFile(node, segment));
   }
 
   /** Retention decides by these. */
@@ -239,7 +239,7 @@ export class SegmentChecker {
     const holds = (replicaId: number): boolean => {
       const record = checker.record(partitionId, replicaId);
       const node = this.#cluster.node(record?.nodeId ?? 0);
-      return node === undefined || record?.discarded === true || node.damaged || this.hasSoundFile(node, segment);
+      return node === undefined || record?.discarded === true || node.damaged || this.hasIntactFile(node, segment);
     };
     verdict.require(
       meanwhile.some((confState) => isQuorum(confState, holds)),

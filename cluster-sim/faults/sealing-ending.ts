@@ -132,7 +132,7 @@ export class SealingEnding {
     const { segments } = this.#parts;
     for (const segment of segments.history.of(replica.partitionId).segmentsAt()) {
       const place = segments.tiers.placeOf(node, segment);
-      const isLocal = segments.hasSoundFile(node, segment);
+      const isLocal = segments.hasIntactFile(node, segment);
       if (!isLocal && (place === 'disk' || !segments.tiers.mayBeRemote(segment)))
         return `a sound ${segmentPath(segment)}`;
       if (isLocal && place === 'repository') return `the giving up of ${segmentPath(segment)}`;
@@ -165,7 +165,7 @@ export class SealingEnding {
       for (const [id, stream] of segments.history.of(partitionId).streams) {
         if (stream.segments.length === 0) continue;
         left += 1;
-        if (!stream.segments.every((segment) => segments.hasSoundFile(node, segment)))
+        if (!stream.segments.every((segment) => segments.hasIntactFile(node, segment)))
           cluster.count('streams read back from the repository');
         const told = (problem: string | undefined): void => {
           left -= 1;

@@ -105,7 +105,7 @@ function soundHolders(cluster: Cluster, segment: KnownSegment): SimulatedNode[] 
       !node.damaged &&
       node.keptDown === undefined &&
       voters.includes(node.replicaIdIn(partitionId)) &&
-      cluster.segments?.hasSoundFile(node, segment) === true,
+      cluster.segments?.hasIntactFile(node, segment) === true,
   );
 }
 

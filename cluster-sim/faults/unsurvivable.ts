@@ -118,7 +118,7 @@ const loseSegment: Loss = ({ cluster, history, books, membersOf, until }, partit
   const beyondLogs = kept.filter(({ sealLsn }) => members.every((node) => trimPointOf(node) >= sealLsn));
   const segment = cluster.random('losses').pick(beyondLogs.length > 0 ? beyondLogs : kept);
   const name = replicaOn(members[0] as SimulatedNode, partitionId)?.machine.streamById(segment.streamId)?.name;
-  if (name === undefined || !members.every((node) => segments.hasSoundFile(node, segment))) return impossible;
+  if (name === undefined || !members.every((node) => segments.hasIntactFile(node, segment))) return impossible;
   cluster.note(0, `END: all copies of ${segmentPath(segment)} are gone`);
   // A crash would undo a release that is not flushed yet, and the store would have the batches again.
   let flushing = members.length;
@@ -147,7 +147,7 @@ const loseSegment: Loss = ({ cluster, history, books, membersOf, until }, partit
   const left = missing ?? until(answerMsMax, 'nodes that start without a segment', isServed) ?? read();
   const what = (): string => `partition ${partitionId}: segment ${segment.id} is lost, and ${name} is read as a whole`;
   // A replica whose log still has the records makes the very same file again.
-  const isRebuilt = members.some((node) => segments.hasSoundFile(node, segment));
+  const isRebuilt = members.some((node) => segments.hasIntactFile(node, segment));
   cluster.verdict.require(isRebuilt || readBack !== 'whole', 'damage-is-told', what);
   if (left === undefined)
     cluster.count(isRebuilt ? 'segments rebuilt after the loss of all copies' : 'loss of all copies of a segment told');

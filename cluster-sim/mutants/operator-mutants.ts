@@ -33,7 +33,10 @@ export const operatorMutants = {
     description: 'a replica gives up a file although the node of another voter has another repository',
     provenBy: 'files-go-with-the-proof-of-a-trim',
     patches: [
-      remove('src/core/partition/archive/eviction-proof.ts', '&& voters.unverified(repositoryId, heard).length === 0'),
+      remove(
+        'src/core/partition/archive/eviction-proof.ts',
+        '&& voters.unverified(repositoryId, reports).length === 0',
+      ),
     ],
   },
   'loss-takes-the-older-segments': {

@@ -55,5 +55,5 @@ export const objectsOf = (
   { partitionId, id, sha256 }: KnownSegment,
 ): string[] => prefixes.flatMap((prefix) => namesIn(bucket, `${prefix}/${partitionId}/segments/${id}-${sha256}-`));
 
-export const hasSoundObject = (bucket: Bucket, prefixes: readonly string[], segment: KnownSegment): boolean =>
+export const hasIntactObject = (bucket: Bucket, prefixes: readonly string[], segment: KnownSegment): boolean =>
   objectsOf(bucket, prefixes, segment).some((name) => isSegment(bucket.get(name)?.bytes, segment));

@@ -7,7 +7,7 @@ import type { DiskOperation } from '../simulated-disk.js';
 import {
   confirmationOf,
   hashOf,
-  hasSoundObject,
+  hasIntactObject,
   identityObject,
   namesIn,
   snapshotOf,
@@ -168,7 +168,7 @@ export class RepositoryChecker {
     require(this.#fromBefore(this.#foreignIn(`${prefix}/${partitionId}`, partitionId)) ===
       undefined, 'and its prefix has another history');
     require(isJustDeleted ||
-      hasSoundObject(cluster.objects.objects, cluster.prefixes, {
+      hasIntactObject(cluster.objects.objects, cluster.prefixes, {
         ...live,
         partitionId,
       }), 'and the repository lacks it');

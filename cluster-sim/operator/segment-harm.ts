@@ -4,7 +4,7 @@ import { harmed, harms } from '../faults/segment-damage.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { Mistake } from '../plan.js';
-import { hasSoundObject, objectsOf } from './bucket.js';
+import { hasIntactObject, objectsOf } from './bucket.js';
 import type { LaterCluster, StreamSegment } from './later-cluster.js';
 import type { RecordBook } from './record-book.js';
 
@@ -43,7 +43,7 @@ export function harmSegment(cluster: LaterCluster, book: RecordBook, segment: St
 }
 
 export function excuseIfGone(cluster: LaterCluster, book: RecordBook, segment: StreamSegment): void {
-  if (holdersOf(cluster, segment).length > 0 || hasSoundObject(cluster.objects.objects, cluster.prefixes, segment))
+  if (holdersOf(cluster, segment).length > 0 || hasIntactObject(cluster.objects.objects, cluster.prefixes, segment))
     return;
   book.harmed.set(segment.sha256, segment);
   book.mark(segment, 'mayBeLost');

@@ -7,9 +7,15 @@ import { noPieces } from './record-pieces.js';
 import type { Pause } from './record-pieces.js';
 import type { OutputState } from './state.js';
 
-/** A record that ends within a partial match waits this long for its rest, as a line does that a buffer has cut. */
+/**
+ * A record waits this long for more text if it ends in a partial match of a mask or drop, because sending it could reveal the
+ * beginning of a secret. An unfinished record waits as long if a drop could match its rest.
+ */
 const undecidedMs = 300_000;
-/** A record that looks complete waits only this long for a line that a drop matches, or every last record would be late. */
+/**
+ * A record that looks complete may still get another line, which a drop may match. The wait for that line is short, because it
+ * delays the last record before every pause.
+ */
 const lateDropMs = 10_000;
 
 const seamDetail = 'a file ended within a line that a mask or drop matches, so the next line was taken for its rest';
@@ -17,14 +23,17 @@ const seamDetail = 'a file ended within a line that a mask or drop matches, so t
 export class OutputStream {
   readonly writer: RecordEmitter;
   joiner: Joiner;
-  /** A line whose end has not come. */
+  /** The last line, while its line feed has not arrived. */
   readonly partial = new HeldEntry();
   /** See `OutputState.timeNanos`. */
   timeNanos: bigint | undefined;
   readonly #newJoiner: () => Joiner;
-  /** A runtime always completes its line, so a container's partial line is never sent early. */
+  /** A container runtime always finishes a line that it has split, so a container's partial line is never sent early. */
   readonly #isContainer: boolean;
-  /** The result of the last pause, until more text comes. A number is the silence that the record waits for. */
+  /**
+   * The result of the last pause: either the open record was sent, or it will be after this many milliseconds of silence. New text
+   * resets it.
+   */
   #paused: 'sent' | number | undefined;
 
   constructor(writer: RecordEmitter, newJoiner: () => Joiner, isContainer: boolean) {
@@ -66,8 +75,8 @@ export class OutputStream {
   }
 
   /**
-   * Decides whether a line that does not follow the partial line in its file is its rest. It is, if that changes what
-   * the patterns find. If the partial line is not known, it may always be.
+   * Decides whether a line from elsewhere, such as the next file, is the rest of the partial line. It counts as the rest if the
+   * masks and drops find more in the two lines joined, or if the text of the partial line is unknown.
    */
   isContinuedBy(line: TextEntry, labels: Labels, out: RecordOutput): boolean {
     const { partial, writer } = this;
@@ -83,7 +92,7 @@ export class OutputStream {
     if (!this.joiner.isBehind) this.writer.pieces.state = noPieces;
   }
 
-  /** Writes what a silent writer has left. With a redactor the record stays open, because its rest may still come. */
+  /** Sends the held text when the source is silent. With a redactor the record stays open, because its rest may still come. */
   pause(silentMs: number, out: RecordOutput): void {
     if (this.writer.redactor === undefined) {
       if (!this.#isContainer) this.closePartial(out);
@@ -92,7 +101,7 @@ export class OutputStream {
     if (this.#paused !== 'sent') this.#sendEarly(silentMs, this.#hasUnfinishedLine(), out);
   }
 
-  /** The next text does not follow the last, so the open record ends, and what continues another one is withheld. */
+  /** Handles a gap in the input. The open record ends, and lines that continue a record from within the gap are withheld. */
   skip(isLineCut: boolean, out: RecordOutput): void {
     const { isInLine } = this;
     this.#sendEarly(Infinity, isInLine, out);
@@ -100,7 +109,7 @@ export class OutputStream {
     this.loseBeginning(isLineCut || isInLine);
   }
 
-  /** The open record was written, because the pipeline now joins lines by other rules. */
+  /** Handles a change of the rules for joining lines. The open record was already written, so its further lines are withheld. */
   loseForeignRecord(): void {
     const { pieces } = this.writer;
     const { carried } = pieces.state;
@@ -108,7 +117,7 @@ export class OutputStream {
     this.loseBeginning(false);
   }
 
-  /** Reading begins in the middle of a file. Only a joiner with a state knows what the next line continues. */
+  /** Starts in the middle of a file. Unless the joiner has a saved state, the next line may continue an unknown record. */
   resume(): void {
     if (!this.isInLine && this.joiner.save() === undefined) this.loseBeginning(false);
   }

@@ -47,12 +47,12 @@ export class EvictionProof {
     const { partitionId, environment, options, committed, voters, signal } = this.#parts;
     const { archivedLsn: lsn, manifest } = committed.state;
     const repositoryId = repository.verifiedId;
-    const heard = await voters.ask(repositoryId, lsn);
+    const reports = await voters.ask(repositoryId, lsn);
     const archive = repository.archive(partitionId);
     await archive.requireSameRepository({ signal });
     await this.#parts.history.verify(archive, signal);
     const isWhole = (await archive.readBack(manifest, { signal }).catch(unlessUnusable)) !== undefined;
-    const isProved = isWhole && repository.isPinned && voters.unverified(repositoryId, heard).length === 0;
+    const isProved = isWhole && repository.isPinned && voters.unverified(repositoryId, reports).length === 0;
     const untilMs = environment.clock.monotonicMs() + (isProved ? options.verifyAccessMs : silenceMs);
     return { repositoryId, lsn, isProved, untilMs };
   }

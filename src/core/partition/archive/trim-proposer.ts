@@ -11,7 +11,7 @@ import type { BootstrapHolds } from './bootstrap-holds.js';
 import type { RepositoryAccess } from './repository-access.js';
 import type { SpacePressure } from './space-pressure.js';
 import { proposeTrim, withArchived, type ArchivedAt, type TrimProposal } from './trim.js';
-import { silenceMs, type HeardOf, type VoterAccess } from './voter-access.js';
+import { silenceMs, type ReportFilter, type VoterAccess } from './voter-access.js';
 
 export interface TrimProposerParts extends ArchivingContext {
   readonly archiver: Pick<Archiver, 'holds'>;
@@ -131,15 +131,15 @@ export class TrimProposer {
     let failed = trimHolds.snapshotNotReadable;
     try {
       // Earlier reports may be out of date, so ask again.
-      const heard = await this.#parts.voters.ask(repository.verifiedId, archive.archivedLsn);
-      // A newer snapshot may have been archived meanwhile. No node has reported on it, so trim at most to `heard.lsn`.
+      const reports = await this.#parts.voters.ask(repository.verifiedId, archive.archivedLsn);
+      // A newer snapshot may have been archived meanwhile. No node has reported on it, so trim at most to `reports.lsn`.
       const relied = this.#parts.committed.state;
-      const proposed = this.#decideTrim(repository, this.#unverified(repository.verifiedId, heard));
-      const seenTo = asLsn(Math.min(proposed.trimPoint, heard.lsn));
+      const proposed = this.#decideTrim(repository, this.#unverified(repository.verifiedId, reports));
+      const seenTo = asLsn(Math.min(proposed.trimPoint, reports.lsn));
       // The snapshot may have been lost since it was archived, so verify it again before trimming.
       if (seenTo > relied.trimPoint) await this.#parts.committed.verify(repository, relied);
       // Decide again: a voter may have been added, or a node may have lost its repository, during the verification.
-      const decided = this.#decideTrim(repository, this.#unverified(repository.verifiedId, heard));
+      const decided = this.#decideTrim(repository, this.#unverified(repository.verifiedId, reports));
       if (this.#parts.committed.state !== relied || seenTo <= relied.trimPoint || decided.trimPoint < seenTo) {
         this.#trimHeld = decided.holds;
         return;
@@ -156,7 +156,7 @@ export class TrimProposer {
     }
   }
 
-  get #heardBefore(): HeardOf {
+  get #earlierReports(): ReportFilter {
     const ledMs = this.#parts.environment.clock.monotonicMs() - this.#leadershipMs;
     return {
       lsn: this.#parts.committed.state.archivedLsn,
@@ -165,7 +165,7 @@ export class TrimProposer {
     };
   }
 
-  #unverified(repositoryId: string, heard = this.#heardBefore): readonly ReplicaId[] {
-    return this.#parts.voters.unverified(repositoryId, heard);
+  #unverified(repositoryId: string, reports = this.#earlierReports): readonly ReplicaId[] {
+    return this.#parts.voters.unverified(repositoryId, reports);
   }
 }

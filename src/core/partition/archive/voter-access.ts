@@ -16,7 +16,7 @@ export interface VoterAccessParts extends ArchivingContext {
  * Selects the reports that count: those on the snapshot of `lsn`, received since `sinceMs`. With `isAway`, a node
  * without such a report is considered unreachable, and its record in the metadata is used instead.
  */
-export interface HeardOf {
+export interface ReportFilter {
   readonly lsn: Lsn;
   readonly sinceMs: number;
   readonly isAway: boolean;
@@ -33,14 +33,14 @@ export class VoterAccess {
   }
 
   /** Resolves when the nodes of all voters report access to the repository, or after `silenceMs`. */
-  async ask(repositoryId: string, lsn: Lsn): Promise<HeardOf> {
+  async ask(repositoryId: string, lsn: Lsn): Promise<ReportFilter> {
     const { clock } = this.#parts.environment;
     const { signal } = this.#parts;
     const sinceMs = clock.monotonicMs();
     for (;;) {
       const isAway = clock.monotonicMs() - sinceMs >= silenceMs;
-      const heard = { lsn, sinceMs, isAway };
-      if (isAway || this.unverified(repositoryId, heard).length === 0) return heard;
+      const filter = { lsn, sinceMs, isAway };
+      if (isAway || this.unverified(repositoryId, filter).length === 0) return filter;
       this.#parts.agreement.ask(lsn, undefined);
       await sleep(clock, askEveryMs, signal);
       signal.throwIfAborted();
@@ -48,13 +48,13 @@ export class VoterAccess {
   }
 
   /** Returns the voters whose nodes have not proved their access. */
-  unverified(repositoryId: string, heard: HeardOf): readonly ReplicaId[] {
+  unverified(repositoryId: string, filter: ReportFilter): readonly ReplicaId[] {
     const { replica, recordedRepository } = this.#parts;
     const { voters, votersOutgoing } = replica.confState;
     // A node's own report takes precedence. Its record in the metadata counts only after it has had time to report.
     const repositoryOf = (voter: ReplicaId): string | undefined =>
-      this.#parts.agreement.reports.repositoryOf(voter, heard.lsn, heard.sinceMs) ??
-      (heard.isAway ? recordedRepository(voter) : undefined);
+      this.#parts.agreement.reports.repositoryOf(voter, filter.lsn, filter.sinceMs) ??
+      (filter.isAway ? recordedRepository(voter) : undefined);
     const isVerified = (voter: ReplicaId): boolean =>
       repositoryId !== '' && (voter === replica.replicaId || repositoryOf(voter) === repositoryId);
     return [...new Set([...voters, ...votersOutgoing])].filter((voter) => !isVerified(voter));

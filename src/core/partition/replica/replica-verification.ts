@@ -68,7 +68,7 @@ async function notingView(
       const segment = view.segmentOf(key, value);
       if (segment === undefined) return true;
       const released = view.firstReleasedKey?.(key, value);
-      segments.push({ ...segment, isInStore: released !== undefined && hasSound(state, released) });
+      segments.push({ ...segment, isInStore: released !== undefined && hasIntactEntry(state, released) });
       return true;
     };
     return { ...view, isLive };
@@ -78,7 +78,7 @@ async function notingView(
   }
 }
 
-function hasSound(state: StateSnapshot, key: Uint8Array): boolean {
+function hasIntactEntry(state: StateSnapshot, key: Uint8Array): boolean {
   try {
     return state.getIndex(key) !== undefined;
   } catch (error) {

@@ -19,12 +19,15 @@ import { decodeStoredRecords, storedRecordsBytes } from '../format/stored-record
 import { forEachEntry } from './load.js';
 import type { PublishedSegments } from './segment-table.js';
 
-/** One scan passes several streams that have few segments, and reads little of one that has many. */
+/**
+ * The entries per scan in `sealedSeqsOf`, which needs only the last segment of each stream. A higher limit saves scans when streams
+ * have few segments, but reads more needless entries when they have many.
+ */
 const scanLimit = 8;
-/** A summary is made between two applies, so it must not take long. */
+/** A summary lists at most this many segments, because no Raft entry is applied while it is made. */
 const writtenMax = 10_000;
 
-/** The view holds two seqs of every stream, about 100 bytes each. */
+/** The view keeps each stream's first seq and sealed seq in memory, which take about 100 bytes each. */
 export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
   const firstSeqs = new Map<number, number>();
   const tiered = new Set<number>();
@@ -68,7 +71,7 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
           return firstSeqOf(key) !== undefined && !dropped.has(keyProducerLsn(key));
         case Keyspace.producerBatch:
           return decodeProducerBatchValue(value).firstSeq >= tailSeqOf(key);
-        // Deletion bookkeeping is local to a store. A copy of the live entries has nothing to clear.
+        // Deletion bookkeeping is local to a store. A store built from the live entries has nothing to delete.
         default:
           return false;
       }
@@ -114,7 +117,10 @@ interface StreamFacts {
   readonly tiered: ReadonlySet<number>;
 }
 
-/** A stream is described by its first live key in the range, because its first seq moves far more often. */
+/**
+ * The description of a stream names its first live segment instead of its first seq. Retention advances the first seq far more
+ * often than it deletes a segment, and the description need only change in the second case.
+ */
 function descriptorKeysOf(state: StateScan, { firstSeqs, sealedSeqs, tiered }: StreamFacts): DescriptorKeys {
   const range = keyspaceRange(Keyspace.segment);
   const ids = [...sealedSeqs].flatMap(([id, seq]) => (seq > (firstSeqs.get(id) ?? Infinity) ? id : []));
@@ -136,7 +142,7 @@ function descriptorKeysOf(state: StateScan, { firstSeqs, sealedSeqs, tiered }: S
   };
 }
 
-/** A new descriptor replaces all that end within its seqs. */
+/** Each new segment is reported as a range of keys, because its descriptor replaces all descriptors that end within its seqs. */
 export function sealedSummaryOf(segments: PublishedSegments, sinceLsn: Lsn): SealedSummary {
   const totals = { count: segments.count, fileBytes: segments.fileBytes, sinceLsn };
   const written: { first: Uint8Array; last: Uint8Array }[] = [];

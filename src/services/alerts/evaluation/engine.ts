@@ -13,7 +13,7 @@ import { Presenter } from './presenter.js';
 import { sweepSeries } from './recorder.js';
 import { SampleSender } from './sample-sender.js';
 import { AlertSender } from './sender.js';
-import { Underway } from './underway.js';
+import { InFlightWork } from './in-flight-work.js';
 import { recordChanges, reportFailures, sweepAlerts } from './upkeep.js';
 import { RuleWarnings } from './warnings.js';
 import { Withdrawals } from './withdrawals.js';
@@ -38,7 +38,7 @@ export class AlertEngine {
 
   constructor(engine: EngineParts) {
     setMaxListeners(0, this.#ended.signal);
-    this.parts = { ...engine, signal: this.#ended.signal, underway: new Underway() };
+    this.parts = { ...engine, signal: this.#ended.signal, inFlight: new InFlightWork() };
     this.presenter = new Presenter(engine);
     this.withdrawals = new Withdrawals(this.parts);
     this.warnings = new RuleWarnings(this.parts);

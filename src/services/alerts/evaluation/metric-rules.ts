@@ -219,7 +219,7 @@ export class MetricRules {
     try {
       await this.#giveUpBefore(schedule, atMs, isOutOfTime);
       const past = { watchedSinceMs: schedule.watchedSinceMs, awaitsSenders: () => this.#awaitsSenders(schedule) };
-      const { isPostponed, loss } = await this.#parts.underway.track(this.#evaluator.evaluate(rule, atMs, past));
+      const { isPostponed, loss } = await this.#parts.inFlight.track(this.#evaluator.evaluate(rule, atMs, past));
       if (!isPostponed) schedule.lastMs = atMs;
       return { problem: loss, isDone: !isPostponed };
     } catch (error) {

@@ -10,7 +10,7 @@ import type { AlertTable, StateChange } from '../state/entries.js';
 import type { SampleRecord } from '../state/recordings.js';
 import { reaches, type Rule } from '../state/rule.js';
 import type { AlertMetrics } from './metrics.js';
-import type { Underway } from './underway.js';
+import type { InFlightWork } from './in-flight-work.js';
 
 /** Consecutive records from the position on. One that is erased is undefined. */
 export interface SamplePage extends RulePosition {
@@ -48,7 +48,7 @@ export interface EngineParts {
 export interface TermParts extends EngineParts {
   /** Aborts when this node no longer leads. */
   readonly signal: AbortSignal;
-  readonly underway: Underway;
+  readonly inFlight: InFlightWork;
 }
 
 export const nowMsOf = ({ environment }: Pick<EngineParts, 'environment'>): number =>
@@ -56,7 +56,7 @@ export const nowMsOf = ({ environment }: Pick<EngineParts, 'environment'>): numb
 
 /** Runs `plan` on the newest state, and stores its edits atomically. */
 export function change<Result>(
-  parts: Omit<TermParts, 'underway'>,
+  parts: Omit<TermParts, 'inFlight'>,
   plan: (draft: AlertDraft) => Result,
 ): Promise<Result> {
   const receivers = parts.receivers.map(({ name }) => name);

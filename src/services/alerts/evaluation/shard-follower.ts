@@ -107,7 +107,7 @@ export class ShardFollower {
       this.#load((await this.#parts.table.readApplied()).entries, target);
       const ready = this.#ready(target);
       for (const { position, ids } of byPosition(this.#behind(ready, target))) {
-        await this.#parts.underway.track(
+        await this.#parts.inFlight.track(
           this.#scan(
             ids.map((id) => ready.get(id) as Rule),
             position,

@@ -94,7 +94,7 @@ export class Withdrawals {
   async review<Item extends RuleAlert>(all: readonly Item[], signal: AbortSignal): Promise<Item[]> {
     const exposed = all.filter(hasLogText);
     if (exposed.length === 0) return [...all];
-    const { doubtful } = await this.#parts.underway.track(this.#judge(exposed, signal));
+    const { doubtful } = await this.#parts.inFlight.track(this.#judge(exposed, signal));
     return all.filter((item) => !doubtful.has(item));
   }
 
@@ -103,8 +103,8 @@ export class Withdrawals {
    * @throws LogboomError if a shard that an alert comes from cannot be read
    */
   async scrub(): Promise<void> {
-    const { table, underway, signal } = this.#parts;
-    await underway.ended();
+    const { table, inFlight, signal } = this.#parts;
+    await inFlight.ended();
     await this.#unquoteErrors();
     await scrubSeries(this.#parts);
     // The first pass withdraws alerts, and the second confirms that this is stored.
@@ -112,7 +112,7 @@ export class Withdrawals {
       const exposed = alertsIn((await table.read(signal)).entries).filter(
         (item) => hasLogText(item) || hasSpareText(item),
       );
-      const { doubtful, unchecked } = await underway.track(this.#judge(exposed, signal));
+      const { doubtful, unchecked } = await inFlight.track(this.#judge(exposed, signal));
       if (doubtful.size + unchecked === 0) return;
     }
     throw new LogboomError('NODE_UNREACHABLE', 'a shard that an alert comes from cannot be read');

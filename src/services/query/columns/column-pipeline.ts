@@ -23,7 +23,7 @@ import { ColumnTemplates, namesAfterAssignments, namesAfterTemplates } from './f
 import { BlockLineFilter } from './line-test.js';
 import { changedLines, linesOfColumn, storedLines, type Lines } from './lines.js';
 import {
-  GivenView,
+  ColumnValuesView,
   namesAfter,
   namesAfterDrop,
   storedNames,
@@ -228,14 +228,14 @@ const matchName = 'matches';
 
 /** Presents a line filter as a parser that finds one field in the lines which pass. */
 function parserOfFilter(stage: LineFilter, place: StagePosition): StageParser {
-  const view = new GivenView();
+  const view = new ColumnValuesView();
   const filter = compileLineFilter(stage, place, view);
   let count = 0;
   return {
     names: [matchName],
     canFail: false,
     read(line) {
-      view.givenLine = line;
+      view.rowLine = line;
       count = Number(filter.enter());
       return undefined;
     },

@@ -5,7 +5,7 @@ import { errorLabel, type StagePosition } from '../pipeline/stage.js';
 import { compileTemplate } from '../pipeline/templates/template.js';
 import { Budget } from '../pipeline/templates/values.js';
 import { computed, emptyColumn, knownOf, oncePerRun, unknownColumn, type ColumnOf } from './derived.js';
-import { eitherOf, GivenView, namesAfter, type Names } from './names.js';
+import { eitherOf, ColumnValuesView, namesAfter, type Names } from './names.js';
 
 /**
  * Compiles the templates of one pipeline, from the left. A result is unknown where its template fails, so the record
@@ -30,9 +30,9 @@ export class ColumnTemplates {
 
   #compile(source: string, place: StagePosition, reads: readonly string[], names: Names): ColumnOf {
     const template = compileTemplate(source, place);
-    const view = new GivenView();
+    const view = new ColumnValuesView();
     return computed([...reads.map((name) => names.column(name)), ...this.#spenders.slice(-1)], (values) => {
-      view.give(reads, values, new Budget(0, this.#share));
+      view.setRow(reads, values, new Budget(0, this.#share));
       const result = template(view);
       return typeof result === 'string' ? result : undefined;
     });

@@ -58,7 +58,7 @@ export function storedNames(implied: ImpliedNames | undefined): Names {
   return { column, stored: column, list, mayBeChanged: () => false };
 }
 
-/** `columnOf` is not asked for the details of an error, which only its record can give. */
+/** `columnOf` is not called for the error details label, whose value can only be computed from the whole record. */
 export function namesAfter(before: Names, columnOf: Names['column'], list = before.list): Names {
   const column: Names['column'] = byName((name) =>
     name === errorDetailsLabel
@@ -68,21 +68,21 @@ export function namesAfter(before: Names, columnOf: Names['column'], list = befo
   return { ...before, column, list };
 }
 
-/** Shows the values of one row of some columns to a stage that was written for records. */
-export class GivenView extends StoredView {
-  givenLine: LineBytes | undefined;
+/** Presents one row of columns as a record, so that a stage that was written for records can process it. */
+export class ColumnValuesView extends StoredView {
+  rowLine: LineBytes | undefined;
   #names: readonly string[] = [];
   #values: readonly string[] = [];
   #budget: Budget | undefined;
 
-  give(names: readonly string[], values: readonly string[], budget?: Budget): void {
+  setRow(names: readonly string[], values: readonly string[], budget?: Budget): void {
     this.#names = names;
     this.#values = values;
     this.#budget = budget;
   }
 
   override line(): LineBytes {
-    return this.givenLine ?? super.line();
+    return this.rowLine ?? super.line();
   }
 
   override label(name: string): string {
@@ -100,13 +100,13 @@ export function namesAfterDrop(
   before: Names,
 ): Names {
   const effects = effectsOf(stage);
-  const input = new GivenView();
+  const input = new ColumnValuesView();
   const output = compileDropOrKeep(stage, place, input).output as View;
   const columnOf = (name: string): ColumnOf => {
     if (effects.removes(name)) return emptyColumn;
     if (!effects.writes(name)) return before.column(name);
     return computed([before.column(name)], (values) => {
-      input.give([name], values);
+      input.setRow([name], values);
       return output.label(name);
     });
   };

@@ -1,5 +1,5 @@
 /** Tracks the work that has read records and may yet store their text, so that an erasure can wait for it. */
-export class Underway {
+export class InFlightWork {
   readonly #all = new Set<Promise<unknown>>();
 
   async track<Result>(work: Promise<Result>): Promise<Result> {
