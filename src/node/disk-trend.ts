@@ -38,7 +38,8 @@ export class DiskTrend {
   /** Returns undefined while the disk is not filling. @param fullAtBytes the free space at which it counts as full */
   forecast(fullAtBytes: number): DiskForecast | undefined {
     if (this.#last === undefined) return undefined;
-    let [rate, observedMs] = [0, 0];
+    let rate = 0;
+    let observedMs = 0;
     for (const windowMs of windowsMs) {
       const found = this.#bytesPerMs(this.#last, windowMs);
       // A longer window is steadier, but late to show a sender whose rate has just jumped.

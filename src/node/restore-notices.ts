@@ -71,7 +71,8 @@ const recordsIn = ({ firstSeq, nextSeq }: StreamView): number => nextSeq - first
 
 function orphanedShards({ streams }: RestoredState): RestoreNotice[] {
   return [...streams.values()].flatMap((shard): RestoreNotice[] => {
-    const [topic, index] = [topicOfStream(shard.name), shardIndexOf(shard.name)];
+    const topic = topicOfStream(shard.name);
+    const index = shardIndexOf(shard.name);
     const first = streams.get(topic);
     if (index === 0 || recordsIn(shard) === 0) return [];
     const { shardCount = 1, plannedShards = 1, isDeleting = false } = first?.sharding ?? {};

@@ -147,7 +147,8 @@ async function carryOut(context: CommandContext, client: LogboomClient, plan: Pl
   const { io, signal } = context;
   const totalBytes = totalOf(plan.outdated).fileBytes;
   const outcome: Outcome = { reindexed: 0, failed: [] };
-  let [bytes, notedMs] = [0, performance.now()];
+  let bytes = 0;
+  let notedMs = performance.now();
   const bar = new ProgressBar(io.stderr, () => ({ bytes, totalBytes }));
   const note = (text: string): void => bar.interrupt(() => context.note(text));
   if (context.format === 'text') bar.start();

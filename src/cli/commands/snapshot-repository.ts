@@ -403,7 +403,8 @@ function planText(
 
 function lossText({ partitions }: RestorePlan): string {
   const times = partitions.flatMap(({ snapshot }) => snapshot?.createdUnixMs ?? []);
-  const [oldest, newest] = [formatTime(Math.min(...times)), formatTime(Math.max(...times))];
+  const oldest = formatTime(Math.min(...times));
+  const newest = formatTime(Math.max(...times));
   const taken = oldest === newest ? `at ${oldest}` : `from ${oldest} to ${newest}`;
   const lines = [`Everything written after these snapshots is lost. They were taken ${taken}.`];
   const empty = partitions.filter(({ snapshot }) => snapshot === undefined).map(({ id }) => id);

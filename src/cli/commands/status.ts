@@ -180,7 +180,8 @@ function recoveryPointText(nodes: ClusterInfo['nodes'], partitions: Diagnosis['p
     return nodes.some((node) => node.lacksRepository)
       ? 'none: there is no backup until snapshots.repository is set'
       : 'not known';
-  const [oldestMs, unknown] = [Math.max(...ages), partitions.length - ages.length];
+  const oldestMs = Math.max(...ages);
+  const unknown = partitions.length - ages.length;
   const loss = oldestMs === 0 ? 'nothing' : `the last ${formatDuration(oldestMs)}`;
   const rest = unknown > 0 ? `; not known for ${plural(unknown, 'partition')}` : '';
   // On a single node, `snapshot create --all` leaves out the metadata partition.

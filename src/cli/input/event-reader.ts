@@ -80,7 +80,8 @@ export class EventReader {
     this.#isClosed = true;
     if (this.#lines.settle()) while (this.#lines.next()) this.#split(!this.#lines.isPartial);
     if (this.#lines.finish()) this.#split(false);
-    const [count, { heldBytes }] = [this.#found.length, this.#events];
+    const count = this.#found.length;
+    const { heldBytes } = this.#events;
     this.#events.flush();
     if (!mayGrow || this.#found.slice(count).every(({ problem }) => problem === undefined)) return;
     this.#found.length = count;

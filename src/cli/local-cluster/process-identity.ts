@@ -20,7 +20,8 @@ function findInProc(pid: number): ProcessState | undefined {
     const command = readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ');
     // The name in parentheses may itself hold spaces and parentheses.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    const [state = '', start] = [fields[0], fields[19]];
+    const state = fields[0] ?? '';
+    const start = fields[19];
     if (start === undefined || 'ZX'.includes(state)) return undefined;
     return { start, command, isPaused: state === 'T' };
   } catch (error) {

@@ -58,7 +58,8 @@ function timeMsOf(name: string, text: string | undefined): number | undefined {
 
 export async function scopeOf(input: ScopeInput, call: ToolCall, takesMetrics = false): Promise<Scope> {
   const { client, answer, options } = call;
-  const [sinceMs, untilMs] = [timeMsOf('since', input.since), timeMsOf('until', input.until)];
+  const sinceMs = timeMsOf('since', input.since);
+  const untilMs = timeMsOf('until', input.until);
   if (sinceMs !== undefined && untilMs !== undefined && sinceMs >= untilMs)
     throw new UsageError(`since (${formatTime(sinceMs)}) is not before until (${formatTime(untilMs)})`);
   const { mode, query, parsesLines } = await client.search.compile(input.query, options);

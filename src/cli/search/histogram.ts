@@ -76,7 +76,8 @@ export class MatchHistogram {
   }
 
   #widen(): void {
-    const [counts, widthMs] = [this.#counts, this.#widthMs];
+    const counts = this.#counts;
+    const widthMs = this.#widthMs;
     this.#widthMs = widerThan(widthMs);
     this.#counts = new Map();
     for (const [narrow, count] of counts) {

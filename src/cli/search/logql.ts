@@ -82,7 +82,8 @@ export function countQueryOf(
   untilMs = timeMsMax,
   by: readonly string[] = ['topic'],
 ): { readonly query: string; readonly endNanos: bigint } | undefined {
-  const [startMs, endMs] = [Math.max(sinceMs, -timeMsMax), Math.min(untilMs, timeMsMax)];
+  const startMs = Math.max(sinceMs, -timeMsMax);
+  const endMs = Math.min(untilMs, timeMsMax);
   if (startMs >= endMs) return undefined;
   return {
     query: `sum by (${by.join(', ')}) (count_over_time(${logQuery} [${endMs - startMs}ms]))`,

@@ -51,7 +51,8 @@ export async function loadMatcher(patterns: Patterns): Promise<PatternMatcher | 
     const spans: MatchSpan[] = [];
     const matcher = regexp.matcher(text);
     for (let from = 0; from <= text.length && spans.length < spansMax && matcher.find(from);) {
-      let [start, end] = [matcher.start(), matcher.end()];
+      let start = matcher.start();
+      let end = matcher.end();
       // The characters beside a word are no part of the match, and the one behind it may stand before the next word.
       for (const { name, isStart } of edges) {
         if (matcher.start(name) < 0) continue;

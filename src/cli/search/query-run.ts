@@ -271,7 +271,8 @@ const excerptCharacters = 60;
 /** Returns the line of the query, and a caret below the column. Both count from 1, the column in characters. */
 export function pointAt(query: string, line: number, column: number): string {
   const characters = [...(query.split('\n')[line - 1] ?? '').replace(/\r$/, '').replaceAll('\t', ' ')];
-  const [start, end] = [Math.max(0, column - 1 - excerptCharacters), column - 1 + excerptCharacters];
+  const start = Math.max(0, column - 1 - excerptCharacters);
+  const end = column - 1 + excerptCharacters;
   const before = (start > 0 ? '...' : '') + harmless(characters.slice(start, column - 1).join(''));
   const rest = harmless(characters.slice(column - 1, end).join('')) + (end < characters.length ? '...' : '');
   return `  ${before}${rest}\n  ${' '.repeat(displayWidthOf(before))}^`;

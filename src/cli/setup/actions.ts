@@ -174,7 +174,8 @@ export async function addNode(context: CommandContext, run: RunOptions, address:
 export async function renewCertificates(context: CommandContext, out: string, loadBalancer?: string): Promise<void> {
   const directory = new SetupDirectory(out);
   const options = await directory.savedOptions();
-  const [authority, nodes] = [await directory.authority(), await directory.nodes()];
+  const authority = await directory.authority();
+  const nodes = await directory.nodes();
   const balancer = parseLoadBalancer(loadBalancer, nodes);
   const renewed = new Map<Machine, string>();
   for (const node of nodes) {
@@ -185,7 +186,8 @@ export async function renewCertificates(context: CommandContext, out: string, lo
   }
   for (const [node, certificate] of renewed) await directory.replace(folderOf(node), 'node.pem', certificate);
 
-  const [done, foreign] = [[...renewed.keys()], nodes.filter((node) => !renewed.has(node))];
+  const done = [...renewed.keys()];
+  const foreign = nodes.filter((node) => !renewed.has(node));
   const fileOf = (node: Machine): string => directory.pathOf(folderOf(node), 'node.pem');
   const folders = Array.from({ length: lastIdOf(options, nodes) }, (_, index) => folderOf({ id: index + 1 }));
   const missing = folders.filter((folder) => !directory.has(folder));
@@ -214,7 +216,8 @@ async function readIdentity(
   authority: Authority,
 ): Promise<{ readonly key: string; readonly hosts: readonly string[] } | undefined> {
   const folder = folderOf(node);
-  const [certificate, key] = [await directory.read(folder, 'node.pem'), await directory.read(folder, 'node.key')];
+  const certificate = await directory.read(folder, 'node.pem');
+  const key = await directory.read(folder, 'node.key');
   try {
     createPrivateKey(key);
     const isOwn = new X509Certificate(certificate).verify(new X509Certificate(authority.certificate).publicKey);

@@ -141,7 +141,8 @@ pipelines: []
 }
 
 export function tokenFiles({ agentTopics }: ClusterOptions): Files {
-  const [adminToken, agentToken] = [newToken(), newToken()];
+  const adminToken = newToken();
+  const agentToken = newToken();
   const admin: TokenEntry = {
     name: 'admin',
     sha256: digestOf(adminToken).toString('hex'),

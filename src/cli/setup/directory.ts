@@ -71,8 +71,10 @@ export class SetupDirectory {
 
   /** @throws LogboomError CONFIGURATION_INVALID if the CA has expired, or its files do not belong together */
   async authority(): Promise<Authority> {
-    const [certificate, key] = [await this.read('admin', 'ca.pem'), await this.read('admin', 'ca.key')];
-    const [setting, stem] = ['--out', this.pathOf('admin', 'ca')];
+    const certificate = await this.read('admin', 'ca.pem');
+    const key = await this.read('admin', 'ca.key');
+    const setting = '--out';
+    const stem = this.pathOf('admin', 'ca');
     readOwnCertificate(
       { certificate: { setting, path: `${stem}.pem` }, key: { setting, path: `${stem}.key` } },
       { certificate: Buffer.from(certificate), key: Buffer.from(key) },

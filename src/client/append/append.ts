@@ -60,7 +60,8 @@ export async function appendBatch(
 ): Promise<AppendBatchResult> {
   const shared = new SharedLabels(options.labels);
   if (options.checkpoint !== undefined) {
-    const [kept, change] = [records.map(copyOf), changeMessage(options.checkpoint)];
+    const kept = records.map(copyOf);
+    const change = changeMessage(options.checkpoint);
     await setup.takesCheckpoints(options);
     return send(setup, stream, kept, options, { shared, hasCodec: true }, change);
   }

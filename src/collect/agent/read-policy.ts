@@ -39,7 +39,8 @@ export async function centralPolicy(local: ReadPolicy, allowedPaths: readonly st
   const hostGlobs = await Promise.all(allowedPaths.filter((entry) => entry.startsWith('/')).map(realGlob));
   const inContainers = having('container:').flatMap((entry) => (/^\*+$/.test(entry) ? ['stdout', '/'] : [entry]));
   const containerGlobs = inContainers.filter((entry) => entry.startsWith('/'));
-  const [hostFiles, containerFiles] = [matcher(hostGlobs), matcher(containerGlobs)];
+  const hostFiles = matcher(hostGlobs);
+  const containerFiles = matcher(containerGlobs);
   const ports = having('listen:').map(
     (entry) => new RegExp(`^${entry.replaceAll(/[^\w*]/g, '\\$&').replaceAll('*', '.*')}$`),
   );

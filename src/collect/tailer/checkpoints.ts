@@ -39,7 +39,8 @@ export class SavedLines {
   }
 
   all(): { value: Buffer; fields: Buffer }[] {
-    const [fields, none] = [itemsOf(this.fields.written), Buffer.alloc(0)];
+    const fields = itemsOf(this.fields.written);
+    const none = Buffer.alloc(0);
     return itemsOf(this.values.written).map((value, index) => ({ value, fields: fields[index] ?? none }));
   }
 }

@@ -25,7 +25,8 @@ export async function sampleArchiveYears(
   modifiedMs: number,
 ): Promise<LogYears | undefined> {
   const samples = new YearSamples();
-  let [chunkOffset, offset] = [0, 0];
+  let chunkOffset = 0;
+  let offset = 0;
   try {
     for await (const chunk of content) {
       for (; offset < chunkOffset + chunk.length; offset += sampleStepBytes(offset))

@@ -44,6 +44,7 @@ export function floorsOf(lowWaterMarkBytes: number, walSegmentBytes: number): Fl
   const sealing = Math.ceil(Math.min(lowWaterMarkBytes / 4, wal / 2));
   const follower = Math.ceil(Math.min(lowWaterMarkBytes / 2, 2 * wal));
   const replica = Math.max(resumeMarkBytes(lowWaterMarkBytes), wal + walSegmentBytes);
-  const [index, cache] = [Math.ceil(1.5 * replica), 2 * replica];
+  const index = Math.ceil(1.5 * replica);
+  const cache = 2 * replica;
   return { recovery: 0, sealing, wal, follower, appends: lowWaterMarkBytes, replica, index, cache };
 }

@@ -84,7 +84,8 @@ export class NodePurge {
     const purge = this.#replicas.get(id);
     if (purge === undefined && partitions.findReplica(id) !== undefined)
       return `the replica of partition ${id} is starting or stopping`;
-    const [own, left] = [purge?.purge(lsn), this.#scanForLeftovers(partitions, id)];
+    const own = purge?.purge(lsn);
+    const left = this.#scanForLeftovers(partitions, id);
     return own === undefined ? left : `the replica of partition ${id} ${own}`;
   }
 

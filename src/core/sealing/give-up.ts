@@ -82,7 +82,8 @@ async function examine(
       throw error;
     });
   if (segments.hasRepository || segments.remote.holds(segment)) sources.set(repository, fromRepository);
-  const [problems, doubts] = [[] as string[], [] as string[]];
+  const problems: string[] = [];
+  const doubts: string[] = [];
   for (const [source, find] of sources) {
     try {
       await find();

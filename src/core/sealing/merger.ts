@@ -168,7 +168,8 @@ export class Merger {
     for (let start = 0; ;) {
       const { run } = chooseMerge(candidates.slice(start), limits);
       if (run === undefined) return;
-      const [from, to] = [start + run.from, start + run.to];
+      const from = start + run.from;
+      const to = start + run.to;
       if (hasGrown(candidates.slice(from, to))) {
         await this.#tryToMerge(stream.id, segments.slice(from, to), signal);
         return;

@@ -192,7 +192,8 @@ export class Sealer {
 
   #tails(): { readonly urgent: ReadonlySet<UnsealedTail>; readonly others: readonly UnsealedTail[] } {
     const { replica, options } = this.#parts;
-    const [urgent, others] = [new Set<UnsealedTail>(), [] as UnsealedTail[]];
+    const urgent = new Set<UnsealedTail>();
+    const others: UnsealedTail[] = [];
     for (const stream of replica.machine.streams()) {
       const tail = this.#tailOf(stream);
       if (tail === undefined) continue;

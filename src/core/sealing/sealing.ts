@@ -151,7 +151,8 @@ export class Sealing {
   /** @throws LogboomError QUEUE_FULL while appends have outrun the partition's sealing too far */
   admitAppend(partitionId: number): void {
     if (this.#replicas.get(partitionId)?.slowsAppends !== true) return;
-    const [limit, max] = ['sealing.backlogGrowthBytes', this.#parts.options.backlogGrowthBytes];
+    const limit = 'sealing.backlogGrowthBytes';
+    const max = this.#parts.options.backlogGrowthBytes;
     throw new LogboomError(
       'QUEUE_FULL',
       `partition ${partitionId} takes appends faster than it can seal them (${limit}: ${max}); retry after the suggested delay`,
@@ -204,11 +205,9 @@ class ReplicaSealing {
     const parts = { ...nodeParts, replica, signal, metrics, releaseNow: () => orAborted(release(), signal) };
     this.#parts = parts;
     const tiers = new Tiers(parts);
-    const [sealer, reconciler, scrub] = [
-      new Sealer(parts, tiers),
-      new FileReconciler(parts, tiers),
-      new Scrub(parts, tiers),
-    ];
+    const sealer = new Sealer(parts, tiers);
+    const reconciler = new FileReconciler(parts, tiers);
+    const scrub = new Scrub(parts, tiers);
     [this.#sealer, this.#reconciler, this.#tiers] = [sealer, reconciler, tiers];
     const rounds = [
       () => sealer.round(),

@@ -100,8 +100,12 @@ export async function loadSegmentRange(
   draft: SegmentDraft,
   signal: AbortSignal,
 ): Promise<LoadedRange> {
-  let [first, last]: (BatchEntry | undefined)[] = [];
-  let [weight, batchCount, loadedBytes, appendTimeMsMax] = [0, 0, 0, 0];
+  let first: BatchEntry | undefined;
+  let last: BatchEntry | undefined;
+  let weight = 0;
+  let batchCount = 0;
+  let loadedBytes = 0;
+  let appendTimeMsMax = 0;
   for await (const { entries, batches } of storedBatches(reader, bounds, signal)) {
     let taken = 0;
     for (const entry of entries) {

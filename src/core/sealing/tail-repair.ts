@@ -162,7 +162,8 @@ async function corruptAmong(
 
 function withoutFile(streamId: number, batches: readonly BatchEntry[]): SealedSegment {
   const appendTimeMsMax = batches.reduce((max, { appendTimeMs }) => Math.max(max, appendTimeMs), 0);
-  const [first, last] = [batches[0] as BatchEntry, batches.at(-1) as BatchEntry];
+  const first = batches[0] as BatchEntry;
+  const last = batches.at(-1) as BatchEntry;
   const facts = describeRange({ streamId, first, last, batchCount: batches.length, appendTimeMsMax });
   const noFile = { sha256: '0'.repeat(64), fileBytes: 0, search: undefined, isLost: true } as const;
   return { ...facts, ...noFile, id: 0, sealLsn: 0, generation: 0 };

@@ -77,8 +77,10 @@ export class Tiers {
     const { machine } = this.#parts.replica;
     const returned: SegmentSummary[][] = [];
     for (const id of new Set([...this.#streams.keys(), ...machine.segments.streamIds()])) {
-      const [boundary, before] = [this.#boundaryOf(id), this.#streams.get(id)];
-      const [fromSeq, toSeq] = [boundary?.coldSeq ?? 0, this.coldSeqOf(id)];
+      const boundary = this.#boundaryOf(id);
+      const before = this.#streams.get(id);
+      const fromSeq = boundary?.coldSeq ?? 0;
+      const toSeq = this.coldSeqOf(id);
       if (fromSeq < toSeq) {
         const hasFiles = ({ lostCount, count }: SegmentSummary): boolean => lostCount < count;
         returned.push([...machine.segments.of(id).summaries(hasFiles, { fromSeq, toSeq })]);
@@ -136,7 +138,8 @@ export class Tiers {
 
   #knownOf(streamId: number, tiers: StreamTiers): NonNullable<StreamTiers['known']> {
     const segments = this.#parts.replica.machine.segments.of(streamId);
-    const [{ runs }, { localSeq, known }] = [segments, tiers];
+    const { runs } = segments;
+    const { localSeq, known } = tiers;
     if (known?.runs === runs && known.localSeq === localSeq) return known;
     let remoteBytes = segments.total?.fileBytes ?? 0;
     for (const span of segments.spans((run) => run.fromSeq >= localSeq, { fromSeq: localSeq }))
@@ -167,10 +170,12 @@ export class Tiers {
 
   #boundaryOf(streamId: number): Boundary | undefined {
     const { replica, environment } = this.#parts;
-    const [stream, segments] = [replica.machine.streamById(streamId), replica.machine.segments.of(streamId)];
+    const stream = replica.machine.streamById(streamId);
+    const segments = replica.machine.segments.of(streamId);
     if (stream === undefined || !isTiered(stream.config)) return undefined;
     const { localBytes = 0, localAgeMs = 0 } = stream.config;
-    const [before, nowMs] = [this.#streams.get(streamId)?.boundary, environment.clock.wallMs()];
+    const before = this.#streams.get(streamId)?.boundary;
+    const nowMs = environment.clock.wallMs();
     const hasSameLimits = before?.localBytes === localBytes && before.localAgeMs === localAgeMs;
     const isSame = hasSameLimits && before.runs === segments.runs && stream.bytesThrough <= before.bytesThroughMax;
     if (isSame && before.fromMs <= nowMs && nowMs < before.untilMs) return before;

@@ -35,7 +35,8 @@ export class StorePurge {
   /** Calls must not overlap. */
   async run(onStage: (stage: PurgeStage) => void): Promise<void> {
     const { records, deletions, flush } = this.#parts;
-    const [newest, deletedKeys] = [deletions.newest, this.#deletedKeys];
+    const newest = deletions.newest;
+    const deletedKeys = this.#deletedKeys;
     onStage('rewriting');
     await flush();
     while (newest !== undefined && deletions.has(newest)) {

@@ -129,7 +129,8 @@ class ReplayedState implements StateReader, StateTransaction {
   scanIndex({ from, to, reverse = false, limit }: Parameters<StateReader['scanIndex']>[0]): Promise<IndexEntry[]> {
     const keys = (this.#sortedKeys ??= [...this.#index.keys()].sort());
     const indexOf = (key: string): number => firstIndexWhere(keys.length, (index) => (keys[index] as string) >= key);
-    const [low, high] = [indexOf(textOf(from)), indexOf(textOf(to))];
+    const low = indexOf(textOf(from));
+    const high = indexOf(textOf(to));
     const found = reverse
       ? keys.slice(Math.max(low, high - limit), high).reverse()
       : keys.slice(low, Math.min(high, low + limit));

@@ -133,7 +133,8 @@ export class SegmentSection {
     const end = at + termRunBytes * runs + entryPositionBytes * section.count;
     if (end > source.length || Number.isNaN(section.first)) return undefined;
     for (let run = 0; run < runs; run++, at += termRunBytes) {
-      const [from, term] = [readUint64LE(source, at), readUint64LE(source, at + 8)];
+      const from = readUint64LE(source, at);
+      const term = readUint64LE(source, at + 8);
       if (Number.isNaN(from + term)) return undefined;
       section.termRuns.push({ from: asLsn(from), term: asTerm(term) });
     }

@@ -32,7 +32,8 @@ function rankOf({ servedMs, running, allowanceMs }: FairShare): number {
 }
 
 function goesBefore(a: FairShare, b: FairShare): boolean {
-  const [rank, other] = [rankOf(a), rankOf(b)];
+  const rank = rankOf(a);
+  const other = rankOf(b);
   // Among light shares the newest goes first. Otherwise it would wait for the first task of every job in an earlier
   // burst.
   if (rank < lightMs && other < lightMs) return a.arrival > b.arrival;

@@ -27,7 +27,8 @@ export async function* gunzip(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buf
   try {
     while ((await input.hasMore()) && input.unread[0] !== 0) {
       await skipHeader(input);
-      let [checksum, length] = [0, 0];
+      let checksum = 0;
+      let length = 0;
       for await (const part of inflate(input)) {
         checksum = crc32(part, checksum);
         length += part.length;

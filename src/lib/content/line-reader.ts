@@ -257,7 +257,8 @@ export class LineReader {
 
 /** The edges of a chunk may split a character, so its first and its last line are left out. */
 function validLinesOf(chunk: Buffer): { start: number; end: number } {
-  const [start, end] = [chunk.indexOf(10) + 1, chunk.lastIndexOf(10)];
+  const start = chunk.indexOf(10) + 1;
+  const end = chunk.lastIndexOf(10);
   const lines = chunk.subarray(start, Math.max(start, end));
   return { start, end: isUtf8(lines) && !lines.includes(0) ? end : -1 };
 }

@@ -39,7 +39,8 @@ const backslash = 0x5c;
 const space = 0x20;
 const numbers = /^(status|(body_)?bytes_sent|request_length)$/;
 const lists = /^upstream_(addr|status|\w+_time|response_length|bytes_\w+)$|x_forwarded_for$|^remote_addr$/;
-const [protocol, redirect] = [Buffer.from(' HTTP/'), Buffer.from(' : ')];
+const protocol = Buffer.from(' HTTP/');
+const redirect = Buffer.from(' : ');
 /** Maps the letter after a backslash to its byte, or to 0 if it is not a one-letter escape. */
 const escapes = new Uint8Array(256);
 for (const [letter, byte] of Object.entries({ '"': 34, '\\': 92, b: 8, f: 12, n: 10, r: 13, t: 9, v: 11 }))

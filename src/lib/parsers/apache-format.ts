@@ -116,7 +116,8 @@ function leastBytes(format: string): number {
 
 function nameOf(letter: string, argument: string, token: string): string {
   const suffix = argument.toLowerCase().replaceAll(/\W/g, '_');
-  const [name, prefix] = [names[letter], prefixes[letter]];
+  const name = names[letter];
+  const prefix = prefixes[letter];
   if (name !== undefined) return suffix === '' ? name : `${name}_${suffix}`;
   if (prefix !== undefined && suffix !== '') return prefix + suffix;
   throw new FormatError(`"${token}" is not a directive of LogFormat; write %% for a percent sign`);

@@ -79,8 +79,15 @@ export interface JsonEventsState {
   brokenIndentation: number;
 }
 
-const [lineFeed, quote, comma, colon, backslash] = [0x0a, 0x22, 0x2c, 0x3a, 0x5c];
-const [openingBracket, closingBracket, openingBrace, closingBrace] = [0x5b, 0x5d, 0x7b, 0x7d];
+const lineFeed = 0x0a;
+const quote = 0x22;
+const comma = 0x2c;
+const colon = 0x3a;
+const backslash = 0x5c;
+const openingBracket = 0x5b;
+const closingBracket = 0x5d;
+const openingBrace = 0x7b;
+const closingBrace = 0x7d;
 const lineEnd = Buffer.of(lineFeed);
 const noBytes: Buffer = Buffer.alloc(0);
 const punctuation = Buffer.from('"{}[],:');
@@ -342,7 +349,9 @@ export class JsonEvents {
 
   /** Returns the byte that ends the string: a quote, a line feed, or -1 when it has not come. */
   #readString(): number {
-    const [state, bytes, end] = [this.#state, this.#bytes, this.#end];
+    const state = this.#state;
+    const bytes = this.#bytes;
+    const end = this.#end;
     let at = this.#at;
     for (; at < end && bytes[at] !== quote && bytes[at] !== lineFeed; at += 1) {
       if (bytes[at] !== backslash) continue;

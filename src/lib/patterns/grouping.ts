@@ -91,13 +91,15 @@ function eachSurrounding(wording: Wording, visit: (key: number, from: number, to
     for (let at = 0; at < text.length; at += 1) hash = mixed(hash, text.charCodeAt(at));
     return hash;
   });
-  const [before, after] = [[1], [2]];
+  const before = [1];
+  const after = [2];
   hashes.forEach((hash, index) => {
     before.push(mixed(before[index] as number, hash));
     after.push(mixed(after[index] as number, hashes[hashes.length - 1 - index] as number));
   });
   eachSpan(wording, (from, to) => {
-    const [left, right] = [before[from] as number, after[hashes.length - to] as number];
+    const left = before[from] as number;
+    const right = after[hashes.length - to] as number;
     visit((left >>> 12) * 2 ** 32 + (mixed(mixed(left, 3), right) >>> 0), from, to);
   });
 }

@@ -47,8 +47,14 @@ const dateNames: ReadonlySet<number> = new Set(
     .map((name) => packed(Buffer.from(name), 0)),
 );
 
-const [lineFeed, escape, backslash, quote, dot] = [0x0a, 0x1b, 0x5c, 0x22, 0x2e];
-const [carriageReturn, space, colon] = [0x0d, 0x20, 0x3a];
+const lineFeed = 0x0a;
+const escape = 0x1b;
+const backslash = 0x5c;
+const quote = 0x22;
+const dot = 0x2e;
+const carriageReturn = 0x0d;
+const space = 0x20;
+const colon = 0x3a;
 const out = Buffer.alloc(shapeBytesMax + scannedBytesMax + 2);
 
 /**

@@ -92,7 +92,9 @@ function standsForVariable(span: WordSpan): boolean {
 
 /** Returns how many different spans must occur in this position for it to count as a value. */
 function valuesNeeded(span: WordSpan): number {
-  const [gap, context, enclosure] = [gapBefore(span), contextOf(span), enclosureOf(span)];
+  const gap = gapBefore(span);
+  const context = contextOf(span);
+  const enclosure = enclosureOf(span);
   if (enclosure === '[' && wordsAfter(span) >= 3) return 2;
   if (enclosure !== '' && context > span.to - span.from) return enclosure === '(' || enclosure === '[' ? 3 : 2;
   if (context < 2) return many;

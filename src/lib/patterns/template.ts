@@ -40,7 +40,8 @@ function covering(texts: readonly string[]): string {
   let tail = 0;
   while (head + tail < shortest && texts.every((text) => text.at(-1 - tail) === first.at(-1 - tail))) tail += 1;
   while (tail > 0 && wordCharacter.test(first.at(-tail) as string)) tail -= 1;
-  const [before, after] = [first.slice(0, head), first.slice(first.length - tail)];
+  const before = first.slice(0, head);
+  const after = first.slice(first.length - tail);
   if (before.endsWith(mark) || after.startsWith(mark)) return before + after;
   return before + (head + tail < shortest ? mark : optionalMark) + after;
 }
@@ -54,7 +55,8 @@ export function patternOf(template: string, needsByte: boolean): string {
   // The syntax has no way to write `<name>` as text.
   const parts = template.replaceAll(/<(?=[a-zA-Z_]\w*>)/g, mark).split(optionalMark);
   for (let index = 1; needsByte && index < parts.length; index += 1) {
-    const [before, after] = [parts[index - 1] as string, parts[index] as string];
+    const before = parts[index - 1] as string;
+    const after = parts[index] as string;
     if (before === '') parts[index] = after.replace(/^./su, '');
     else parts[index - 1] = before.replace(/.$/su, '');
   }

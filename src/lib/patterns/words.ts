@@ -45,7 +45,9 @@ export function wordingOf(shape: string): Wording {
   const words: Word[] = [];
   const varies = [false];
   const text = withoutValues(shape);
-  let [opener, openedAt, closedAt] = ['', -1, -1];
+  let opener = '';
+  let openedAt = -1;
+  let closedAt = -1;
   tokens.lastIndex = 0;
   for (let match = tokens.exec(text); match !== null; match = tokens.exec(text)) {
     const start = match.index;
@@ -83,7 +85,8 @@ function isVariable(token: string, text: string, start: number): boolean {
   // This is the scheme of a URL, or else may be a part of a hardware or IPv6 address.
   if (text.startsWith('://', end)) return true;
   if (!/^([a-f]{2}){1,2}$/.test(lower)) return false;
-  const [before, after] = [text.slice(Math.max(0, start - 4), start), text.slice(end, end + 5)];
+  const before = text.slice(Math.max(0, start - 4), start);
+  const after = text.slice(end, end + 5);
   return /(\0|\b[a-f]{2}):$/i.test(before) || /^::?(\0|[a-f]{2}\b)/i.test(after);
 }
 

@@ -155,7 +155,8 @@ function readKey(file: NamedFile, bytes: Buffer): KeyObject {
 }
 
 function requireValidity(file: NamedFile, certificate: X509Certificate, nowMs: number): void {
-  const [fromMs, toMs] = [Date.parse(certificate.validFrom), expiryOf(certificate)];
+  const fromMs = Date.parse(certificate.validFrom);
+  const toMs = expiryOf(certificate);
   const name = certificate.subject.replaceAll('\n', ', ');
   if (toMs < nowMs) {
     throw invalid(

@@ -461,7 +461,8 @@ function uncovered(ranges: readonly Replacement[], covers: readonly Replacement[
 
 /** Maps each UTF-16 unit of `text`, except NULs, to its range in the bytes that it was decoded from. */
 function offsetsOf(text: string, bytes: Buffer): { starts: number[]; ends: number[] } {
-  const [starts, ends]: [number[], number[]] = [[], []];
+  const starts: number[] = [];
+  const ends: number[] = [];
   let at = 0;
   for (const character of text) {
     // The decoder gives one U+FFFD for up to three bytes that are not UTF-8.

@@ -101,7 +101,8 @@ async function readerOf(archive: PartitionArchive, manifest: Manifest, signal: A
     appliedLsn: manifest.lsn,
     getIndex: (key) => first.find((entry) => Buffer.compare(entry.key, key) === 0)?.value,
     async scanIndex({ from, to, reverse = false, limit }) {
-      const [fromHex, toHex] = [hexOf(from), hexOf(to)];
+      const fromHex = hexOf(from);
+      const toHex = hexOf(to);
       const chunks = indexChunks.filter(({ firstKeyHex, lastKeyHex }) => firstKeyHex < toHex && lastKeyHex >= fromHex);
       let found: IndexEntry[] = [];
       for (const chunk of reverse ? chunks.reverse() : chunks) {
@@ -117,7 +118,8 @@ async function readerOf(archive: PartitionArchive, manifest: Manifest, signal: A
 }
 
 function countBelow(entries: readonly IndexEntry[], key: Uint8Array): number {
-  let [low, high] = [0, entries.length];
+  let low = 0;
+  let high = entries.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (Buffer.compare((entries[middle] as IndexEntry).key, key) < 0) low = middle + 1;

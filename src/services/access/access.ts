@@ -147,7 +147,8 @@ export class AccessService implements NodeService<'AccessService'> {
         if (proposed !== undefined) await services.audit.record({ ...proposed, outcome: 'unknown' }, context);
         throw error;
       });
-    const [storedMs, untilUnixMs] = [environment.clock.monotonicMs(), this.#nowMs + configuration.security.cutOffMs];
+    const storedMs = environment.clock.monotonicMs();
+    const untilUnixMs = this.#nowMs + configuration.security.cutOffMs;
     const [unconfirmedNodes] = await Promise.all([
       this.#mirror.spread(),
       services.audit.record({ ...event, outcome: 'done' }, context),

@@ -17,7 +17,8 @@ const forgetAfterMs = 2 * 365 * 86_400_000;
 const sweptMax = 20;
 
 export function findSignIn(view: AccessView, id: string, nowMs: number): SignIn | undefined {
-  const [signIn, renewal] = [view.get('sign-in', id), view.get('renewal', id)];
+  const signIn = view.get('sign-in', id);
+  const renewal = view.get('renewal', id);
   const user = signIn && view.isLive(signIn, nowMs) ? view.get('user', signIn.user) : undefined;
   return signIn && user && renewal && { ...describe(view, signIn, user), ...renewal };
 }

@@ -94,7 +94,8 @@ export class Expiry {
   #stepOf({ beganMs, usedMs, usedLately }: Term, name: string, state: GroupsState): Step | undefined {
     const { coordination, environment, expiryMs } = this.#parts;
     const stored = state.entries.group(name);
-    const [nowMs, nowUnixMs] = [environment.clock.monotonicMs(), environment.clock.wallMs()];
+    const nowMs = environment.clock.monotonicMs();
+    const nowUnixMs = environment.clock.wallMs();
     if (stored.checkpoint.size === 0 && stored.hold.size === 0) {
       // A member that waits for a topic has no lease from which a new coordinator could learn of it. Without its
       // subscription it could skip the first records.

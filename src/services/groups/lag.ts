@@ -122,7 +122,8 @@ function streamsOf(topic: string, first: ProbeResult | undefined, checkpoints: R
 }
 
 function shardOf({ stream, stored, memberId }: Row, result: Exclude<ProbeResult, 'missing'>): GroupShard {
-  const [topic, shard] = [topicOfStream(stream), shardIndexOf(stream)];
+  const topic = topicOfStream(stream);
+  const shard = shardIndexOf(stream);
   if (!isReport(result)) {
     const unknown = { firstSeq: 0, endSeq: 0, lagRecords: 0, lagMs: 0, lostRecords: 0, error: result.message };
     return { topic, shard, memberId, checkpoint: stored && messageOf(stream, stored), ...unknown };

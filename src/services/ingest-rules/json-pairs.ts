@@ -1,6 +1,10 @@
 /** Finds the `"name": value` pairs in a text. Unlike a parser, it also reads JSON that is broken, cut, or within other text. */
 
-const [quote, comma, colon, bracket, backslash] = [0x22, 0x2c, 0x3a, 0x5b, 0x5c];
+const quote = 0x22;
+const comma = 0x2c;
+const colon = 0x3a;
+const bracket = 0x5b;
+const backslash = 0x5c;
 /** A list's name is read again for each item, so only this much of its end counts. */
 const listNameBytesMax = 256;
 const endsScalar = Uint8Array.from({ length: 256 }, (_, byte) =>

@@ -13,7 +13,12 @@ import { ops, takes, unionOf, type Program } from '../../lib/parsers/regexp-prog
 export const escapeDepth = 3;
 /** A state takes 512 bytes. */
 const statesMax = 4096;
-const [space, quote, dot, colon, equals, backslash] = [0x20, 0x22, 0x2e, 0x3a, 0x3d, 0x5c];
+const space = 0x20;
+const quote = 0x22;
+const dot = 0x2e;
+const colon = 0x3a;
+const equals = 0x3d;
+const backslash = 0x5c;
 /** This ASCII character stands in for all others, where no pattern tells them apart. */
 const standIn = 0x1a;
 /** These two letters are the only ones beyond ASCII that fold to ASCII. */

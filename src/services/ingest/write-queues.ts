@@ -156,7 +156,8 @@ export class WriteQueues {
 }
 
 function takeGroup(queue: Queue): Write[] {
-  let [count, bytes] = [0, 0];
+  let count = 0;
+  let bytes = 0;
   for (const { body } of queue.writes) {
     if (count === groupWritesMax || bytes + body.bytes.length > groupBytes) break;
     count += 1;

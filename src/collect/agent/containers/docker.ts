@@ -179,7 +179,8 @@ export class Docker implements Runtime {
 
   #remove(id: string): void {
     const { events } = this.#options;
-    const [known, started] = [this.#known.get(id), this.#started.get(id)];
+    const known = this.#known.get(id);
+    const started = this.#started.get(id);
     this.#started.delete(id);
     if (started && known) events.seen({ ...known.container, hasRun: true });
     else if (started) events.missed(...describeActor(started));

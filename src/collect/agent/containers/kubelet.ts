@@ -113,7 +113,8 @@ export class Kubelet implements Runtime {
       const podDirectory = podEntry.name;
       const [namespace, podName, uid, ...rest] = podDirectory.split('_');
       if (!namespace || !podName || !uid || rest.length > 0) continue;
-      const [given, podPlace] = [path.join(logDirectory, podDirectory), await placeOf(logDirectory, podEntry)];
+      const given = path.join(logDirectory, podDirectory);
+      const podPlace = await placeOf(logDirectory, podEntry);
       const entries = await directoriesIn(podPlace).catch((error: Error) => {
         if (!isAbsence(error)) failure = error;
         else if (podPlace !== given) linkProblems.set(podDirectory, danglingLinkProblem(hostRoot, given, podPlace));

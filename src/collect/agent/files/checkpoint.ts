@@ -106,7 +106,8 @@ export class FileCheckpointEncoder {
     };
     const groups = new Map<string, Row[]>();
     for (const record of records) {
-      const [key, row] = [keyOf(record), rowOf(record)];
+      const key = keyOf(record);
+      const row = rowOf(record);
       if (groups.get(key)?.push(row) === undefined) groups.set(key, [row]);
       const { id, trail, modified } = record;
       // The next run would mistake an unknown modification time for a rewrite of the file.

@@ -291,7 +291,8 @@ export class FileSet {
     }
     for (const [at, problem] of problems) {
       if (this.#reportedProblems.has(at)) continue;
-      const [file, detail] = [printablePath(at), printablePath(problem)];
+      const file = printablePath(at);
+      const detail = printablePath(problem);
       if (directories.has(at)) logger.warn('A directory is not searched', { cause: detail });
       registry.loss({ labels: { file }, cause: 'unreadable', bytes: 0, file, detail });
     }
@@ -418,7 +419,8 @@ export class FileSet {
   }
 
   #isRotatedFile(at: string): boolean {
-    const [live, real] = [this.#naming.rotatedFrom(at), this.#realPaths.get(at)];
+    const live = this.#naming.rotatedFrom(at);
+    const real = this.#realPaths.get(at);
     return live !== undefined && real !== undefined && !this.#naming.isOthers(live, real);
   }
 

@@ -281,7 +281,8 @@ export class FileSource implements AgentSource {
       this.#timer = setTimeout(() => this.#handle?.wake(), resources.timings.pollMs);
       return 'idle';
     }
-    const [isFlushDue, isFinished] = [this.#isFlushDue, this.#isFinished];
+    const isFlushDue = this.#isFlushDue;
+    const isFinished = this.#isFinished;
     const isOver = this.#goneAtMs !== undefined && this.#lingerMs() <= 0;
     if (isOver || (isFlushDue && !this.#hasBacklog)) follower.invalidate();
     if (!(await follower.refresh(this.#hasBacklog))) return 'idle';

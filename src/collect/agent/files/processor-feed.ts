@@ -104,7 +104,8 @@ export class ProcessorFeed implements LineConsumer {
 
   #pushMarked(line: LineReader, record: GenerationRecord, cut: LineCut | undefined): void {
     const { processor, limits } = this.#processing;
-    const [bytes, offset] = [line.end - line.start, line.offset];
+    const bytes = line.end - line.start;
+    const offset = line.offset;
     const isRepeat = mayBeRepeat(record, offset);
     if (isRepeat)
       this.#out.loss({

@@ -53,7 +53,8 @@ interface FailedRun {
 }
 
 /** The other entries of the checkpoint are positions. The version also shows that the pipeline has run before. */
-const [versionKey, splitLinesKey] = ['version', 'lines'];
+const versionKey = 'version';
+const splitLinesKey = 'lines';
 const version = Buffer.from('1');
 /** A time limit ends the slice even if the pipeline selects no entries. */
 const sliceMsMax = 200;

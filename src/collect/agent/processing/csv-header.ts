@@ -33,7 +33,8 @@ const placeholder =
 const time = /\d:\d\d\b|^\d{4}-\d\d-/;
 const level = /^(DEBUG|INFO|WARN|WARNING|ERROR|FATAL)$/;
 
-const [space, hash] = [0x20, 0x23];
+const space = 0x20;
+const hash = 0x23;
 const split = new ParsedFields();
 
 export function csvCellsOf(line: Buffer, delimiter: number): string[] {

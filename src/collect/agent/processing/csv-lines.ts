@@ -215,7 +215,9 @@ export class CsvLines {
   /** Judges a line of words in the middle of a file that would also fit as a row. */
   #classifyFitting(cells: readonly string[], row: readonly string[]): 'header' | 'doubt' | 'row' {
     const table = this.#table;
-    const [isKnown, isUsual, below] = [table.sharesNames(cells), areUsualNames(cells), rowShapeOf(row)];
+    const isKnown = table.sharesNames(cells);
+    const isUsual = areUsualNames(cells);
+    const below = rowShapeOf(row);
     const isTyped = ((table.shape | below) & Shape.isTyped) !== 0;
     if (isKnown && (isTyped || showsHeader(cells, row) || table.names.every((name) => cells.includes(name))))
       return 'header';

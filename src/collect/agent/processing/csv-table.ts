@@ -24,7 +24,8 @@ export interface CsvOptions {
   readonly delimiter: number | undefined;
 }
 
-const [tab, space] = [0x09, 0x20];
+const tab = 0x09;
+const space = 0x20;
 
 /** The following constants are the bits of `phase`. A saved phase has those of csv-rows.ts between them. */
 export const awaitsHeader = 1;

@@ -11,8 +11,11 @@ import type { Joint } from './record-pieces.js';
 /** A writer's buffer may end within an object. */
 const openObjectMs = 10_000;
 /** The bits of a saved phase. With `hasBroken`, the last held entry is the broken object. */
-const [isInLine, hasBroken, isPlaceKnown] = [1, 2, 4];
-const [openingBrace, openingBracket] = [0x7b, 0x5b];
+const isInLine = 1;
+const hasBroken = 2;
+const isPlaceKnown = 4;
+const openingBrace = 0x7b;
+const openingBracket = 0x5b;
 const punctuation = Buffer.from('"{}[],:');
 /** A further line of an object begins with one of these. */
 const innerLineStarts = Buffer.from(' \t"}],:');

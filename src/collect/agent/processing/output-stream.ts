@@ -130,11 +130,14 @@ export class OutputStream {
 
   save(stream: number): OutputState | undefined {
     const { writer, partial } = this;
-    const [joiner, times, pieces] = [this.joiner.save(), writer.times.save(), writer.pieces.state];
+    const joiner = this.joiner.save();
+    const times = writer.times.save();
+    const pieces = writer.pieces.state;
     const hasPieces = pieces.sentBytes > 0 || pieces.carried !== undefined;
     if (joiner === undefined && times === undefined && !partial.isOpen && !hasPieces) return undefined;
     const timeNanos = joiner?.held.length ? this.timeNanos : undefined;
-    const [openLine, openRecord] = [partial.isOpen ? partial : undefined, hasPieces ? pieces : undefined];
+    const openLine = partial.isOpen ? partial : undefined;
+    const openRecord = hasPieces ? pieces : undefined;
     const standIn = openLine && this.joiner.standInFor?.(openLine);
     return { stream, timeNanos, partial: openLine, standIn, joiner, times, pieces: openRecord };
   }

@@ -11,9 +11,11 @@
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import type { StateFiles } from '../common/state-files.js';
 
-const [version, outlinedVersion] = [3, 5];
+const version = 3;
+const outlinedVersion = 5;
 const outlineStart = 5;
-const [nonceEnd, tagEnd] = [13, 29];
+const nonceEnd = 13;
+const tagEnd = 29;
 const keyFile = 'checkpoint.key';
 
 export const newStateKey = (): Buffer => randomBytes(32);

@@ -111,7 +111,10 @@ export function decodeState(state: Buffer): ProcessorState {
     return list;
   };
   const pieces = (): PiecesState => {
-    const [sentBytes, sentHead = noBytes, kind, text] = [number(), bytes(), number(), bytes()];
+    const sentBytes = number();
+    const sentHead = bytes() ?? noBytes;
+    const kind = number();
+    const text = bytes();
     return { sentBytes, sentHead, carried: kind === carriedText ? (text ?? noBytes) : carriedKinds[kind] };
   };
   const found = number();

@@ -89,7 +89,8 @@ export async function findTrail(file: TailedFile, trail: Trail): Promise<TrailMa
 export async function hasOnlyLinesOf(file: TailedFile, count: number, old: TailedFile): Promise<boolean> {
   const oldChunks = lineEnds(old);
   let oldEnds: { hash: number }[] = [];
-  let [at, found] = [0, 0];
+  let at = 0;
+  let found = 0;
   for await (const ends of lineEnds(file))
     for (const { hash } of ends) {
       while (oldEnds[at++]?.hash !== hash) {

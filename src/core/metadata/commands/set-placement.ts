@@ -69,7 +69,8 @@ function editOf({ replicas }: PartitionView, { desired }: SetPlacementCommand): 
   const kept = desired.map(({ nodeId }) => current.find((replica) => replica.nodeId === nodeId));
   const changed = (to: ReplicaRole): ReplicaView[] =>
     desired.flatMap(({ role }, at) => (kept[at] !== undefined && role === to && kept[at].role !== to ? kept[at] : []));
-  const [promoted, demoted] = [changed('voter'), changed('learner')];
+  const promoted = changed('voter');
+  const demoted = changed('learner');
   const added = desired.filter((_, at) => kept[at] === undefined);
   const removed = current.filter((replica) => !kept.includes(replica));
   const isBack = ({ nodeId, role, state }: ReplicaView): boolean =>

@@ -152,7 +152,8 @@ export class RepositoryConnection implements RepositoryAccess {
 
   /** Describes how the repository that the node has reached differs from the cluster's; empty if it does not. */
   get mismatch(): string {
-    const [seenId, pinnedId] = [this.seenId, this.#options.pin?.().repositoryId ?? ''];
+    const seenId = this.seenId;
+    const pinnedId = this.#options.pin?.().repositoryId ?? '';
     if (seenId === '' || pinnedId === '' || seenId === pinnedId) return '';
     return `${this.location} is not this cluster's snapshot repository: its id is ${seenId}, and not ${pinnedId}`;
   }

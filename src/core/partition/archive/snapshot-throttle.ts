@@ -61,7 +61,8 @@ export class SnapshotThrottle {
   }
 
   #measure(): void {
-    const [atMs, bytes] = [this.#clock.monotonicMs(), sumOf(this.#moved)];
+    const atMs = this.#clock.monotonicMs();
+    const bytes = sumOf(this.#moved);
     this.#measured ??= { atMs, bytes };
     const sinceMs = atMs - this.#measured.atMs;
     if (sinceMs < measureMs) return;

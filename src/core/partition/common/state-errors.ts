@@ -14,7 +14,8 @@ export function isFencing(error: unknown): error is LogboomError & { readonly re
 }
 
 export function diverged(partition: PartitionId, lsn: Lsn, own: StateHash, agreed: StateHash): LogboomError {
-  const [has, majority] = [formatStateHash(own), formatStateHash(agreed)];
+  const has = formatStateHash(own);
+  const majority = formatStateHash(agreed);
   return new LogboomError(
     'STATE_DIVERGED',
     `this replica of partition ${partition} has diverged from the majority: at LSN ${lsn} its state hash is ` +

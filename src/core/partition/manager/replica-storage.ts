@@ -163,7 +163,8 @@ export class ReplicaStorage {
   async #setAside(partitionId: PartitionId): Promise<void> {
     const { disk, logger } = this.#environment;
     const folder = `${this.directory}/diverged`;
-    const [state, target] = [this.directoryOf(partitionId), `${folder}/${partitionId}`];
+    const state = this.directoryOf(partitionId);
+    const target = `${folder}/${partitionId}`;
     try {
       // If the process was killed after the rename, only the rest remains to be done.
       const isThere = await disk.exists(state);

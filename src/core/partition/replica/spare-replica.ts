@@ -57,7 +57,8 @@ export async function answerSpareRequest<Result, Machine extends StateMachine<Re
 ): Promise<Uint8Array> {
   const reader = new LayoutReader('request to spare a replica', request, version);
   reader.uint8();
-  const [spared, intact] = [reader.uint64() as ReplicaId, reader.uint64() as ReplicaId];
+  const spared = reader.uint64() as ReplicaId;
+  const intact = reader.uint64() as ReplicaId;
   reader.end();
   const voters = await votersWithout(components, spared, intact, signal);
   const writer = new LayoutWriter(version, 2 + 8 * voters.length).uint8(voters.length);

@@ -78,7 +78,8 @@ export class FileNames {
 
   #grow(): void {
     const length = Math.ceil(1.25 * this.#count) + 16;
-    const [ids, hashes] = [new Float64Array(length), new BigUint64Array(length)];
+    const ids = new Float64Array(length);
+    const hashes = new BigUint64Array(length);
     ids.set(this.#ids);
     hashes.set(this.#hashes);
     [this.#ids, this.#hashes] = [ids, hashes];

@@ -295,7 +295,8 @@ export class SegmentFiles {
 
   async #store(segment: SegmentRef, source: Parameters<SegmentFiles['store']>[1]): Promise<void> {
     const { disk } = this.#environment;
-    const [name, path] = [nameOf(segment), this.pathOf(segment)];
+    const name = nameOf(segment);
+    const path = this.pathOf(segment);
     const part = `${path}${partSuffix}`;
     const bytes = await source.bytes();
     await this.#removals.get(name);

@@ -83,7 +83,8 @@ export const hasGrown = (run: readonly MergeCandidate[]): boolean =>
 /** Returns the index of the first candidate that cannot join the run. */
 function endOfRun(candidates: readonly MergeCandidate[], from: number, limits: MergeLimits): number {
   const untilMs = (candidates[from] as MergeCandidate).firstMs + limits.spanMs;
-  let [size, storedBytes] = [0, 0];
+  let size = 0;
+  let storedBytes = 0;
   for (let at = from; at < candidates.length; at += 1) {
     const next = candidates[at] as MergeCandidate;
     size += next.size;
@@ -97,7 +98,9 @@ function endOfRun(candidates: readonly MergeCandidate[], from: number, limits: M
 /** Returns the first and longest run that has grown enough. It stays within `sizeMax`, so that it can still be completed. */
 function grownRun(candidates: readonly MergeCandidate[], start: number, sizeMax: number): MergeChoice['run'] {
   for (let from = start; from + growthMin <= candidates.length; from += 1) {
-    let [size, largest, to] = [0, 0, 0];
+    let size = 0;
+    let largest = 0;
+    let to = 0;
     for (let at = from; at < candidates.length; at += 1) {
       const next = (candidates[at] as MergeCandidate).size;
       size += next;

@@ -125,7 +125,8 @@ export function newestLsn(manifests: Iterable<string>): number {
 
 /** Returns how many of `count` ascending texts sort before `text`. */
 export function countBelow(text: string, count: number, textAt: (at: number) => string): number {
-  let [low, high] = [0, count];
+  let low = 0;
+  let high = count;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (textAt(middle) < text) low = middle + 1;

@@ -66,7 +66,8 @@ async function sweptVersions(
   const { prefixes, tools } = archive;
   const list = (folder: string): Promise<OldVersion[]> =>
     onObject(tools.store, folder, async () => tools.store.oldVersions?.(folder, { signal: rule.signal }) ?? []);
-  const [chunks, segments] = [await list(prefixes.chunks), await list(prefixes.segments)];
+  const chunks = await list(prefixes.chunks);
+  const segments = await list(prefixes.segments);
   if (chunks.length + segments.length === 0) return [];
   const inventory = {
     chunks: chunks.map(({ name }) => name.slice(prefixes.chunks.length)),

@@ -58,7 +58,8 @@ export class SegmentWindow {
 
   /** Whether the page can name a segment of which `open` has returned an object. */
   touches({ name, firstId, lastId }: SegmentPage): boolean {
-    const [from, to] = [segmentsFolder + beforeObjectsOf(firstId), segmentsFolder + behindObjectsOf(lastId)];
+    const from = segmentsFolder + beforeObjectsOf(firstId);
+    const to = segmentsFolder + behindObjectsOf(lastId);
     if (to > this.#after && from <= this.#through) return true;
     const isJudged = this.#judged.has(name);
     const nameAt = (at: number): string => (isJudged ? this.#spares[at] : this.#watched[at]?.[0]) ?? end;

@@ -77,7 +77,8 @@ export class PagedSegments {
       async write(entries) {
         const builder = new ChunkBuilder('index');
         for (const entry of entries) builder.addIndex(entry);
-        const [firstKeyHex, lastKeyHex] = [hexOf(entries[0]?.key), hexOf(entries.at(-1)?.key)];
+        const firstKeyHex = hexOf(entries[0]?.key);
+        const lastKeyHex = hexOf(entries.at(-1)?.key);
         const descriptors = {
           stamp: await stampOf(keys, { firstKeyHex, lastKeyHex }),
           tiered: entries.flatMap(({ isTiered }, at) =>

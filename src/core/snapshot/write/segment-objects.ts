@@ -143,7 +143,8 @@ async function finderOf(archive: ArchivedObjects, survey: Survey, checked: Set<s
   const usable = new Set(pending.values());
   for (const name of checked) if (!usable.has(name)) checked.delete(name);
   return (segment) => {
-    const [old, left] = [named.get(segmentPrefix(segment)), pending.get(segmentPrefix(segment))];
+    const old = named.get(segmentPrefix(segment));
+    const left = pending.get(segmentPrefix(segment));
     const name = old?.name ?? left;
     const wasHere = isOwnRepository && old !== undefined;
     const marks = { wasRemote: old?.place !== undefined, wasMissing: old?.place === 'missing' };

@@ -353,7 +353,8 @@ export class SnapshotWriter {
   }
 
   #findObjects(): Promise<FindObject> {
-    const [base, { signal }] = [this.#base, this.#abort];
+    const base = this.#base;
+    const { signal } = this.#abort;
     if (base === undefined) return findObjects(this.#archive, this.#earlierSnapshot, this.#fresh.segments, signal);
     const isFirstAttempt = this.#lastManifest === this.#earlierSnapshot?.name && base.term === this.#parts.facts.term;
     const sought = isFirstAttempt ? [] : this.#sealed;

@@ -246,7 +246,8 @@ export class HeldWrites {
    */
   range({ from, to, limit, reverse = false }: HeldRange): IndexWrite[] {
     if (this.#generations.length === 0) return [];
-    const [fromText, toText] = [keyString(from), keyString(to)];
+    const fromText = keyString(from);
+    const toText = keyString(to);
     for (let count = limit; ; count *= 4) {
       const { writes, isWhole } = this.#firstWrites(fromText, toText, count, reverse);
       if (isWhole || writes.length - deletionsOf(writes) >= limit) return writes;

@@ -88,7 +88,8 @@ export class IndexCompactor {
   async #compact(): Promise<void> {
     const { index, whileFlushed } = this.#parts;
     for (let next: Uint8Array = startOfKeys; next !== endOfKeys && !this.#isStopped;) {
-      const [from, to] = [next, await this.#endOfStep(next)];
+      const from = next;
+      const to = await this.#endOfStep(next);
       await whileFlushed(() => index.compactRange(from, to));
       next = to;
     }
@@ -99,7 +100,8 @@ export class IndexCompactor {
     const { index, tableBytes } = this.#parts;
     const bytesMax = tables.stepMax * tableBytes;
     if ((await index.approximateBytes(from, endOfKeys)) <= bytesMax) return endOfKeys;
-    let [low, high] = [numberOf(from), numberOf(endOfKeys)];
+    let low = numberOf(from);
+    let high = numberOf(endOfKeys);
     while (high - low > 1n) {
       const middle = (low + high) / 2n;
       const bytes = await index.approximateBytes(from, keyOf(middle));

@@ -165,7 +165,8 @@ export class BlobCollector {
   async #collect(file: BlobFile, state: Thinned): Promise<void> {
     const { files, liveExtents } = this.#parts;
     const purge = this.#purge;
-    const [{ begun }, { endLsn }] = [state, file];
+    const { begun } = state;
+    const { endLsn } = file;
     const live = await liveExtents(file);
     if (state.begun !== begun) return;
     // The difference is negative if a crash has left pointers without their values.

@@ -251,7 +251,8 @@ export class BlobFiles {
    */
   async compact(file: BlobFile, live: readonly Extent[]): Promise<void> {
     const { disk } = this.#parts;
-    const [path, staging] = [this.#pathOf(file, 'blob'), this.#pathOf(file, 'compacting')];
+    const path = this.#pathOf(file, 'blob');
+    const staging = this.#pathOf(file, 'compacting');
     try {
       const isDone = await BlobReader.with(this.#parts, path, async (reader) => {
         // Pointers above the persisted LSN may have survived a crash that their values have not.

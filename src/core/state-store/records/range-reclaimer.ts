@@ -80,7 +80,8 @@ export class RangeReclaimer {
   async #reclaim(): Promise<void> {
     try {
       do {
-        const [runs, wasUrgent] = [this.#runs, this.#isUrgent];
+        const runs = this.#runs;
+        const wasUrgent = this.#isUrgent;
         const span = await this.#worthwhile(runs);
         if (span !== undefined) {
           this.#runs = this.#runs.filter(({ from, to }) => from < span.from || to > span.to);

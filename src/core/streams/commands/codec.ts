@@ -165,7 +165,8 @@ function headerOf(command: StreamsCommand): Header {
 }
 
 function historyHeaderOf(command: HistoryCommand): Header {
-  const [sealing, erasing] = [segment.segmentCommandVersion, erasure.erasureCommandVersion];
+  const sealing = segment.segmentCommandVersion;
+  const erasing = erasure.erasureCommandVersion;
   switch (command.type) {
     case 'begin-segment':
       return { type: segment.beginSegmentType, version: sealing, fields: segment.encodeBeginSegment(command) };

@@ -80,7 +80,9 @@ function refusalOf(ranges: readonly number[], { name, nextSeq, erasures }: Strea
 function joined(ranges: readonly number[]): number[] {
   const apart: number[] = [];
   for (let at = 0; at < ranges.length; at += 2) {
-    const [from, to, end] = [ranges[at] as number, ranges[at + 1] as number, apart.at(-1) ?? -1];
+    const from = ranges[at] as number;
+    const to = ranges[at + 1] as number;
+    const end = apart.at(-1) ?? -1;
     if (from > end) apart.push(from, to);
     else apart[apart.length - 1] = Math.max(end, to);
   }

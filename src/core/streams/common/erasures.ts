@@ -24,7 +24,8 @@ export const erasureLimits = { rangesMax: 500, marksMax: 4096 } as const;
 
 /** Returns the index of the first number of the first pair that ends above `seq`. */
 function pairAbove(ranges: readonly number[], seq: number): number {
-  let [low, high] = [0, ranges.length / 2];
+  let low = 0;
+  let high = ranges.length / 2;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if ((ranges[2 * middle + 1] as number) > seq) high = middle;

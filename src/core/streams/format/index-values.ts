@@ -312,7 +312,9 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
 }
 
 function decodeOptionalConfig(reader: LayoutReader, layout: number): Partial<LaterConfigFields> {
-  const [indexDisabled, time, timeZone] = [decodeFlag(reader), reader.text(), reader.text()];
+  const indexDisabled = decodeFlag(reader);
+  const time = reader.text();
+  const timeZone = reader.text();
   const [localAgeMs, localBytes] = layout >= tieredVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
   const [rateLimit, rateShares] = layout >= limitedVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
   return withoutUnset<LaterConfigFields>({

@@ -37,8 +37,9 @@ export async function* segmentsWith(
   // A prefetched segment may never be needed, so its error counts only when the scan reaches it.
   const peek = async (segment: SealedSegment | undefined): Promise<ProducerSpan | undefined> =>
     segment && spanIn(segment).catch(() => undefined);
-  let [peekedTo, gaps] = [0, 0];
-  for (let [at, segment] = [0, first]; segment !== undefined; [at, segment] = [at + 1, behind(segment, 1)]) {
+  let peekedTo = 0;
+  let gaps = 0;
+  for (let at = 0, segment = first; segment !== undefined; [at, segment] = [at + 1, behind(segment, 1)]) {
     const span = await spanIn(segment);
     if (span !== undefined && isWanted(span)) yield segment;
     else if (!files.isRemote(segment)) continue;

@@ -127,7 +127,8 @@ function descriptorKeysOf(state: StateScan, { firstSeqs, sealedSeqs, tiered }: S
   return {
     ...range,
     async describeStreams(first, last) {
-      const [firstId, lastId] = [keyStreamId(first), keyStreamId(last)];
+      const firstId = keyStreamId(first);
+      const lastId = keyStreamId(last);
       let text = '';
       for (const id of ids.filter((each) => each >= firstId && each <= lastId)) {
         const firstSeq = firstSeqs.get(id) ?? 0;

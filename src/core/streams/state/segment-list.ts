@@ -189,7 +189,8 @@ export function indexAbove(segments: readonly { readonly toSeq: number }[], seq:
  * must be true for all later indexes.
  */
 export function firstIndexWhere(count: number, holds: (index: number) => boolean): number {
-  let [low, high] = [0, count];
+  let low = 0;
+  let high = count;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (holds(middle)) high = middle;

@@ -108,7 +108,8 @@ export class SegmentTable {
   replace(segment: SealedSegment, transaction: Writes): void {
     const { id, streamId, fromSeq, toSeq } = segment;
     const { runs } = this.applying(streamId);
-    const [from, to] = [indexAbove(runs, fromSeq), indexAbove(runs, toSeq - 1) + 1];
+    const from = indexAbove(runs, fromSeq);
+    const to = indexAbove(runs, toSeq - 1) + 1;
     const rows = runs.slice(from, to).flatMap((run) => this.directory.pageOf(run).rows());
     const first = indexAbove(rows, fromSeq);
     const covered = rows.splice(first, indexAbove(rows, toSeq) - first, summaryOf(segment));
@@ -148,7 +149,8 @@ export class SegmentTable {
     const { directory, runSegmentsMax } = this;
     const { runs, revision } = this.#asApplied.runsOf(streamId);
     const fits = (at: number): boolean => rows.length + (runs[at]?.count ?? Infinity) <= runSegmentsMax;
-    let [low, high] = [from, to];
+    let low = from;
+    let high = to;
     if (fits(low - 1)) rows.unshift(...directory.pageOf(runs[--low] as SegmentRun).rows());
     if (fits(high)) rows.push(...directory.pageOf(runs[high++] as SegmentRun).rows());
     for (const run of runs.slice(low, high)) directory.removeRun(run);

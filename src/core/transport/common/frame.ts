@@ -295,7 +295,9 @@ export class FrameAssembler {
   #check(frame: Buffer): LinkFrame {
     const crc = this.#crc32(frame.subarray(crcBytes));
     if (crc !== frame.readUInt32LE(0)) throw new LinkFormatError('checksum', 'a frame fails its checksum');
-    const [version, kind, count] = [frame.readUInt8(8), frame.readUInt8(9), frame.readUInt32LE(12)];
+    const version = frame.readUInt8(8);
+    const kind = frame.readUInt8(9);
+    const count = frame.readUInt32LE(12);
     if (version !== frameVersion) throw new LinkFormatError('version', `a frame of version ${version}`);
     if (!frameKinds.includes(kind)) throw new LinkFormatError('kind', `a frame of kind ${kind}`);
     if (frame.readUInt16LE(10) !== 0) throw new LinkFormatError('header', 'reserved bytes of a frame are set');

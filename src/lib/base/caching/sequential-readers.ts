@@ -47,7 +47,8 @@ export class SequentialReaders<State extends object> {
     initial: State,
   ): { reader: SequentialReader & State; visit: Visit } {
     const continues = ({ step: known, visits }: SequentialReader, step: 1 | -1): boolean => {
-      const [first, last] = [visits[0], visits.at(-1)];
+      const first = visits[0];
+      const last = visits.at(-1);
       if (first === undefined || last === undefined || (known ?? step) !== step) return false;
       return step === 1 ? low >= first.low && low <= last.high + 1 : high <= first.high && high >= last.low - 1;
     };

@@ -144,7 +144,8 @@ function nanosOf(fractionDigits: string | undefined): number {
 }
 
 function secondsOf(hour: number, minute = '0', second = '0'): number | undefined {
-  const [minutes, seconds] = [smallNumberOf(minute), smallNumberOf(second)];
+  const minutes = smallNumberOf(minute);
+  const seconds = smallNumberOf(second);
   return hour > 23 || minutes > 59 || seconds > 60 ? undefined : hour * 3600 + minutes * 60 + seconds;
 }
 

@@ -99,7 +99,9 @@ function readJsonTime(): string {
     scanner.readValue();
     return scanner.bytes.toString('utf8', scanner.start, Math.min(scanner.end, scanner.start + valueBytesMax));
   }
-  let [time, fraction, zone] = ['', '', ''];
+  let time = '';
+  let fraction = '';
+  let zone = '';
   for (scanner.enterObject(); scanner.nextKey();) {
     const key = scanner.text();
     if (/^(?:\$?date|\$numberLong|epochSecond|seconds|time|timestamp)$/.test(key)) time = readJsonTime();

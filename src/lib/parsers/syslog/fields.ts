@@ -6,7 +6,9 @@ import { absurdity } from './time.js';
 import type { FieldParser } from '../common/fields.js';
 
 // The label `host` names the machine that has the file, which may collect for others.
-const [timeKey, hostKey, appKey] = [fieldKey('time'), fieldKey('hostname'), fieldKey('app')];
+const timeKey = fieldKey('time');
+const hostKey = fieldKey('hostname');
+const appKey = fieldKey('app');
 const usualKeys = new Map(['level', 'facility', 'procid', 'msgid'].map((name) => [name, fieldKey(name)]));
 
 /** The field `time` is in UTC and has its year, whatever the line leaves out. */

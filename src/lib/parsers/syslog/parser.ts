@@ -198,7 +198,8 @@ function parseRfc3164(
       return { header: 'none', priority, timeNanos, doubt: time.doubt, textStart: start };
   }
   if (isOther) return { header: 'device', priority, timeNanos, host, doubt, textStart: start };
-  const [app, procId] = [headerFieldOf(tag?.[1]), headerFieldOf(tag?.[2])];
+  const app = headerFieldOf(tag?.[1]);
+  const procId = headerFieldOf(tag?.[2]);
   return {
     header: 'rfc3164',
     priority,

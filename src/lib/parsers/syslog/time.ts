@@ -109,7 +109,8 @@ function dayOf(date: string, { clock, isFromFile }: SyslogContext): Day | undefi
   // A message that arrives with a date some weeks ahead has a wrong clock, and is not from last year.
   const latestDays = Math.floor((isFromFile ? clock.latestDateMs : clock.nowMs + 31 * dayMs) / dayMs);
   if (last.date === date && last.latestDays === latestDays) return last.day;
-  const [hasYear, isNamed] = [/\b\d{4}\b/.test(date), /^(?:\d{4} )?[a-z]{3}/i.test(date)];
+  const hasYear = /\b\d{4}\b/.test(date);
+  const isNamed = /^(?:\d{4} )?[a-z]{3}/i.test(date);
   const [reading] = hasYear || isNamed ? readDate(date, latestDays) : [];
   const isRead =
     reading !== undefined && reading.order === undefined && (Math.abs(reading.days) + 2) * 86_400 < secondsMax;

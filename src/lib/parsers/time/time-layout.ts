@@ -42,7 +42,8 @@ export function timeReader(layout: string | undefined): TimeReader {
 
 function anyLayout(): TimeReader {
   const parser = new TimeParser();
-  const [readAccessLog, readSyslog] = [timeReader(accessLog), timeReader(syslog)];
+  const readAccessLog = timeReader(accessLog);
+  const readSyslog = timeReader(syslog);
   return (bytes, start, end, clock) =>
     readAccessLog(bytes, start, end, clock) ??
     readSyslog(bytes, start, end, clock) ??
@@ -100,7 +101,13 @@ class LayoutReader {
     let zone: number | string | undefined;
     let epoch: number | undefined;
     let isAfternoon: boolean | undefined;
-    let [month, day, dayOfYear, hour, minute, second, nanos] = [1, 1, 1, 0, 0, 0, 0];
+    let month = 1;
+    let day = 1;
+    let dayOfYear = 1;
+    let hour = 0;
+    let minute = 0;
+    let second = 0;
+    let nanos = 0;
     for (const step of this.#steps) {
       if (typeof step === 'number') this.#hasFailed = this.#at === end || bytes[this.#at++] !== step;
       else if (step === ' ') this.#at = skipBlanks(bytes, this.#at, end);

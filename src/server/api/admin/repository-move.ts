@@ -43,7 +43,8 @@ export class RepositoryMove {
   async finish(partition: number, context: CallContext): Promise<void> {
     const { repository, forwarding, adoption } = this.#parts;
     const { signal } = context;
-    const [seenId, pinnedId] = [repository?.seenId ?? '', repository?.pin?.repositoryId ?? ''];
+    const seenId = repository?.seenId ?? '';
+    const pinnedId = repository?.pin?.repositoryId ?? '';
     if (repository === undefined || seenId === '' || pinnedId === '' || seenId === pinnedId) return;
     if (!(await this.#isCopyOf(pinnedId, repository, asPartitionId(partition), signal))) return;
     const isSeenByAll = (): boolean =>

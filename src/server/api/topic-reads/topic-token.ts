@@ -84,7 +84,10 @@ function readPositions(bytes: Buffer): ShardPosition[] {
   const positions: ShardPosition[] = [];
   while (at < bytes.length) {
     if (positions.length === topicShardsMax) throw invalid('it has more shards than a topic can have');
-    const [epoch, seq, boundSeq, time] = [next(), next(), next(), next()];
+    const epoch = next();
+    const seq = next();
+    const boundSeq = next();
+    const time = next();
     positions.push({ epoch, seq, boundSeq, nextTimeMs: time === 0 ? undefined : time - 1 });
   }
   return positions;

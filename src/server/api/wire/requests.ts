@@ -94,7 +94,9 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
     let expectedEpoch: number | undefined;
     let checkpoint: Uint8Array | undefined;
     let isCheckpointed = false;
-    let [fromKafka, paced, fromIngest] = [false, false, false];
+    let fromKafka = false;
+    let paced = false;
+    let fromIngest = false;
     while (reader.next()) {
       switch (reader.field) {
         case 1:

@@ -239,7 +239,8 @@ export class JoinHandler {
 
   async #judge({ node, trust }: JoinRequest): Promise<JoinResponse> {
     const { proposals, view, enrollment } = this.#parts;
-    const [state, formed] = [view.leaderState, enrollment.record];
+    const state = view.leaderState;
+    const formed = enrollment.record;
     if (!proposals.isLeader || state === undefined || formed === undefined) throw notMetadataLeader();
     const known = state.nodes.get(node.id);
     const isNew = known === undefined || (known.state === 'removed' && known.incarnation !== node.incarnation);

@@ -35,7 +35,8 @@ export class PeerAddresses {
 
   /** Switches to the node's other address and returns it. Returns undefined if only one is known. */
   other(nodeId: NodeId): string | undefined {
-    const [listed, registered] = [this.#listed.get(nodeId), this.#registered.get(nodeId)];
+    const listed = this.#listed.get(nodeId);
+    const registered = this.#registered.get(nodeId);
     const used = this.#used.get(nodeId);
     const other = [listed, registered].find((address) => address !== undefined && address !== used);
     if (other !== undefined) this.#used.set(nodeId, other);

@@ -87,7 +87,8 @@ export class Sessions {
   async begin(person: Authentication, via: 'console' | 'cli', signal: AbortSignal): Promise<Session> {
     const { settings, signIns, audit } = this.#parts;
     const { issuer, subject, name, groups = [], grant, grantLifetimeMs } = person;
-    const [handle, secret] = [newSecret(), newSecret()];
+    const handle = newSecret();
+    const secret = newSecret();
     const ageMsMax = Math.min(settings.maxAgeMs, Math.max(settings.tokenLifetimeMs, Math.floor(grantLifetimeMs)));
     const endsUnixMs = this.#nowMs + ageMsMax;
     const secrets = this.#newSecrets(grant, endsUnixMs);
@@ -184,7 +185,8 @@ export class Sessions {
         await this.#store(leased, { ...state, secrets: kept, lease: undefined }, signal);
         throw error;
       });
-    const [nextSecret, next] = [newSecret(), this.#newSecrets(grant, signIn.endsUnixMs)];
+    const nextSecret = newSecret();
+    const next = this.#newSecrets(grant, signIn.endsUnixMs);
     const successor = { secret: await encrypt(secret, nextSecret), untilUnixMs: this.#nowMs + graceMs };
     const change = { groups: membership.groups, token: storedToken(next) };
     const renewed = await this.#store(leased, { secrets: await encrypt(nextSecret, next), successor }, signal, change);

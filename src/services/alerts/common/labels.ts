@@ -35,7 +35,8 @@ export const bytesOfLabels = (labels: LabelSet): number =>
  * byte 255.
  */
 export function labelFingerprint(labels: LabelSet): string {
-  let [high, low] = [0xcbf2_9ce4, 0x8422_2325];
+  let high = 0xcbf2_9ce4;
+  let low = 0x8422_2325;
   const add = (byte: number): void => {
     const mixed = (low ^ byte) >>> 0;
     // The prime is 2^40 + 0x1b3.

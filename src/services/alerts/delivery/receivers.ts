@@ -18,7 +18,8 @@ export function configuredReceivers(settings: Configuration['alerts'], globals: 
     const given = settings[`${kind}Urls`].map((text) => (kind === 'webhook' ? new URL(text) : alertsUrl(text)).href);
     const urls = [...new Set(given)].map((href) => new URL(href));
     return urls.map((url): Receiver => {
-      const [secretFile, headers] = [settings[`${kind}SecretFile`], settings[`${kind}Headers`]];
+      const secretFile = settings[`${kind}SecretFile`];
+      const headers = settings[`${kind}Headers`];
       const endpoint = new Endpoint({ kind, url, secretFile, headers, caFile, timeoutMs });
       const name = `${kind} ${url.host}${urls.filter(({ host }) => host === url.host).length > 1 ? ` ${markOf(url)}` : ''}`;
       if (kind === 'webhook') return { name, resendMs: webhookResendMs, send: webhookSender(endpoint, globals) };

@@ -57,7 +57,8 @@ export class LogRules {
       this.#sweepsPositions = true;
     }
     const { clock } = this.#parts.environment;
-    const [atMs, startedMs] = [nowMsOf(this.#parts), clock.monotonicMs()];
+    const atMs = nowMsOf(this.#parts);
+    const startedMs = clock.monotonicMs();
     const { ends, gaps } = await this.#list().catch((error: unknown): ShardEnds => {
       this.#parts.stopIfBroken(error);
       this.#parts.signal.throwIfAborted();

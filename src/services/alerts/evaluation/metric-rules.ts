@@ -146,7 +146,8 @@ export class MetricRules {
 
   /** Ends the outage, if there is one. Senders back off for longer the longer they were refused. */
   #awaitsSenders(schedule: Schedule): boolean {
-    const [nowMs, monotonicMs] = [nowMsOf(this.#parts), this.#parts.environment.clock.monotonicMs()];
+    const nowMs = nowMsOf(this.#parts);
+    const monotonicMs = this.#parts.environment.clock.monotonicMs();
     if (schedule.hasOutage) {
       const waitMs = Math.min(2 * (nowMs - schedule.answeredMs), alertLimits.catchUpMs);
       schedule.sendersDueMs = Math.max(schedule.sendersDueMs, monotonicMs + waitMs);
@@ -161,7 +162,8 @@ export class MetricRules {
     const { rule } = schedule;
     const isBehind = (): boolean => schedule.dueMs <= nowMsOf(this.#parts) && this.#rules.get(rule.id) === rule;
     schedule.beganMs = environment.clock.monotonicMs();
-    let [endMs, isLast]: [number | undefined, boolean] = [undefined, false];
+    let endMs: number | undefined;
+    let isLast: boolean = false;
     let changesMs: readonly number[] | undefined;
     do {
       // The wait ignores the signal, which would get thousands of listeners. After the term, each waiter releases its
@@ -189,7 +191,8 @@ export class MetricRules {
   async #run(schedule: Schedule, backMs: number): Promise<void> {
     const { environment, metrics, signal } = this.#parts;
     const { rule } = schedule;
-    const [nowMs, startedMs] = [nowMsOf(this.#parts), environment.clock.monotonicMs()];
+    const nowMs = nowMsOf(this.#parts);
+    const startedMs = environment.clock.monotonicMs();
     const atMs = Math.min(nowMs, Math.max(tickAfter(rule, schedule.doneMs), tickOf(rule, nowMs - backMs)));
     if (schedule.dueMs > 0 && schedule.failures === 0) metrics.delaySeconds.observe((nowMs - atMs) / 1000);
     if (atMs - schedule.lastMs > rule.intervalMs) schedule.watchedSinceMs = atMs;

@@ -61,7 +61,8 @@ export async function sweepSeries(parts: TermParts, { recordings, rules }: Alert
       if (last !== undefined && !draft.entries.rules.has(id)) endRecording(draft, id, last);
     });
   const ended = [...recordings.series.values()].filter((series) => series.ended !== undefined);
-  const [excess, oldMs] = [ended.length - alertLimits.series, nowMsOf(parts) - endedMs];
+  const excess = ended.length - alertLimits.series;
+  const oldMs = nowMsOf(parts) - endedMs;
   if (excess > 0) ended.sort((a, b) => (a.ended?.number ?? 0) - (b.ended?.number ?? 0));
   const due = ended.filter(
     (series, index) => index < excess || ((series.ended?.timeMs ?? 0) < oldMs && !isNeeded(parts, recordings, series)),
@@ -97,7 +98,8 @@ export async function scrubSeries(parts: TermParts): Promise<void> {
   let checks = 0;
   let last: { rule: Rule; seenMs: number; keys: ReadonlySet<string> } | undefined;
   for (const [series, seenMs] of all.sort(([a, aMs], [b, bMs]) => a.ruleId - b.ruleId || aMs - bMs)) {
-    const [rule, key] = [rules.get(series.ruleId), seriesKeyOf(series.labels)];
+    const rule = rules.get(series.ruleId);
+    const key = seriesKeyOf(series.labels);
     if (rule !== undefined && isNeeded(parts, recordings, series) && (!series.ended || checks < checksMax)) {
       if (key === seriesKeyOf(recordedLabels(rule, {}))) continue;
       if (last?.rule !== rule || last.seenMs !== seenMs) {

@@ -33,8 +33,11 @@ function nextRequest(
   fromSeq: number,
 ): { samples: MetricSample[]; progress: Progress; outcomes: Outcomes } {
   const { fork } = recordings.countIn(epoch);
-  const [samples, ids]: [MetricSample[], Set<number>] = [[], new Set()];
-  let [{ next }, seq, expired] = [recordings.checkpoint, fromSeq, 0];
+  const samples: MetricSample[] = [];
+  const ids: Set<number> = new Set();
+  let { next } = recordings.checkpoint;
+  let seq = fromSeq;
+  let expired = 0;
   for (
     let bytes = 0;
     seq < page.seq + page.records.length && ids.size < enough.samples && bytes < enough.labelBytes;
@@ -130,7 +133,8 @@ export class SampleSender {
 
   async #advance(from: Progress, progress: Progress, outcomes: Outcomes, refusal?: string): Promise<void> {
     const { refused = 0, expired = 0, dropped = 0 } = outcomes;
-    const [lost, cause] = [refused + expired + dropped, refusal ?? causes[expired > 0 ? 'expired' : 'dropped']];
+    const lost = refused + expired + dropped;
+    const cause = refusal ?? causes[expired > 0 ? 'expired' : 'dropped'];
     await change(this.#parts, (draft) => {
       const { recordings } = draft.entries;
       if (recordings.checkpoint.next !== from.next) throw new Error('the checkpoint has moved meanwhile');

@@ -72,16 +72,19 @@ export class SampleTexts {
     const wanted = all.filter(({ withLines, withLabels }) => withLines || withLabels);
     const states = new Map<string, ShardState | undefined>();
     const textOf: TextOf = (rule, sample) => {
-      const [text, state] = [this.#texts.get(keyOf(rule.id, sample)), states.get(streamOf(sample))];
+      const text = this.#texts.get(keyOf(rule.id, sample));
+      const state = states.get(streamOf(sample));
       if (text?.rule !== rule || state === undefined || sample.seq < state.firstSeq) return undefined;
       return text.epoch === state.epoch && text.erasedLsn === state.erasedLsn ? text : undefined;
     };
     const load = async ({ rule, leaf }: Wanted, sample: SamplePosition, signal: AbortSignal): Promise<void> => {
-      const [expr, state] = [rule.plan.leaves[leaf]?.query, states.get(streamOf(sample))];
+      const expr = rule.plan.leaves[leaf]?.query;
+      const state = states.get(streamOf(sample));
       if (expr === undefined || state === undefined || sample.seq < state.firstSeq) return;
       const query = { expr, wanted: [rule.labels, rule.annotations].flatMap(templateLabelNames) };
       const { line, labels } = (await queries.read(query, sample, signal)) ?? {};
-      const [{ epoch, erasedLsn }, readMs] = [state, environment.clock.monotonicMs()];
+      const { epoch, erasedLsn } = state;
+      const readMs = environment.clock.monotonicMs();
       this.#texts.set(keyOf(rule.id, sample), { line, labels, rule, readMs, epoch, erasedLsn });
     };
     await ifInTime(environment.clock, limit, async (signal) => {

@@ -29,7 +29,8 @@ export async function reportFailures(
   if (due.length === 0) return;
   await change(parts, (draft) => {
     for (const rule of due.slice(0, alertsPerChange(parts)).flatMap((id) => draft.entries.rules.get(id) ?? [])) {
-      const [alert, problem] = [troubleOf(draft.activeOf(rule).values(), 'failing'), health.lastingProblem(rule.id)];
+      const alert = troubleOf(draft.activeOf(rule).values(), 'failing');
+      const problem = health.lastingProblem(rule.id);
       if (alert === undefined && problem !== undefined) raiseTrouble(draft, rule, problem);
       else if (alert !== undefined && isOver(alert)) draft.end(rule, alert);
     }
@@ -64,7 +65,8 @@ export async function sweepAlerts(parts: TermParts, entries: AlertEntries): Prom
 /** Moves the changes of state from the table to their topic, at least once. */
 export async function recordChanges(parts: TermParts, entries: AlertEntries): Promise<void> {
   while (entries.changes.size > 0) {
-    const [taken, changes]: [string[], StateChange[]] = [[], []];
+    const taken: string[] = [];
+    const changes: StateChange[] = [];
     const oldestFirst = [...entries.changes].sort(([a], [b]) => a.length - b.length || (a < b ? -1 : 1));
     for (const [key, some] of oldestFirst) {
       if (changes.length >= recordedAtOnce) break;

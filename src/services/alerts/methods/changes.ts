@@ -80,7 +80,8 @@ async function startsOf(
 ): Promise<Starts> {
   const plans = groups.flatMap((group) => group.plans).filter(({ kind }) => kind === 'log');
   const { ends, gaps } = await queries.listShards(topicsToList(plans.map((plan) => ({ plan }))), signal);
-  const [isOpen, named] = [plans.some((plan) => plan.isOpen), new Set(plans.flatMap(({ topics }) => topics))];
+  const isOpen = plans.some((plan) => plan.isOpen);
+  const named = new Set(plans.flatMap(({ topics }) => topics));
   // The last gap stands for a whole partition, and so names no topic that the caller may not read.
   const gap = gaps.findLast(({ topic }) => isOpen || topic === '' || named.has(topic));
   if (gap !== undefined) throw gap.error;

@@ -16,7 +16,8 @@ function about(rules: readonly Rule[], { code, what, action }: Pick<Finding, 'co
 }
 
 export function sampleFindings({ sampleSender }: AlertEngine, { recordings }: AlertEntries): Finding[] {
-  const [{ problem }, loss] = [sampleSender, sampleSender.recentLoss(recordings)];
+  const { problem } = sampleSender;
+  const loss = sampleSender.recentLoss(recordings);
   const failing =
     problem !== undefined &&
     finding({

@@ -113,7 +113,8 @@ export async function listRuleGroups(
   const presented = new Map([...own.keys()].map((rule): [Rule, messages.Alert[]] => [rule, []]));
   for (const [{ rule }, alert] of await present(engine, shown, 0, signal)) presented.get(rule)?.push(alert);
   const statusOf = (rule: Rule, definition: messages.AlertRule | undefined): messages.RuleStatus => {
-    const [states, alerts] = [(own.get(rule) ?? []).map(stateOf), presented.get(rule) ?? []];
+    const states = (own.get(rule) ?? []).map(stateOf);
+    const alerts = presented.get(rule) ?? [];
     const { recentError, ...health } = engine.health.of(rule.id, entries);
     const warnings = [
       ...(recentError === undefined ? [] : [`It has failed lately. ${recentError}`]),

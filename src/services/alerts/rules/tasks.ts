@@ -43,7 +43,8 @@ export const expandTask: Task<Expansion, RuleTexts[]> = {
           expandedBytesMax,
         );
     };
-    const [labels, annotations] = [expander(templates.labels), expander(templates.annotations)];
+    const labels = expander(templates.labels);
+    const annotations = expander(templates.annotations);
     return data.map((item) => ({ labels: labels(item), annotations: annotations(item) }));
   },
 };

@@ -98,7 +98,8 @@ function stripDomain(address: string): string {
 function slice([whole = '', from = 0n, to]: TemplateValue[]): TemplateValue {
   if (typeof whole !== 'string') throw new TemplateError(`slice needs a string, not ${typeOf(whole)}`);
   const bytes = Buffer.from(whole);
-  const [start, end] = [numberOf(from), to === undefined ? bytes.length : numberOf(to)];
+  const start = numberOf(from);
+  const end = to === undefined ? bytes.length : numberOf(to);
   if (!(start >= 0 && start <= end && end <= bytes.length)) throw new TemplateError('slice: index out of range');
   return bytes.toString('utf8', start, end);
 }

@@ -97,7 +97,8 @@ async function query(
   request: Init<QueryRequest>,
   queryCaller: QueryCaller,
 ): Promise<{ messages: Buffer[]; topics: string[] }> {
-  const [messages, topics]: [Buffer[], Set<string>] = [[], new Set()];
+  const messages: Buffer[] = [];
+  const topics: Set<string> = new Set();
   const write = (message: Init<QueryResponse> | Buffer): Promise<void> => {
     messages.push(Buffer.isBuffer(message) ? message : methods.Query.response.encode(message));
     return Promise.resolve();

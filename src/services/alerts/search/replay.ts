@@ -15,7 +15,8 @@ export function replaySeries(all: readonly Series[], request: ReplayRequest): Ru
   const rank = (a: Firing, b: Firing): number =>
     Number(b.resolvedMs === undefined) - Number(a.resolvedMs === undefined) || b.firedMs - a.firedMs;
   const seriesAt = new Map<number, number>();
-  let [firings, total]: [Firing[], number] = [[], 0];
+  let firings: Firing[] = [];
+  let total: number = 0;
   for (const series of all) {
     for (const timeMs of series.timesUnixMs) seriesAt.set(timeMs, (seriesAt.get(timeMs) ?? 0) + 1);
     const own = firingsOf(series, request);
@@ -49,7 +50,8 @@ function firingsOf(series: Series, { stepMs, toMs, forMs, keepFiringForMs }: Rep
       end();
       active = undefined;
     }
-    const [value, activeMs] = [series.values[index] ?? NaN, active?.activeMs ?? timeMs];
+    const value = series.values[index] ?? NaN;
+    const activeMs = active?.activeMs ?? timeMs;
     const firedMs = active?.firedMs ?? (timeMs - activeMs >= forMs ? timeMs : undefined);
     active = { labels, value, activeMs, firedMs, lastMs: timeMs, sum: (active?.sum ?? 0) + value };
   }

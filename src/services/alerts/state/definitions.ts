@@ -88,7 +88,8 @@ export function removeRuleGroups(draft: AlertDraft, namespace: string, name: str
 function storeGroups(draft: AlertDraft, next: ReadonlyMap<string, StoredRuleGroup>): Set<number | undefined> {
   const { groups } = draft.entries;
   const rules = [...next.values()].flatMap((stored) => stored.rules);
-  const [ids, starts] = [new Set(rules.map(({ id }) => id)), new Set(rules.map((rule) => rule.starts))];
+  const ids = new Set(rules.map(({ id }) => id));
+  const starts = new Set(rules.map((rule) => rule.starts));
   assert(ids.size === rules.length, () => `${rules.length} rules have only ${ids.size} ids`);
   for (const key of new Set([...groups.keys(), ...next.keys()])) {
     const before = groups.get(key);

@@ -65,7 +65,8 @@ export class AlertDraft {
   update(rule: Rule, alert: StoredAlert): void {
     const key = keys.alert(alert);
     assert(alert.ruleId === rule.id, () => `${key} is changed by rule ${rule.id}`);
-    const [from, to] = [stateOf(this.#alertsOf(rule.id).get(key) ?? alert), stateOf(alert)];
+    const from = stateOf(this.#alertsOf(rule.id).get(key) ?? alert);
+    const to = stateOf(alert);
     assert(stateOrder[from] <= stateOrder[to], () => `${key} goes back from ${from} to ${to}`);
     this.#put(rule, alert);
   }
@@ -145,7 +146,8 @@ export class AlertDraft {
   }
 
   #store(which: StoredAlert, alert: StoredAlert | undefined): void {
-    const [key, alerts] = [keys.alert(which), this.#alertsOf(which.ruleId)];
+    const key = keys.alert(which);
+    const alerts = this.#alertsOf(which.ruleId);
     const before = alerts.get(key);
     if (before !== undefined && isActive(before)) this.#activeCount -= 1;
     if (alert !== undefined && isActive(alert)) this.#activeCount += 1;

@@ -39,7 +39,8 @@ export function stepMetric(draft: AlertDraft, rule: Rule, evaluation: RuleEvalua
   let changes = 0;
   for (const fingerprint of new Set([...evaluation.seen.keys(), ...active.keys()])) {
     if (changes === changesMax) return true;
-    const [alert, seen] = [active.get(fingerprint), evaluation.seen.get(fingerprint)];
+    const alert = active.get(fingerprint);
+    const seen = evaluation.seen.get(fingerprint);
     if (alert?.trouble !== undefined) continue;
     if (seen !== undefined) changes += Number(stepPresent(draft, rule, { fingerprint, alert, seen }, evaluation.atMs));
     else if (alert !== undefined) changes += Number(stepAbsent(draft, rule, alert, evaluation));

@@ -37,7 +37,8 @@ export function stepRecording(
   if (!follows(recordings.ticks.get(rule.id)?.timeMs)) return 0;
   const vanished = new Set(recordings.liveOf(rule.id));
   const samples: Samples = [];
-  let [added, foreign] = [0, 0];
+  let added = 0;
+  let foreign = 0;
   for (const [key, { labels, value }] of seen) {
     const known = recordings.seriesByKey.get(key);
     const id = known?.id ?? recordings.nextNumber + samples.length;

@@ -29,7 +29,9 @@ function* hitsOf(message: Uint8Array): Generator<Uint8Array> {
 }
 
 function positionOf(hit: Uint8Array): { readonly topic: string; readonly stream: string; readonly seq: number } {
-  let [topic, shard, seq] = ['', 0, 0];
+  let topic = '';
+  let shard = 0;
+  let seq = 0;
   for (const fields = new ProtobufReader(hit); fields.next();) {
     if (fields.field === 1) topic = fields.string();
     else if (fields.field === 2) shard = fields.uint32();

@@ -77,7 +77,8 @@ async function readPages(
   context: CallContext,
   hits: HitSink,
 ): Promise<string> {
-  let [pageToken, tailToken]: [string, string?] = [''];
+  let pageToken = '';
+  let tailToken: string | undefined;
   do {
     // The search uses the node's pass, because the caller's token may lack the permission to read.
     await pass.share(context.signal);

@@ -34,7 +34,8 @@ function filtersForValues(stage: Stage): LineFilter[] {
 /** A record that passes the filter has one text of each group. */
 function requiredTexts(filter: LabelFilter): string[][] {
   if (!('left' in filter)) return isEquality(filter) && !isErrorLabel(filter.name) ? [[filter.value]] : [];
-  const [left, right] = [requiredTexts(filter.left), requiredTexts(filter.right)];
+  const left = requiredTexts(filter.left);
+  const right = requiredTexts(filter.right);
   if (filter.type === 'and') return [...left, ...right];
   return left[0] === undefined || right[0] === undefined ? [] : [[...left[0], ...right[0]]];
 }

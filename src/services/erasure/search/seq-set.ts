@@ -23,7 +23,8 @@ export class SeqSet {
   /** Merges adjacent ranges, and returns them in the form of `ShardPositions.ranges`. */
   join(): number[] {
     // The ranges do not overlap, so their beginnings and their ends have the same order.
-    const [froms, tos] = [Float64Array.from(this.#froms).sort(), Float64Array.from(this.#tos).sort()];
+    const froms = Float64Array.from(this.#froms).sort();
+    const tos = Float64Array.from(this.#tos).sort();
     const ranges: number[] = [];
     for (const [at, from] of froms.entries()) {
       if (ranges.at(-1) === from) ranges.pop();
@@ -38,7 +39,8 @@ export class SeqSet {
 
 /** @param ranges in the form of `ShardPositions.ranges` */
 export function isInRanges(ranges: readonly number[], seq: number): boolean {
-  let [low, high] = [0, ranges.length];
+  let low = 0;
+  let high = ranges.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if ((ranges[middle] as number) > seq) high = middle;

@@ -50,7 +50,8 @@ export class ShardIndex {
   async from(seq: number): Promise<readonly IndexedRange[]> {
     const { store, signal, listings } = this.#parts;
     // Every call asks for the oldest entry, wherever it then reads.
-    const [oldest, latest] = [`${this.#key} oldest`, `${this.#key} read last`];
+    const oldest = `${this.#key} oldest`;
+    const latest = `${this.#key} read last`;
     for (const known of [listings.get(oldest), listings.get(latest)]) {
       if (known === undefined || known.fromSeq > seq) continue;
       const ranges = known.ranges.filter(({ toSeq }) => toSeq > seq);
@@ -69,7 +70,8 @@ export class ShardIndex {
    * @param seqs has ascending half-open ranges, as flat pairs
    */
   async *objectsWith(seqs: readonly number[]): AsyncGenerator<string> {
-    let [at, seq] = [0, 0];
+    let at = 0;
+    let seq = 0;
     for (;;) {
       while ((seqs[at + 1] ?? Infinity) <= seq) at += 2;
       const fromSeq = seqs[at];

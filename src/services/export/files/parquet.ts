@@ -62,7 +62,9 @@ function writerOf(spec: FileSpec, output: ByteWriter, schema: SchemaElement[]): 
 
 function columnsOf(rows: readonly RowToWrite[], shard: number, fields: readonly string[]): ColumnSource[] {
   const { length } = rows;
-  const [seqs, times, appendTimes] = [new BigInt64Array(length), new BigInt64Array(length), new BigInt64Array(length)];
+  const seqs = new BigInt64Array(length);
+  const times = new BigInt64Array(length);
+  const appendTimes = new BigInt64Array(length);
   const lines = new Array<Buffer>(length);
   const binary = new Array<Buffer | null>(length).fill(null);
   rows.forEach((row, index) => {

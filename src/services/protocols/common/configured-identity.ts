@@ -27,7 +27,8 @@ export class ConfiguredIdentity {
   /** Reads the file, and again when it changes. @throws LogboomError CONFIGURATION_INVALID */
   async run(): Promise<void> {
     const { environment, configuration, sink } = this.#parts;
-    const [setting, path] = [`${this.#name}.tokenFile`, configuration[this.#name].tokenFile];
+    const setting = `${this.#name}.tokenFile`;
+    const path = configuration[this.#name].tokenFile;
     if (path === '') return;
     const parse = ([bytes]: readonly Buffer[]): RequestContext => {
       const token = decodeTextFile(bytes ?? Buffer.alloc(0)).trim();

@@ -17,7 +17,8 @@ const bodyBytesMax = 256 * 1024;
 /** This much of a response is buffered, so that a statement with a small result gets an HTTP error status if it fails. */
 const heldBytesMax = 256 * 1024;
 
-const [lineFeed, comma] = [0x0a, 0x2c];
+const lineFeed = 0x0a;
+const comma = 0x2c;
 
 const formats = {
   json: { wire: SqlFormat.SQL_FORMAT_JSON, type: 'application/json' },
@@ -45,7 +46,8 @@ export function sqlRoute(parts: ListenerParts): HttpRoute {
       const name = query.text('format') ?? 'json';
       if (!Object.hasOwn(formats, name)) throw badParameter('format', 'must be json, jsonl, csv or raw_csv');
       const format = formats[name as keyof typeof formats];
-      const [allowsPartial, noPushdown] = [isSet(query, 'allow_partial'), isSet(query, 'no_pushdown')];
+      const allowsPartial = isSet(query, 'allow_partial');
+      const noPushdown = isSet(query, 'no_pushdown');
       if (allowsPartial && name !== 'json')
         throw badParameter('allow_partial', 'needs format=json, which lists the gaps');
       const request = {

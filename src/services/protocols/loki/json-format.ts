@@ -142,7 +142,9 @@ class PushDecoder {
   }
 
   #readSource(): PushSource {
-    const [scanner, fields, out] = [this.#scanner, this.#fields, this.#out];
+    const scanner = this.#scanner;
+    const fields = this.#fields;
+    const out = this.#out;
     if (scanner.peek() !== 'object') {
       scanner.readValue();
       return sourceOfSelector(scanner.text() === emptyMap ? '' : scanner.text(), out);
@@ -200,7 +202,8 @@ class PushDecoder {
       } else if (scanner.peek() === 'object') {
         fields.read();
         for (let at = 0; at < fields.count; at += 1) {
-          const [key, value] = [fields.keyBytes(at), fields.valueBytes(at)];
+          const key = fields.keyBytes(at);
+          const value = fields.valueBytes(at);
           content.rawAttribute(
             key,
             fields.keyStart(at),
@@ -221,7 +224,8 @@ class PushDecoder {
   readonly #oldEntry = (content: EntryContent = this.#out): void => {
     const out = this.#out;
     const { scanner } = this.#fields;
-    let [hasLine, hasTime] = [false, false];
+    let hasLine = false;
+    let hasTime = false;
     out.begin();
     for (scanner.enterObject(); scanner.nextKey();) {
       const key = scanner.text();

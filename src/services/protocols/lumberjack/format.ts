@@ -53,7 +53,8 @@ class EventWriter {
   }
 
   write(bytes: Buffer, start: number, end: number): void {
-    const [out, fields] = [this.#out, this.#fields];
+    const out = this.#out;
+    const fields = this.#fields;
     const event = bytes.subarray(start, end);
     try {
       fields.scanner.reset(bytes, start, end);
@@ -65,13 +66,16 @@ class EventWriter {
     }
     const pairs = new Map<string, string>();
     let message: Buffer | undefined;
-    let [hasTime, fieldBytes] = [false, 0];
+    let hasTime = false;
+    let fieldBytes = 0;
     let timeProblem: string | undefined;
     let absurdDate: bigint | undefined;
     out.begin();
     for (let index = 0; index < fields.count; index += 1) {
       const key = fields.keyText(index);
-      const [value, from, to] = [fields.valueBytes(index), fields.valueStart(index), fields.valueEnd(index)];
+      const value = fields.valueBytes(index);
+      const from = fields.valueStart(index);
+      const to = fields.valueEnd(index);
       if (key === 'message' && message === undefined && !fields.isNull(index)) message = value.subarray(from, to);
       else if (key === '@timestamp' && !hasTime && this.#time.read(value, from, to)) hasTime = true;
       else fieldBytes += this.#writeField(key, index, pairs);

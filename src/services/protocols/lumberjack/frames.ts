@@ -94,7 +94,8 @@ export interface EventCount {
 export const countEvents = {
   name: 'lumberjack-count',
   run({ frame, bytesMax }): EventCount {
-    let [events, lastSequence] = [0, 0];
+    let events = 0;
+    let lastSequence = 0;
     const bytes = Buffer.from(frame.buffer, frame.byteOffset, frame.length);
     const inflatedBytes = forEachEvent(bytes, bytesMax, (_bytes, _start, _end, sequence) => {
       events += 1;

@@ -52,7 +52,9 @@ export class WindowReader {
     if (this.#window.readUInt16BE(0) !== frameTypes.window) throw unexpectedFrame(this.#window, 0, 'a window');
     const announced = this.#window.readUInt32BE(2);
     this.#length = 0;
-    let [events, lastSequence, inflatedBytes] = [0, 0, 0];
+    let events = 0;
+    let lastSequence = 0;
+    let inflatedBytes = 0;
     while (events < announced) {
       const at = this.#length;
       await this.#take(lumberjackHeaderBytes);

@@ -158,7 +158,8 @@ export class PostgresListener implements Listener {
     });
     try {
       const user = caller.name ?? startup.parameters.get('user')?.slice(0, 63) ?? '';
-      const [id, secret] = [this.#freeId(), randomInt(keyMax)];
+      const id = this.#freeId();
+      const secret = randomInt(keyMax);
       const facts = { id, user, authorization, settings: settingsOf(startup), ended: ended.signal };
       const session = new PostgresSession({ ...this.#parts, ...facts, metrics: this.#metrics, channel });
       this.#metrics.sessions.set(this.#sessions.set(id, { secret, session }).size);

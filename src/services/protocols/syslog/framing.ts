@@ -13,7 +13,9 @@ import type { Header } from './undelimited.js';
  */
 export type OnMessage = (message: Buffer, missingBytes: number, isUnfinished: boolean) => void;
 
-const [nul, lineFeed, carriageReturn] = [0, 10, 13];
+const nul = 0;
+const lineFeed = 10;
+const carriageReturn = 13;
 const nothing = Buffer.alloc(0);
 /** After this much silence, text that looks like a whole message is accepted as one. */
 const quietMs = 250;

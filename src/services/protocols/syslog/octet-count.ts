@@ -122,7 +122,8 @@ function isCountRight(text: string, at: number, unit: Unit, input: InputState): 
 
 function endOf(text: string, start: number, count: number, unit: Unit): number {
   if (unit === 'bytes') return start + count;
-  let [at, left] = [start, count];
+  let at = start;
+  let left = count;
   while (left > 0 && at < text.length) {
     const byte = text.charCodeAt(at);
     at += byte < 0xc0 ? 1 : byte < 0xe0 ? 2 : byte < 0xf0 ? 3 : 4;

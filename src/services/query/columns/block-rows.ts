@@ -176,7 +176,8 @@ export class BlockRows {
     }
     if (period.holds(run.minMs, run.maxMs)) return;
     const { times } = group;
-    const [startMs, endMs] = [period.start.ms, period.end.ms];
+    const startMs = period.start.ms;
+    const endMs = period.end.ms;
     for (let row = run.from; row < run.to; row += 1) {
       const ms = times[row] as number;
       if (ms > startMs && ms < endMs) continue;

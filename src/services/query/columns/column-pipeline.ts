@@ -143,7 +143,8 @@ export class ColumnPipeline {
 
   #add(stage: Stage): void {
     const place = this.#placeOf(stage);
-    const [names, lines] = [this.#names, this.#lines];
+    const names = this.#names;
+    const lines = this.#lines;
     switch (stage.type) {
       case 'line-filter':
         return this.#addLineFilter(stage);

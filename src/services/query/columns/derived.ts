@@ -11,7 +11,8 @@ export const unknownColumn: ColumnOf = () => undefined;
 
 /** Caches a value for each block, and anew once the block's lines may be read, since more is known then. */
 export function perBlock<Value extends object>(make: (rows: BlockRows) => Value): (rows: BlockRows) => Value {
-  const [early, late] = [new WeakMap<BlockRows, Value>(), new WeakMap<BlockRows, Value>()];
+  const early = new WeakMap<BlockRows, Value>();
+  const late = new WeakMap<BlockRows, Value>();
   return (rows) => {
     const known = rows.readsLines ? late : early;
     let value = known.get(rows);
@@ -110,7 +111,8 @@ class Results {
     const rows = this.#rows;
     const { states } = rows;
     const codes = new Uint16Array(rows.group.rowCount);
-    let [isEmpty, hasUnknown] = [true, false];
+    let isEmpty = true;
+    let hasUnknown = false;
     let last: readonly Column[] = [];
     let stamp = ++lastStamp;
     for (const run of rows.runs) {

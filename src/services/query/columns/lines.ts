@@ -29,7 +29,8 @@ export function changedLines(before: Lines, change: (line: LineBytes) => LineByt
       const unchanged = storedLines.parsedBy(parser);
       const changed = before.parsedBy({ ...parser, required: undefined, read: (line) => parser.read(change(line)) });
       return (name) => {
-        const [ofUnchanged, ofChanged] = [unchanged(name), changed(name)];
+        const ofUnchanged = unchanged(name);
+        const ofChanged = changed(name);
         return (rows, run) => (areStored(rows) ? ofUnchanged : ofChanged)(rows, run);
       };
     },

@@ -125,7 +125,8 @@ export function namesAfterParser(fields: Fields, before: Names, implied: Implied
   }
 
   return namesAfter(before, columnOf, (rows, run) => {
-    const [earlier, own] = [before.list(rows, run), fields.list(rows)];
+    const earlier = before.list(rows, run);
+    const own = fields.list(rows);
     if (earlier === undefined || own === undefined) return undefined;
     const mayBeTaken = (name: string): boolean =>
       run.labels.has(name) || rows.mayHaveAttribute(name) || isErrorLabel(name) || implied?.isFirm(name) === true;

@@ -14,7 +14,8 @@ export function narrowToValue(rows: BlockRows, value: RequiredValue): void {
   const finder = finders.get(value) ?? new LiteralFinder(literals);
   finders.set(value, finder);
   const isFound = rangeFinder(finder, rows.text);
-  const [{ bounds }, { textStart }] = [group, rows];
+  const { bounds } = group;
+  const { textStart } = rows;
   for (const { from, to } of runs)
     for (let row = from; row < to; row += 1)
       if (

@@ -25,7 +25,8 @@ function decimalOf(text: string): Decimal {
 /** Returns a negative number if `left` is the smaller one, 0 if they are equal, and otherwise a positive number. */
 export function compareDecimals(left: string, right: string): number {
   if (left === right) return 0;
-  const [a, b] = [decimalOf(left), decimalOf(right)];
+  const a = decimalOf(left);
+  const b = decimalOf(right);
   if (a.sign !== b.sign) return a.sign - b.sign;
   if (a.exponent !== b.exponent) return a.sign * (a.exponent - b.exponent);
   return a.digits === b.digits ? 0 : a.digits < b.digits ? -a.sign : a.sign;

@@ -110,7 +110,8 @@ export class LocalSearches {
       const search = shardSearchOf(request, configuration.query);
       const write = (message: Init<ResponseOf<'SearchShard'>>): Promise<void> =>
         orAborted(sink.write(methods.SearchShard.response.encode(message)), signal);
-      let [stats, readsRepository] = [noSearchStats, false];
+      let stats = noSearchStats;
+      let readsRepository = false;
       const onProgress = (work: SearchStats): void => void (stats = work);
       const { gapReasons } = request;
       await this.#admission.run(signal, async (given) => {

@@ -26,7 +26,8 @@ export async function logPage(
   const { hits: hitsMax, resultBytes: bytesMax } = parts.configuration.query;
   const { query, topics, pageToken } = request;
   const limit = limitOf(request.limit ?? Math.min(defaultLimit, hitsMax), 'query.hits', hitsMax);
-  const [time, direction] = [timeOf(request), directionOf(request.direction)];
+  const time = timeOf(request);
+  const direction = directionOf(request.direction);
   const scope = { query, topics, time, direction };
   const { shards, isPartial, last } =
     pageToken === '' ? await firstStart(parts, run, request, log) : laterStart(run, scope, request);

@@ -64,7 +64,9 @@ export function decodeQueryPageToken(scope: PageScope, token: string): PagePosit
   const isPartial = (flags & flag.isPartial) !== 0;
   const shards: PinnedShard[] = [];
   while (reader.hasMore) {
-    const [name, epoch, firstSeq] = [shardOf(reader.name()), reader.number(), reader.number()];
+    const name = shardOf(reader.name());
+    const epoch = reader.number();
+    const firstSeq = reader.number();
     const nextSeq = firstSeq + reader.number();
     const before = shards.at(-1);
     if (!Number.isSafeInteger(nextSeq) || (before !== undefined && compareShards(before, name) >= 0)) {

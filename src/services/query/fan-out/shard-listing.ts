@@ -118,7 +118,8 @@ class Lister {
   /** Lists each partition separately, so that one without a leader does not hide the others. */
   async list(prefix: string): Promise<void> {
     const partitions = this.#parts.cluster.nodes.partitions.map(({ id }) => id);
-    const [here, others] = [partitions.filter(this.#isHere), partitions.filter((each) => !this.#isHere(each))];
+    const here = partitions.filter(this.#isHere);
+    const others = partitions.filter((each) => !this.#isHere(each));
     await Promise.all([this.#listHere(here, prefix), others.length > 0 && this.#listEach(others, prefix)]);
     if (this.#failed.size === 0) return;
     for (const name of new Set([...this.#streams.values()].flatMap(shardsOf))) {

@@ -9,7 +9,8 @@ import { byOf, invalidField, limitOf, timeOf } from './requests.js';
 /** Returns an encoded ListSourcesResponse without stats and gaps. */
 export async function sourceList(parts: QueryParts, run: QueryRun, request: ListSourcesRequest): Promise<Uint8Array> {
   const { sources: sourcesMax } = parts.configuration.query;
-  const [by, namesOnly] = [byOf(request), request.namesOnly];
+  const by = byOf(request);
+  const namesOnly = request.namesOnly;
   const { signal } = run.context;
   const selector = request.selector.trim() === '' ? '{}' : request.selector;
   const limit = limitOf(request.limit ?? sourcesMax, 'query.sources', sourcesMax);

@@ -14,7 +14,8 @@ const windowGrams = 9;
 const caseBits = 0x20202020;
 /** One hash in eight is below this. */
 const lowHash = 2 ** 28;
-const [firstFactor, secondFactor] = [0x9e3779b1 | 0, 0x85ebca6b | 0];
+const firstFactor = 0x9e3779b1 | 0;
+const secondFactor = 0x85ebca6b | 0;
 
 export function addGramKeys(keys: Set<number>, bytes: Uint8Array): void {
   const view = viewOf(bytes);

@@ -5,7 +5,9 @@
 
 /** Only this many bytes at each end of a value are hashed. The sampled grams tell values apart that differ in between. */
 const endBytes = 16;
-const [zero, dot, minus] = [0x30, 0x2e, 0x2d];
+const zero = 0x30;
+const dot = 0x2e;
+const minus = 0x2d;
 
 const mix = (hash: number, byte: number): number => Math.imul(hash ^ (hash >>> 15) ^ byte, 0x9e3779b1 | 0);
 

@@ -169,7 +169,8 @@ function wordsOfPhrase(phrase: string): NeedleWord[] {
     const grams = (needleGrams ??= new LetterGrams());
     grams.clear();
     grams.addWord(word, 0, word.length);
-    const [before, after] = [index > 0 ? [border] : [], index + match.length < text.length ? [border] : []];
+    const before = index > 0 ? [border] : [];
+    const after = index + match.length < text.length ? [border] : [];
     return {
       bytes: Buffer.concat([...before, word, ...after]),
       alphabet: alphabetOf(word),

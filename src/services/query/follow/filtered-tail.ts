@@ -205,7 +205,8 @@ class FilteredTail {
     const epoch = Number(facts['stream_epoch']);
     let gap = gapOf(shard, error);
     if (reason === 'RECORD_TRIMMED') {
-      const [fromSeq, toSeq] = [position.seq, Number(facts['first_seq'])];
+      const fromSeq = position.seq;
+      const toSeq = Number(facts['first_seq']);
       const deleted = `retention deleted seq ${fromSeq} to ${toSeq - 1} before they were read`;
       gap = { ...gap, message: deleted, fromSeq, toSeq };
       this.#positions.set(stream, { stream, epoch, seq: toSeq });

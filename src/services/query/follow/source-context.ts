@@ -43,7 +43,8 @@ interface Context {
 export function sourceContexts(parts: QueryParts): ServiceMethods<'QueryService'>['getSourceContext'] {
   const { concurrent, waiting, resultBytes } = parts.configuration.query;
   const limit = { max: waiting, setting: 'query.waiting', what: 'searches for context' };
-  const [localPermits, remotePermits] = [new Semaphore(concurrent, limit), new Semaphore(concurrent, limit)];
+  const localPermits = new Semaphore(concurrent, limit);
+  const remotePermits = new Semaphore(concurrent, limit);
   return async (request, sink, context) => {
     requireValid(request);
     const send = async (seqs: readonly number[]): Promise<void> => {

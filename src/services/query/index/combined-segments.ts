@@ -75,7 +75,8 @@ function sealedIn({ replica, view }: ViewedStream, { range, time }: SearchScope,
     (sideOf(run) !== 'within' || (run.eventMsMin >= firstMs && run.eventMsMax <= lastMs));
   const groups: SegmentSummary[] = [];
   for (const span of replica.machine.segments.of(view.id).spans(isAlike, range)) {
-    const [last, side] = [groups.at(-1), sideOf(span)];
+    const last = groups.at(-1);
+    const side = sideOf(span);
     const joins =
       last !== undefined && sideOf(last) === side && (side !== 'within' || last.count < bundleSegments.full);
     if (joins) groups[groups.length - 1] = joinSummaries(last, span);
@@ -93,7 +94,8 @@ const nanosOf = (ms: number): bigint =>
 
 function bundleOf(replica: ViewedReplica, span: SegmentSummary): SegmentBundle {
   const { fromSeq, toSeq, blockCount } = span;
-  const [minNanos, maxNanos] = [nanosOf(span.eventMsMin), nanosOf(span.eventMsMax) + 999_999n];
+  const minNanos = nanosOf(span.eventMsMin);
+  const maxNanos = nanosOf(span.eventMsMax) + 999_999n;
   return { fromSeq, toSeq, minNanos, maxNanos, blockCount, open: () => segmentsIn(replica, span) };
 }
 

@@ -128,7 +128,8 @@ export class FileBuilder {
       toSeq,
     }));
     const found = (await loadShortRanges(ranges).catch(unlessUnavailable)) ?? [];
-    const [stored, owners]: [StoredBatch[], IndexedStream[]] = [[], []];
+    const stored: StoredBatch[] = [];
+    const owners: IndexedStream[] = [];
     gaps.forEach((gap, at) => {
       const batches = found[at] ?? [];
       const weight = batches.reduce((sum, { records }) => sum + loadWeightOf(records, records.payload), loaded.weight);

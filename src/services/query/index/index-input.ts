@@ -38,7 +38,8 @@ export async function loadIndexInput(
   signal: AbortSignal,
 ): Promise<IndexInput | DamagedBatches> {
   const loads: Uint8Array[] = [];
-  let [fromSeq, weight] = [gap.toSeq, 0];
+  let fromSeq = gap.toSeq;
+  let weight = 0;
   /** Retention may raise this bound between two loads. */
   let lowSeq = gap.fromSeq;
   const isComplete = (): boolean => {

@@ -187,7 +187,7 @@ export class Indexer implements SearchIndex {
   async #pass(): Promise<void> {
     const { clock, intervalMs } = this.#rule;
     // A pass with much to do takes the newest records once per interval, so that not every append gets a file.
-    for (let [hasMore, smallAtMs] = [true, 0]; hasMore && !this.#isStopped;) {
+    for (let hasMore = true, smallAtMs = 0; hasMore && !this.#isStopped;) {
       await this.#purgeIfAsked();
       const replicas = await this.#replicas();
       const state = replicas.map((own) => this.#stateOf(own)).join();

@@ -75,7 +75,8 @@ function decompress(
   const batches: StreamBatch[] = [];
   const damaged: Damage[] = [];
   for (const { facts, payload, stream } of stored) {
-    const [fromSeq, toSeq] = [facts.firstSeq, facts.firstSeq + facts.recordCount];
+    const fromSeq = facts.firstSeq;
+    const toSeq = facts.firstSeq + facts.recordCount;
     try {
       const content = decompressRecordSet(facts, payload, bufferFor);
       if (crc32(content) !== facts.contentCrc) throw corruptBatch('it fails its checksum');
@@ -142,7 +143,8 @@ function write(
     };
   }
   const { facts, name, bytes } = encoded;
-  const [segment, fileBytes] = [wholeSegmentOf(`${folder}/${name}`, facts), bytes.length + Buffer.byteLength(table)];
+  const segment = wholeSegmentOf(`${folder}/${name}`, facts);
+  const fileBytes = bytes.length + Buffer.byteLength(table);
   try {
     mkdirSync(folder, { recursive: true });
     // The files are neither synced nor renamed, because a torn one fails its checksums.

@@ -84,7 +84,8 @@ class Parser {
   }
 
   #missingOperand(): Error {
-    const [previous, next] = [this.#tokens[this.#at - 1], this.#tokens[this.#at]];
+    const previous = this.#tokens[this.#at - 1];
+    const next = this.#tokens[this.#at];
     const isAfter = previous !== undefined && (previous.kind !== '(' || next === undefined);
     const { start, end } = (isAfter ? previous : next) as SearchToken;
     const word = this.#text.slice(start, end);

@@ -106,7 +106,8 @@ export function orAsPair(tree: SearchTree, { name, operator, value, isQuoted }: 
 
 /** A value that is no level, such as `audit` or `30`, is compared with the record's own field. */
 function levelEquality(field: WrittenField): SearchTree {
-  const [word, value] = [field.value.toLowerCase(), levelOf(field.value)];
+  const word = field.value.toLowerCase();
+  const value = levelOf(field.value);
   if (value === '*') return not(equal(detectedLevelLabel, 'unknown'));
   if (!levels.includes(value) && value !== 'unknown' && !value.includes('*')) return equality(field);
   const detected = equality({ ...field, name: detectedLevelLabel, value });

@@ -27,7 +27,9 @@ const opposites: Readonly<Record<Ordering, Ordering>> = { '>': '<=', '>=': '<', 
 
 export function toLogql(search: SearchTree): Translation {
   const tree = withNegatedLeaves(search);
-  const [selector, lineFilters, labelFilters]: [string[], string[], string[]] = [[], [], []];
+  const selector: string[] = [];
+  const lineFilters: string[] = [];
+  const labelFilters: string[] = [];
   for (const part of tree.type === 'and' ? tree.parts : [tree]) {
     const inner = part.type === 'not' ? part.parts[0] : part;
     const texts = alternativeTexts(inner);

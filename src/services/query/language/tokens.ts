@@ -142,7 +142,8 @@ class Scanner {
     const [head, fieldName = '', operator = ''] = this.#match(form, start) ?? [];
     // In `user= host=a` the first value is empty.
     if (head === undefined || /^[^ <>!]+= +$/.test(head)) return undefined;
-    const [text, at] = [this.#text, start + head.length];
+    const text = this.#text;
+    const at = start + head.length;
     if (this.#match('range', at))
       throw invalidQuery(text, at, `A range is two comparisons, such as ${fieldName}>=500 ${fieldName}<600.`);
     const { end, value, isQuoted } = this.#valueAt(at, 'quotedValue');

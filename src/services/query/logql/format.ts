@@ -182,7 +182,8 @@ function binaryLayout(query: BinaryOperation): Layout {
     const isBare = tighter > 0 || (tighter === 0 && side === (operator === '^' ? 'right' : 'left'));
     return isBare ? metricLayout(inner) : call('', [metricLayout(inner)]);
   };
-  const [left, right] = [operand('left'), operand('right')];
+  const left = operand('left');
+  const right = operand('right');
   const middle = words(
     operator,
     returnsBool && 'bool',

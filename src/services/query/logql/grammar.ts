@@ -70,7 +70,8 @@ function standInsOf(tokens: readonly LogqlToken[]): StandIn[] {
   let isInLabelFilter = false;
   for (const [index, token] of tokens.entries()) {
     const previous = standIns.at(-1)?.text ?? '';
-    const [next, afterNext] = [tokens[index + 1], tokens[index + 2]];
+    const next = tokens[index + 1];
+    const afterNext = tokens[index + 2];
     let text: string;
     if (token.kind === 'word') text = isInNames ? anyName : standInOfWord(token.text, previous, next, afterNext);
     else text = token.kind === 'symbol' ? token.text : standInOfKind[token.kind];

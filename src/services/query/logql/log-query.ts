@@ -98,7 +98,8 @@ function pipeStage(query: string, node: GrammarNode): StageKind {
       return { type, extractions: extractions(node) };
     case 'logfmt': {
       const flags = all(node, 'ParserFlag').map(stringOf);
-      const [isStrict, keepsEmpty] = [flags.includes('--strict'), flags.includes('--keep-empty')];
+      const isStrict = flags.includes('--strict');
+      const keepsEmpty = flags.includes('--keep-empty');
       return { type, extractions: extractions(node), isStrict, keepsEmpty };
     }
     case 'regexp':

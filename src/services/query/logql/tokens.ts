@@ -32,7 +32,8 @@ export function tokenize(query: string): LogqlToken[] {
     throw invalidQuery(query, 0, `The query is longer than ${limits.characters} characters. Shorten it.`);
   }
   const tokens: LogqlToken[] = [];
-  let [opened, closed] = [0, 0];
+  let opened = 0;
+  let closed = 0;
   let operators = 0;
   for (let position = 0; position < query.length;) {
     const space = matchAt(patterns.space, query, position);

@@ -141,12 +141,14 @@ function compile(text: string, root: MetricQuery, { steps, limits, partials }: M
       case 'label-replace':
         return after(query.operand, compileLabelReplace(compilation, query, limits, interning(limits)));
       case 'binary': {
-        const [left, right] = [scalarOf(query.left, asLoki), scalarOf(query.right, asLoki)];
+        const left = scalarOf(query.left, asLoki);
+        const right = scalarOf(query.right, asLoki);
         if (left !== undefined && right !== undefined)
           return constant(scalarOperator(query.operator, asLoki)(left, right));
         if (left !== undefined) return after(query.right, compileWithScalar(query, left, 'left', asLoki));
         if (right !== undefined) return after(query.left, compileWithScalar(query, right, 'right', asLoki));
-        const [leftAt, rightAt] = [visit(query.left, isOrdered), visit(query.right, isOrdered)];
+        const leftAt = visit(query.left, isOrdered);
+        const rightAt = visit(query.right, isOrdered);
         // Matching makes label sets for the left operand, the right operand and the result.
         const apply = compileMatching(query, interning(limits, 3), asLoki);
         return (step) => apply(leftAt(step), rightAt(step));

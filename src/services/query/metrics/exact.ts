@@ -36,7 +36,8 @@ export function exactProduct(a: Exact, b: Exact): Exact {
 }
 
 /** Between these magnitudes, neither sums nor squares overflow or lose digits to underflow. */
-const [tiny, huge] = [2 ** -400, 2 ** 400];
+const tiny = 2 ** -400;
+const huge = 2 ** 400;
 const levelsMax = 4;
 
 /**

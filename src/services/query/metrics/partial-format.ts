@@ -93,7 +93,8 @@ export function encodePartial(table: Table): Uint8Array {
     }
   }
   const jsonText = saved.length === 0 ? '' : JSON.stringify(saved);
-  const [keyBytes, jsonBytes] = [table.keys.content.length + rows - 1, Buffer.byteLength(jsonText)];
+  const keyBytes = table.keys.content.length + rows - 1;
+  const jsonBytes = Buffer.byteLength(jsonText);
   const frame = new Uint8Array(
     padded(headBytes + 8 * valueCount + 4 * rows + 12 * cells.length + keyBytes + jsonBytes),
   );

@@ -129,7 +129,8 @@ function slidingWindows(
   const vector: Sample[] = [];
   const owners: Cursor[] = [];
   const remove = (cursor: Cursor): void => {
-    const [sample, owner] = [vector.pop() as Sample, owners.pop() as Cursor];
+    const sample = vector.pop() as Sample;
+    const owner = owners.pop() as Cursor;
     if (owner !== cursor) {
       owner.place = cursor.place;
       vector[owner.place] = sample;

@@ -45,7 +45,8 @@ function changeOf(row: PatternRow, lengths: Lengths, usual: { now: number; befor
   const { nowMs, beforeMs } = lengths;
   const level = levelOf(shownLines(row));
   const severity = Object.hasOwn(severities, level) ? (severities[level] as number) : 1;
-  const [weightNow, weightBefore] = [meanWeight(lines) ?? usual.now, meanWeight(linesBefore) ?? usual.before];
+  const weightNow = meanWeight(lines) ?? usual.now;
+  const weightBefore = meanWeight(linesBefore) ?? usual.before;
   const exposure = nowMs / weightNow;
   const against = (count: number, lengthMs: number): { expected: number; ratio: number } => ({
     expected: (count * nowMs) / lengthMs,

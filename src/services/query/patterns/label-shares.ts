@@ -10,7 +10,8 @@ const labelsMax = 3;
 
 /** Returns a function that finds the distinctive labels of one row's lines. */
 export function labelShares(all: readonly SampledLine[]): (lines: readonly SampledLine[]) => LabelShare[] {
-  const [totals, total] = [weightsByLabel(all), totalWeightOf(all)];
+  const totals = weightsByLabel(all);
+  const total = totalWeightOf(all);
   return (lines) => {
     const weight = totalWeightOf(lines);
     const found = [...weightsByLabel(lines)].flatMap(([label, own]) => {

@@ -1,7 +1,9 @@
 /** The steps of trends, and of the slices of time from which a sample is taken. */
 import type { TimeRange } from '../common/records.js';
 
-const [secondMs, minuteMs, hourMs] = [1000, 60_000, 3_600_000];
+const secondMs = 1000;
+const minuteMs = 60_000;
+const hourMs = 3_600_000;
 const roundStepsMs = [
   ...[1, 2, 5, 10, 15, 30].map((count) => count * secondMs),
   ...[1, 2, 5, 10, 15, 30].map((count) => count * minuteMs),

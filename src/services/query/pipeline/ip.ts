@@ -41,7 +41,8 @@ export function compileIp(
     throw invalidQuery(text, position, `ip() cannot read ${quotedExcerpt(pattern)}. Write ${forms}.`);
   }
   if (range.bits === 128) return { testLine: (line) => hasIpv6(line, range), required: [], matchesEverything: false };
-  const [first, last] = [Number(range.first), Number(range.last)];
+  const first = Number(range.first);
+  const last = Number(range.last);
   const prefix = sharedPrefix(first, last);
   return {
     testLine: (line) => hasIpv4(line, first, last),
@@ -52,7 +53,8 @@ export function compileIp(
 
 function rangeOf(pattern: string): AddressRange | undefined {
   const [, from = '', length, to] = /^([^/-]*)(?:\/(\d{1,3})|-(.*))?$/.exec(pattern) ?? [];
-  const [first, last] = [addressOf(from.trim()), addressOf((to ?? from).trim())];
+  const first = addressOf(from.trim());
+  const last = addressOf((to ?? from).trim());
   if (first === undefined || first.bits !== last?.bits || first.value > last.value) return undefined;
   const { bits } = first;
   if (length === undefined) return { bits, first: first.value, last: last.value };

@@ -73,7 +73,8 @@ function compileWideFilter(
         if (isSearched(kind, name) && isIn(textOfField(value, reach === 'pairs' ? name : undefined))) return true;
       return false;
     });
-  const [isInLabels, isInAttributes] = [testOf('labels'), testOf('attributes')];
+  const isInLabels = testOf('labels');
+  const isInAttributes = testOf('attributes');
   return {
     enter() {
       if (isIn(input.line())) return !isNegated;

@@ -58,7 +58,8 @@ export function requirementsOf(
 ): Requirements {
   const stages = log.stages.slice(0, stagesMax);
   const origins = new Origins(query, stages, hasImplied);
-  const [literals, needles] = [[] as LiteralGroups[number][], [] as IndexCondition[]];
+  const literals: LiteralGroups[number][] = [];
+  const needles: IndexCondition[] = [];
   const filters: Required[] = [];
   const matchers = log.selector.map((matcher) =>
     requiredByMatcher(matcher, origins.labelAt(0, matcher.name), query, selectorValuesMax),
@@ -125,7 +126,8 @@ function requiredBy(
     const right = requiredBy(filter.right, inputs, query, hasOnlyJsonErrors);
     const conditions = [left.condition, right.condition];
     if (filter.type === 'and') return { condition: allOf(conditions), values: [...left.values, ...right.values] };
-    const [[one], [other]] = [left.values, right.values];
+    const [one] = left.values;
+    const [other] = right.values;
     const either = one &&
       other && { names: [...one.names, ...other.names], literals: [...one.literals, ...other.literals] };
     return { condition: anyOf(conditions), values: either === undefined ? [] : [either] };
@@ -170,7 +172,8 @@ function requiredByMatcher(
   const literals = texts.map((text): Literal => ({ ...literalOf(text), reach: 'values' }));
   const condition = anyOf(
     texts.map((text, at): IndexCondition => {
-      const [names, literal] = [keyedNames(origin, text), literals[at] as Literal];
+      const names = keyedNames(origin, text);
+      const literal = literals[at] as Literal;
       return names === undefined ? textOf(literal) : { type: 'value', names, value: text, literal };
     }),
   );

@@ -17,7 +17,8 @@ export function narrowToPage(rows: BlockRows, page: TopHits, { after, direction 
   const { group, states } = rows;
   group.require(['times', 'seqs']);
   const sign = direction === 'forward' ? 1 : -1;
-  const [fromAfter, fromBound] = [after && comparedTo(rows, after), bound && comparedTo(rows, bound)];
+  const fromAfter = after && comparedTo(rows, after);
+  const fromBound = bound && comparedTo(rows, bound);
   rows.runs = rows.runs.filter((run) => {
     for (let row = run.from; row < run.to; row += 1) {
       if (states[row] === rejected) continue;

@@ -108,9 +108,11 @@ const hasSameLabels = (a: EncodedSource, b: EncodedSource): boolean =>
 
 /** Gives the order of `ListedLabels.key`. */
 function compareSources(a: EncodedSource, b: EncodedSource): number {
-  const [left, right] = [new LabelCursor(a), new LabelCursor(b)];
+  const left = new LabelCursor(a);
+  const right = new LabelCursor(b);
   for (;;) {
-    const [hasLeft, hasRight] = [left.next(), right.next()];
+    const hasLeft = left.next();
+    const hasRight = right.next();
     if (!hasLeft || !hasRight) return Number(hasLeft) - Number(hasRight);
     const order =
       compareTexts(a.message, left.nameStart, left.nameEnd, b.message, right.nameStart, right.nameEnd) ||

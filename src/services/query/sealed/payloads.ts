@@ -33,7 +33,8 @@ const windowContentBytesMax = 8 * 2 ** 20;
 export function indexesOf({ table, decoder }: OpenedFile, { first, step, bytes, isCompact }: BatchWindow): number[] {
   const isAsSent = isCompact || decoder instanceof PlainDecoder;
   const indexes: number[] = [];
-  let [payloadBytes, contentBytes] = [0, 0];
+  let payloadBytes = 0;
+  let contentBytes = 0;
   for (let index = first; index >= 0 && index < table.lsns.length; index += step) {
     if (payloadBytes >= bytes || contentBytes >= windowContentBytesMax) break;
     indexes.push(index);

@@ -75,7 +75,8 @@ export class PlainDecoder {
 
   /** Whether the file has exactly these payloads. The check holds one pack at a time. */
   hasPayloadsOf(file: PartFile, batches: readonly StoredBatch[]): boolean {
-    const [places, bufferFor] = [this.#places, scratchAllocator()];
+    const places = this.#places;
+    const bufferFor = scratchAllocator();
     let at = 0;
     return this.#packs.every(({ part, batchCount }) => {
       const bytes = file.readInto(part, bufferFor);

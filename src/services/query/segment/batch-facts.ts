@@ -40,7 +40,9 @@ function readFacts(input: PartReader, before: BatchFacts | undefined): BatchFact
   const recordCount = input.number();
   const appendTimeMs = (before?.appendTimeMs ?? 0) + input.signed();
   const codec = input.number() as Codec;
-  const [uncompressedBytes, contentCrc, storedBytes] = [input.number(), input.number(), input.number()];
+  const uncompressedBytes = input.number();
+  const contentCrc = input.number();
+  const storedBytes = input.number();
   const producer =
     input.number() === 0
       ? undefined

@@ -45,12 +45,14 @@ function writeProducers(out: PartWriter, headers: readonly BatchHeader[]): void 
 /** @throws SegmentUnreadable */
 export function readTable(input: PartReader, { fromSeq, toSeq }: SeqRange): BatchTable {
   const count = input.count();
-  const [firstSeqs, bytesBefore] = [new Float64Array(count + 1), new Float64Array(count + 1)];
+  const firstSeqs = new Float64Array(count + 1);
+  const bytesBefore = new Float64Array(count + 1);
   firstSeqs[0] = fromSeq;
   input.sums(firstSeqs.subarray(1), fromSeq, false);
   if (firstSeqs[count] !== toSeq) throw unreadable('its batches do not have the records of its range');
   input.sums(bytesBefore.subarray(1), 0, false);
-  const [lsns, appendTimesMs] = [new Float64Array(count), new Float64Array(count)];
+  const lsns = new Float64Array(count);
+  const appendTimesMs = new Float64Array(count);
   input.sums(lsns, 0, true);
   input.sums(appendTimesMs, 0, true);
   const codecs = new Uint8Array(input.raw(count));
@@ -70,7 +72,8 @@ function readProducers(
   firstSeqs: Float64Array,
 ): Pick<BatchTable, 'producerNumbers' | 'firstRecordNumbers' | 'producers'> {
   const count = firstSeqs.length - 1;
-  const [producerNumbers, firstRecordNumbers] = [new Uint32Array(count), new Float64Array(count)];
+  const producerNumbers = new Uint32Array(count);
+  const firstRecordNumbers = new Float64Array(count);
   const producers: SegmentProducer[] = [];
   const nextNumbers = [0];
   for (let at = 0; at < count; at += 1) {

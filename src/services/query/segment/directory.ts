@@ -199,7 +199,10 @@ export function readContents(input: PartReader): Contents {
   const fromSeq = input.number();
   const range = { fromSeq, toSeq: fromSeq + input.atMost(recordsMax) };
   const hasText = input.atMost(1) === 1;
-  const [headers, spans, frames, erased] = [input.part(), input.part(), input.part(), input.part()];
+  const headers = input.part();
+  const spans = input.part();
+  const frames = input.part();
+  const erased = input.part();
   const packs = Array.from({ length: input.count() }, () => ({ batchCount: input.number(), part: input.part() }));
   let rows = 0;
   const groups = Array.from({ length: input.count() }, (): StoredRowGroup => {

@@ -8,7 +8,8 @@ import { unreadable, type PartReader } from './part.js';
  * @throws SegmentUnreadable
  */
 export function fillErased(input: PartReader, expected: number, target: Int32Array, value: number): void {
-  let [end, count] = [0, 0];
+  let end = 0;
+  let count = 0;
   while (input.left > 0) {
     const from = end + input.atMost(target.length - end);
     end = from + input.atMost(target.length - from);

@@ -193,7 +193,8 @@ export class GroupReader {
     input.sums(values.subarray(this.#firstRows[block], this.#firstRows[block + 1]), 0, true);
 
   readonly #decodeBounds: BlockDecoder = (input, block, values) => {
-    const [from, to] = [this.#firstRows[block] as number, this.#firstRows[block + 1] as number];
+    const from = this.#firstRows[block] as number;
+    const to = this.#firstRows[block + 1] as number;
     const { blocks } = this.#group;
     const start = (values[from] = blocks.slice(0, block).reduce((sum, { text }) => sum + text.size, 0));
     input.sums(values.subarray(from + 1, to + 1), start, false);

@@ -48,7 +48,8 @@ export class LabelSets {
     const known = this.#decoded[number];
     if (known !== undefined) return known;
     const encoded = this.#encoded;
-    const [start, end] = [encoded.start(number), encoded.end(number)];
+    const start = encoded.start(number);
+    const end = encoded.end(number);
     const labels = readLabels(this.#topic, encoded.content.bytes, start, end);
     if (bytes > bytesMax) return labels;
     bytes += decodedBytes(end - start);

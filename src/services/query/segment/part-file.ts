@@ -32,7 +32,8 @@ export class PartFile {
     const word = (index: number): number => trailer.readUInt32BE(4 * index);
     if (word(3) !== magic) throw unreadable('it is cut short, or its end is damaged');
     if (word(2) !== formatVersion) throw unreadable('it is no segment of this version');
-    const [length, crc] = [word(0), word(1)];
+    const length = word(0);
+    const crc = word(1);
     this.directoryPart = { offset: bytes.size - trailerBytes - length, length, size: length, crc };
   }
 

@@ -26,7 +26,8 @@ interface StoredSummary extends Pick<Summary, 'totals'> {
 function readSummary(input: PartReader, topic: string): StoredSummary {
   const attributeNames = new Set(Array.from({ length: input.count() }, () => input.text()));
   const totals = noTotals(labelSetsOf(topic));
-  const [minNanos, maxNanos]: [number[], number[]] = [[], []];
+  const minNanos: number[] = [];
+  const maxNanos: number[] = [];
   while (input.left > 0) {
     totals.sources.push(totals.labelSets.read(input));
     totals.records.push(input.number());

@@ -28,7 +28,8 @@ export async function jointPartsOf(
 
 function sharedPart({ segment, wanted }: JointSegments['files'][number]): SegmentPart {
   const { minNanos, maxNanos, blockCount } = segment;
-  let [records, toSeq] = [0, 0];
+  let records = 0;
+  let toSeq = 0;
   for (let at = 0; at < wanted.length; at += 3) {
     const count = (wanted[at + 1] as number) - (wanted[at] as number);
     records += count;

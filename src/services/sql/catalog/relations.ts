@@ -52,7 +52,8 @@ const all = (value: string | number | boolean, names: string): Content['values']
 
 const columns = tableColumns.map(({ name, type }, index) => ({ name, position: index + 1, ...typeOfDuckdb(type) }));
 const namespaces = Object.entries(namespaceOids);
-const [database, ownerName] = [literal(databaseName), literal(owner)];
+const database = literal(databaseName);
+const ownerName = literal(owner);
 const tableNames = { table_catalog: database, table_schema: '_schema', table_name: '_name' };
 const statistics = forEachTable({ values: { relid: '_oid', schemaname: '_schema', relname: '_name' } });
 const grants = forEachTable({

@@ -40,7 +40,8 @@ export class TextColumn {
 
   /** Adds to the value that was set last. */
   extend(row: number, bytes: Uint8Array, start: number, end: number): void {
-    const [first, length] = [this.#starts[row] ?? 0, this.#lengths[row] ?? 0];
+    const first = this.#starts[row] ?? 0;
+    const length = this.#lengths[row] ?? 0;
     this.size = first + length;
     this.set(row, bytes, start, end);
     this.#starts[row] = first;
@@ -68,7 +69,8 @@ export class TextColumn {
     const whole = duckdb.vector_get_data(vector, stringBytes);
     const pointer = new DataView(whole.buffer, whole.byteOffset);
     if (pointer.getUint32(0, true) !== size) throw new Error('DuckDB did not take the text of a chunk');
-    const [low, high] = [pointer.getUint32(8, true), pointer.getUint32(12, true)];
+    const low = pointer.getUint32(8, true);
+    const high = pointer.getUint32(12, true);
 
     const strings = this.#strings;
     for (let row = 0, at = 0; row < rows; row++, at += stringBytes) {

@@ -151,7 +151,8 @@ function errorOf(
   if (position === undefined || text === undefined)
     return new LogboomError(reason, message, { facts: { class: type } });
   const lines = Buffer.from(text).toString('utf8', 0, Number(position)).split('\n');
-  const [line, column] = [lines.length, [...(lines.at(-1) ?? '')].length + 1];
+  const line = lines.length;
+  const column = [...(lines.at(-1) ?? '')].length + 1;
   const isInName =
     type === 'Parser' &&
     /near "[-/]"$/.test(message) &&

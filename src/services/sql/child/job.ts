@@ -80,7 +80,9 @@ class Run {
 
   /** Checks the statement, and makes a view for each table that it names. */
   async plan(): Promise<void> {
-    const [database, parameters, session] = [this.#database, this.#parameters, this.#session];
+    const database = this.#database;
+    const parameters = this.#parameters;
+    const session = this.#session;
     const tokens = session === undefined ? [] : tokenizeSql(this.text);
     const isOfPostgres = session !== undefined && needsTranslation(tokens, session.settings.get('dialect'));
     if (isOfPostgres) this.text = respelled(tokens);
@@ -245,7 +247,8 @@ class Run {
   }
 
   #bind(prepared: DuckDBPreparedStatement): void {
-    const [needed, given] = [prepared.parameterCount, this.#parameters.length];
+    const needed = prepared.parameterCount;
+    const given = this.#parameters.length;
     if (needed !== given) throw invalidStatement(`The statement has ${needed} parameters, and ${given} were given.`);
     this.#parameters.forEach(({ value }, index) => {
       if (value === null) prepared.bindNull(index + 1);

@@ -47,7 +47,8 @@ function membersOf(json: string): [string, unknown][] {
 
 /** A row does not tell labels from attributes. That matters for the labels that `anywhere` skips, so those names are labels. */
 function recordOf(line: string, json: string): RecordView {
-  const [labels, attributes] = [new Map<string, string>(), new Map<string, string>()];
+  const labels = new Map<string, string>();
+  const attributes = new Map<string, string>();
   for (const [name, value] of membersOf(json))
     if (typeof value === 'string' && value !== '') (isSearched('labels', name) ? attributes : labels).set(name, value);
   const bytes = Buffer.from(line);

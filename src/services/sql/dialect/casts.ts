@@ -140,7 +140,8 @@ export function translateCast(node: SqlNode): SqlNode {
   const { child = {}, type_expr: type = {} } = node;
   const name = folded(type.type_name ?? '');
   const [modifier] = type.children ?? [];
-  const [from, to] = [kindOf(child), kindOfType(name)];
+  const from = kindOf(child);
+  const to = kindOfType(name);
   const object = objectTypes.get(name as 'regclass');
   if (object !== undefined) return toObject(child, object);
   if (name === 'bit' && isWhole(from)) throw unsupported('A cast of an integer to bit', 'Use to_hex, & or >>.');

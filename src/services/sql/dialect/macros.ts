@@ -125,7 +125,8 @@ const parts: Readonly<Record<string, MacroBody>> = {
   concatenation: 'CASE WHEN _1 IS NULL THEN _2 WHEN _2 IS NULL THEN _1 ELSE list_concat(_1, _2) END',
   json_contains: (count) =>
     Array.from({ length: (count - 1) / 2 }, (_, index) => {
-      const [found, wanted] = [`json_extract(_1, _${2 * index + 2})`, `_${2 * index + 3}`];
+      const found = `json_extract(_1, _${2 * index + 2})`;
+      const wanted = `_${2 * index + 3}`;
       return `(CASE WHEN _1 IS NOT NULL THEN coalesce(${found}::VARCHAR = ${wanted}
         OR TRY_CAST(${found}::VARCHAR AS DECIMAL(38, 12)) = TRY_CAST(${wanted} AS DECIMAL(38, 12)), false) END)`;
     }).join(' AND '),

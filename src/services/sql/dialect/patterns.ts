@@ -52,7 +52,8 @@ const wildcards: Readonly<Record<string, string>> = {
 /** Converts a SIMILAR TO pattern to a regular expression that must match the whole text. */
 export function regexpOfSimilar(pattern: string, escape: string): string {
   let result = '(?s)';
-  let [isEscaped, isInBrackets] = [false, false];
+  let isEscaped = false;
+  let isInBrackets = false;
   for (const character of pattern) {
     if (isEscaped) result += character === '"' ? '' : (escapes[`\\${character}`] ?? `\\${character}`);
     else if (character !== escape) {

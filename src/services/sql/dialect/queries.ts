@@ -160,7 +160,8 @@ export class Translator {
     switch (node.type ?? '') {
       case 'BASE_TABLE': {
         const name = (node.qualified_name?.path ?? []).map(folded).join('.');
-        const [common, relation] = [scope.tables.get(name), catalogColumns.get(name)];
+        const common = scope.tables.get(name);
+        const relation = catalogColumns.get(name);
         if (common !== undefined || relation === undefined) return [node, common ?? columnsOf(tableColumns)];
         return [catalogTable(node, name), columnsOf(relation)];
       }

@@ -56,7 +56,9 @@ function symbolsAt(tokens: readonly SqlToken[], at: number): string {
 
 /** Returns the number of tokens to replace, followed by their replacement. */
 function replacementAt(tokens: readonly SqlToken[], at: number): [number, ...SqlToken[]] {
-  const [before, token = word(''), next] = [tokens[at - 1], tokens[at], tokens[at + 1]];
+  const before = tokens[at - 1];
+  const token = tokens[at] ?? word('');
+  const next = tokens[at + 1];
   if (token.kind === 'symbol') {
     const symbols = symbolsAt(tokens, at);
     if (symbols.startsWith('->>') || symbols.startsWith('<->')) return [3, ...tokens.slice(at, at + 3)];

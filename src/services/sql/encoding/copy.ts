@@ -37,10 +37,8 @@ const letters: Readonly<Record<string, string>> = { '\b': 'b', '\f': 'f', '\n': 
 
 function fieldWriter({ format, delimiter, nullText }: CopyOptions, isAlone: boolean): (text: string) => string {
   const special = `\\u{${delimiter.charCodeAt(0).toString(16)}}`;
-  const [escaped, quoted] = [
-    new RegExp(`[\\\\\\b\\f\\n\\r\\t\\v${special}]`, 'gu'),
-    new RegExp(`["\\r\\n${special}]`, 'u'),
-  ];
+  const escaped = new RegExp(`[\\\\\\b\\f\\n\\r\\t\\v${special}]`, 'gu');
+  const quoted = new RegExp(`["\\r\\n${special}]`, 'u');
   if (format === 'text') return (text) => text.replace(escaped, (character) => `\\${letters[character] ?? character}`);
   // A line of `\.` would end the data.
   return (text) =>

@@ -80,7 +80,8 @@ const decimalDigitsMax = 38;
 
 /** A DECIMAL without a scale would round to three digits. */
 export function numericTypeOf(texts: readonly (string | null)[]): string {
-  let [wholeMax, scale] = [1, 0];
+  let wholeMax = 1;
+  let scale = 0;
   for (const text of texts) {
     const [, whole, fraction = ''] = /^[+-]?(\d*)(?:\.(\d*))?$/.exec(text ?? '') ?? [];
     if (whole === undefined) return 'DOUBLE';

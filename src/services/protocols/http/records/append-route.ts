@@ -104,7 +104,8 @@ async function bodyOf(exchange: Exchange, producer: IngestProducer | undefined):
 }
 
 function timeOf(query: AppendQuery): TimeSetting {
-  const [given, name] = [query.text('time'), query.text('time_zone')];
+  const given = query.text('time');
+  const name = query.text('time_zone');
   const mode = timeChoices.find((known) => known === given);
   if (given !== mode) throw badParameter('time', `must be one of ${timeChoices.join(', ')}; time_field names a field`);
   // The plus sign of an offset arrives as a space.

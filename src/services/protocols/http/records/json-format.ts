@@ -63,7 +63,9 @@ class JsonBody {
   }
 
   decode(): TextReport {
-    const [out, events, { piece }] = [this.#out, this.#events, this.#options];
+    const out = this.#out;
+    const events = this.#events;
+    const { piece } = this.#options;
     events.catchUp();
     if (piece?.end !== 'open') events.flush();
     if (piece === undefined) out.rejectIfNoneRead();

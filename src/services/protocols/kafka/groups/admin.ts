@@ -141,7 +141,8 @@ async function list(
       protocol === GroupProtocol.GROUP_PROTOCOL_NATIVE ? 'Stable' : (coordinator.find(name)?.state ?? 'Empty'),
     groupType: 'classic',
   }));
-  const [isState, isType] = [matcher(statesFilter), matcher(typesFilter)];
+  const isState = matcher(statesFilter);
+  const isType = matcher(typesFilter);
   return { groups: groups.filter(({ groupState, groupType }) => isState(groupState) && isType(groupType)) };
 }
 

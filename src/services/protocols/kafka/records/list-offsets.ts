@@ -79,7 +79,7 @@ async function firstAtOrAfter(
 ): Promise<Found | undefined> {
   let best: Found | undefined;
   // No match is below `low`, and `high` is the offset of the best.
-  for (let [low, high, round] = [firstSeq, nextSeq, 0]; low < high; round += 1) {
+  for (let low = firstSeq, high = nextSeq, round = 0; low < high; round += 1) {
     const to = round < 2 ? high : low + Math.ceil((high - low) / 2);
     const found = await searchIn(low, to);
     if (found === undefined) low = to;

@@ -78,7 +78,8 @@ export class PrefetchCache {
 }
 
 function has({ batches }: BatchPage, offset: number): boolean {
-  const [first, last] = [batches[0], batches.at(-1)];
+  const first = batches[0];
+  const last = batches.at(-1);
   if (first === undefined || last === undefined) return false;
   return offset >= first.firstSeq && offset < last.firstSeq + (last.batch?.recordCount ?? 0);
 }

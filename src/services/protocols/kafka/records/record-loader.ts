@@ -247,7 +247,8 @@ function pack(
 ): FetchedPartition {
   const batches: FetchedBatch[] = [];
   const pieces: Uint8Array[] = [];
-  let [end, bytes] = [0, 0];
+  let end = 0;
+  let bytes = 0;
   for (const { batch, firstSeq, appendTimeUnixMs: appendTimeMs } of page.batches) {
     const payload = batch?.compressed ?? batch?.records;
     if (batch === undefined || payload === undefined) break;

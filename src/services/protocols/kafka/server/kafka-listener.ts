@@ -47,7 +47,8 @@ export class KafkaListener implements Listener {
 
   constructor(node: ListenerParts & KafkaNode, makeHandlers = allHandlers) {
     const { environment, configuration, sink, tls } = node;
-    const [draining, stopped] = [this.#draining.signal, this.#stopped.signal];
+    const draining = this.#draining.signal;
+    const stopped = this.#stopped.signal;
     setMaxListeners(0, draining, stopped);
     this.#brokers = new BrokerDirectory(node.cluster, configuration);
     const parts = { ...node, brokers: this.#brokers, faults: new FaultLog(environment), draining, stopped };

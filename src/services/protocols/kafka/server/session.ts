@@ -152,7 +152,8 @@ export class KafkaSession {
       return sized(() => {});
     }
     const { clock } = this.#parts.environment;
-    const [startedMs, requestBytes] = [clock.monotonicMs(), bytes.length];
+    const startedMs = clock.monotonicMs();
+    const requestBytes = bytes.length;
     const frame = explained('a request header', () => readRequestFrame(bytes));
     const { key, version } = frame;
     // Every client can read version 0. The client then asks again in a version that the response lists.

@@ -12,7 +12,9 @@ export async function rulesState({ api }: ListenerParts, exchange: Exchange): Pr
   const type = query.get('type')?.toLowerCase() ?? '';
   if (!['', 'alert', 'record'].includes(type)) throw badParameter('type', 'must be alert or record');
   const wanted = (name: string): string[] => [...query.getAll(name), ...query.getAll(`${name}[]`)].filter(Boolean);
-  const [namespaces, groupNames, ruleNames] = [wanted('file'), wanted('rule_group'), wanted('rule_name')];
+  const namespaces = wanted('file');
+  const groupNames = wanted('rule_group');
+  const ruleNames = wanted('rule_name');
   const only = (names: string[]): string | undefined => (names.length === 1 ? names[0] : undefined);
   const isAmong = (names: string[], name = ''): boolean => names.length === 0 || names.includes(name);
   const isWanted = ({ rule }: RuleStatus): boolean =>

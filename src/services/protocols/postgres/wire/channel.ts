@@ -63,7 +63,8 @@ export class Channel {
     if (!this.hasUnread && !(await this.#fill(false))) return undefined;
     const head = await this.#take(5);
     if (head === undefined) return undefined;
-    const [type, bytes] = [head.toString('latin1', 0, 1), head.readInt32BE(1) - 4];
+    const type = head.toString('latin1', 0, 1);
+    const bytes = head.readInt32BE(1) - 4;
     if (bytes < 0) throw protocolViolation('a message has an invalid length');
     const body = bytes > bytesMax ? undefined : Buffer.allocUnsafe(bytes);
     return (await this.#consume(bytes, body)) ? { type, body, bytes } : undefined;

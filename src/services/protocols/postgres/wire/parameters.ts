@@ -31,7 +31,10 @@ const timestamp =
   };
 
 function numeric(reader: PostgresReader): string {
-  const [count, weight, sign, scale] = [reader.uint16(), reader.int16(), reader.uint16(), reader.uint16()];
+  const count = reader.uint16();
+  const weight = reader.int16();
+  const sign = reader.uint16();
+  const scale = reader.uint16();
   if (sign >= 0xc000) return { 0xd000: 'Infinity', 0xf000: '-Infinity' }[sign] ?? 'NaN';
   if (Math.max(4 * count, 4 * Math.abs(weight), scale) > numericDigitsMax) {
     throw new PostgresError(SqlState.dataException, `it has more than ${numericDigitsMax} digits`);

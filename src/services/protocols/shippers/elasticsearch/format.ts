@@ -9,7 +9,8 @@ import type { ItemFormat, Rejections } from '../common/split.js';
 
 /** An item's kind is the place of its action in this list. */
 export const actions: readonly string[] = ['index', 'create', 'update', 'delete'];
-const [update, remove] = [2, 3];
+const update = 2;
+const remove = 3;
 const actionKeys = actions.map((name) => Buffer.from(name));
 const indexKey = Buffer.from('_index');
 const actionNestingMax = 8;

@@ -140,7 +140,9 @@ function bulkResponse({ split: { parts, kinds }, failures }: WrittenItems, tookM
   for (const [place, { items }] of parts.entries()) for (const item of items) partOf[item] = place;
   let text = '';
   for (let item = 0, end = 0; item < kinds.length; item = end) {
-    const [kind, place, failure] = [kinds[item] as number, partOf[item] as number, failures[item]];
+    const kind = kinds[item] as number;
+    const place = partOf[item] as number;
+    const failure = failures[item];
     while (kinds[end] === kind && partOf[end] === place && failures[end] === failure) end += 1;
     const detailed = itemText(kind, parts[place]?.topic ?? '', failure);
     const fits = text.length + detailed.length * (end - item) <= detailedCharactersMax;

@@ -85,7 +85,8 @@ class MessageWriter {
     const hasMap = count > 0 && reader.peek() === Kind.map && reader.next() === Kind.map;
     for (let left = hasMap ? reader.length : 0; left > 0; left -= 1) {
       const key = reader.nextBytes()?.toString('latin1', 0, 20);
-      const [start, kind] = [reader.position, reader.peek()];
+      const start = reader.position;
+      const kind = reader.peek();
       const value = reader.nextBytes();
       if (reader.position === start) break;
       if (key === 'chunk' && kind !== Kind.nil)

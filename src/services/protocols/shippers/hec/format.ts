@@ -32,7 +32,8 @@ export const hecCodes = {
 const eventKey = Buffer.from('event');
 const indexKey = Buffer.from('index');
 const fieldsKey = Buffer.from('fields');
-const [openingBrace, closingBrace] = [0x7b, 0x7d];
+const openingBrace = 0x7b;
+const closingBrace = 0x7d;
 /** Some senders put their events into an array. */
 const separators = new Uint8Array(256);
 for (const byte of Buffer.from(' \t\r\n,[]')) separators[byte] = 1;

@@ -68,7 +68,8 @@ type Field = 'year' | 'month' | 'day' | 'yearDay' | 'hour' | 'minute' | 'second'
 /** The pattern of a layout element, the field that it sets, and the conversion of its text to a value. */
 type Reader = readonly [form: RegExp, field?: Field, value?: (text: string) => number];
 
-const [two, oneOrTwo] = [/\d\d/y, /\d\d?/y];
+const two = /\d\d/y;
+const oneOrTwo = /\d\d?/y;
 const monthOf = (text: string): number => months.findIndex((it) => it.toLowerCase().startsWith(text.toLowerCase())) + 1;
 const namesIn = (names: string[], length?: number): RegExp =>
   new RegExp(names.map((name) => name.slice(0, length)).join('|'), 'iy');

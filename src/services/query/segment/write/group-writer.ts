@@ -40,7 +40,8 @@ const foldingLetters = [Buffer.from('\u212a'), Buffer.from('\u017f')];
 export function writeGroup(draft: SegmentWriteState, places: readonly RowRange[]): DraftGroup {
   const { kernels, file, staged } = draft;
   const { call } = kernels;
-  const [from, to] = [places[0]?.from ?? 0, places.at(-1)?.to ?? 0];
+  const from = places[0]?.from ?? 0;
+  const to = places.at(-1)?.to ?? 0;
   call.beginGroup(from);
   const columns = new FieldColumns(kernels, to - from, draft.isVersion2);
   const blocks = places.map((place) => writeBlock(draft, place));

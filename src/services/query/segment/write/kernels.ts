@@ -103,7 +103,8 @@ export class Kernels {
     const { buffer } = this.heap;
     const starts = contents.map((content) => (content.buffer === buffer ? content.byteOffset : 0));
     const first = this.reset(0);
-    let [end, copiedBytes] = [first, 0];
+    let end = first;
+    let copiedBytes = 0;
     contents.forEach(({ length }, at) => {
       if (starts[at] === 0) copiedBytes += length;
       else end = Math.max(end, (starts[at] as number) + length);

@@ -11,7 +11,8 @@ export class KeySpellings {
 
   /** @param key the keys of the field and its parents, joined by dots */
   add(key: string, depth: number): void {
-    const [name, spelling] = [labelName(key), spellingOf(key, depth)];
+    const name = labelName(key);
+    const spelling = spellingOf(key, depth);
     this.#byName.set(name, !this.#byName.has(name) || this.#byName.get(name) === spelling ? spelling : undefined);
     for (let dot = key.indexOf('.'); dot >= 0; dot = key.indexOf('.', dot + 1))
       this.exclude(labelName(key.slice(0, dot)));
