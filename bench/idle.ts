@@ -1,9 +1,9 @@
 /** Measures the CPU time of a cluster that nobody uses: `npm run bench -- idle --help`. */
-import { tmpdir } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Command } from 'commander';
-import { positiveArgument } from '../src/cli/common/context.js';
-import { ClusterProcesses } from './support/cluster-process.js';
+import { benchCommand, positiveArgument, profileOption, profilingFlags, type CommonFlags } from './support/flags.js';
+import { startCluster, type Cluster } from './support/nodes.js';
+import { cpuSecondsOf } from './support/proc.js';
+import { scratchDirectory } from './support/scratch.js';
 
 /** After the start: stores are flushed, caches are filled, and what runs once a second is compiled. */
 const settleMs = 120_000;
@@ -12,20 +12,19 @@ const restMessagesPerSecondMax = 10;
 const restLookMs = 5000;
 const restMsMax = 300_000;
 
-const flags = new Command('npm run bench -- idle')
+const flags = benchCommand('idle')
   .description('Measures the CPU time of three idle nodes on this machine.')
   .option('--seconds <n>', 'how long to measure', positiveArgument, 30)
   .option('--partitions <n>', 'how many partitions the cluster has', positiveArgument, 256)
-  .option('--directory <dir>', 'where the nodes keep their data', tmpdir())
-  .option('--profile <dir>', 'where each node writes a CPU profile')
+  .addOption(profileOption)
   .parse()
-  .opts<{ seconds: number; partitions: number; directory: string; profile?: string }>();
+  .opts<CommonFlags & { seconds: number; partitions: number }>();
 
-async function measure(cluster: ClusterProcesses): Promise<void> {
+async function measure(cluster: Cluster): Promise<void> {
   console.log(`waiting at least ${settleMs / 1000} s for the cluster to come to rest`);
   await delay(settleMs);
   await atRest(cluster);
-  const cpuSeconds = (): number => cluster.nodes.reduce((sum, node) => sum + node.cpuSeconds(), 0);
+  const cpuSeconds = (): number => cluster.nodes.reduce((sum, node) => sum + cpuSecondsOf(node.pid), 0);
   const [messagesBefore, cpuBefore, begunMs] = [await sentMessages(cluster), cpuSeconds(), performance.now()];
   await delay(flags.seconds * 1000);
   const seconds = (performance.now() - begunMs) / 1000;
@@ -34,7 +33,7 @@ async function measure(cluster: ClusterProcesses): Promise<void> {
   console.log(`the nodes together take ${percent.toFixed(1)} % of a core, and send ${messages.toFixed(1)} messages/s`);
 }
 
-async function atRest(cluster: ClusterProcesses): Promise<void> {
+async function atRest(cluster: Cluster): Promise<void> {
   const untilMs = performance.now() + restMsMax;
   let before = await sentMessages(cluster);
   while (performance.now() < untilMs) {
@@ -46,20 +45,15 @@ async function atRest(cluster: ClusterProcesses): Promise<void> {
   throw new Error(`the cluster has not come to rest within ${restMsMax / 1000} s`);
 }
 
-async function sentMessages(cluster: ClusterProcesses): Promise<number> {
+async function sentMessages(cluster: Cluster): Promise<number> {
   let sum = 0;
-  for (const node of cluster.nodes) {
-    for (const line of (await node.metrics()).split('\n')) {
-      if (line.startsWith('logboom_link_sent_messages_total')) sum += Number(line.slice(line.lastIndexOf(' ') + 1));
-    }
-  }
+  for (const node of cluster.nodes) sum += (await node.metrics()).sum('logboom_link_sent_messages_total');
   return sum;
 }
 
 console.log(`starting three nodes with ${flags.partitions} partitions`);
-const started = await ClusterProcesses.start({
-  parentDirectory: flags.directory,
+const started = await startCluster(scratchDirectory(flags.directory), {
   flags: [`--partitions=${flags.partitions}`],
-  nodeFlags: flags.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${flags.profile}`],
+  nodeFlags: profilingFlags(flags),
 });
-await measure(started).finally(() => started.stop());
+await measure(started).finally(() => started.discard());

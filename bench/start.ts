@@ -1,17 +1,19 @@
 /** `npm run bench -- start [ROUNDS]`: how long commands and an empty node take to start. */
 import { execFile } from 'node:child_process';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import { promisify } from 'node:util';
 import { LogboomClient } from '../src/client/index.js';
-import { startNodeProcess } from './support/node-process.js';
+import { logboomScript } from '../test/support/processes/launcher.js';
+import { benchCommand, positiveArgument, type CommonFlags } from './support/flags.js';
+import { startNode } from './support/nodes.js';
+import { scratchDirectory } from './support/scratch.js';
 import { spreadOf } from './support/statistics.js';
 
 /** Does the work once, and returns how many milliseconds it took. */
 type Timed = () => Promise<number>;
 
-const rounds = Number(process.argv[2] ?? 11);
-const launcher = path.resolve(import.meta.dirname, '../bin/logboom.cjs');
+const commandLine = benchCommand('start').argument('[rounds]', 'how often each is timed', positiveArgument, 11).parse();
+const [rounds] = commandLine.processedArgs as [number];
+const { directory } = commandLine.opts<CommonFlags>();
 const lines = Array.from({ length: 10 }, (_, index) => `request ${index} ended with a timeout`);
 const allLines = /(timeout[^]*){10}/;
 
@@ -26,18 +28,18 @@ async function timeProcess(args: readonly string[], expected: RegExp): Promise<n
 const command =
   (args: readonly string[], expected: RegExp): Timed =>
   () =>
-    timeProcess([launcher, ...args], expected);
+    timeProcess([logboomScript, ...args], expected);
 
 const emptyNode =
   (use?: (address: string) => Promise<unknown>): Timed =>
   async () => {
     const startedMs = performance.now();
-    const node = await startNodeProcess({ parentDirectory: tmpdir() });
+    const node = await startNode(scratchDirectory(directory));
     try {
       await use?.(node.address);
       return performance.now() - startedMs;
     } finally {
-      await node.stop();
+      await node.discard();
     }
   };
 
@@ -64,14 +66,14 @@ console.log(`Node ${process.version}, medians of ${rounds} rounds`);
 await measure('node -e 0', () => timeProcess(['-e', '0'], /^$/));
 await measure('--version', command(['--version'], /^\d/));
 await measure('--help', command(['--help'], /^Commands.*:$/m));
-const node = await startNodeProcess({ parentDirectory: tmpdir() });
+const node = await startNode(scratchDirectory(directory));
 try {
   await storeAndFind(node.address);
   const address = `--address=${node.address}`;
   await measure('search of ten lines', command(['search', 'web', 'timeout', address], allLines));
   await measure('read of ten lines', command(['read', 'web', address], allLines));
 } finally {
-  await node.stop();
+  await node.discard();
 }
 await measure('an empty node until it is ready', emptyNode());
 await measure('the same until it finds a line', emptyNode(storeAndFind));

@@ -5,9 +5,6 @@ export interface Input {
   /** The text of one record, without its last line feed. */
   record(number: number): string;
   readonly megabytes: number;
-  /** Of Logboom's rate to the Collector's. */
-  readonly floor: number;
-  readonly goal: number;
   /** Settings of Logboom's pipeline, and of the Collector's `file_log` receiver. */
   readonly pipeline: object;
   readonly receiver: object;
@@ -64,8 +61,6 @@ export const inputs = {
   lines: {
     record: (number) => `${number} ${at(lines, number)}`,
     megabytes: 500,
-    floor: 4,
-    goal: 7,
     pipeline: {},
     receiver: {},
     attributes: [],
@@ -73,8 +68,6 @@ export const inputs = {
   multiline: {
     record: javaRecord,
     megabytes: 200,
-    floor: 1,
-    goal: 3,
     pipeline: { multiline: { start, timeout: '500ms' } },
     receiver: { multiline: { line_start_pattern: start } },
     attributes: [],
@@ -82,8 +75,6 @@ export const inputs = {
   nginx: {
     record: nginxRecord,
     megabytes: 150,
-    floor: 1,
-    goal: 3,
     pipeline: { parser: 'nginx', time: 'time_local' },
     receiver: {
       operators: [

@@ -1,14 +1,12 @@
 /** The agent beside the OpenTelemetry Collector's filelog receiver: docs/overview/benchmarks.md has the method. */
-import { once } from 'node:events';
 import fs from 'node:fs';
-import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
-import { LogboomClient } from '../../src/client/index.js';
-import { countRecords, topic } from '../ingest/servers.js';
-import { startNodeProcess } from '../support/node-process.js';
+import { Argument } from 'commander';
+import { benchCommand, profileOption, profilingFlags, type CommonFlags } from '../support/flags.js';
+import { countRecords, startNode, topic } from '../support/nodes.js';
 import { anonymousBytesOf, cpuSecondsOf, peakResidentBytesOf } from '../support/proc.js';
+import { removeDirectory, scratchDirectory } from '../support/scratch.js';
 import { collector, logboomAgent } from './agents.js';
 import { chunksOf, inputs, textSource } from './inputs.js';
 import { manyFiles } from './many-files.js';
@@ -16,24 +14,14 @@ import type { StartAgent } from './agents.js';
 import type { Input } from './inputs.js';
 
 const cases = [...Object.keys(inputs), 'memory', 'idle', 'files'];
-const usage = `usage: npm run bench -- agent [${cases.join('|')}]... [--short] [--no-peer] [--peer-zstd] [--directory DIR] [--profile DIR]
---short takes a fifth of the data and of the time. Files go under DIR; profiles of the agent's threads to --profile.`;
-
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    short: { type: 'boolean' },
-    'no-peer': { type: 'boolean' },
-    'peer-zstd': { type: 'boolean' },
-    directory: { type: 'string', default: tmpdir() },
-    profile: { type: 'string' },
-  },
-});
-if (!positionals.every((name) => cases.includes(name))) {
-  console.error(usage);
-  process.exit(2);
-}
-const scale = values.short ? 0.2 : 1;
+const command = benchCommand('agent')
+  .addArgument(new Argument('[cases...]', 'only these cases').choices(cases))
+  .option('--short', 'take a fifth of the data and of the time')
+  .option('--no-peer', 'measure Logboom alone')
+  .option('--peer-zstd', 'let the Collector compress with zstd instead of gzip')
+  .addOption(profileOption);
+const flags = command.parse().opts<CommonFlags & { short?: true; peer: boolean; peerZstd?: true }>();
+const scale = flags.short ? 0.2 : 1;
 /** An agent that stores nothing for so long has lost records. */
 const stallMs = 120_000;
 
@@ -52,15 +40,14 @@ interface Figure {
 
 /** Measures an agent that has started and has stored one record. In the end it must have stored each record once. */
 async function withAgent(start: StartAgent, input: Input, measure: (run: Run) => Promise<Figure>): Promise<Figure> {
-  const directory = fs.mkdtempSync(path.join(values.directory, 'logboom-bench-'));
+  const directory = scratchDirectory(flags.directory);
   const logs = path.join(directory, 'logs');
   fs.mkdirSync(logs);
   fs.writeFileSync(path.join(logs, 'first.log'), `${input.record(0)}\n`);
-  const node = await startNodeProcess({ parentDirectory: directory });
-  const client = new LogboomClient({ address: node.address });
+  const node = await startNode(path.join(directory, 'data'));
+  const { client } = node;
   await client.topics.create(topic);
   const agent = start({ node, input, glob: path.join(logs, '*.log'), directory });
-  const exited = once(agent, 'exit');
   let expected = 0;
   const stored = async (records: number): Promise<void> => {
     expected += records;
@@ -68,15 +55,14 @@ async function withAgent(start: StartAgent, input: Input, measure: (run: Run) =>
       const before = count;
       count = await countRecords(client);
       if (count !== before) changedMs = performance.now();
-      if (count > expected || performance.now() - changedMs > stallMs || (count < expected && agent.exitCode !== null))
+      if (count > expected || performance.now() - changedMs > stallMs || (count < expected && agent.hasExited))
         throw new Error(`${expected} records were written, and ${count} are stored`);
     }
   };
   try {
     await stored(1);
-    const figure = await measure({ pid: agent.pid as number, logs, stored });
-    agent.kill('SIGTERM');
-    await exited;
+    const figure = await measure({ pid: agent.pid, logs, stored });
+    await agent.stop();
     await stored(0);
     for await (const { attributes } of client.read(topic, { fromSeq: expected - 1 })) {
       const missing = input.attributes.find((name) => !attributes.some(({ key }) => key === name));
@@ -84,10 +70,9 @@ async function withAgent(start: StartAgent, input: Input, measure: (run: Run) =>
     }
     return figure;
   } finally {
-    agent.kill('SIGKILL');
-    await client.close();
+    await agent.kill();
     await node.stop();
-    fs.rmSync(directory, { recursive: true, force: true });
+    removeDirectory(directory);
   }
 }
 
@@ -143,10 +128,10 @@ async function idle({ pid, logs, stored }: Run): Promise<Figure> {
   return { value, text: `${value.toFixed(2)} % of a core, at most ${megabytes(peakResidentBytesOf(pid))} resident` };
 }
 
-const own = logboomAgent(values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`]);
-const isChosen = (name: string): boolean => positionals.length === 0 || positionals.includes(name);
+const own = logboomAgent(profilingFlags(flags));
+const isChosen = (name: string): boolean => command.args.length === 0 || command.args.includes(name);
 const isCompared = cases.some((name) => name !== 'files' && isChosen(name));
-const peer = values['no-peer'] || !isCompared ? undefined : collector(values['peer-zstd'] ? 'zstd' : 'gzip');
+const peer = !flags.peer || !isCompared ? undefined : collector(flags.peerZstd ? 'zstd' : 'gzip');
 
 /** Answers the ratio of Logboom's figure to the Collector's. */
 async function compare(
@@ -167,8 +152,8 @@ console.log(`Log text: ${textSource}`);
 for (const [name, input] of Object.entries<Input>(inputs)) {
   if (!isChosen(name)) continue;
   const ratio = await compare(`${name}, ${input.megabytes * scale} MB`, input, (run) => throughput(input, run));
-  if (ratio !== undefined) console.log(`  ratio      ${ratio.toFixed(2)} (floor ${input.floor}, goal ${input.goal})`);
+  if (ratio !== undefined) console.log(`  ratio      ${ratio.toFixed(2)}`);
 }
-if (isChosen('memory')) await compare('memory at 10 MB/s (limit 120 MB, goal 80 MB)', inputs.lines, memory);
-if (isChosen('idle')) await compare('1,000 idle files (limit 2 % of a core)', inputs.lines, idle);
-if (isChosen('files')) await manyFiles(own, values.directory, 10_000 * scale);
+if (isChosen('memory')) await compare('memory at 10 MB/s', inputs.lines, memory);
+if (isChosen('idle')) await compare('1,000 idle files', inputs.lines, idle);
+if (isChosen('files')) await manyFiles(own, flags.directory, 10_000 * scale);

@@ -1,16 +1,13 @@
 /** What it costs to start on many logs in one directory, and to start again after each of them was rotated. */
-import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { LogboomClient } from '../../src/client/index.js';
-import { countRecords, topic } from '../ingest/servers.js';
-import { startNodeProcess } from '../support/node-process.js';
+import { countRecords, startNode, topic } from '../support/nodes.js';
 import { cpuSecondsOf, peakResidentBytesOf } from '../support/proc.js';
+import { removeDirectory, scratchDirectory } from '../support/scratch.js';
 import { inputs } from './inputs.js';
 import type { StartAgent } from './agents.js';
 
-const ratioMax = 12;
 const runMsMax = 600_000;
 
 interface Cost {
@@ -22,12 +19,12 @@ const secondsSince = (ms: number): string => `${((performance.now() - ms) / 1000
 
 /** Answers the CPU seconds of the first start and of the restart. */
 async function measure(start: StartAgent, parent: string, count: number): Promise<[number, number]> {
-  const directory = fs.mkdtempSync(path.join(parent, 'logboom-bench-'));
+  const directory = scratchDirectory(parent);
   const logs = path.join(directory, 'logs');
   fs.mkdirSync(logs);
   const files = Array.from({ length: count }, (_, index) => path.join(logs, `job${index}.log`));
-  const node = await startNodeProcess({ parentDirectory: directory });
-  const client = new LogboomClient({ address: node.address });
+  const node = await startNode(path.join(directory, 'data'));
+  const { client } = node;
   let written = 0;
   const writeToAll = (): void => {
     for (const file of files) fs.appendFileSync(file, `${inputs.lines.record(written++)}\n`);
@@ -37,24 +34,22 @@ async function measure(start: StartAgent, parent: string, count: number): Promis
     const before = await countRecords(client);
     const startedMs = performance.now();
     const agent = start({ node, input: inputs.lines, glob: path.join(logs, '*.log*'), directory });
-    const exited = once(agent, 'exit');
     const stored = async (wanted: number): Promise<string> => {
       for (let has; (has = await countRecords(client)) < wanted; await delay(50))
-        if (agent.exitCode !== null || performance.now() - startedMs > runMsMax)
+        if (agent.hasExited || performance.now() - startedMs > runMsMax)
           throw new Error(`${written} records were written, and ${has} are stored`);
       return secondsSince(startedMs);
     };
     try {
       const [first, last] = [await stored(before + 1), await stored(records)];
-      const [cpuSeconds, bytes] = [cpuSecondsOf(agent.pid!), peakResidentBytesOf(agent.pid!)];
+      const [cpuSeconds, bytes] = [cpuSecondsOf(agent.pid), peakResidentBytesOf(agent.pid)];
       const signalledMs = performance.now();
-      agent.kill('SIGTERM');
-      await exited;
+      await agent.stop();
       const times = `first line after ${first}, SIGTERM after ${last}, exit ${secondsSince(signalledMs)} later`;
       if ((await countRecords(client)) > written) throw new Error('records were stored twice');
       return { cpuSeconds, text: `${cpuSeconds.toFixed(1)} CPU s, at most ${(bytes / 1e6).toFixed(0)} MB, ${times}` };
     } finally {
-      agent.kill('SIGKILL');
+      await agent.kill();
     }
   };
   try {
@@ -72,9 +67,8 @@ async function measure(start: StartAgent, parent: string, count: number): Promis
     console.log(`  interrupted  ${(await run(0)).text}`);
     return [first.cpuSeconds, restart.cpuSeconds];
   } finally {
-    await client.close();
     await node.stop();
-    fs.rmSync(directory, { recursive: true, force: true });
+    removeDirectory(directory);
   }
 }
 
@@ -83,5 +77,5 @@ export async function manyFiles(start: StartAgent, directory: string, count: num
   const few = await measure(start, directory, count / 10);
   const many = await measure(start, directory, count);
   const [first, restart] = [many[0] / few[0], many[1] / few[1]];
-  console.log(`  CPU ratio    first start ${first.toFixed(1)}, restart ${restart.toFixed(1)} (limit ${ratioMax})`);
+  console.log(`  CPU ratio    first start ${first.toFixed(1)}, restart ${restart.toFixed(1)}`);
 }

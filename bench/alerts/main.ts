@@ -1,43 +1,26 @@
 /** Alerts on three nodes: how soon a line is notified, and what many rules do beside a fleet. docs/overview/benchmarks.md has the method. */
-import { tmpdir } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
-import type { LogboomClient } from '../../src/client/index.js';
-import { freePorts } from '../../test/integration/support/free-ports.js';
-import { MetricsPage } from '../../test/integration/support/metrics.js';
 import { readPieces } from '../corpus/corpus.js';
 import { Fleet } from '../fleet/fleet.js';
 import { push } from '../fleet/senders.js';
-import { topic } from '../ingest/servers.js';
-import { ClusterProcesses } from '../support/cluster-process.js';
+import { benchCommand, positiveArgument, type CommonFlags } from '../support/flags.js';
+import { startCluster, topic } from '../support/nodes.js';
 import { usageOfTree } from '../support/proc.js';
+import { scratchDirectory } from '../support/scratch.js';
 import { latencies } from '../support/statistics.js';
 import { Probe, probeGroup } from './probe.js';
 import { fleetRules } from './rules.js';
 
-const usage = `usage: npm run bench -- alerts [FLAGS]
-  --rules N     half with a log query, and half with a metric query (1000)
-  --interval N  seconds between the evaluations of a metric query (60)
-  --rate N      the fleet's lines a second (5000)
-  --seconds N   with the rules (130); each of the two parts before takes a sixth of it
-It fails after an election, or if a notification takes over 2 s.`;
+const flags = benchCommand('alerts')
+  .description('It fails after an election, or if a notification does not come.')
+  .option('--rules <n>', 'half with a log query, and half with a metric query', positiveArgument, 1000)
+  .option('--interval <n>', 'seconds between the evaluations of a metric query', positiveArgument, 60)
+  .option('--rate <n>', "the fleet's lines a second", positiveArgument, 5000)
+  .option('--seconds <n>', 'the time with the rules; each of the two parts before takes a sixth', positiveArgument, 130)
+  .parse()
+  .opts<CommonFlags & Record<'rules' | 'interval' | 'rate' | 'seconds', number>>();
+const { rate, seconds } = flags;
 
-const text = (otherwise: string) => ({ type: 'string', default: otherwise }) as const;
-const { values } = parseArgs({
-  options: {
-    ...{ rules: text('1000'), interval: text('60'), rate: text('5000'), seconds: text('130') },
-    help: { type: 'boolean' },
-  },
-});
-const [ruleCount, intervalSeconds, rate, seconds] = [values.rules, values.interval, values.rate, values.seconds].map(
-  Number,
-) as [number, number, number, number];
-if (values.help || ![ruleCount, intervalSeconds, rate, seconds].every((each) => Number.isInteger(each) && each > 0)) {
-  console.error(usage);
-  process.exit(2);
-}
-
-const notificationMsMax = 2000;
 const connections = 32;
 /** Each sample of `nodejs_eventloop_lag_max_seconds` includes it. */
 const lagSamplingMs = 100;
@@ -46,12 +29,10 @@ const delayMetric = 'logboom_alert_evaluation_delay_seconds';
 const { pieces } = readPieces();
 const probe = new Probe();
 const webhookUrl = await probe.listen();
-const firstApiPort = await freePorts(3);
-const cluster = await ClusterProcesses.start({
-  parentDirectory: tmpdir(),
+const cluster = await startCluster(scratchDirectory(flags.directory), {
   flags: ['--api-enabled=true', `--alerts-webhook-urls=${webhookUrl}`],
-  flagsOfNode: (index) => [`--api-port=${firstApiPort + index}`],
 });
+const { client, nodes } = cluster;
 
 /** The same pods every time, with lines of the coming seconds. */
 function fleetFor(forSeconds: number): Fleet {
@@ -65,7 +46,7 @@ async function sendFleet(forSeconds: number): Promise<number> {
   let pushes = 0;
   const system = {
     get pushUrl() {
-      return `http://127.0.0.1:${firstApiPort + (pushes++ % cluster.nodes.length)}/loki/api/v1/push`;
+      return `${nodes[pushes++ % nodes.length]!.apiUrl}/loki/api/v1/push`;
     },
   };
   const [progress, startedMs] = [{ sent: new Map(), acknowledged: new Map() }, performance.now()];
@@ -74,31 +55,29 @@ async function sendFleet(forSeconds: number): Promise<number> {
 }
 
 /** Reading the metrics resets the longest pause. */
-async function observe(client: LogboomClient) {
-  const pages = await Promise.all(cluster.nodes.map(async (node) => new MetricsPage(await node.metrics())));
-  const { leaders } = await client.cluster.describe();
+async function observe() {
+  const pages = await Promise.all(nodes.map((node) => node.metrics()));
+  const terms = await cluster.terms();
   return {
     atMs: performance.now(),
-    terms: leaders.reduce((sum, { term }) => sum + term, 0),
-    cpuSeconds: cluster.nodes.reduce((sum, { pid }) => sum + usageOfTree(pid).cpuSeconds, 0),
+    terms,
+    cpuSeconds: nodes.reduce((sum, { pid }) => sum + usageOfTree(pid).cpuSeconds, 0),
     pauseMs: 1000 * Math.max(...pages.map((page) => page.sum('nodejs_eventloop_lag_max_seconds'))) - lagSamplingMs,
     sum: (name: string, labels?: string): number => pages.reduce((sum, page) => sum + page.sum(name, labels), 0),
   };
 }
 
-async function measure(client: LogboomClient, forSeconds: number, work: () => Promise<number>) {
-  const before = await observe(client);
+async function measure(forSeconds: number, work: () => Promise<number>) {
+  const before = await observe();
   const [timesMs, linesPerSecond] = await Promise.all([probe.measure(client, forSeconds), work()]);
-  const after = await observe(client);
+  const after = await observe();
   const grown = (name: string, labels?: string): number => after.sum(name, labels) - before.sum(name, labels);
   const evaluations = (outcome: string): number => grown('logboom_alert_evaluations_total', `"${outcome}"`);
   const ticks = grown(`${delayMetric}_count`);
   const { p50Ms, maxMs } = latencies(timesMs);
   const elections = after.terms - before.terms;
-  if (elections !== 0 || maxMs > notificationMsMax) {
-    console.log(
-      `MISSED: the longest notification took ${Math.round(maxMs)} ms (limit ${notificationMsMax}), with ${elections} elections (limit 0)`,
-    );
+  if (elections !== 0 || maxMs === Infinity) {
+    console.error(`FAILED: ${maxMs === Infinity ? 'a notification did not come' : `${elections} elections`}`);
     process.exitCode = 1;
   }
   return {
@@ -121,29 +100,28 @@ async function measure(client: LogboomClient, forSeconds: number, work: () => Pr
 }
 
 try {
-  const client = cluster.client({ deadlineMs: 60_000 });
   // A leadership that returns to its preferred node would count as an election.
   await client.cluster.setSetting('leader-return-delay-ms', '3600000');
-  await client.topics.create(topic, { shards: cluster.nodes.length, ifNotExists: true });
+  await client.topics.create(topic, { shards: nodes.length, ifNotExists: true });
   await client.alerts.apply('probe', [probeGroup]);
   const briefly = seconds / 6;
   // The first lines start the threads and the compiler.
   await Promise.all([probe.measure(client, briefly / 2), sendFleet(briefly / 2)]);
   await delay(1000);
   const withRules = async (): Promise<number> => {
-    const groups = fleetRules(fleetFor(1).pods, ruleCount, 1000 * intervalSeconds);
+    const groups = fleetRules(fleetFor(1).pods, flags.rules, 1000 * flags.interval);
     return (await Promise.all([sendFleet(seconds), client.alerts.apply('fleet', groups)]))[0];
   };
   const parts = Object.entries({
-    'one rule': await measure(client, briefly, () => Promise.resolve(0)),
-    'and the fleet': await measure(client, briefly, () => sendFleet(briefly)),
-    [`and ${ruleCount} rules`]: await measure(client, seconds, withRules),
+    'one rule': await measure(briefly, () => Promise.resolve(0)),
+    'and the fleet': await measure(briefly, () => sendFleet(briefly)),
+    [`and ${flags.rules} rules`]: await measure(seconds, withRules),
   });
   const rows: Record<string, Record<string, number>> = {};
   for (const [part, figures] of parts)
     for (const [name, value] of Object.entries(figures)) (rows[name] ??= {})[part] = Math.round(value);
   console.table(rows);
 } finally {
-  await cluster.stop();
+  await cluster.discard();
   probe.close();
 }

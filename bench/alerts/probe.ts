@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LogboomClient, RuleGroup } from '../../src/client/index.js';
-import { topic } from '../ingest/servers.js';
+import { topic } from '../support/nodes.js';
 
 export const probeGroup: RuleGroup = {
   name: 'probe',

@@ -1,5 +1,5 @@
 /** The logs that every benchmark uses: real ones from the directory in LOGBOOM_BENCH_LOGS, or else made-up ones. */
-import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { SeededRandom } from '../../test/integration/support/random.js';
 import { madeUpLogs, type Piece } from './made-up.js';
@@ -8,10 +8,6 @@ import { readSamples, repeatedSamples } from './real.js';
 const defaultSeed = 1;
 /** Loghub's samples have this size together. */
 const madeUpTextBytes = 4_500_000;
-
-export const megabytesOption = { type: 'string', default: '1000' } as const;
-export const corpusUsage = `CORPUS is a directory of plain log files. Without it, a corpus of --megabytes (1000) is written for this run: from the real
-logs in LOGBOOM_BENCH_LOGS, or else from made-up ones.`;
 
 function givenSamples(): Piece[] | undefined {
   const directory = process.env['LOGBOOM_BENCH_LOGS'] ?? '';
@@ -54,22 +50,4 @@ export function writeCorpus(directory: string, megabytes: number, seed: number =
     writtenBytes += bytes.length;
   }
   return `${(writtenBytes / 1e6).toFixed(0)} MB from ${originOf(samples)}, seed ${seed}`;
-}
-
-/** Returns the directory of a run's corpus, and prints what it holds. A corpus that is written here is deleted at exit. */
-export function prepareCorpus(
-  given: string | undefined,
-  flags: { readonly megabytes: string; readonly directory: string },
-): string {
-  if (given !== undefined) {
-    const names = existsSync(given) ? readdirSync(given) : [];
-    if (names.length === 0) throw new Error(`${given} has no files: name a directory of log files, or none`);
-    console.log(`corpus: the ${names.length} files in ${given}`);
-    return given;
-  }
-  const directory = mkdtempSync(path.join(flags.directory, 'logboom-bench-corpus-'));
-  process.once('exit', () => rmSync(directory, { recursive: true, force: true }));
-  console.log(`writing a corpus to ${directory}`);
-  console.log(`corpus: ${writeCorpus(directory, Number(flags.megabytes))}`);
-  return directory;
 }

@@ -1,12 +1,12 @@
 /** One system's day: the fleet's pods send at a steady rate, and a dashboard refreshes. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Piece } from '../corpus/made-up.js';
+import { check } from '../driver/answers.js';
+import { call, type System } from '../driver/systems.js';
 import { addTo, Fleet, type Tally } from '../fleet/fleet.js';
-import { check } from '../fleet/questions.js';
 import { paced, pushBodyOf, type Load } from '../fleet/senders.js';
-import { call, type System } from '../fleet/systems.js';
 import { proportionalBytesOfTree, usageOfTree } from '../support/proc.js';
-import { spreadOf } from '../support/statistics.js';
+import { spreadOf, type Figures } from '../support/statistics.js';
 import { panelsOf, panelStepMs } from './panels.js';
 
 export interface Day {
@@ -20,15 +20,10 @@ export interface Day {
   readonly lengthMs: number;
 }
 
-export type Cost = Readonly<
-  Record<'cpuPercent' | 'refreshMs' | 'memoryMb' | 'acknowledgementMs' | 'linesPerSecond', number>
->;
-
 const rangeMsMin = 15 * 60_000;
 const memorySamples = 10;
 
-/** Stops the system at the end. */
-export async function measureDay(system: System, day: Day): Promise<Cost> {
+export async function measureDay(system: System, day: Day): Promise<Figures> {
   const { linesPerSecond, linesPerRequest, warmUpMs, lengthMs } = day;
   const [startMs, wholeMs] = [Date.now(), warmUpMs + lengthMs];
   const [endMs, lines] = [startMs + wholeMs, (linesPerSecond * wholeMs) / 1000];
@@ -48,22 +43,18 @@ export async function measureDay(system: System, day: Day): Promise<Cost> {
       await timed(timesMs.refreshes, () => refresh(load, rangeMs, system.findsAtOnce));
     }
   };
-  try {
-    const [usage] = await Promise.all([
-      delay(warmUpMs).then(() => watchUsage(load, lengthMs)),
-      send(load, day.topics, (push) => timed(timesMs.pushes, push)),
-      keepRefreshing(),
-    ]);
-    if (!system.findsAtOnce) await system.flush();
-    await refresh(load, rangeMs, true);
-    return {
-      ...usage,
-      refreshMs: spreadOf(timesMs.refreshes).median,
-      acknowledgementMs: spreadOf(timesMs.pushes).median,
-    };
-  } finally {
-    await system.stop();
-  }
+  const [usage] = await Promise.all([
+    delay(warmUpMs).then(() => watchUsage(load, lengthMs)),
+    send(load, day.topics, (push) => timed(timesMs.pushes, push)),
+    keepRefreshing(),
+  ]);
+  if (!system.findsAtOnce) await system.flush();
+  await refresh(load, rangeMs, true);
+  return {
+    ...usage,
+    'refresh, median ms': spreadOf(timesMs.refreshes).median,
+    'acknowledgement, median ms': spreadOf(timesMs.pushes).median,
+  };
 }
 
 /** Pods do not wait for each other. Each has one topic, or takes several in turn if there are more topics than pods. */
@@ -86,20 +77,17 @@ async function send(load: Load, topics: number, timed: (push: () => Promise<unkn
 /** Asks all panels at once, and checks their answers. */
 async function refresh({ fleet, system, progress }: Load, rangeMs: number, mustFindAll: boolean): Promise<void> {
   const endMs = Math.ceil(Date.now() / panelStepMs) * panelStepMs;
-  const scope = { ...fleet.subjects, startMs: endMs - rangeMs, endMs, stepMs: panelStepMs, isFromAgents: false };
+  const times = { startMs: endMs - rangeMs, endMs, stepMs: panelStepMs };
   const acknowledged: Tally = mustFindAll ? progress.acknowledged : new Map<string, number>();
   await Promise.all(
-    panelsOf(scope.pod, rangeMs).map(async (panel) => {
+    panelsOf(fleet.subjects.pod, rangeMs).map(async (panel) => {
       const least = panel.expected(acknowledged);
-      check(panel, await system.ask(panel, scope), least, panel.expected(progress.sent));
+      check(panel, await system.ask(panel, times), least, panel.expected(progress.sent));
     }),
   );
 }
 
-async function watchUsage(
-  { system: { pid }, progress }: Load,
-  lengthMs: number,
-): Promise<Pick<Cost, 'cpuPercent' | 'memoryMb' | 'linesPerSecond'>> {
+async function watchUsage({ system: { pid }, progress }: Load, lengthMs: number): Promise<Figures> {
   const lines = (): number => progress.acknowledged.get('lines') ?? 0;
   const [cpuBefore, linesBefore, beganMs] = [usageOfTree(pid).cpuSeconds, lines(), performance.now()];
   let memoryMb = 0;
@@ -109,5 +97,9 @@ async function watchUsage(
   }
   const seconds = (performance.now() - beganMs) / 1000;
   const cpuPercent = (100 * (usageOfTree(pid).cpuSeconds - cpuBefore)) / seconds;
-  return { cpuPercent, memoryMb, linesPerSecond: (lines() - linesBefore) / seconds };
+  return {
+    'CPU, % of a core': cpuPercent,
+    'memory, mean MB': memoryMb,
+    'lines a second': (lines() - linesBefore) / seconds,
+  };
 }

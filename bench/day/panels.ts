@@ -1,6 +1,7 @@
 /** The dashboard's four panels, in both languages, with their right answers. */
+import { linesMax } from '../driver/answers.js';
 import { substring } from '../fleet/fleet.js';
-import { each, linesMax, total, type Question } from '../fleet/questions.js';
+import { each, total, type Question } from '../fleet/questions.js';
 
 export const panelStepMs = 10_000;
 

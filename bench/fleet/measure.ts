@@ -2,29 +2,27 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { check, unlessWrong } from '../driver/answers.js';
+import type { Comparison, SystemName } from '../driver/comparison.js';
+import type { System } from '../driver/systems.js';
 import { usageOfTree } from '../support/proc.js';
-import { latencies, spreadOf } from '../support/statistics.js';
-import { Fleet, stepMs, type Plan, type Tally } from './fleet.js';
-import { check, questionsOf, type Scope } from './questions.js';
+import { latencies, spreadOf, timed, type Figures } from '../support/statistics.js';
+import { cpuSecondsWhenQuiet, diskBytesOf, watchMemory } from '../support/usage.js';
+import { Fleet, stepMs, type Plan } from './fleet.js';
+import { questionsOf, type Question, type Scope } from './questions.js';
 import { push, writeForAgents, type Load } from './senders.js';
-import { cpuSecondsWhenQuiet, diskBytesOf, watchMemory } from './usage.js';
 import type { Piece } from '../corpus/made-up.js';
-import type { Bounds, Figure } from './report.js';
-import type { System } from './systems.js';
 
-export interface Run {
+export interface RunFlags extends Readonly<Record<'connections' | 'agents' | 'quietSeconds' | 'rounds', number>> {
+  readonly askDuringIngest?: true;
+}
+
+export interface Run extends RunFlags {
   readonly plan: Plan;
   readonly pieces: readonly Piece[];
-  readonly connections: number;
   readonly linesPerSecond: number;
-  /** With none, the pods push. */
-  readonly agents: number;
-  readonly asksDuringIngest: boolean;
-  readonly quietSeconds: number;
   /** The share of a core below which a server is quiet. */
   readonly quietShare: number | undefined;
-  /** How often each question is timed. */
-  readonly rounds: number;
 }
 
 /** What is kept beside a data directory, so that a later run can check the answers. */
@@ -33,46 +31,36 @@ interface Contents {
   readonly tally: readonly [string, number][];
 }
 
-const ingestBoundsOf = ({ linesPerRequest }: Plan): Bounds => [linesPerRequest < 1000 ? 1.1 : 1.3, 0.7];
-const diskBounds: Bounds = [1.6, 0.8];
-const memoryBounds: Bounds = [1.6, 1];
 const pauseBetweenQuestionsMs = 200;
 /** The lines that agents read get their times from the clock, and no run is longer than this. */
 const agentRunMsMax = 3_600_000;
 
-export async function measure(
-  start: (dataDirectory: string) => Promise<System>,
-  directory: string,
-  run: Run,
-): Promise<Figure[]> {
-  const [data, contentsFile] = [path.join(directory, 'data'), path.join(directory, 'contents.json')];
-  const isKept = existsSync(contentsFile);
+const contentsFileIn = (directory: string): string => path.join(directory, 'contents.json');
+
+export async function measure(comparison: Comparison, name: SystemName, directory: string, run: Run): Promise<void> {
+  const data = path.join(directory, 'data');
+  const isKept = existsSync(contentsFileIn(directory));
   if (!isKept && existsSync(data)) throw new Error(`${directory} is from a run that did not end: delete it`);
   mkdirSync(data, { recursive: true });
-  const system = await start(data);
-  const memory = watchMemory(system.pid);
-  try {
-    const figures: Figure[] = [];
-    if (isKept) {
-      console.log(`  using the lines that are in ${directory}`);
-      figures.push({
-        name: 'start until quiet, CPU s',
-        value: await cpuSecondsWhenQuiet(system.pid, run.quietSeconds, run.quietShare),
-      });
-    } else writeFileSync(contentsFile, JSON.stringify(await ingest(system, directory, run, figures)));
-    figures.push({ name: 'disk without WAL, MB', value: diskBytesOf(data) / 1e6, bounds: diskBounds });
-    figures.push(...(await ask(system, JSON.parse(readFileSync(contentsFile, 'utf8')) as Contents, run.rounds)));
-    const { residentBytes, anonymousBytes } = memory.peaks();
-    figures.push({ name: 'peak memory, MB', value: residentBytes / 1e6, bounds: memoryBounds });
-    figures.push({ name: 'peak anonymous memory, MB', value: anonymousBytes / 1e6 });
-    return figures;
-  } finally {
-    memory.stop();
-    await system.stop();
+  const system = await comparison.start(name, data);
+  console.log(`measuring ${system.title}${isKept ? `, with the lines that are in ${directory}` : ''}`);
+  const add = (figures: Figures): void => comparison.report.add(system.title, figures);
+  const memoryPeaks = watchMemory(system.pid);
+  if (isKept)
+    add({ 'start until quiet, CPU s': await cpuSecondsWhenQuiet(system.pid, run.quietSeconds, run.quietShare) });
+  else add(await ingest(system, directory, run));
+  add({ 'disk without WAL, MB': diskBytesOf(data) / 1e6 });
+  const contents = JSON.parse(readFileSync(contentsFileIn(directory), 'utf8')) as Contents;
+  for (const question of run.rounds > 0 ? questionsOf(contents.scope) : []) {
+    const medianMs = await unlessWrong(question.logql, () => medianMsOf(system, question, contents, run.rounds));
+    add({ [`${question.name}, ms`]: medianMs });
   }
+  const { residentBytes, anonymousBytes } = memoryPeaks();
+  add({ 'peak memory, MB': residentBytes / 1e6, 'peak anonymous memory, MB': anonymousBytes / 1e6 });
+  await system.stop();
 }
 
-async function ingest(system: System, directory: string, run: Run, figures: Figure[]): Promise<Contents> {
+async function ingest(system: System, directory: string, run: Run): Promise<Figures> {
   const fleet = new Fleet(run.plan, run.pieces);
   const isFromAgents = run.agents > 0;
   const thisStepMs = Math.floor(Date.now() / stepMs) * stepMs;
@@ -84,43 +72,38 @@ async function ingest(system: System, directory: string, run: Run, figures: Figu
   const sending = send(load, directory, run);
   const [ofSending, ofAsking] = await Promise.all([
     sending,
-    run.asksDuringIngest ? askDuring(sending, load, scope) : [],
+    run.askDuringIngest ? askDuring(sending, load, scope) : {},
   ]);
   const seconds = (performance.now() - startedMs) / 1000;
   await system.flush();
   const cpuSeconds = (await cpuSecondsWhenQuiet(system.pid, run.quietSeconds, run.quietShare)) - cpuBefore;
-  figures.push(
-    { name: 'text, MB', value: (progress.sent.get('bytes') ?? 0) / 1e6 },
-    { name: 'ingest, s', value: seconds },
-    run.asksDuringIngest
-      ? { name: 'ingest and queries, CPU s', value: cpuSeconds }
-      : { name: 'ingest, CPU s', value: cpuSeconds, bounds: ingestBoundsOf(run.plan) },
+  writeFileSync(contentsFileIn(directory), JSON.stringify({ scope, tally: [...progress.sent] } satisfies Contents));
+  return {
+    'text, MB': (progress.sent.get('bytes') ?? 0) / 1e6,
+    'ingest, s': seconds,
+    [run.askDuringIngest ? 'ingest and queries, CPU s' : 'ingest, CPU s']: cpuSeconds,
     ...ofSending,
     ...ofAsking,
-  );
-  return { scope, tally: [...progress.sent] };
+  };
 }
 
-async function send(load: Load, directory: string, { agents, connections }: Run): Promise<Figure[]> {
+async function send(load: Load, directory: string, { agents, connections }: Run): Promise<Figures> {
   if (agents === 0) return percentiles('a push', await push(load, connections));
   const files = mkdtempSync(path.join(directory, 'files-'));
   try {
-    return [{ name: 'the agents, CPU s', value: await writeForAgents(load, agents, files) }];
+    return { 'the agents, CPU s': await writeForAgents(load, agents, files) };
   } finally {
     rmSync(files, { recursive: true, force: true });
   }
 }
 
-function percentiles(name: string, timesMs: readonly number[]): Figure[] {
+function percentiles(name: string, timesMs: readonly number[]): Figures {
   const { p50Ms, p99Ms } = latencies(timesMs);
-  return [
-    { name: `${name}, p50 ms`, value: p50Ms },
-    { name: `${name}, p99 ms`, value: p99Ms },
-  ];
+  return { [`${name}, p50 ms`]: p50Ms, [`${name}, p99 ms`]: p99Ms };
 }
 
 /** Asks the questions in turn for as long as lines are sent. */
-async function askDuring(sending: Promise<unknown>, { system, progress }: Load, scope: Scope): Promise<Figure[]> {
+async function askDuring(sending: Promise<unknown>, { system, progress }: Load, scope: Scope): Promise<Figures> {
   const ended = sending.then(
     () => true,
     () => true,
@@ -133,35 +116,19 @@ async function askDuring(sending: Promise<unknown>, { system, progress }: Load, 
     const least = question.expected(
       isBounded && system.findsAtOnce ? progress.acknowledged : new Map<string, number>(),
     );
-    const askedMs = performance.now();
-    const answer = await system.ask(question, scope);
-    timesMs.push(performance.now() - askedMs);
+    const answer = await timed(timesMs, () => system.ask(question, { ...scope, stepMs }));
     if (isBounded) check(question, answer, least, question.expected(progress.sent));
   }
-  return asked.flatMap(({ question, timesMs }) => percentiles(`during ingest: ${question.name}`, timesMs));
+  return Object.fromEntries(
+    asked.flatMap(({ question, timesMs }) => Object.entries(percentiles(`during ingest: ${question.name}`, timesMs))),
+  );
 }
 
-/** A wrong answer has no time and fails the run, but the other questions are still asked. */
-async function ask(system: System, contents: Contents, rounds: number): Promise<Figure[]> {
-  const tally: Tally = new Map(contents.tally);
-  const figures: Figure[] = [];
-  for (const question of rounds > 0 ? questionsOf(contents.scope) : []) {
-    const expected = question.expected(tally);
-    const timesMs: number[] = [];
-    try {
-      // The first round warms up.
-      for (let round = 0; round <= rounds; round += 1) {
-        const askedMs = performance.now();
-        const answer = await system.ask(question, contents.scope);
-        if (round > 0) timesMs.push(performance.now() - askedMs);
-        check(question, answer, expected, expected);
-      }
-    } catch (error) {
-      console.error(`  WRONG: ${(error as Error).message}\n    ${question.logql}`);
-      process.exitCode = 1;
-      timesMs.length = 0;
-    }
-    figures.push({ name: `${question.name}, ms`, value: spreadOf(timesMs).median, bounds: question.bounds });
-  }
-  return figures;
+async function medianMsOf(system: System, question: Question, contents: Contents, rounds: number): Promise<number> {
+  const expected = question.expected(new Map(contents.tally));
+  const timesMs: number[] = [];
+  for (let round = 0; round <= rounds; round += 1)
+    check(question, await timed(timesMs, () => system.ask(question, { ...contents.scope, stepMs })), expected);
+  // The first round warms up.
+  return spreadOf(timesMs.slice(1)).median;
 }

@@ -1,33 +1,20 @@
 /** What a dashboard asks, in both languages, and the right answers. */
+import { linesMax, type Answer, type Query } from '../driver/answers.js';
 import { stepMs, substring, word, type Subjects, type Tally } from './fleet.js';
-import type { Bounds } from './report.js';
 
-/** Numbers by the value of the label `by`, or else one number under the empty name. Zeros are left out. */
-export type Answer = ReadonlyMap<string, number>;
-
-export interface Question {
+export interface Question extends Query {
   readonly name: string;
-  readonly logql: string;
-  readonly logsql: string;
-  /** The steps of a `graph` are added up, an `instant` is asked at the end, and `lines` are counted. */
-  readonly kind: 'graph' | 'instant' | 'lines';
-  readonly by?: string;
   readonly expected: (tally: Tally) => Answer;
   /** VictoriaLogs estimates quantiles, so such an answer may be off by this share. */
   readonly tolerance?: number;
-  readonly bounds?: Bounds;
 }
 
 export interface Scope extends Subjects {
   readonly startMs: number;
   readonly endMs: number;
-  /** The step of graphs, if it is not the fleet's. */
-  readonly stepMs?: number;
   /** The agents give each line the time at which they read it, and no label `container`. */
   readonly isFromAgents: boolean;
 }
-
-export const linesMax = 100;
 
 export const total =
   (name: string, max = Infinity) =>
@@ -73,7 +60,6 @@ export function questionsOf({ pod, traceId, startMs, endMs, isFromAgents }: Scop
       logsql: '* | stats by (_time:5m, level) count() n',
       kind: 'graph',
       expected: total('lines'),
-      bounds: [3, 0.5],
     },
     {
       name: 'count by application',
@@ -82,7 +68,6 @@ export function questionsOf({ pod, traceId, startMs, endMs, isFromAgents }: Scop
       kind: 'graph',
       by: 'app',
       expected: each('app'),
-      bounds: [3, 0.5],
     },
     {
       name: 'a word in one pod',
@@ -90,7 +75,6 @@ export function questionsOf({ pod, traceId, startMs, endMs, isFromAgents }: Scop
       logsql: `{pod="${pod}"} ~"${word}" | stats by (_time:5m) count() n`,
       kind: 'graph',
       expected: total('word'),
-      bounds: [12, 1],
     },
     {
       name: 'a substring everywhere',
@@ -98,7 +82,6 @@ export function questionsOf({ pod, traceId, startMs, endMs, isFromAgents }: Scop
       logsql: `{namespace="infra"} ~"${substring}" | stats by (_time:5m) count() n`,
       kind: 'graph',
       expected: total('substring'),
-      bounds: [3, 0.8],
     },
     {
       name: 'JSON: 5xx by route',
@@ -107,7 +90,6 @@ export function questionsOf({ pod, traceId, startMs, endMs, isFromAgents }: Scop
       kind: 'graph',
       by: 'route',
       expected: each('failed'),
-      bounds: [4, 0.8],
     },
     {
       name: 'JSON: p99 by application',
@@ -117,7 +99,6 @@ export function questionsOf({ pod, traceId, startMs, endMs, isFromAgents }: Scop
       by: 'app',
       expected: slowestPercent,
       tolerance: 0.1,
-      bounds: [4, 0.8],
     },
     {
       name: 'a trace id',
@@ -125,7 +106,6 @@ export function questionsOf({ pod, traceId, startMs, endMs, isFromAgents }: Scop
       logsql: `trace_id:${traceId}`,
       kind: 'lines',
       expected: total('trace'),
-      bounds: [6, 1],
     },
     {
       name: 'newest 100 of one pod',
@@ -133,17 +113,7 @@ export function questionsOf({ pod, traceId, startMs, endMs, isFromAgents }: Scop
       logsql: `{pod="${pod}"} | sort by (_time desc) limit ${linesMax}`,
       kind: 'lines',
       expected: total('of the pod', linesMax),
-      bounds: [3, 0.5],
     },
     ...(isFromAgents ? [] : [recent]),
   ];
-}
-
-/** Throws unless each number of the answer is between those of `least` and `most`. */
-export function check({ name, tolerance = 0 }: Question, answer: Answer, least: Answer, most: Answer): void {
-  for (const key of new Set([...answer.keys(), ...most.keys()])) {
-    const [got, low, high] = [answer.get(key) ?? 0, least.get(key) ?? 0, most.get(key) ?? 0];
-    if (got >= low * (1 - tolerance) && got <= high * (1 + tolerance)) continue;
-    throw new Error(`${name}${key && `, ${key}`}: the answer is ${got}, not ${low}${low < high ? ` to ${high}` : ''}`);
-  }
 }

@@ -1,14 +1,14 @@
 /** The two ways in which the fleet's lines reach a server. */
-import { once } from 'node:events';
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { LogboomClient } from '../../src/client/index.js';
-import { launcher, startWith } from '../agent/agents.js';
-import { countRecords, topic } from '../ingest/servers.js';
+import { logboomCommand } from '../../test/support/processes/launcher.js';
+import { startWith } from '../agent/agents.js';
+import { call, type System } from '../driver/systems.js';
+import { countRecords, topic } from '../support/nodes.js';
 import { cpuSecondsOf } from '../support/proc.js';
+import { timed } from '../support/statistics.js';
 import { addTo, type Burst, type Fleet, type Pod, type Tally } from './fleet.js';
-import { call, type System } from './systems.js';
 
 /** A query may find any line that is sent, and must find those that are acknowledged. */
 export interface Progress {
@@ -50,9 +50,7 @@ export async function push(load: Load<Pick<System, 'pushUrl'>>, connections: num
   const sendSome = async (): Promise<void> => {
     for await (const burst of bursts) {
       const body = pushBodyOf(burst);
-      const sentMs = performance.now();
-      await call(load.system.pushUrl, body);
-      timesMs.push(performance.now() - sentMs);
+      await timed(timesMs, () => call(load.system.pushUrl, body));
       addTo(load.progress.acknowledged, burst.tally);
     }
   };
@@ -64,14 +62,15 @@ export async function push(load: Load<Pick<System, 'pushUrl'>>, connections: num
 export async function writeForAgents(load: Load, agentCount: number, directory: string): Promise<number> {
   const { fleet, system, progress } = load;
   const fileOf = ({ labels }: Pod): string => path.join(directory, `${labels.pod}.log`);
-  const client = new LogboomClient({ address: system.address });
+  if (!system.node) throw new Error('agents send only to Logboom');
+  const { client, address } = system.node;
   await client.topics.create(topic);
   for (const pod of fleet.pods) writeFileSync(fileOf(pod), '');
   const agents = Array.from({ length: agentCount }, (_, index) => {
     const own = path.join(directory, `agent-${index}`);
     mkdirSync(own);
-    return startWith(process.execPath, [launcher, 'agent'], own, {
-      address: system.address,
+    return startWith(logboomCommand(['agent']), own, {
+      address,
       name: `agent-${index}`,
       stateDir: path.join(own, 'state'),
       log: { level: 'warn' },
@@ -80,7 +79,6 @@ export async function writeForAgents(load: Load, agentCount: number, directory: 
         .map((pod, number) => ({ name: `pod-${number}`, topic, files: fileOf(pod), labels: pod.labels })),
     });
   });
-  const exits = agents.map((agent) => once(agent, 'exit'));
   try {
     for await (const { pod, entries } of paced(load))
       appendFileSync(fileOf(pod), entries.map(([, line]) => `${line}\n`).join(''));
@@ -89,12 +87,11 @@ export async function writeForAgents(load: Load, agentCount: number, directory: 
       const before = stored;
       stored = await countRecords(client);
       if (stored !== before) changedMs = performance.now();
-      if (stored > written || performance.now() - changedMs > stallMs || agents.some((a) => a.exitCode !== null))
+      if (stored > written || performance.now() - changedMs > stallMs || agents.some((agent) => agent.hasExited))
         throw new Error(`${written} lines were written, and ${stored} are stored`);
     }
-    return agents.reduce((sum, { pid }) => sum + cpuSecondsOf(pid as number), 0);
+    return agents.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
   } finally {
-    for (const agent of agents) agent.kill('SIGTERM');
-    await Promise.all([...exits, client.close()]);
+    await Promise.all(agents.map((agent) => agent.stop()));
   }
 }

@@ -1,12 +1,18 @@
 /** The CPU that ten ingest rules add to a node which takes JSON Lines. */
-import { tmpdir } from 'node:os';
-import { parseArgs } from 'node:util';
-import { LogboomClient } from '../../src/client/index.js';
-import { megabytesOption, prepareCorpus } from '../corpus/corpus.js';
-import { startNodeProcess } from '../support/node-process.js';
+import { prepareCorpus, withCorpus } from '../corpus/flags.js';
+import { ingestUrlOf } from '../driver/systems.js';
+import {
+  benchCommand,
+  positiveArgument,
+  profileOption,
+  profilingFlags,
+  repeatable,
+  type CommonFlags,
+} from '../support/flags.js';
+import { startNode, topic } from '../support/nodes.js';
 import { watchCpu } from '../support/proc.js';
+import { scratchDirectory } from '../support/scratch.js';
 import { loadOf, send } from './requests.js';
-import { apiPortOf, awaitIndex, logboomUrl, topic } from './servers.js';
 
 const card = String.raw`\b\d{4}([ -]?\d{4}){3}\b`;
 const email = String.raw`[\w.+-]+@[\w-]+\.[\w.]+`;
@@ -45,44 +51,34 @@ const cases: Readonly<Record<string, object>> = {
   'many-matches': { ...usual, mask: [...usual.mask.slice(0, -1), String.raw`\b\d{1,3}(\.\d{1,3}){3}\b`] },
 };
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    megabytes: { ...megabytesOption, default: '200' },
-    case: { type: 'string', multiple: true, default: Object.keys(cases) },
-    'request-bytes': { type: 'string', default: '1000000' },
-    profile: { type: 'string' },
-  },
-});
-if (!values.case.every((name) => name in cases)) throw new Error(`--case is one of ${Object.keys(cases).join(', ')}`);
-const corpus = prepareCorpus(positionals[0], { ...values, directory: tmpdir() });
-const load = loadOf('json-lines', corpus, undefined, Number(values['request-bytes']));
+const command = withCorpus(benchCommand('ingest-rules'), 200)
+  .addOption(repeatable('--case <name>', 'the rules', Object.keys(cases)))
+  .option('--request-bytes <n>', 'the text in one request', positiveArgument, 1_000_000)
+  .addOption(profileOption);
+const flags = command.parse().opts<CommonFlags & { case: string[]; requestBytes: number }>();
+const load = loadOf('json-lines', prepareCorpus(command), undefined, flags.requestBytes);
 
 async function measure(rules?: object): Promise<{ seconds: number; matches: string }> {
-  const nodeFlags = values.profile && rules ? ['--cpu-prof', `--cpu-prof-dir=${values.profile}`] : [];
-  const node = await startNodeProcess({ parentDirectory: tmpdir(), nodeFlags });
-  const client = new LogboomClient({ address: node.address });
+  const node = await startNode(scratchDirectory(flags.directory), { nodeFlags: rules ? profilingFlags(flags) : [] });
   try {
-    if (rules) await client.ingestRules.apply([{ name: 'bench', topics: topic, ...rules }]);
+    if (rules) await node.client.ingestRules.apply([{ name: 'bench', topics: topic, ...rules }]);
     const cpuSince = watchCpu(node.pid);
-    await send(load, [logboomUrl(apiPortOf(node), 'json-lines')]);
-    await awaitIndex(node);
+    await send(load, [ingestUrlOf(node, 'json-lines')]);
+    await node.untilIndexed();
     const { seconds } = cpuSince();
     const metrics = await node.metrics();
-    if (!metrics.includes(`\nlogboom_append_records_total ${load.lines}\n`))
-      console.log('not every line was stored once');
-    const counts = [...metrics.matchAll(/^logboom_ingest_rule_records_total.*rule="(.*?)".* (\d+)$/gm)];
+    if (metrics.sum('logboom_append_records_total') !== load.lines) console.log('not every line was stored once');
+    const counts = [...metrics.text.matchAll(/^logboom_ingest_rule_records_total.*rule="(.*?)".* (\d+)$/gm)];
     const shares = counts.map(([, rule, count]) => `${rule} ${((100 * Number(count)) / load.lines).toFixed(1)} %`);
     return { seconds, matches: shares.sort().join(', ') || 'none' };
   } finally {
-    await client.close();
-    await node.stop();
+    await node.discard();
   }
 }
 
 const plain = await measure();
 console.log(`no rules      ${plain.seconds.toFixed(2)} s of CPU for ${load.lines} lines`);
-for (const name of values.case) {
+for (const name of flags.case) {
   const { seconds, matches } = await measure(cases[name]);
   console.log(`${name.padEnd(13)} ${(seconds / plain.seconds).toFixed(2)} times that; lines matched: ${matches}`);
 }

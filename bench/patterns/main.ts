@@ -1,17 +1,14 @@
 /** Accuracy and speed of the pattern miner, on labelled logs that the user has. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Option } from 'commander';
 import { Miner } from '../../src/lib/patterns/miner.js';
+import { benchCommand, decimalArgument, type CommonFlags } from '../support/flags.js';
 import { groupingAccuracy } from './accuracy.js';
 import { measureRequests } from './requests.js';
 
-const usage = `Usage: npm run bench -- patterns DIRECTORY [NAME...]
-       npm run bench -- patterns --requests [RATE]
-
---requests measures whole requests to a built node that holds an hour of the demo's shop,
-at RATE requests a second (20).
-
-DIRECTORY has logs, NAME_2k.log or NAME.log, and for each groups/NAME.txt with the
+const layout = `
+The directory has logs, NAME_2k.log or NAME.log, and for each groups/NAME.txt with the
 label of each line's true group. Whole lines are mined, with their headers.
 
 Such logs are in Loghub, https://github.com/logpai/loghub, which has its own licence;
@@ -56,11 +53,20 @@ function measure(directory: string, name: string): { accuracy: number; row: obje
   return { accuracy, row };
 }
 
-const [directory, ...chosen] = process.argv.slice(2);
-if (directory === '--requests') console.table(await measureRequests(Number(chosen[0] ?? 20)));
+const requestsOption = new Option(
+  '--requests [rate]',
+  "instead, ask a node that holds an hour of the demo's shop, at so many requests a second",
+);
+const command = benchCommand('patterns')
+  .argument('[logs]', 'a directory of labelled logs')
+  .argument('[names...]', 'only these logs')
+  .addOption(requestsOption.preset('20').argParser(decimalArgument))
+  .addHelpText('after', layout);
+const flags = command.parse().opts<CommonFlags & { requests?: number }>();
+const [directory, ...chosen] = command.args;
+if (flags.requests !== undefined) console.table(await measureRequests(flags.requests, flags.directory));
 else if (directory === undefined || !existsSync(join(directory, 'groups'))) {
-  console.error(usage);
-  process.exitCode = 2;
+  command.error('error: name a directory of labelled logs, or give --requests');
 } else {
   const all = readdirSync(join(directory, 'groups')).map((file) => file.replace(/\.txt$/, ''));
   const results = (chosen.length > 0 ? chosen : all).map((name) => measure(directory, name));

@@ -1,10 +1,10 @@
 /** What a whole request for patterns costs a node, with all its processes. */
-import { tmpdir } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { demoTopics, linesOfSecond } from '../../src/cli/demo/shop.js';
-import { LogboomClient } from '../../src/client/index.js';
-import { startNodeProcess } from '../support/node-process.js';
+import type { LogboomClient } from '../../src/client/index.js';
+import { startNode } from '../support/nodes.js';
 import { usageOfTree } from '../support/proc.js';
+import { scratchDirectory } from '../support/scratch.js';
 
 const rounds = 5;
 const seconds = 3600;
@@ -27,9 +27,9 @@ async function fill(client: LogboomClient, rate: number): Promise<void> {
 }
 
 /** @param rate requests a second to the demo's shop, for an hour */
-export async function measureRequests(rate: number): Promise<object[]> {
-  const node = await startNodeProcess({ parentDirectory: tmpdir() });
-  const client = new LogboomClient({ address: node.address });
+export async function measureRequests(rate: number, directory: string): Promise<object[]> {
+  const node = await startNode(scratchDirectory(directory));
+  const { client } = node;
   const cpuSeconds = (): number => usageOfTree(node.pid).cpuSeconds;
   try {
     await fill(client, rate);
@@ -50,7 +50,6 @@ export async function measureRequests(rate: number): Promise<object[]> {
     }
     return rows;
   } finally {
-    await client.close();
-    await node.stop();
+    await node.discard();
   }
 }

@@ -7,6 +7,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { cpus, setPriority, tmpdir, totalmem } from 'node:os';
 import path from 'node:path';
+import { killAll } from '../../test/support/processes/launcher.js';
 import { measureMachine } from '../support/machine.js';
 import { makePayloads } from '../support/payloads.js';
 import { ensureInstalled } from './install/install.js';
@@ -21,7 +22,7 @@ import { readResults } from './read-results.js';
 import { digits, report } from './report/markdown.js';
 import { resultsFile } from './report/results.js';
 import type { Failure, Results, Row } from './report/results.js';
-import { killAll, Servers } from './servers.js';
+import { Servers } from './servers.js';
 import type { System, SystemName } from './systems/system.js';
 import { workloads } from './workloads.js';
 
@@ -70,10 +71,7 @@ async function install(systems: readonly System[]): Promise<Results['missing']> 
 /** However it ends, no process and no data stay. */
 function onWayOut(parent: string): void {
   const removeData = (): void => rmSync(parent, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
-  process.on('exit', () => {
-    void killAll();
-    removeData();
-  });
+  process.on('exit', removeData);
   let stopping: Promise<void> | undefined;
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     // More than once: npx and tsx pass on what the terminal has sent to this process already, and the second must not end it.

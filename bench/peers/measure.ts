@@ -1,9 +1,9 @@
 /** One measurement: the load process and what it asks for. */
 import { fork } from 'node:child_process';
 import path from 'node:path';
+import { endOf, watchOver } from '../../test/support/processes/launcher.js';
 import type { Figures } from '../support/statistics.js';
 import type { Answer, Ask, FromLoad, Job, Sizes } from './load/job.js';
-import { endOf, watchOver } from './servers.js';
 import type { Servers } from './servers.js';
 import type { System } from './systems/system.js';
 import type { Workload } from './workloads.js';

@@ -1,10 +1,10 @@
 /** Where all cores of the machine were during a measurement, by `perf`. */
 import { execFileSync, spawn } from 'node:child_process';
 import path from 'node:path';
+import { endOf, watchOver } from '../../test/support/processes/launcher.js';
 import type { Figures } from '../support/statistics.js';
 import { UsageError } from './options.js';
 import { sharesOf } from './report/shares.js';
-import { endOf, watchOver } from './servers.js';
 
 // The software clock also ticks on idle cores and in virtual machines; its times are those of the load.
 const record = ['record', '-a', '-g', '-e', 'cpu-clock', '-F', '397', '-k', 'CLOCK_REALTIME', '--no-buildid'];

@@ -1,4 +1,5 @@
 /** A question in both query languages, and how its right answer is worked out from the lines. */
+import { linesMax } from '../driver/answers.js';
 
 export const kinds = ['look-up', 'fields', 'scan', 'small'] as const;
 
@@ -27,7 +28,6 @@ export interface Question<Fields = never> {
 
 export const wholeRange = '[6h]';
 export const spanMs = 6 * 3_600_000;
-export const linesMax = 100;
 export const newest = `| sort by (_time desc) limit ${linesMax}`;
 export const perStep = '| stats by (_time:5m) count()';
 

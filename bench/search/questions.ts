@@ -1,18 +1,15 @@
 /** What both servers are asked, and the answers that ripgrep finds in the corpus. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import path from 'node:path';
-import { requireProgram, topic } from '../ingest/servers.js';
+import type { Answer, Query } from '../driver/answers.js';
+import { topic } from '../support/nodes.js';
 
-export interface Question {
-  readonly logQl: string;
-  readonly logsQl: string;
+export interface Question extends Query {
   /** Lines, or for a count its value; by `app` for a count by label. */
   readonly expected: Answer;
   /** Where VictoriaLogs is asked for whole words, which is its quickest way. */
   readonly expectedOfPeer?: Answer;
 }
-
-export type Answer = Readonly<Record<string, number>>;
 
 export interface Workload {
   readonly name: string;
@@ -28,17 +25,15 @@ const blockId = String.raw`blk_\d{19}\b`;
 const all = `{topic="${topic}"}`;
 const countOf = (filter: string): string => `sum(count_over_time(${all} ${filter} [7d]))`;
 
-export function workloadsOf(corpus: string): Workload[] {
-  const ripgrep = requireProgram('ripgrep');
+export function workloadsOf(ripgrep: string, corpus: string): Workload[] {
   const countsByFile = (...flags: string[]): Answer => {
     const { stdout } = spawnSync(ripgrep, ['--count', '--text', ...flags, corpus], { encoding: 'utf8' });
     const rows = [...stdout.matchAll(/^(.*):(\d+)$/gm)];
-    return Object.fromEntries(rows.map(([, file = '', count]) => [path.parse(file).name, Number(count)]));
+    return new Map(rows.map(([, file = '', count]) => [path.parse(file).name, Number(count)]));
   };
-  const count = (...flags: string[]): Answer => ({
-    '': Object.values(countsByFile(...flags)).reduce((sum, each) => sum + each, 0),
-  });
-  const absent = [blockId, word, expression].find((pattern) => count(pattern)[''] === 0);
+  const total = (...flags: string[]): number => [...countsByFile(...flags).values()].reduce((sum, n) => sum + n, 0);
+  const count = (...flags: string[]): Answer => new Map([['', total(...flags)]]);
+  const absent = [blockId, word, expression].find((pattern) => total(pattern) === 0);
   if (absent !== undefined)
     throw new Error(`no line of the corpus matches ${absent}: add Loghub's HDFS and OpenSSH logs, or use made-up logs`);
   const ids = rareIds(ripgrep, corpus);
@@ -47,8 +42,9 @@ export function workloadsOf(corpus: string): Workload[] {
     {
       name: 'a rare id',
       questions: ids.map((id) => ({
-        logQl: `${all} |= "${id}"`,
-        logsQl: id,
+        kind: 'lines',
+        logql: `${all} |= "${id}"`,
+        logsql: id,
         expected: count('-F', id),
         expectedOfPeer: count('-wF', id),
       })),
@@ -57,13 +53,19 @@ export function workloadsOf(corpus: string): Workload[] {
       name: '16 bytes of that id',
       questions: ids
         .map((id) => id.slice(5, 21))
-        .map((part) => ({ logQl: `${all} |= "${part}"`, logsQl: `*${part}*`, expected: count('-F', part) })),
+        .map((part) => ({
+          kind: 'lines',
+          logql: `${all} |= "${part}"`,
+          logsql: `*${part}*`,
+          expected: count('-F', part),
+        })),
     },
     {
       name: 'count of a common word',
       questions: repeated(timedRuns.scan, {
-        logQl: countOf(`|= "${word}"`),
-        logsQl: `${word} | count() as n`,
+        kind: 'instant',
+        logql: countOf(`|= "${word}"`),
+        logsql: `${word} | count() as n`,
         expected: count('-F', word),
         expectedOfPeer: count('-wF', word),
       }),
@@ -71,34 +73,39 @@ export function workloadsOf(corpus: string): Workload[] {
     {
       name: 'count of a substring',
       questions: repeated(timedRuns.scan, {
-        logQl: countOf(`|= "${word.slice(1)}"`),
-        logsQl: `*${word.slice(1)}* | count() as n`,
+        kind: 'instant',
+        logql: countOf(`|= "${word.slice(1)}"`),
+        logsql: `*${word.slice(1)}* | count() as n`,
         expected: count('-F', word.slice(1)),
       }),
     },
     {
       name: 'regular expression',
       questions: repeated(timedRuns.slow, {
-        logQl: countOf(`|~ "${expression}"`),
-        logsQl: `~"${expression}" | count() as n`,
+        kind: 'instant',
+        logql: countOf(`|~ "${expression}"`),
+        logsql: `~"${expression}" | count() as n`,
         expected: count(expression),
       }),
     },
     {
       name: 'count by label',
       questions: repeated(timedRuns.quick, {
-        logQl: `sum by (app) (count_over_time(${all} [7d]))`,
-        logsQl: '* | stats by (app) count() as n',
+        kind: 'instant',
+        by: 'app',
+        logql: `sum by (app) (count_over_time(${all} [7d]))`,
+        logsql: '* | stats by (app) count() as n',
         expected: countsByFile('.'),
       }),
     },
     {
       name: 'newest 100 of a common word',
       questions: repeated(timedRuns.quick, {
-        logQl: `${all} |= "${word}"`,
-        logsQl: `${word} | sort by (_time desc) limit 100`,
+        kind: 'lines',
+        logql: `${all} |= "${word}"`,
+        logsql: `${word} | sort by (_time desc) limit 100`,
         expected: count('-F', word),
-        expectedOfPeer: { '': Math.min(100, count('-wF', word)[''] ?? 0) },
+        expectedOfPeer: new Map([['', Math.min(100, total('-wF', word))]]),
       }),
     },
   ];

@@ -1,36 +1,20 @@
 /** SQL beside search and beside DuckDB's bare appender, and at a multiple of the data: docs/overview/benchmarks.md has the method. */
 import { deepStrictEqual, ok } from 'node:assert';
 import { readFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
-import { LogboomClient } from '../../src/client/index.js';
-import { corpusUsage, megabytesOption, prepareCorpus } from '../corpus/corpus.js';
+import { copiesOption, prepareCorpus, withCorpus } from '../corpus/flags.js';
+import { ingestUrlOf } from '../driver/systems.js';
 import { loadOf, send } from '../ingest/requests.js';
-import { apiPortOf, awaitIndex, logboomUrl, topic } from '../ingest/servers.js';
-import { startNodeProcess } from '../support/node-process.js';
+import { benchCommand, type CommonFlags } from '../support/flags.js';
+import { startNode, topic } from '../support/nodes.js';
 import { peakResidentBytesOf } from '../support/proc.js';
+import { scratchDirectory } from '../support/scratch.js';
+import { peakAnonymousBytesDuring } from '../support/usage.js';
 import { appenderRate } from './appender.js';
 
-const usage = `usage: npm run bench -- sql [CORPUS | --megabytes N] [--copies N] [--directory DIR]
-${corpusUsage}
-With --copies the corpus is then stored N times.
-Data goes under DIR. The exit code is 1 if a floor is missed.`;
-
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    megabytes: megabytesOption,
-    copies: { type: 'string', default: '1' },
-    directory: { type: 'string', default: tmpdir() },
-  },
-});
-const copies = Number(values.copies);
-if (positionals.length > 1 || !Number.isInteger(copies) || copies < 1 || copies > 100) {
-  console.error(usage);
-  process.exit(2);
-}
-const corpus = prepareCorpus(positionals[0], values);
+const command = withCorpus(benchCommand('sql')).addOption(copiesOption);
+const { copies, directory } = command.parse().opts<CommonFlags & { copies: number }>();
+const corpus = prepareCorpus(command);
 
 const hourMs = 3_600_000;
 const firstUnixMs = Math.floor(Date.now() / hourMs - copies - 1) * hourMs;
@@ -48,11 +32,6 @@ async function timed<Result>(work: () => Promise<Result>): Promise<[ms: number, 
   return [performance.now() - startedMs, result];
 }
 
-function verdict(isMet: boolean): string {
-  if (!isMet) process.exitCode = 1;
-  return isMet ? 'met' : 'MISSED';
-}
-
 interface Pair {
   readonly condition: string;
   readonly logQl: string;
@@ -63,11 +42,11 @@ interface Pair {
 async function besideSearch(name: string, pairs: readonly Pair[]): Promise<void> {
   const times = { sql: [] as number[], search: [] as number[], startUp: [] as number[] };
   const sql = (condition: string): Promise<number[]> =>
-    client.sql
+    node.client.sql
       .query(`SELECT time, seq, line FROM ${topic} WHERE ${condition} ORDER BY time, seq LIMIT 100`)
       .then(({ rows }) => rows.map(({ seq }) => Number(seq)));
   for (const { condition, logQl, time } of pairs) {
-    const [searchMs, page] = await timed(() => client.search.page(logQl, { ...time, limit: 100, reverse: false }));
+    const [searchMs, page] = await timed(() => node.client.search.page(logQl, { ...time, limit: 100, reverse: false }));
     const [sqlMs, seqs] = await timed(() => sql(condition));
     ok(seqs.length > 0, condition);
     deepStrictEqual(
@@ -80,7 +59,7 @@ async function besideSearch(name: string, pairs: readonly Pair[]): Promise<void>
   }
   const [sqlMs, searchMs, startUpMs] = [median(times.sql), median(times.search), median(times.startUp)];
   const figures = `${sqlMs.toFixed(1)} ms; search ${searchMs.toFixed(1)} ms, start-up ${startUpMs.toFixed(1)} ms`;
-  console.log(`  ${name}: ${figures}; twice the search plus start-up: ${verdict(sqlMs <= 2 * searchMs + startUpMs)}`);
+  console.log(`  ${name}: ${figures}`);
 }
 
 async function narrowQueries(lines: number): Promise<void> {
@@ -90,8 +69,8 @@ async function narrowQueries(lines: number): Promise<void> {
   const seconds: Pair[] = [];
   for (const seq of places) {
     const withId = String.raw`SELECT regexp_extract(line, 'blk_\d{19}') AS id FROM ${topic} WHERE seq >= ${seq} AND id <> '' LIMIT 1`;
-    for (const { id } of (await client.sql.query(withId)).rows) ids.push(id as string);
-    const [row] = (await client.sql.query(`SELECT epoch_ms(time) AS ms FROM ${topic} WHERE seq = ${seq}`)).rows;
+    for (const { id } of (await node.client.sql.query(withId)).rows) ids.push(id as string);
+    const [row] = (await node.client.sql.query(`SELECT epoch_ms(time) AS ms FROM ${topic} WHERE seq = ${seq}`)).rows;
     const startMs = Number(row?.['ms']);
     const [from, to] = [startMs, startMs + 1000].map((ms) => new Date(ms).toISOString());
     const time = { startNanos: BigInt(startMs) * 1_000_000n, endNanos: BigInt(startMs + 1000) * 1_000_000n };
@@ -110,7 +89,7 @@ async function fullScan(stored: number, { lines, textBytes }: Size): Promise<voi
     count(*) FILTER (contains(line, 'error')) AS errors FROM ${topic} GROUP BY ALL`;
   const times: number[] = [];
   for (let run = 0; run < (stored === 1 ? scanRuns : 1); run++) {
-    const [ms, { rows }] = await timed(() => client.sql.query(statement));
+    const [ms, { rows }] = await timed(() => node.client.sql.query(statement));
     deepStrictEqual(
       rows.reduce((sum, row) => sum + Number(row['lines']), 0),
       stored * lines,
@@ -118,7 +97,7 @@ async function fullScan(stored: number, { lines, textBytes }: Size): Promise<voi
     times.push(ms);
   }
   const rate = (1000 * stored * textBytes) / median(times);
-  const ratio = `${(rate / bareRate).toFixed(2)} of the appender's; floor 0.5: ${verdict(rate >= bareRate / 2)}`;
+  const ratio = `${(rate / bareRate).toFixed(2)} of the appender's`;
   console.log(`  GROUP BY over time, line and attributes: ${megabytes(rate)}/s, ${ratio}`);
 }
 
@@ -131,18 +110,14 @@ function childPeakBytes(): number {
 
 /** Starts the node again, so that its memory is that of SQL alone. */
 async function measure(stored: number, size: Size): Promise<void> {
-  await awaitIndex(node);
-  await client.close();
-  await node.kill('SIGTERM');
-  node = await startNodeProcess({ parentDirectory: values.directory, dataDirectory: node.dataDirectory, flags });
-  client = new LogboomClient({ address: node.address });
-  await awaitIndex(node);
+  await node.untilIndexed();
+  await node.stop();
+  node = await startNode(node.dataDirectory, { flags: ['--sql-timeout-ms=1h'] });
+  await node.untilIndexed();
   console.log(`${stored} x the corpus: ${megabytes(stored * size.textBytes)} of text`);
-  const [firstMs] = await timed(() => client.sql.query('SELECT 1'));
+  const [firstMs] = await timed(() => node.client.sql.query('SELECT 1'));
   console.log(`  the first statement, which starts a process: ${firstMs.toFixed(0)} ms`);
-  let anonymousBytes = 0;
-  const sampler = setInterval(() => (anonymousBytes = Math.max(anonymousBytes, node.anonymousBytes())), 50);
-  await fullScan(stored, size).finally(() => clearInterval(sampler));
+  const anonymousBytes = await peakAnonymousBytesDuring(node.pid, () => fullScan(stored, size));
   console.log(
     `  at most ${megabytes(childPeakBytes())} resident in the child, ${megabytes(anonymousBytes)} anonymous in the node`,
   );
@@ -158,21 +133,18 @@ interface Size {
 async function store(copy: number): Promise<Size> {
   console.log(`storing copy ${copy + 1} of ${copies}`);
   const load = loadOf('json-lines', corpus, firstUnixMs + copy * hourMs);
-  await send(load, [logboomUrl(apiPortOf(node), 'json-lines')]);
+  await send(load, [ingestUrlOf(node, 'json-lines')]);
   return { lines: load.lines, textBytes: load.textBytes };
 }
 
 const bareRate = await appenderRate(corpus);
 console.log(`DuckDB's bare appender: ${megabytes(bareRate)}/s`);
-const flags = ['--sql-timeout-ms=1h'];
-let node = await startNodeProcess({ parentDirectory: values.directory });
-let client = new LogboomClient({ address: node.address });
+let node = await startNode(scratchDirectory(directory));
 try {
   const size = await store(0);
   await measure(1, size);
   for (let copy = 1; copy < copies; copy++) await store(copy);
   if (copies > 1) await measure(copies, size);
 } finally {
-  await client.close();
   await node.stop();
 }

@@ -28,3 +28,11 @@ export function latencies(samplesMs: readonly number[]): Record<'p50Ms' | 'p99Ms
     maxMs: quantile(sorted, 1),
   };
 }
+
+/** Does the work, and appends the milliseconds that it took to `timesMs`. */
+export async function timed<Result>(timesMs: number[], work: () => Promise<Result>): Promise<Result> {
+  const startedMs = performance.now();
+  const result = await work();
+  timesMs.push(performance.now() - startedMs);
+  return result;
+}

@@ -1,10 +1,10 @@
 /** The S3 server of the tests, behind a proxy that makes it as slow to answer as a cloud's. */
-import { fork, spawn } from 'node:child_process';
+import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { freePorts } from '../../test/integration/support/free-ports.js';
+import { LaunchedProcess } from '../../test/support/processes/launcher.js';
 import type { Traffic } from './proxy.js';
 
 export interface Bucket {
@@ -20,15 +20,10 @@ const keys = { id: 'logboom', secret: 'not-a-secret-but-a-key' };
 export async function startBucket(program: string, directory: string, delayMs: number): Promise<Bucket> {
   const port = await freePorts(1);
   mkdirSync(path.join(directory, name), { recursive: true });
-  const server = spawn(program, ['--quiet', '--port', `127.0.0.1:${port}`, 'posix', directory], {
-    env: { ROOT_ACCESS_KEY: keys.id, ROOT_SECRET_KEY: keys.secret },
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
-  process.once('exit', () => server.kill('SIGKILL'));
-  while ((await fetch(`http://127.0.0.1:${port}`).catch(() => undefined)) === undefined) {
-    if (server.exitCode !== null) throw new Error(`the S3 server ended with code ${server.exitCode}`);
-    await delay(50);
-  }
+  const flags = ['--quiet', '--port', `127.0.0.1:${port}`, '--health', '/health'];
+  const env = { ROOT_ACCESS_KEY: keys.id, ROOT_SECRET_KEY: keys.secret };
+  const server = new LaunchedProcess([program, ...flags, 'posix', directory], { env, showsLog: true });
+  await server.untilReady(`http://127.0.0.1:${port}/health`);
   const proxy = fork(path.join(import.meta.dirname, 'proxy.ts'), [String(port), String(delayMs)]);
   const told = async (): Promise<Traffic> => (await once(proxy, 'message'))[0] as Traffic;
   const endpoint = `http://127.0.0.1:${(await told()).port}`;

@@ -1,10 +1,10 @@
 /** Pushes the fleet's lines to a node, and keeps what is needed to check its answers. */
 import type { Piece } from '../corpus/made-up.js';
+import { call, logboomOf } from '../driver/systems.js';
 import { addTo, Fleet, stepMs, type Plan, type Tally } from '../fleet/fleet.js';
 import type { Scope } from '../fleet/questions.js';
 import { pushBodyOf } from '../fleet/senders.js';
-import { call, logboomOf } from '../fleet/systems.js';
-import { cpuSecondsWhenQuiet } from '../fleet/usage.js';
+import { cpuSecondsWhenQuiet } from '../support/usage.js';
 import { say, type Node } from './nodes.js';
 
 export interface Sent {

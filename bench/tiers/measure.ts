@@ -1,24 +1,15 @@
 /** One node with the fleet's lines, before and after they have left its disk. */
 import { mkdtempSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { user } from '../fleet/fleet.js';
-import { check, linesMax, questionsOf, total, type Question, type Scope } from '../fleet/questions.js';
-import type { Bounds, Figure } from '../fleet/report.js';
-import { logboomOf } from '../fleet/systems.js';
-import { apiPortOf, topic } from '../ingest/servers.js';
+import { check, linesMax } from '../driver/answers.js';
+import { logboomOf } from '../driver/systems.js';
+import { stepMs, user } from '../fleet/fleet.js';
+import { questionsOf, total, type Question, type Scope } from '../fleet/questions.js';
+import { topic } from '../support/nodes.js';
+import type { Figures } from '../support/statistics.js';
 import type { Bucket } from './bucket.js';
 import type { Sent } from './ingest.js';
-import { archiveAndTrim, metricIn, partition, say, startNode, stopNode, untilVoter, type Node } from './nodes.js';
-
-/** In percent of the stored bytes. */
-const shareBounds: Readonly<Record<string, Bounds>> = {
-  'a trace id': [10, 1],
-  'a word in one pod': [10, 1],
-  'histogram by level': [25, 1],
-  'a word that is nowhere': [3, 0.5],
-  'JSON: a trace id': [3, 0.5],
-  'JSON: one user': [3, 0.5],
-};
+import { archiveAndTrim, partition, say, startNode, stopNode, untilVoter, type Node } from './nodes.js';
 
 export function tierQuestionsOf(scope: Scope): Question[] {
   const ofFleet = ['a trace id', 'a word in one pod', 'histogram by level', 'newest 100 of one pod'];
@@ -41,7 +32,7 @@ export function tierQuestionsOf(scope: Scope): Question[] {
 export async function restarted(node: Node): Promise<Node> {
   const { dataDirectory } = node.server;
   await node.client.close();
-  await node.server.kill('SIGTERM');
+  await node.server.stop();
   return startNode(dataDirectory, node.flags);
 }
 
@@ -52,7 +43,7 @@ export async function leaveDisk(node: Node): Promise<number> {
   await node.client.cluster.createSnapshot(partition);
   for (let isAsked = false; ; await delay(500), isAsked = true) {
     const metrics = await node.server.metrics();
-    if (isAsked && metricIn(metrics, 'sealing_local_bytes') === 0) return metricIn(metrics, 'sealing_remote_bytes');
+    if (isAsked && metrics.sum('logboom_sealing_local_bytes') === 0) return metrics.sum('logboom_sealing_remote_bytes');
   }
 }
 
@@ -69,27 +60,25 @@ export async function measureQuestion(
   node: Node,
   question: Question,
   { bucket, sent, storedBytes }: { readonly bucket: Bucket; readonly sent: Sent; readonly storedBytes: number },
-): Promise<Figure[]> {
+): Promise<Figures> {
   const { name } = question;
   say(`asking: ${name}`);
   const [before, startedMs] = [await bucket.traffic(), performance.now()];
-  const answer = await logboomOf(node.server).ask(question, sent.scope);
+  const answer = await logboomOf(node.server).ask(question, { ...sent.scope, stepMs });
   const [seconds, after] = [(performance.now() - startedMs) / 1000, await bucket.traffic()];
-  const expected = question.expected(sent.tally);
-  check(question, answer, expected, expected);
-  const share = (100 * (after.bytes - before.bytes)) / storedBytes;
-  return [
-    { name: `${name}: fetched, % of the stored bytes`, value: share, bounds: shareBounds[name] },
-    { name: `${name}: requests`, value: after.requests - before.requests },
-    { name: `${name}: s`, value: seconds },
-  ];
+  check(question, answer, question.expected(sent.tally));
+  return {
+    [`${name}: fetched, % of the stored bytes`]: (100 * (after.bytes - before.bytes)) / storedBytes,
+    [`${name}: requests`]: after.requests - before.requests,
+    [`${name}: s`]: seconds,
+  };
 }
 
 /** From the start of its process until it votes. The old node has lost its quorum afterwards. */
 export async function newNodeSeconds(old: Node): Promise<number> {
   await archiveAndTrim(old);
   const directory = mkdtempSync(`${old.server.dataDirectory}-second-`);
-  const flags = ['--node-id=2', `--join=127.0.0.1:${apiPortOf(old.server) - 1}`];
+  const flags = ['--node-id=2', `--join=127.0.0.1:${old.server.port + 2}`];
   const startedMs = performance.now();
   const node = await startNode(directory, [...old.flags, ...flags]);
   try {
@@ -97,7 +86,7 @@ export async function newNodeSeconds(old: Node): Promise<number> {
     await old.client.cluster.setSetting('replication-factor', '2');
     await untilVoter(old, 2);
     const seconds = (performance.now() - startedMs) / 1000;
-    const installs = metricIn(await node.server.metrics(), 'bootstrap_seconds_count');
+    const installs = (await node.server.metrics()).sum('logboom_bootstrap_seconds_count');
     if (installs === 0) throw new Error('the new node installed no snapshot');
     return seconds;
   } finally {

@@ -2,10 +2,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LogboomClient } from '../../src/client/index.js';
 import { today } from '../../test/released/support/build.js';
-import { startNodeProcess, type NodeProcess } from '../support/node-process.js';
+import { startNode as startServer, type BenchNode } from '../support/nodes.js';
 
 export interface Node {
-  readonly server: NodeProcess;
+  readonly server: BenchNode;
   readonly client: LogboomClient;
   readonly flags: readonly string[];
 }
@@ -30,23 +30,13 @@ export function say(text: string): void {
 
 export async function startNode(dataDirectory: string, flags: readonly string[]): Promise<Node> {
   const { LogboomClient } = await today.library();
-  const server = await startNodeProcess({
-    parentDirectory: dataDirectory,
-    dataDirectory,
-    flags: [...commonFlags, ...flags],
-  });
+  const server = await startServer(dataDirectory, { flags: [...commonFlags, ...flags] });
   return { server, flags, client: new LogboomClient({ address: server.address, deadlineMs: 60_000 }) };
 }
 
 export async function stopNode({ client, server }: Node): Promise<void> {
   await client.close().catch(() => {});
-  await server.kill('SIGKILL');
-}
-
-/** Returns the sum over all series of a metric, in the text of a node's metrics. */
-export function metricIn(text: string, name: string): number {
-  const series = text.matchAll(new RegExp(`^logboom_${name}(?:\\{.*\\})? (.*)$`, 'gm'));
-  return [...series].reduce((sum, [, value]) => sum + Number(value), 0);
+  await server.kill();
 }
 
 export async function archiveAndTrim({ client }: Node): Promise<void> {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
+import { check } from '../../bench/driver/answers.js';
 import { addTo, Fleet, stepMs, type Tally } from '../../bench/fleet/fleet.js';
-import { check, questionsOf, type Question } from '../../bench/fleet/questions.js';
+import { questionsOf } from '../../bench/fleet/questions.js';
 
 const plan = { lines: 4003, linesPerRequest: 10, seed: 1, startMs: 0, endMs: 4 * stepMs };
 const pieces = [{ service: 'Store', bytes: Buffer.from('INFO sealed 1234567\r\nan error\n{"msg":"error"}\n') }];
@@ -31,7 +32,7 @@ test("the fleet's counts are those of its lines, and a seed gives the same lines
 test('a number that is wrong, missing or surplus fails the check', () => {
   const right = new Map([['cart', 2]]);
   const checking = (answer: Record<string, number>) => () =>
-    check({ name: 'count' } as Question, new Map(Object.entries(answer)), right, right);
+    check({ name: 'count' }, new Map(Object.entries(answer)), right, right);
   expect(checking({ cart: 2 })).not.toThrow();
   expect(checking({ cart: 3 })).toThrow('count, cart: the answer is 3, not 2');
   expect(checking({})).toThrow('the answer is 0');

@@ -1,13 +1,12 @@
 /** A node of the cluster under test: a process, its disk, its place in the network. */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import path from 'node:path';
 import { until } from '../integration/support/placement.js';
+import { LaunchedProcess, logboomCommand } from '../support/processes/launcher.js';
 import { run } from './capabilities.js';
 import type { Capabilities } from './capabilities.js';
 import type { WriteLimits } from './write-limits.js';
 
-const root = path.resolve(import.meta.dirname, '../..');
 const mebibyte = 2 ** 20;
 /** Ends what hangs. What takes long on a busy machine takes far less. */
 export const hangMs = 300_000;
@@ -29,13 +28,12 @@ export class FaultNode {
   readonly id: number;
   readonly host: string;
   readonly port: number;
-  readonly logFile: string;
   isPaused = false;
   /** Ends that nobody asked for. */
   readonly unexpected: string[] = [];
   readonly #parts: FaultNodeParts;
   readonly #mountPoint: string;
-  #child: ChildProcess | undefined;
+  #process: LaunchedProcess | undefined;
   #isEnding = false;
   #isMounted = false;
 
@@ -44,7 +42,6 @@ export class FaultNode {
     this.id = parts.id;
     this.host = parts.host;
     this.port = parts.port;
-    this.logFile = path.join(parts.directory, `n${parts.id}.log`);
     this.#mountPoint = path.join(parts.directory, `n${parts.id}`);
   }
 
@@ -53,7 +50,7 @@ export class FaultNode {
   }
 
   get isRunning(): boolean {
-    return this.#child !== undefined && this.#child.exitCode === null && this.#child.signalCode === null;
+    return this.#process?.hasExited === false;
   }
 
   get linkAddress(): string {
@@ -87,30 +84,24 @@ export class FaultNode {
   }
 
   start(): void {
-    const { namespace } = this.#parts;
-    const node = [process.execPath, path.join(root, 'bin/logboom.cjs'), 'server', '--config', this.#configurationFile];
+    const { namespace, directory } = this.#parts;
+    const node = logboomCommand(['server', '--config', this.#configurationFile]);
     // `ip netns exec` becomes the node: signals go to the right process.
-    const [command, ...options] = namespace === undefined ? node : ['ip', 'netns', 'exec', namespace, ...node];
-    const log = openSync(this.logFile, 'a');
+    const command = namespace === undefined ? node : ['ip', 'netns', 'exec', namespace, ...node];
     this.#isEnding = false;
     this.isPaused = false;
-    const child = spawn(command as string, options, { stdio: ['ignore', log, log] });
-    this.#child = child;
-    closeSync(log);
-    child.once('exit', (code, signal) => {
+    this.#process = new LaunchedProcess(command, { logFile: path.join(directory, `n${this.id}.log`) });
+    void this.#process.exited.then(({ code, signal }) => {
       if (!this.#isEnding) this.unexpected.push(`node ${this.id} ended by itself: code ${code}, signal ${signal}`);
     });
   }
 
   /** Resolves when the process is gone; SIGTERM stops it gently. */
   async end(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
-    const child = this.#child;
-    if (child === undefined || !this.isRunning) return;
+    if (this.#process === undefined || !this.isRunning) return;
     this.#isEnding = true;
     if (this.isPaused && signal === 'SIGTERM') this.resume();
-    const exited = new Promise<number | null>((resolve) => child.once('exit', (code) => resolve(code)));
-    child.kill(signal);
-    const code = await exited;
+    const { code } = await this.#process.stop(signal);
     if (signal === 'SIGTERM' && code !== 0) this.unexpected.push(`node ${this.id}, told to stop, ended with ${code}`);
   }
 
@@ -123,11 +114,11 @@ export class FaultNode {
   pause(): void {
     if (!this.isRunning) return;
     this.isPaused = true;
-    this.#child?.kill('SIGSTOP');
+    this.#process?.signal('SIGSTOP');
   }
 
   resume(): void {
-    if (this.isPaused) this.#child?.kill('SIGCONT');
+    if (this.isPaused) this.#process?.signal('SIGCONT');
     this.isPaused = false;
   }
 
@@ -155,29 +146,18 @@ export class FaultNode {
 
   /** Undefined when it is ready; otherwise why it is not. */
   async unready(): Promise<string | undefined> {
-    if (!this.isRunning) return 'it does not run';
-    return fetch(`http://${this.host}:${this.port + 1}/readyz`, { signal: AbortSignal.timeout(2000) }).then(
-      async (response) => (response.ok ? undefined : await response.text()),
-      (error: unknown) => String(error),
-    );
+    return this.#process === undefined ? 'it was never started' : this.#process.whyNotReady(this.#readyUrl);
   }
 
   /** @throws Error when it ends, or hangs */
   async ready(): Promise<void> {
-    let reason: string | undefined;
-    const look = async (): Promise<true | undefined> => {
-      reason = await this.unready();
-      return reason === undefined || !this.isRunning ? true : undefined;
-    };
-    await until(`node ${this.id} is ready`, look, hangMs).catch((error: Error) => {
-      throw new Error(`${error.message}: ${reason}`, { cause: error });
-    });
-    if (reason !== undefined) throw new Error(`node ${this.id} is not ready: ${reason}`);
+    if (this.#process === undefined) throw new Error(`node ${this.id} was never started`);
+    await this.#process.untilReady(this.#readyUrl, hangMs);
   }
 
   /** Newest lines of its log. */
   logTail(characters: number): string {
-    return existsSync(this.logFile) ? readFileSync(this.logFile, 'utf8').slice(-characters) : '';
+    return this.#process?.log.slice(-characters) ?? '';
   }
 
   /** The process is gone by now. */
@@ -189,11 +169,15 @@ export class FaultNode {
   /** At the end of this process, whatever became of the run. */
   killNow(): void {
     this.#isEnding = true;
-    this.#child?.kill('SIGKILL');
+    this.#process?.signal('SIGKILL');
   }
 
   get #configurationFile(): string {
     return path.join(this.#parts.directory, `n${this.id}.json`);
+  }
+
+  get #readyUrl(): string {
+    return `http://${this.host}:${this.port + 1}/readyz`;
   }
 
   get #ballast(): string {

@@ -1,7 +1,7 @@
 /** Samples what must level off, and gives the verdicts. */
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
-import { diskBytesOf } from '../../bench/fleet/usage.js';
+import { diskBytesOf } from '../../bench/support/usage.js';
 import { anonymousBytesOf, usageOfTree } from '../../bench/support/proc.js';
 import type { ServerProcess } from '../integration/support/server-process.js';
 import { DiskFloor, listingOf } from './disks.js';

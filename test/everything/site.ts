@@ -1,7 +1,7 @@
 /** Three secured nodes with an S3 repository, receivers and an identity provider, set so that minutes do to them what weeks would. */
 import { Agent } from 'node:https';
 import { onTestFinished, vi } from 'vitest';
-import { call } from '../../bench/fleet/systems.js';
+import { call } from '../../bench/driver/systems.js';
 import type { ClientOptions, LogboomClient } from '../../src/client/index.js';
 import { secureLinks, securityOf } from '../integration/cluster/secured-cluster.js';
 import { s3Place, type Place } from '../integration/exports/exported-cluster.js';

@@ -1,6 +1,7 @@
 /** The questions of bench/fleet as the panels of a dashboard, over the routes that Grafana uses. */
-import type { Answer, Question } from '../../../bench/fleet/questions.js';
-import { askLoki } from '../../../bench/fleet/systems.js';
+import type { Answer } from '../../../bench/driver/answers.js';
+import { askLoki } from '../../../bench/driver/systems.js';
+import type { Question } from '../../../bench/fleet/questions.js';
 import type { Run, Workload } from '../run.js';
 import type { Site } from '../site.js';
 import type { FleetSenders, Window } from './fleet.js';

@@ -1,7 +1,8 @@
 /** The pods of bench/fleet push over Loki's protocol, which is at least once. Their tallies give the right answers to queries. */
 import { madeUpLogs } from '../../../bench/corpus/made-up.js';
+import { check, type Answer } from '../../../bench/driver/answers.js';
 import { addTo, Fleet, type Burst, type Tally } from '../../../bench/fleet/fleet.js';
-import { check, questionsOf, type Answer, type Question } from '../../../bench/fleet/questions.js';
+import { questionsOf, type Question } from '../../../bench/fleet/questions.js';
 import { paced, pushBodyOf } from '../../../bench/fleet/senders.js';
 import type { SeededRandom } from '../../integration/support/random.js';
 import { AuditedTopic } from '../audited-topic.js';

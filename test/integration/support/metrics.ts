@@ -1,8 +1,12 @@
+import { patienceMs } from '../../support/patience.js';
+
 /** Samples of a node's metrics page, by name; labels are summed over unless some are asked for. */
 export class MetricsPage {
+  readonly text: string;
   readonly #lines: readonly string[];
 
   constructor(text: string) {
+    this.text = text;
     this.#lines = text.split('\n').filter((line) => line !== '' && !line.startsWith('#'));
   }
 
@@ -16,6 +20,11 @@ export class MetricsPage {
     }
     return sum;
   }
+}
+
+export async function fetchMetrics(httpPort: number): Promise<MetricsPage> {
+  const response = await fetch(`http://127.0.0.1:${httpPort}/metrics`, { signal: AbortSignal.timeout(patienceMs) });
+  return new MetricsPage(await response.text());
 }
 
 /** What shows that the log rolled and stores were flushed: counters of one process. */

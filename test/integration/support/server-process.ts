@@ -1,86 +1,42 @@
 /** A node as a process of its own, so that it can be killed. */
-import { spawn } from 'node:child_process';
-import type { ChildProcess } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { onTestFinished } from 'vitest';
 import { LogboomClient } from '../../../src/client/index.js';
 import type { ClientOptions } from '../../../src/client/index.js';
+import { LaunchedProcess } from '../../support/processes/launcher.js';
 import { freeNodePorts } from './free-ports.js';
-import { MetricsPage } from './metrics.js';
+import { fetchMetrics, type MetricsPage } from './metrics.js';
 import { temporaryDirectory } from './temporary-directory.js';
 import { patienceMs } from '../../support/patience.js';
 
 const root = path.resolve(import.meta.dirname, '../../..');
 export const launcher = 'bin/logboom.cjs';
-/** Kept of what a process writes to standard error. */
-const logCharactersMax = 1_000_000;
 
 /** Sections and settings as in a configuration file. */
 export type Settings = Readonly<Record<string, unknown>>;
-
-export interface Exit {
-  readonly code: number | null;
-  readonly signal: NodeJS.Signals | null;
-}
 
 export interface StartedFacts {
   readonly startMs: number;
   readonly replayedEntries: number;
 }
 
-// No test, however it fails, leaves a server behind.
-const running = new Set<ChildProcess>();
-process.on('exit', () => {
-  for (const child of running) child.kill('SIGKILL');
-});
-
-/** One run of the server, from its start to its end. */
-export class ServerProcess {
-  readonly exited: Promise<Exit>;
-  readonly #child: ChildProcess;
-  #log = '';
-  #exit: Exit | undefined;
+/** One run of a node or an agent that has a configuration file and logs JSON. */
+export class ServerProcess extends LaunchedProcess {
   #logWaiters: (() => void)[] = [];
 
   constructor(program: readonly string[], configPath: string) {
-    this.#child = spawn(process.execPath, [...program, '--config', configPath], {
+    super([process.execPath, ...program, '--config', configPath], {
       cwd: root,
-      stdio: ['ignore', 'ignore', 'pipe'],
       env: { ...process.env, UV_THREADPOOL_SIZE: '16' },
     });
-    running.add(this.#child);
-    this.#child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-      this.#log = (this.#log + text).slice(-logCharactersMax);
-      this.#wake();
-    });
-    this.exited = new Promise((resolve) => {
-      // 'close' and not 'exit': everything it wrote has been read by then.
-      this.#child.on('close', (code, signal) => {
-        running.delete(this.#child);
-        this.#exit = { code, signal };
-        resolve(this.#exit);
-        this.#wake();
-      });
-    });
-  }
-
-  get pid(): number {
-    return this.#child.pid as number;
-  }
-
-  get hasExited(): boolean {
-    return this.#exit !== undefined;
-  }
-
-  /** The newest part of its standard error. */
-  get log(): string {
-    return this.#log;
+    this.child.stderr?.on('data', () => this.#wake());
+    this.child.on('close', () => this.#wake());
   }
 
   /** Messages of its log lines, with their fields. */
   get logLines(): readonly Record<string, unknown>[] {
-    return this.#log.split('\n').flatMap((line) => {
+    return this.log.split('\n').flatMap((line) => {
       try {
         return line.startsWith('{') ? [JSON.parse(line) as Record<string, unknown>] : [];
       } catch {
@@ -106,14 +62,14 @@ export class ServerProcess {
   async logged(message: string, timeoutMs = patienceMs): Promise<Record<string, unknown>> {
     const deadlineMs = Date.now() + timeoutMs;
     for (;;) {
-      const line = this.#log.includes(message) ? this.logLines.find(({ msg }) => msg === message) : undefined;
+      const line = this.log.includes(message) ? this.logLines.find(({ msg }) => msg === message) : undefined;
       if (line) return line;
-      if (this.#exit)
+      if (this.hasExited)
         throw new Error(
-          `the server ended (${JSON.stringify(this.#exit)}) without "${message}":\n${this.#log.slice(-4000)}`,
+          `the server ended (${JSON.stringify(await this.exited)}) without "${message}":\n${this.log.slice(-4000)}`,
         );
       const leftMs = deadlineMs - Date.now();
-      if (leftMs <= 0) throw new Error(`no "${message}" in ${timeoutMs} ms:\n${this.#log.slice(-4000)}`);
+      if (leftMs <= 0) throw new Error(`no "${message}" in ${timeoutMs} ms:\n${this.log.slice(-4000)}`);
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, leftMs);
         this.#logWaiters.push(() => {
@@ -122,22 +78,6 @@ export class ServerProcess {
         });
       });
     }
-  }
-
-  signal(signal: NodeJS.Signals): void {
-    this.#child.kill(signal);
-  }
-
-  /** kill -9; resolves when the process is gone. */
-  async kill(): Promise<Exit> {
-    this.signal('SIGKILL');
-    return this.exited;
-  }
-
-  /** SIGTERM, and waits for the end. */
-  async stop(): Promise<Exit> {
-    this.signal('SIGTERM');
-    return this.exited;
   }
 
   /** Memory of the process that is not backed by a file. */
@@ -236,9 +176,6 @@ export class ServerHost {
   }
 
   async metrics(): Promise<MetricsPage> {
-    const response = await fetch(`http://127.0.0.1:${this.port + 1}/metrics`, {
-      signal: AbortSignal.timeout(patienceMs),
-    });
-    return new MetricsPage(await response.text());
+    return fetchMetrics(this.port + 1);
   }
 }

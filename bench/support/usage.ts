@@ -2,7 +2,7 @@
 import { readdirSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { peakResidentBytesOf, usageOfTree } from '../support/proc.js';
+import { anonymousBytesOf, peakResidentBytesOf, usageOfTree } from './proc.js';
 
 const sampleEveryMs = 250;
 /** A server that takes less of a core than this has nothing left to do. */
@@ -19,27 +19,30 @@ export async function cpuSecondsWhenQuiet(pid: number, quietSeconds: number, sha
   }
 }
 
-export interface MemoryWatch {
-  peaks(): { readonly residentBytes: number; readonly anonymousBytes: number };
-  stop(): void;
-}
-
-export function watchMemory(pid: number): MemoryWatch {
-  let [residentBytes, anonymousBytes] = [0, 0];
+/** Samples the memory until the returned function is called, which returns the peaks. */
+export function watchMemory(pid: number): () => Record<'residentBytes' | 'anonymousBytes', number> {
+  let residentBytes = 0;
+  let anonymousBytes = 0;
   const sample = (): void => {
     const now = usageOfTree(pid);
     residentBytes = Math.max(residentBytes, now.residentBytes);
     anonymousBytes = Math.max(anonymousBytes, now.anonymousBytes);
   };
   const timer = setInterval(sample, sampleEveryMs);
-  return {
-    peaks() {
-      sample();
-      // The kernel knows the peaks between two samples, but only of one process at a time.
-      return { residentBytes: Math.max(residentBytes, peakResidentBytesOf(pid)), anonymousBytes };
-    },
-    stop: () => clearInterval(timer),
+  return () => {
+    clearInterval(timer);
+    sample();
+    // The kernel knows the peaks between two samples, but only of one process at a time.
+    return { residentBytes: Math.max(residentBytes, peakResidentBytesOf(pid)), anonymousBytes };
   };
+}
+
+/** Samples one process, without its children. */
+export async function peakAnonymousBytesDuring(pid: number, work: () => Promise<void>): Promise<number> {
+  let bytes = 0;
+  const timer = setInterval(() => (bytes = Math.max(bytes, anonymousBytesOf(pid))), 50);
+  await work().finally(() => clearInterval(timer));
+  return bytes;
 }
 
 /** The write-ahead log is left out: it is preallocated, and does not grow with the data. */
