@@ -1,10 +1,10 @@
 /**
- * Decodes the requests of the hot methods in place: no message object is built, and a batch is a view of the bytes that
- * came. Field numbers are those of proto/logboom/v1/streams.proto.
+ * Decodes the requests of the methods that carry records. The decoders are written by hand, because the tables of hot-messages.ts
+ * take more than twice as long. A batch stays a view of the received bytes. Field numbers are those of proto/logboom/v1/streams.proto.
  *
- * Unknown fields are skipped, of a repeated scalar field the last value counts, as protobuf demands. A message field
- * that comes twice is refused instead of merged: no encoder writes it, and a merged batch would not be the producer's
- * bytes.
+ * As protobuf demands, unknown fields are skipped, and the last value counts if a scalar field occurs twice. In an append, a
+ * message field that occurs twice is refused instead of merged: no encoder writes it, and a merged batch would not be the
+ * producer's bytes.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { ProtobufError, ProtobufReader, skipVarint, WireType } from '../../../lib/base/protobuf.js';
@@ -184,8 +184,8 @@ const noAppends: readonly Uint8Array[] = [];
 export const messageAppendsMax = 256;
 
 /**
- * Refuses nested `appends`, because these bytes may be forwarded as a message, and the leader would take them for that
- * message's.
+ * Refuses nested `appends`. These bytes may be forwarded as a whole AppendSessionRequest, and the leader would then execute the
+ * nested appends.
  */
 export function decodeSessionAppend(bytes: Uint8Array): SessionAppend {
   return decodeAppendSessionRequest(bytes, 0);
@@ -233,56 +233,66 @@ function tooManyAppends(max: number): LogboomError {
   return new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'appends', max } });
 }
 
-export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
-  return decode('ReadRequest', bytes, (reader) => {
-    let stream = '';
-    let start: ReadStart = { type: 'edge' };
-    let direction = 0;
-    let limit: number | undefined;
-    let maxBytes: number | undefined;
-    let expectedEpoch: number | undefined;
-    let wholeBatches = false;
-    let minLsn: MinLsn;
-    const acceptCodecs: number[] = [];
-    while (reader.next()) {
-      switch (reader.field) {
-        case 1:
-          stream = reader.string();
-          break;
-        case 2:
-        case 3:
-        case 4:
-        case 5:
-          start = readStart(reader);
-          break;
-        case 6:
-          direction = reader.int32();
-          break;
-        case 7:
-          limit = reader.uint32();
-          break;
-        case 8:
-          maxBytes = reader.uint32();
-          break;
-        case 9:
-          readCodecs(reader, acceptCodecs);
-          break;
-        case 10:
-          expectedEpoch = reader.uint64();
-          break;
-        case 14:
-          wholeBatches = reader.bool();
-          break;
-        case readBoundField:
-          minLsn = decodeReadBound(reader.message());
-          break;
-        default:
-          reader.skip();
-      }
+/** The field numbers in which ReadRequest and TailRequest differ. */
+const readNumbers = { direction: 6, limit: 7, maxBytes: 8, acceptCodecs: 9, expectedEpoch: 10 };
+const tailNumbers = { direction: undefined, limit: undefined, maxBytes: 6, acceptCodecs: 7, expectedEpoch: 8 };
+
+function readPageRequest(
+  reader: ProtobufReader,
+  numbers: typeof readNumbers | typeof tailNumbers,
+  defaultStart: ReadStart,
+): ReadRequest {
+  let stream = '';
+  let start = defaultStart;
+  let direction = 0;
+  let limit: number | undefined;
+  let maxBytes: number | undefined;
+  let expectedEpoch: number | undefined;
+  let wholeBatches = false;
+  let minLsn: MinLsn;
+  const acceptCodecs: number[] = [];
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1:
+        stream = reader.string();
+        break;
+      case 2:
+      case 3:
+      case 4:
+      case 5:
+        start = readStart(reader);
+        break;
+      case numbers.direction:
+        direction = reader.int32();
+        break;
+      case numbers.limit:
+        limit = reader.uint32();
+        break;
+      case numbers.maxBytes:
+        maxBytes = reader.uint32();
+        break;
+      case numbers.acceptCodecs:
+        readCodecs(reader, acceptCodecs);
+        break;
+      case numbers.expectedEpoch:
+        expectedEpoch = reader.uint64();
+        break;
+      case 14:
+        wholeBatches = reader.bool();
+        break;
+      case readBoundField:
+        minLsn = decodeReadBound(reader.message());
+        break;
+      default:
+        reader.skip();
     }
-    const named = oneOf(direction, ['forward', 'backward'] as const, 'direction');
-    return { stream, start, direction: named, limit, maxBytes, acceptCodecs, wholeBatches, expectedEpoch, minLsn };
-  });
+  }
+  const named = oneOf(direction, ['forward', 'backward'] as const, 'direction');
+  return { stream, start, direction: named, limit, maxBytes, acceptCodecs, wholeBatches, expectedEpoch, minLsn };
+}
+
+export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
+  return decode('ReadRequest', bytes, (reader) => readPageRequest(reader, readNumbers, { type: 'edge' }));
 }
 
 export function decodeReadArchiveRequest(bytes: Uint8Array): ReadRequest & { archive: string; oneShard: boolean } {
@@ -302,46 +312,9 @@ export function decodeReadArchiveRequest(bytes: Uint8Array): ReadRequest & { arc
 }
 
 export function decodeTailRequest(bytes: Uint8Array): TailRequest {
-  return decode('TailRequest', bytes, (reader) => {
-    let stream = '';
-    let start: ReadStart = { type: 'end' };
-    let maxBytes: number | undefined;
-    let expectedEpoch: number | undefined;
-    let wholeBatches = false;
-    let minLsn: MinLsn;
-    const acceptCodecs: number[] = [];
-    while (reader.next()) {
-      switch (reader.field) {
-        case 1:
-          stream = reader.string();
-          break;
-        case 2:
-        case 3:
-        case 4:
-        case 5:
-          start = readStart(reader);
-          break;
-        case 6:
-          maxBytes = reader.uint32();
-          break;
-        case 7:
-          readCodecs(reader, acceptCodecs);
-          break;
-        case 8:
-          expectedEpoch = reader.uint64();
-          break;
-        case 14:
-          wholeBatches = reader.bool();
-          break;
-        case readBoundField:
-          minLsn = decodeReadBound(reader.message());
-          break;
-        default:
-          reader.skip();
-      }
-    }
-    return { stream, start, maxBytes, acceptCodecs, wholeBatches, expectedEpoch, minLsn };
-  });
+  const request = decode('TailRequest', bytes, (reader) => readPageRequest(reader, tailNumbers, { type: 'end' }));
+  const { stream, start, maxBytes, acceptCodecs, wholeBatches, expectedEpoch, minLsn } = request;
+  return { stream, start, maxBytes, acceptCodecs, wholeBatches, expectedEpoch, minLsn };
 }
 
 export function decodeGetContextRequest(bytes: Uint8Array): GetContextRequest {
@@ -393,7 +366,6 @@ export function decodeGetContextRequest(bytes: Uint8Array): GetContextRequest {
   });
 }
 
-/** Reads the `start` of ReadRequest and TailRequest, whose field numbers are the same. */
 function readStart(reader: ProtobufReader): ReadStart {
   switch (reader.field) {
     case 2:
@@ -413,7 +385,7 @@ const codecsMax = 64;
 function readCodecs(reader: ProtobufReader, into: number[]): void {
   if (reader.wireType !== WireType.lengthDelimited) return addCodec(reader.int32(), into);
   const packed = reader.bytes();
-  // A packed list is varints one after another; a tag of field 1 before each makes it a message that the reader reads.
+  // The varints of a packed list have no tags. Each is copied behind a tag, so that `int32` can check it like any other.
   for (let at = 0; at < packed.length;) {
     const length = skipVarint(packed, at, packed.length) - at;
     const single = new Uint8Array(length + 1);
