@@ -15,8 +15,9 @@ import { jsonLines, today } from './support/build.js';
 import type { Build } from './support/build.js';
 import { fixtureSettings, readContents, withRepository } from './support/contents.js';
 import { buildOf, buildTimeoutMs } from './support/history.js';
-import { hasServices, pinnedFacts, releases } from './support/releases.js';
+import { hasServices, hasSignIn, pinnedFacts, releases } from './support/releases.js';
 import { missingFacts } from './surface/facts.js';
+import { securedFacts } from './surface/secured.js';
 import { serviceFacts } from './surface/services.js';
 import { sessionFacts } from './surface/session.js';
 
@@ -165,6 +166,10 @@ describe.runIf(isSoak).each(releases)('release $version', (pinned) => {
 
   test.runIf(hasServices(pinned))('its agent, its operator and its other commands do so too', async () => {
     expect(missingFacts(pinnedFacts(pinned, 'services'), await serviceFacts(release, today, pinned))).toEqual([]);
+  });
+
+  test.runIf(hasSignIn(pinned))('its sign-in and its commands for a secured node do so too', async () => {
+    expect(missingFacts(pinnedFacts(pinned, 'secured'), await securedFacts(release, today))).toEqual([]);
   });
 
   test('its `status` and `cluster status` find a missing repository, a lost node and a lost majority', async () => {

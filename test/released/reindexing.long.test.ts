@@ -6,7 +6,7 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 import { today, type Build } from './support/build.js';
 import { fixtureSettings, lineOf, recordsOf } from './support/contents.js';
 import { buildOf, buildTimeoutMs } from './support/history.js';
-import { releases } from './support/releases.js';
+import { releaseWithOldIndex } from './support/releases.js';
 
 const topics = { local: {}, tiered: { localBytes: 1 } };
 const [batches, batchRecords] = [8, 16];
@@ -17,7 +17,7 @@ const filters = ['|= "OOMKilled"', '|~ "(?i)oomkill"', '| json | user="u7"', '|=
 
 let release: Build;
 beforeAll(async () => {
-  release = await buildOf(releases.find(({ version }) => version === '0.3.0')!.commit);
+  release = await buildOf(releaseWithOldIndex.commit);
 }, buildTimeoutMs);
 
 async function answersOf(client: LogboomClient): Promise<unknown[]> {

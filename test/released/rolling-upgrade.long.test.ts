@@ -13,7 +13,7 @@ import { today } from './support/build.js';
 import type { Build } from './support/build.js';
 import { lineOf, recordsOf, streamPartitions, withRepository } from './support/contents.js';
 import { buildOf, buildTimeoutMs } from './support/history.js';
-import { builtReleases, hasSealing } from './support/releases.js';
+import { hasSealing, upgradedReleases } from './support/releases.js';
 
 const seed = 1;
 /** Steady, and light enough for snapshots to finish: they give way to appends. */
@@ -26,7 +26,7 @@ const dueSegments = { ...smallSegments, sealing: { segmentBytes: '8KiB', segment
 /** A release that seals does so throughout the test, so it gets fewer segments. */
 const steadySegments = { ...smallSegments, sealing: { segmentBytes: '64KiB', intervalMs: 200 } };
 
-describe.each(builtReleases)('release $version', (pinned) => {
+describe.each(upgradedReleases)('release $version', (pinned) => {
   let release: Build;
   beforeAll(async () => {
     release = await buildOf(pinned.commit);

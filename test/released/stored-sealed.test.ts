@@ -12,7 +12,7 @@ import type { Webhook } from '../services/alerts/delivery/webhook.js';
 import { eventually } from '../support/patience.js';
 import { jsonLines, today } from './support/build.js';
 import { fixtureSettings, recordsOf, streamPartitions } from './support/contents.js';
-import { hasSealing, pinnedFile, releases } from './support/releases.js';
+import { hasSealing, releases } from './support/releases.js';
 import {
   batchCount,
   batchRecords,
@@ -26,13 +26,13 @@ import {
 } from './support/sealed-cluster.js';
 import type { RecordedSealed } from './support/sealed-cluster.js';
 import { textsOf } from './support/services.js';
-import { extract, verifyAndRestore } from './support/stored.js';
+import { extract, recordedIn, setClocks, verifyAndRestore } from './support/stored.js';
 
 const seqs = Array.from({ length: batchCount * batchRecords }, (_, seq) => seq);
 const keptSeqs = seqs.filter((seq) => secretAt(seq) === undefined);
 
 describe.each(releases.filter(hasSealing))('the sealed history of $version', (release) => {
-  const recorded = JSON.parse(readFileSync(pinnedFile(release, 'sealed.json'), 'utf8')) as RecordedSealed;
+  const recorded = recordedIn<RecordedSealed>(release, 'sealed');
 
   test('opens whole on three nodes, which finish its open erasure and go on', async () => {
     const [repository, webhook] = [extract(release, 'sealed-repository'), await startWebhook()];
@@ -45,6 +45,7 @@ describe.each(releases.filter(hasSealing))('the sealed history of $version', (re
     for (const place of places)
       expect(await filesWith(secrets.open, [place])).toContainEqual(expect.stringContaining('segments/'));
 
+    setClocks(cluster.hosts, recorded.writtenUnixMs ?? Date.now());
     await cluster.start();
     const client = cluster.client(patient);
     await expectErasureToFinish(client, recorded, places);
@@ -56,6 +57,7 @@ describe.each(releases.filter(hasSealing))('the sealed history of $version', (re
     const cluster = await ClusterHosts.alone(sealedSettings(repository, webhook.url));
     await verifyAndRestore(cluster.node(1));
 
+    setClocks(cluster.hosts, recorded.writtenUnixMs ?? Date.now());
     await cluster.start();
     const client = cluster.client(patient);
     // An erasure leaves the objects of the original cluster alone.
@@ -156,9 +158,9 @@ async function expectRateLimit(client: LogboomClient, topic: string): Promise<vo
 async function expectAuditToGoOn(client: LogboomClient): Promise<void> {
   const events = async () =>
     (await recordsOf(client, 'logboom.audit')).map(({ text }) => JSON.parse(text) as { action: string });
-  expect(new Set((await events()).map(({ action }) => action))).toEqual(
-    new Set(['erase', 'configure', 'delete', 'delete-records']),
-  );
+  // Only releases from 0.4.0 on audit the changes of rules.
+  const actions = (await events()).map(({ action }) => action).filter((action) => !action.endsWith('-rules'));
+  expect(new Set(actions)).toEqual(new Set(['erase', 'configure', 'delete', 'delete-records']));
   await client.topics.update('timed', { time: 'auto' });
   await expect.poll(async () => (await events()).at(-1)).toMatchObject({ action: 'configure', topics: ['timed'] });
   for (const name of protectedTopics)

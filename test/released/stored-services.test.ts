@@ -93,7 +93,9 @@ async function expectOpenedWhole(node: ServerHost, { state, rounds }: RecordedSe
   expect(await readServices(client, await kafkaOf(node))).toMatchObject(state);
   await indexCatchesUp(node);
   const { hits, stats } = await client.search.page('{} |= "a needle in round"', { topics: ['traces'] });
-  expect([hits.length, stats.blocksSkipped]).toEqual([rounds, rounds]);
+  expect([hits.length, stats.blocksScanned]).toEqual([rounds, rounds]);
+  // From 0.4.0 on, topics share the files of the index, so the blocks of other topics may be skipped too.
+  expect(stats.blocksSkipped).toBeGreaterThanOrEqual(rounds);
 }
 
 async function expectToGoOn(node: ServerHost, recorded: RecordedServices): Promise<void> {

@@ -1,8 +1,9 @@
 /** The surface of every release is part of today's. A line in a failure here is something that a user's program may rely on. */
 import { expect, test } from 'vitest';
 import { today } from './support/build.js';
-import { hasServices, pinnedFacts, releases } from './support/releases.js';
+import { hasServices, hasSignIn, pinnedFacts, releases } from './support/releases.js';
 import { declaredFacts, missingFacts } from './surface/facts.js';
+import { securedFacts } from './surface/secured.js';
 import { serviceFacts } from './surface/services.js';
 import { sessionFacts } from './surface/session.js';
 
@@ -23,6 +24,12 @@ test('the commands of the services and the routes of every HTTP listener have al
   const present = await serviceFacts(today, today);
   for (const release of releases.filter(hasServices))
     expect(missingFacts(pinnedFacts(release, 'services'), present), release.version).toEqual([]);
+});
+
+test('sign-in, the commands of a secured node and the tools for assistants have all that was released', async () => {
+  const present = await securedFacts(today, today);
+  for (const release of releases.filter(hasSignIn))
+    expect(missingFacts(pinnedFacts(release, 'secured'), present), release.version).toEqual([]);
 });
 
 test('a surface may grow and ask for less, and nothing else', () => {

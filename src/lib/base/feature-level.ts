@@ -15,7 +15,7 @@ export const secondFeatureLevel = 2;
 /** The level of the features that release 0.3.0 added. */
 export const thirdFeatureLevel = 3;
 
-/** The level of the features that release 0.4.0 adds. */
+/** The level of the features that release 0.4.0 added. */
 export const fourthFeatureLevel = 4;
 
 /**

@@ -12,10 +12,10 @@ export const host = '127.76.66.1';
 export const thousandYearsMs = 1000 * 365 * 86_400_000;
 
 /** Starts the release on all nodes, and returns its client. */
-export async function start(cluster: ClusterHosts, program = release.server): Promise<LogboomClient> {
+export async function start(cluster: ClusterHosts): Promise<LogboomClient> {
   const nodes = cluster.listed.map((item) => item.replace('127.0.0.1', host));
   for (const node of cluster.hosts) {
-    node.program = program;
+    node.program = release.server;
     node.settings = { ...node.settings, host, ...(nodes.length > 1 ? { cluster: { nodes } } : {}) };
   }
   await cluster.start();

@@ -1,6 +1,5 @@
 /** Lets a release write the data directories and the repository that stored-node.test.ts and stored-cluster.test.ts open. */
 import { createHash } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
 import { ClusterHosts } from '../../integration/support/cluster-hosts.js';
@@ -9,7 +8,7 @@ import { eventually } from '../../support/patience.js';
 import { fixtureSettings, readContents, streamPartitions, withRepository } from '../support/contents.js';
 import type { Recorded } from '../support/contents.js';
 import { start, thousandYearsMs } from './cluster.js';
-import { archive, outputFile } from './release.js';
+import { archive, writeRecorded } from './release.js';
 
 const clusterSettings = { 'moves-max': '1' };
 
@@ -73,7 +72,7 @@ async function record(client: LogboomClient, name: string, settings: Recorded['s
     pageToken: { stream: 'web/access', token: page.nextPageToken, seq: page.recordCount },
     streams: await readContents(client),
   };
-  writeFileSync(outputFile(`${name}.json`), `${JSON.stringify(recorded, null, 1)}\n`);
+  writeRecorded(name, recorded);
 }
 
 /** A clean stop flushes every store. */

@@ -1,6 +1,6 @@
 /** The release that is being pinned, which is the built checkout that RELEASE_CHECKOUT names, and its files in testdata/. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect } from 'vitest';
@@ -21,6 +21,11 @@ if (!listed) throw new Error(`Commit ${head} is not a release. Add it to test/re
 mkdirSync(pinnedFile(listed, ''), { recursive: true });
 
 export const outputFile = (name: string): string => pinnedFile(listed, name);
+
+/** Stores what the release answered, for the comparison with later builds. */
+export function writeRecorded(name: string, recorded: object): void {
+  writeFileSync(outputFile(`${name}.json`), `${JSON.stringify(recorded, null, 1)}\n`);
+}
 
 /** Leaves out what names the machine: LevelDB's text logs, and the host in holder.json, which is for messages only. */
 export function archive(directory: string, name: string, isWanted: (file: string) => boolean = () => true): void {

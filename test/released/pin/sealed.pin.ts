@@ -1,7 +1,6 @@
 /** Lets a release write the fixtures that stored-sealed.test.ts opens. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { expect, test } from 'vitest';
 import type { Erasure, LogboomClient } from '../../../src/client/index.js';
 import { deleteRecordsApi } from '../../../src/services/protocols/kafka/records/messages.js';
@@ -12,7 +11,7 @@ import { temporaryDirectory } from '../../integration/support/temporary-director
 import { startWebhook } from '../../services/alerts/delivery/webhook.js';
 import { KafkaClient } from '../../services/protocols/kafka/support/kafka-client.js';
 import { eventually } from '../../support/patience.js';
-import { recordsOf, streamPartitions } from '../support/contents.js';
+import { recordsOf, takeSnapshots } from '../support/contents.js';
 import {
   batchCount,
   batchRecords,
@@ -25,19 +24,9 @@ import {
 } from '../support/sealed-cluster.js';
 import type { RecordedSealed } from '../support/sealed-cluster.js';
 import { host, start, thousandYearsMs } from './cluster.js';
-import { archive, outputFile, release } from './release.js';
+import { archive, release, writeRecorded } from './release.js';
 
-/** The durations of a rule are limited to a year, after which the fixture's alerts would change. This lifts only that limit. */
-function serverWithLongRules(): string[] {
-  const limits = pathToFileURL(release.path('dist/services/alerts/common/limits.js')).href;
-  const preload = path.join(temporaryDirectory(), 'long-rules.mjs');
-  writeFileSync(preload, `import { alertLimits } from '${limits}'; alertLimits.durationMs = Infinity;`);
-  return ['--import', preload, ...release.server];
-}
-
-async function takeSnapshots(client: LogboomClient): Promise<void> {
-  for (const partition of [0, ...streamPartitions]) await eventually(() => client.cluster.createSnapshot(partition));
-}
+const dayMs = 86_400_000;
 
 async function appendAndSeal(client: LogboomClient, fromBatch: number, toBatch: number): Promise<void> {
   for (const topic of Object.keys(sealedTopics)) {
@@ -67,7 +56,6 @@ async function configureTopics(client: LogboomClient, kafkaPort: number): Promis
   await client.groups.reset('billing', { topic: 'sealed', to: 'newest' });
 }
 
-/** The alerts of these rules keep their states however old the fixture is. */
 async function raiseAlerts(client: LogboomClient): Promise<void> {
   await client.topics.create('app');
   await client.append('app', ['panic before the rule']);
@@ -76,12 +64,12 @@ async function raiseAlerts(client: LogboomClient): Promise<void> {
     {
       alert: 'Panic',
       expr: '{topic="app"} |= "panic"',
-      keepFiringForMs: thousandYearsMs,
+      keepFiringForMs: dayMs,
       labels: { host: '{{ $labels.host }}' },
       annotations: { summary: '{{ $value }} panics' },
     },
     { alert: 'Silent', expr: silence },
-    { alert: 'SilentForLong', expr: silence, forMs: thousandYearsMs },
+    { alert: 'SilentForLong', expr: silence, forMs: dayMs },
   ];
   await client.alerts.apply('shop', [
     { name: 'checkout', intervalMs: 1000, limit: 10, labels: { team: 'shop' }, rules },
@@ -103,7 +91,7 @@ test('three nodes with sealed, tiered and erased history, alerts, limits and an 
   const settings = sealedSettings(repository, webhook.url);
   const cluster = await ClusterHosts.make({ ...settings, groups: { expiryMs: '365d' } });
   cluster.node(1).settings = { ...cluster.node(1).settings, kafka: { enabled: true, port: kafkaPort } };
-  const client = await start(cluster, serverWithLongRules());
+  const client = await start(cluster);
   await expect.poll(async () => (await client.cluster.membership()).featureLevel).toBeGreaterThanOrEqual(3);
   for (const [name, options] of Object.entries(sealedTopics))
     await eventually(() => client.topics.create(name, options));
@@ -131,11 +119,11 @@ test('three nodes with sealed, tiered and erased history, alerts, limits and an 
     (await recordsOf(client, 'logboom.audit')).filter(({ text }) => text.includes('"erase"'));
   await expect.poll(erasuresInAudit).toHaveLength(2);
   await takeSnapshots(client);
-  const recorded: RecordedSealed = { state: await readSealed(client), finished, open };
+  const recorded: RecordedSealed = { state: await readSealed(client), finished, open, writtenUnixMs: Date.now() };
   await cluster.killAll();
 
   expect(await filesWith(secrets.open, [repository])).toContainEqual(expect.stringContaining('/segments/'));
-  writeFileSync(outputFile('sealed.json'), `${JSON.stringify(recorded, null, 1)}\n`);
+  writeRecorded('sealed', recorded);
   for (const id of [1, 2, 3]) archive(cluster.node(id).dataDirectory, `sealed-node-${id}`);
   archive(repository, 'sealed-repository');
 });

@@ -1,5 +1,5 @@
 /** Lets a release write what stored-services.test.ts opens. */
-import { appendFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync, renameSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
 import { initProducerIdApi } from '../../../src/services/protocols/kafka/records/messages.js';
@@ -22,7 +22,7 @@ import {
   textsOf,
 } from '../support/services.js';
 import type { RecordedServices } from '../support/services.js';
-import { archive, outputFile, release } from './release.js';
+import { archive, release, writeRecorded } from './release.js';
 
 async function create(client: LogboomClient): Promise<void> {
   // This is refused until the new node has raised its feature level.
@@ -127,7 +127,7 @@ test('the services of one node, an agent and `append`', async () => {
     await indexCatchesUp(node);
     const state = await readServices(client, kafka);
     const recorded: RecordedServices = { rounds: round + 1, kafkaProducerId: producerId, consumed, state };
-    writeFileSync(outputFile(`${name}.json`), `${JSON.stringify(recorded, null, 1)}\n`);
+    writeRecorded(name, recorded);
   };
 
   await writeRound(0, 'services-repository');

@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { declaredFacts, missingFacts } from '../surface/facts.js';
+import { securedFacts } from '../surface/secured.js';
 import { serviceFacts } from '../surface/services.js';
 import { sessionFacts } from '../surface/session.js';
 import { outputFile, release } from './release.js';
@@ -19,6 +20,7 @@ test('what the release declares', async () => {
 test.each([
   ['session', sessionFacts],
   ['services', serviceFacts],
+  ['secured', securedFacts],
 ])('what the release shows when it runs: %s', async (list, factsOf) => {
   const runs: string[][] = [];
   for (let run = 0; run < 3; run++) runs.push(await factsOf(release, release));

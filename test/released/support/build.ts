@@ -13,7 +13,9 @@ export interface CommandResult {
 }
 
 export interface CommandOptions {
-  readonly stdin?: string;
+  readonly stdin?: string | Readable;
+  /** Called with all of standard error so far. */
+  readonly onStderr?: (stderr: string) => void;
   readonly env?: Readonly<Record<string, string>>;
   /** Interrupts the command as Ctrl-C does. */
   readonly signal?: AbortSignal;
@@ -63,11 +65,13 @@ export class Build {
         write(chunk: Buffer, _encoding, done) {
           written[name] += chunk.toString();
           if (name === 'stdout') void lookAtOutput();
+          else options.onStderr?.(written.stderr);
           done();
         },
       });
+    const { stdin = Readable.from([]) } = options;
     const code = await program.runCommandLine(args, {
-      stdin: Readable.from(options.stdin === undefined ? [] : [Buffer.from(options.stdin)]),
+      stdin: typeof stdin === 'string' ? Readable.from([Buffer.from(stdin)]) : stdin,
       stdout: sink('stdout'),
       stderr: sink('stderr'),
       env: options.env ?? {},

@@ -1,6 +1,7 @@
 /** Everything a client can see of what is stored, as JSON: recorded from a release, and compared with what a later build serves. */
 import { createHash } from 'node:crypto';
 import type { LogboomClient, LogRecord, ProducerState, ReadBound, StreamInfo } from '../../../src/client/index.js';
+import { eventually } from '../../support/patience.js';
 
 export interface StreamContents {
   readonly info: StreamInfo;
@@ -37,6 +38,10 @@ export const fixtureSettings = {
 export const withRepository = (repository: string): { snapshots: object } => ({
   snapshots: { repository, automatic: false },
 });
+
+export async function takeSnapshots(client: LogboomClient): Promise<void> {
+  for (const partition of [0, ...streamPartitions]) await eventually(() => client.cluster.createSnapshot(partition));
+}
 
 export async function readContents(client: LogboomClient): Promise<StreamContents[]> {
   const streams: StreamContents[] = [];

@@ -1,6 +1,7 @@
 /** The pinned releases. Each has a folder in testdata/, named after its commit. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
+import { supportedFeatureLevel } from '../../../src/core/metadata/feature-level.js';
 import { rounds } from '../../support/rounds.js';
 
 export interface Release {
@@ -14,10 +15,16 @@ export const releases: readonly Release[] = [
   { version: '0.1.0', commit: '718a50a', featureLevel: 1 },
   { version: '0.2.0', commit: 'b7b91147', featureLevel: 2 },
   { version: '0.3.0', commit: '480e0bbe', featureLevel: 3 },
+  { version: '0.4.0', commit: 'f3db0a4e', featureLevel: 4 },
 ];
 
-/** The releases that the project `upgrade` builds and runs. */
-export const builtReleases: readonly Release[] = rounds(releases.slice(-1), releases);
+/** Only this release writes segments of derived version 1, which later ones reindex. */
+export const releaseWithOldIndex: Release = releases.find(({ version }) => version === '0.3.0')!;
+
+const newestOfLowerLevel = releases.findLastIndex(({ featureLevel }) => featureLevel < supportedFeatureLevel);
+
+/** The rolling upgrades begin at these. CI has the newest release, and one whose feature level rises under the load. */
+export const upgradedReleases: readonly Release[] = rounds(releases.slice(newestOfLowerLevel), releases);
 
 /** Whether the release has more than streams: topics, search, groups, exports, the agent, and the HTTP and Kafka listeners. */
 export const hasServices = ({ featureLevel }: Release): boolean => featureLevel >= 2;
@@ -25,10 +32,16 @@ export const hasServices = ({ featureLevel }: Release): boolean => featureLevel 
 /** Whether the release has sealed history and the features that came with it: erasure, alerts, limits, patterns and journald. */
 export const hasSealing = ({ featureLevel }: Release): boolean => featureLevel >= 3;
 
+/** Whether the release has forks and the features that came with them: merging, reindexing, paged snapshots and giving up. */
+export const hasForks = ({ featureLevel }: Release): boolean => featureLevel >= 4;
+
+/** Whether the release has sign-in and the features that came with it: stored tokens, dashboards, ingest and recording rules. */
+export const hasSignIn = ({ featureLevel }: Release): boolean => featureLevel >= 4;
+
 export const pinnedFile = ({ commit }: Release, name: string): string =>
   path.resolve(import.meta.dirname, '../testdata', commit, name);
 
-export const pinnedFacts = (release: Release, list: 'declared' | 'session' | 'services'): string[] =>
+export const pinnedFacts = (release: Release, list: 'declared' | 'session' | 'services' | 'secured'): string[] =>
   readFileSync(pinnedFile(release, `surface-${list}.txt`), 'utf8')
     .trimEnd()
     .split('\n');

@@ -7,6 +7,8 @@ export interface RecordedSealed {
   readonly state: object;
   readonly finished: Erasure;
   readonly open: Erasure;
+  /** The fixture of 0.3.0 has no time: its rules store no progress, and their durations are never reached. */
+  readonly writtenUnixMs?: number;
 }
 
 export const sealedSettings = (repository: string, webhookUrl: string) => ({

@@ -12,22 +12,32 @@ import { jsonLines, today } from './build.js';
 import { lineOf, readContents, recordsOf, streamPartitions, type Recorded } from './contents.js';
 import { pinnedFile, type Release } from './releases.js';
 
-export const recordedIn = (release: Release, name: string): Recorded =>
-  JSON.parse(readFileSync(pinnedFile(release, `${name}.json`), 'utf8')) as Recorded;
+export const recordedIn = <Content = Recorded>(release: Release, name: string): Content =>
+  JSON.parse(readFileSync(pinnedFile(release, `${name}.json`), 'utf8')) as Content;
 
 export function extract(release: Release, name: string, directory = temporaryDirectory()): string {
   extractArchive(pinnedFile(release, `${name}.bin`), directory);
   return directory;
 }
 
+/** Lets the nodes' clocks go on from that time. Otherwise a fixture's sign-ins would end, and its rules would miss evaluations. */
+export function setClocks(nodes: readonly ServerHost[], unixMs: number): void {
+  const preload = path.join(temporaryDirectory(), 'clock.cjs');
+  writeFileSync(preload, `const { now } = Date; Date.now = () => now() + ${unixMs - Date.now()};`);
+  for (const node of nodes) node.program = ['--require', preload, ...node.program];
+}
+
 /** Fills the data directory of a node from its repository. */
-export async function verifyAndRestore(node: ServerHost): Promise<void> {
+export async function verifyAndRestore(node: ServerHost, flags: readonly string[] = []): Promise<void> {
   const config = path.join(node.directory, 'restore.json');
   writeFileSync(config, JSON.stringify({ ...node.settings, port: node.port, dataDir: node.dataDirectory }));
 
-  const verified = jsonLines(await today.output(['snapshot', 'verify', '--config', config, '--output', 'json']));
-  expect(verified).toMatchObject([0, ...streamPartitions].map((partition) => ({ partition, is_well: true })));
-  await today.output(['snapshot', 'restore', '--config', config]);
+  const verified = jsonLines(
+    await today.output(['snapshot', 'verify', '--config', config, '--output', 'json', ...flags]),
+  );
+  const length = 1 + Number(node.settings['partitions']);
+  expect(verified).toMatchObject(Array.from({ length }, (_, partition) => ({ partition, is_well: true })));
+  await today.output(['snapshot', 'restore', '--config', config, ...flags]);
 }
 
 export const sealEverything = {

@@ -63,7 +63,16 @@ const sources: Examples = {
 const processing: Examples = {
   groups: [['web']],
   labels: [{ team: 'shop' }],
-  multiline: ['java', 'python', 'go', { preset: 'java' }, { start: '^\\d', timeout: '2s' }],
+  multiline: [
+    'java',
+    'python',
+    'go',
+    'java, go',
+    ['java', 'go'],
+    { preset: 'java' },
+    { preset: ['java', 'go'] },
+    { start: '^\\d', timeout: '2s' },
+  ],
   parser: [
     ...['json', 'logfmt', 'csv', 'nginx', 'apache', 'syslog'],
     { json: { recordsField: 'Records' } },

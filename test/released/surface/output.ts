@@ -15,9 +15,9 @@ export class Session {
   readonly #build: Build;
   readonly #env: Record<string, string>;
 
-  constructor(build: Build, addresses: readonly string[]) {
+  constructor(build: Build, addresses: readonly string[], env: Record<string, string> = {}) {
     this.#build = build;
-    this.#env = { LOGBOOM_ADDRESS: addresses.join(','), LOGBOOM_OUTPUT: 'json' };
+    this.#env = { LOGBOOM_ADDRESS: addresses.join(','), LOGBOOM_OUTPUT: 'json', ...env };
   }
 
   /** A command that must succeed. */

@@ -25,6 +25,16 @@ const lokiReads = [
   'drilldown-limits',
 ];
 
+const elasticsearchSetup = [
+  '_ilm/policy',
+  '_index_template',
+  '_component_template',
+  '_template',
+  '_ingest/pipeline',
+  '_data_stream',
+  '_alias',
+];
+
 const otlpLogs = { resourceLogs: [{ scopeLogs: [{ logRecords: [{ body: { stringValue: 'line' } }] }] }] };
 const pushes: Readonly<Record<string, object>> = {
   '/v1/logs': otlpLogs,
@@ -87,6 +97,7 @@ export async function apiFacts(server: Build, port: number): Promise<string[]> {
   for (const route of ['GET /', 'GET /ready', ...openApiRoutes(server)]) await ask(route);
   await askRuler(ask, facts);
   await askToDelete(ask, facts);
+  await askAsShippers(ask, facts);
   return facts;
 }
 
@@ -112,6 +123,32 @@ async function askToDelete(ask: Ask, facts: string[]): Promise<void> {
   const query = new URLSearchParams({ query: '{topic="web"} |= "first"', start: '0' });
   for (const method of ['POST', 'PUT', 'DELETE']) await ask(`${method} ${path}`, {}, `?${String(query)}`);
   facts.push(...jsonFacts(`http api GET ${path} `, JSON.parse(await ask(`GET ${path}`))));
+}
+
+async function askAsShippers(ask: Ask, facts: string[]): Promise<void> {
+  const askEach = async (methods: string[], paths: string[], body?: string): Promise<void> => {
+    const init = { body, headers: { 'content-type': 'application/json', 'x-splunk-request-channel': 'one' } };
+    for (const route of methods.flatMap((method) => paths.map((path) => `${method} ${path}`))) {
+      const text = await ask(route, init);
+      if (text !== '') facts.push(...jsonFacts(`http api ${route} `, JSON.parse(text)));
+    }
+  };
+  const elastic = (...paths: string[]): string[] => paths.map((path) => `/elasticsearch${path}`);
+  const bulk = '{"index":{}}\n{"message":"line"}\n{"create":{}}\n{"message":"line"}\n{"delete":{}}\n';
+  await askEach(['POST', 'PUT'], elastic('/_bulk', '/logs/_bulk', '/logs/_doc/_bulk'), bulk);
+  await askEach(
+    ['GET', 'HEAD'],
+    elastic('', '/_license', '/_xpack', '/_cluster/health', '/_cat/health', '/_cat/templates/logs'),
+  );
+  for (const kind of elasticsearchSetup) await askEach(['GET', 'HEAD', 'PUT', 'POST'], elastic(`/${kind}/logs`));
+  await askEach(['GET', 'POST'], elastic('/_refresh', '/logs/_refresh'));
+  await askEach(['PUT', 'HEAD'], elastic('/logs'));
+
+  const hec = (...paths: string[]): string[] =>
+    paths.flatMap((path) => [`/services/collector${path}`, `/services/collector${path}/1.0`]);
+  await askEach(['POST', 'OPTIONS'], hec('', '/event', '/raw'), '{"event":"line"}');
+  await askEach(['POST'], hec('/ack'), '{"acks":[1]}');
+  await askEach(['GET'], hec('/health'));
 }
 
 export async function healthFacts(listener: string, port: number): Promise<string[]> {

@@ -1,4 +1,4 @@
-/** What JSON schemas describe: the HTTP API, the values of the chart, and the custom resource. */
+/** What JSON schemas describe: the HTTP API, the tools of `mcp`, the values of the chart, and the custom resource. */
 import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
 import type { Build } from '../support/build.js';
@@ -27,8 +27,12 @@ type Supplier = 'user' | 'server' | 'chart';
 class Document<Root> {
   readonly root: Root;
 
-  constructor(build: Build, file: string) {
-    this.root = parse(readFileSync(build.path(file), 'utf8')) as Root;
+  constructor(root: Root) {
+    this.root = root;
+  }
+
+  static read<Root>(build: Build, file: string): Document<Root> {
+    return new Document(parse(readFileSync(build.path(file), 'utf8')) as Root);
   }
 
   resolve<Part extends Reference>(part: Part): Part {
@@ -54,6 +58,9 @@ class Document<Root> {
     ];
   }
 }
+
+export const inputFacts = (place: string, schema: object): string[] =>
+  new Document(schema).facts(place, schema, 'user');
 
 const needs = (place: string, names: readonly string[]): string => `${place} needs [${names.toSorted().join(' ')}]`;
 
@@ -84,7 +91,7 @@ interface Operation {
 
 type OpenApi = Document<{ readonly paths: ByName<ByName<Operation> & Pick<Operation, 'parameters'>> }>;
 
-const openApiOf = (build: Build): OpenApi => new Document(build, 'proto/openapi.yaml');
+const openApiOf = (build: Build): OpenApi => Document.read(build, 'proto/openapi.yaml');
 
 function operationsOf({ root }: OpenApi): [route: string, Operation][] {
   return Object.entries(root.paths).flatMap(([path, { parameters = [], ...methods }]) =>
@@ -123,8 +130,8 @@ export function openApiFacts(build: Build): string[] {
 }
 
 export function chartFacts(build: Build): string[] {
-  const schema = new Document<Schema>(build, 'deploy/helm/logboom/values.schema.json');
-  const values = new Document(build, 'deploy/helm/logboom/values.yaml');
+  const schema = Document.read<Schema>(build, 'deploy/helm/logboom/values.schema.json');
+  const values = Document.read(build, 'deploy/helm/logboom/values.yaml');
   return [...schema.facts('chart values', schema.root, 'chart'), ...defaultFacts('chart values', values.root)];
 }
 
@@ -140,7 +147,7 @@ interface ResourceDefinition {
 }
 
 export function customResourceFacts(build: Build): string[] {
-  const document = new Document<{ spec: ResourceDefinition }>(build, 'deploy/helm/logboom/crds/logpipelines.yaml');
+  const document = Document.read<{ spec: ResourceDefinition }>(build, 'deploy/helm/logboom/crds/logpipelines.yaml');
   const { group, scope, names, versions } = document.root.spec;
   return versions
     .filter(({ served }) => served)

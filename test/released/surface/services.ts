@@ -29,6 +29,8 @@ export async function serviceFacts(commandLine: Build, server: Build, pinned = r
     sealing: { segmentBatches: 4, intervalMs: 50 },
     alerts: { webhookUrls: [(await startWebhook()).url] },
     api: { enabled: true },
+    elasticsearch: { enabled: true },
+    hec: { enabled: true },
     export: { allowedLocations: [lake] },
   };
   const node = await ServerHost.make(settings, { port: await freeDevPorts() });
