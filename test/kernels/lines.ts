@@ -68,18 +68,6 @@ export function anyLines(random: SeededRandom, count: number): Line[] {
   });
 }
 
-const nested = (open: string, close: string, depth: number): string =>
-  `{"a":${open.repeat(depth)}1${close.repeat(depth)}}`;
-const repeated = (count: number): string => `{${Array<string>(count).fill('"a":1').join()}}`;
-
-/** These lines lie on both sides of each limit of the parsers. */
-export const linesAtLimits: string[] = [
-  ...[199, 200].flatMap((depth) => [nested('[', ']', depth), nested('{"":', '}', depth)]),
-  ...[10_000, 10_001].map(repeated),
-  ...[4091, 4092].map((length) => `${' '.repeat(length)}ERROR`),
-  `{"${'k'.repeat(200)}":${repeated(6000)}}`,
-];
-
 /** These lines have more shapes, keys and ids than a block or a group remembers, and shapes that differ only in their holes. */
 export function linesBeyondCaches(): Line[] {
   const hex = randomHex(7);

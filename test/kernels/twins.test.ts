@@ -30,7 +30,8 @@ import { SeededRandom } from '../integration/support/random.js';
 import { batchOfBytes } from '../services/query/records/batches.js';
 import { batchOf, contentOf, field, randomHex, storedOf, type Line } from '../services/query/segment/support.js';
 import { rounds } from '../support/rounds.js';
-import { anyLines, linesAtLimits } from './lines.js';
+import { anyLines } from './lines.js';
+import { attributesAtThresholds, linesAtLimits, textsAtThresholds, valuesAtThresholds } from './thresholds.js';
 
 const parsers = { json: jsonParser({ text: '' }), logfmt: logfmtPairsParser(false) };
 const options = { topic: 'web', blockBytes: 2 ** 24, textlessWeightMin: Infinity, nameOf: () => '' };
@@ -172,56 +173,75 @@ it('gives the filter up above two million grams, and the next build works', () =
   expect(build(small).bytes.equals(bytes)).toBe(true);
 });
 
-it('has the keys of all values', () =>
-  forAnyLines((built) => {
-    const parsed = built.records.flatMap((record) =>
-      Object.values(parsers).flatMap((parser) => (parser.read(record), fieldsOf(parser))),
-    );
-    const stored = built.stored.map(([name, value]) => ({
-      key: name,
-      name,
-      value: Buffer.from(value),
-      isCompound: false,
-    }));
-    const keys = new Set<number>();
-    for (const { key, name, value, isCompound } of [...parsed, ...stored]) {
-      const seed = seedOf(name);
-      if (key.includes('.')) for (const parent of seedsBeforeUnderscores(name)) keys.add(keyOfOtherValues(parent));
-      if (key.startsWith('.')) keys.add(keyOfOtherValues(seedOf('_')));
-      if (isCompound) keys.add(keyOfOtherValues(seed));
-      if (value.length === 0) continue;
-      const plainEnd = endOfPlainDecimal(value, 0, value.length);
-      keys.add(keyOfValue(seed, value, 0, value.length));
-      keys.add(plainEnd < 0 ? keyOfOtherValues(seed) : keyOfValue(seed, value, 0, plainEnd));
-    }
-    keys.delete(-1);
-    expectFilter(built, 'values', keys);
+function expectValueKeys(built: Built): void {
+  const parsed = built.records.flatMap((record) =>
+    Object.values(parsers).flatMap((parser) => (parser.read(record), fieldsOf(parser))),
+  );
+  const stored = built.stored.map(([name, value]) => ({
+    key: name,
+    name,
+    value: Buffer.from(value),
+    isCompound: false,
   }));
+  const keys = new Set<number>();
+  for (const { key, name, value, isCompound } of [...parsed, ...stored]) {
+    const seed = seedOf(name);
+    if (key.includes('.')) for (const parent of seedsBeforeUnderscores(name)) keys.add(keyOfOtherValues(parent));
+    if (key.startsWith('.')) keys.add(keyOfOtherValues(seedOf('_')));
+    if (isCompound) keys.add(keyOfOtherValues(seed));
+    if (value.length === 0) continue;
+    const plainEnd = endOfPlainDecimal(value, 0, value.length);
+    keys.add(keyOfValue(seed, value, 0, value.length));
+    keys.add(plainEnd < 0 ? keyOfOtherValues(seed) : keyOfValue(seed, value, 0, plainEnd));
+  }
+  keys.delete(-1);
+  expectFilter(built, 'values', keys);
+}
+
+it('has the keys of all values', () => forAnyLines(expectValueKeys));
+
+// Each value has a filter of its own, in which no other key can set its bits.
+it.each(valuesAtThresholds)('has the keys of the value %j, which is at a threshold', (value) =>
+  expectValueKeys(build([{ value: JSON.stringify({ value }) }])),
+);
+
+function expectWords(built: Built): void {
+  const [words, letters] = [new Set(['']), new LetterGrams()];
+  for (const text of searchedTexts(built)) {
+    const folded = text
+      .toString('latin1')
+      .replaceAll(/\d/g, '0')
+      .replaceAll(/[A-Z]/g, (letter) => letter.toLowerCase());
+    for (const match of folded.match(/(?:[a-z0\x80-\xff]|(?<=0)\.(?=0)){3,}/g) ?? []) {
+      const word = Buffer.from(match, 'latin1');
+      const end = foldBeyondAscii(word, 0, word.length);
+      words.add(word.toString('latin1', 0, end));
+      letters.addWord(word, 0, end);
+    }
+  }
+  const { text, sketch } = built.directory.words!;
+  expect(built.file.bytesOf(text).toString('latin1', 1).split('\n').sort()).toEqual([...words].sort());
+  expect(Buffer.from(sketch.bits).toString('hex')).toBe(bloomBits(letters.grams, 1, sketch));
+}
 
 it('lists the words of each text, and has their letters in the sketch', () => {
   const property = fc.property(fc.noShrink(fc.noBias(fc.nat())), (seed) => {
     // A dot at the edge of a line would join the digits of its neighbour. So few lines leave no word unlisted.
     const lines = anyLines(new SeededRandom(seed), 8).flatMap((line) => [line, { ...line, value: 'z' }]);
-    const built = build(lines);
-    const [words, letters] = [new Set(['']), new LetterGrams()];
-    for (const text of searchedTexts(built)) {
-      const folded = text
-        .toString('latin1')
-        .replaceAll(/\d/g, '0')
-        .replaceAll(/[A-Z]/g, (letter) => letter.toLowerCase());
-      for (const match of folded.match(/(?:[a-z0\x80-\xff]|(?<=0)\.(?=0)){3,}/g) ?? []) {
-        const word = Buffer.from(match, 'latin1');
-        const end = foldBeyondAscii(word, 0, word.length);
-        words.add(word.toString('latin1', 0, end));
-        letters.addWord(word, 0, end);
-      }
-    }
-    const { text, sketch } = built.directory.words!;
-    expect(built.file.bytesOf(text).toString('latin1', 1).split('\n').sort()).toEqual([...words].sort());
-    expect(Buffer.from(sketch.bits).toString('hex')).toBe(bloomBits(letters.grams, 1, sketch));
+    expectWords(build(lines));
   });
   fc.assert(property, { numRuns: rounds(60, 600) });
 });
+
+it.each([...textsAtThresholds.map((value) => ({ value })), ...attributesAtThresholds])(
+  'has the columns, grams and words of %j, which is at a threshold',
+  (line) => {
+    const built = build([line]);
+    expectColumns(built);
+    expectGrams(built);
+    expectWords(built);
+  },
+);
 
 it('splits a batch into the rows that TypeScript makes of it', () => {
   const pairs = fc.dictionary(fc.constantFrom('app', 'pod'), fc.constantFrom('', 'web', 'x'.repeat(130)));

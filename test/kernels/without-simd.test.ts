@@ -4,7 +4,8 @@ import { packStored } from '../../src/services/query/segment/batch-facts.js';
 import { SeededRandom, testSeed } from '../integration/support/random.js';
 import { batchOf, randomHex, storedOf } from '../services/query/segment/support.js';
 import { rounds } from '../support/rounds.js';
-import { anyLines, linesAtLimits } from './lines.js';
+import { anyLines } from './lines.js';
+import { linesAtLimits } from './thresholds.js';
 
 const built = (file: string): string => JSON.stringify(new URL(`../../dist/services/query/${file}`, import.meta.url));
 

@@ -156,6 +156,15 @@ test('a merge is refused if a part expires meanwhile, and its file is deleted', 
   expect([counts(), await read(), (await node.fileNames()).length]).toEqual([[8], sent.slice(1), 1]);
 });
 
+test('a segment whose first records have expired is not merged, and those after it are', async () => {
+  const { node, sent, run, upgrade, read, counts } = await start(20, { segmentBatches: 2 });
+  const { partition, segments } = node;
+  const reader = historyReader({ machine: partition.machine, reader: partition.store, segments });
+  run(await firstSeqCommand(reader, partition.view('app'), 1));
+  await upgrade();
+  expect([counts(), await read()]).toEqual([[2, 18], sent.slice(1)]);
+});
+
 test('a part that is given up meanwhile stays lost, and the others are merged around it', async () => {
   const { node, sent, upgrade, duringBuild, read, counts } = await start(11);
   duringBuild({ type: 'lose-segment', id: node.sealed[2]!.id });

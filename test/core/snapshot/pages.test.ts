@@ -227,6 +227,19 @@ test.each(Array.from({ length: rounds(1, 10) }, (_, at) => at + 1))(
   },
 );
 
+test('a merge across three chunks of descriptors rewrites all three, without a look at every segment', async () => {
+  const paged = await Paged.with(32);
+  const before = descriptorChunksOf(paged.last.manifest.chunks);
+  expect(before.map(({ entries }) => entries)).toEqual([8, 8, 8, 8]);
+  paged.merge('a', 6, 12);
+  await paged.snapshot();
+  expect(paged.fallbacks).toBe(0);
+  const names = paged.last.manifest.chunks.map(({ name }) => name);
+  expect(before.map(({ name }) => names.includes(name))).toEqual([false, false, false, true]);
+  expect(await paged.named()).toHaveLength(21);
+  await paged.expectRestorable();
+});
+
 test('a change that the summary omits is noticed by its totals', async () => {
   const paged = await Paged.with(20);
   await paged.add('a', 1);
