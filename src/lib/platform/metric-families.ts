@@ -13,16 +13,9 @@ const noLabels: MetricLabels = {};
 
 export type MetricKind = 'counter' | 'gauge' | 'histogram';
 
-/** A line of the text format, as prom-client's registry takes it. */
-export interface MetricValue {
-  readonly labels: Readonly<Record<string, string | number>>;
-  readonly value: number;
-  readonly metricName?: string;
-  readonly sharedLabels?: MetricLabels;
-}
-
 export interface MetricSeries {
-  lines(name: string, labels: MetricLabels): MetricValue[];
+  /** @param labels rendered pairs, such as `topic="web"` */
+  text(name: string, labels: readonly string[]): string;
 }
 
 /** All series of one metric, which differ in the values of the same labels. */
@@ -31,7 +24,6 @@ export class MetricFamily<Series extends MetricSeries> {
   readonly name: string;
   readonly help: string;
   readonly #make: () => Series;
-  readonly #onFirst: () => void;
   readonly #onDropped: () => void;
   readonly #series = new Map<string, { readonly labels: MetricLabels; readonly series: Series }>();
   /** These parallel arrays are the cache. Callers never change a label object after they have passed it. */
@@ -41,21 +33,17 @@ export class MetricFamily<Series extends MetricSeries> {
   /** The sorted label names, or undefined before the first series. */
   #labelNames: string | undefined;
 
-  /**
-   * `onFirst` is called for the first series, because a metric without series is not shown. `onDropped` is called for
-   * each value whose series would exceed the limit.
-   */
+  /** `onDropped` is called for each value whose series would exceed the limit. */
   constructor(
     of: { readonly kind: MetricKind; readonly name: string; readonly help: string },
     make: () => Series,
-    events: { readonly onFirst: () => void; readonly onDropped: () => void },
+    onDropped: () => void,
   ) {
     this.kind = of.kind;
     this.name = of.name;
     this.help = of.help;
     this.#make = make;
-    this.#onFirst = events.onFirst;
-    this.#onDropped = events.onDropped;
+    this.#onDropped = onDropped;
   }
 
   /** Returns the series with these labels, or undefined when there are too many. */
@@ -75,8 +63,12 @@ export class MetricFamily<Series extends MetricSeries> {
     this.#knownNext = 0;
   }
 
-  values(): MetricValue[] {
-    return [...this.#series.values()].flatMap(({ labels, series }) => series.lines(this.name, labels));
+  /** Renders the metric in the Prometheus text format. It is empty until the metric has had a series. */
+  text(): string {
+    if (this.#labelNames === undefined) return '';
+    let text = `# HELP ${this.name} ${escapeText(this.help)}\n# TYPE ${this.name} ${this.kind}\n`;
+    for (const { labels, series } of this.#series.values()) text += series.text(this.name, renderLabels(labels));
+    return text;
   }
 
   #findOrAdd(labels: MetricLabels): Series | undefined {
@@ -96,13 +88,11 @@ export class MetricFamily<Series extends MetricSeries> {
       this.#onDropped();
       return undefined;
     }
-    const isFirst = this.#labelNames === undefined;
     const given = names.join(',');
     const expected = (this.#labelNames ??= given);
     assert(given === expected, () => `metric ${this.name} has the labels [${expected}] and was given [${given}]`);
     const series = this.#make();
     this.#series.set(key, { labels: { ...labels }, series });
-    if (isFirst) this.#onFirst();
     return series;
   }
 }
@@ -111,8 +101,8 @@ export class MetricFamily<Series extends MetricSeries> {
 export class NumberSeries implements MetricSeries {
   value = 0;
 
-  lines(_name: string, labels: MetricLabels): MetricValue[] {
-    return [{ labels, value: this.value }];
+  text(name: string, labels: readonly string[]): string {
+    return sampleLine(name, labels, this.value);
   }
 }
 
@@ -137,19 +127,26 @@ export class HistogramSeries implements MetricSeries {
     this.#count += 1;
   }
 
-  lines(name: string, labels: MetricLabels): MetricValue[] {
-    const lines: MetricValue[] = [];
+  text(name: string, labels: readonly string[]): string {
+    let text = '';
     let upTo = 0;
-    const add = (suffix: string, value: number, own: MetricValue['labels']): void => {
-      lines.push({ metricName: `${name}_${suffix}`, value, labels: own, sharedLabels: labels });
-    };
-    for (const [bucket, bound] of this.#bounds.entries()) {
-      upTo += this.#counts[bucket] ?? 0;
-      add('bucket', upTo, { le: bound });
+    for (const [bucket, count] of this.#counts.entries()) {
+      upTo += count;
+      text += sampleLine(`${name}_bucket`, [`le="${this.#bounds[bucket] ?? '+Inf'}"`, ...labels], upTo);
     }
-    add('bucket', this.#count, { le: '+Inf' });
-    add('sum', this.#sum, {});
-    add('count', this.#count, {});
-    return lines;
+    return text + sampleLine(`${name}_sum`, labels, this.#sum) + sampleLine(`${name}_count`, labels, this.#count);
   }
+}
+
+function sampleLine(name: string, labels: readonly string[], value: number): string {
+  const number = value === Infinity ? '+Inf' : value === -Infinity ? '-Inf' : value;
+  return labels.length === 0 ? `${name} ${number}\n` : `${name}{${labels.join(',')}} ${number}\n`;
+}
+
+function renderLabels(labels: MetricLabels): string[] {
+  return Object.entries(labels).map(([name, value]) => `${name}="${escapeText(value).replaceAll('"', '\\"')}"`);
+}
+
+function escapeText(text: string): string {
+  return text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n');
 }

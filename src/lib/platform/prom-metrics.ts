@@ -1,6 +1,6 @@
-/** Implements the Metrics port with prom-client, which renders the text and measures the process. */
+/** Implements the Metrics port for Prometheus. prom-client measures the process. */
 import { readFileSync } from 'node:fs';
-import { Counter, Gauge, Registry, collectDefaultMetrics, type Metric } from 'prom-client';
+import { Counter, Gauge, Registry, collectDefaultMetrics } from 'prom-client';
 import { assert } from '../base/assert.js';
 import type { MetricLabels, Metrics } from '../base/ports/metrics.js';
 import { HistogramSeries, MetricFamily, NumberSeries, type MetricKind, type MetricSeries } from './metric-families.js';
@@ -17,7 +17,7 @@ function anonymousBytes(): number {
 
 /** Each node has its own registry, so that several nodes of a process stay apart. */
 export class PromMetrics implements Metrics {
-  readonly registry = new Registry();
+  readonly #registry = new Registry();
   readonly #families = new Map<string, MetricFamily<MetricSeries>>();
   readonly #dropped: Counter;
 
@@ -26,7 +26,7 @@ export class PromMetrics implements Metrics {
     this.#dropped = new Counter({
       name: 'logboom_metrics_dropped_series_total',
       help: 'Metric samples dropped because their metric has too many series.',
-      registers: [this.registry],
+      registers: [this.#registry],
     });
   }
 
@@ -73,27 +73,32 @@ export class PromMetrics implements Metrics {
   }
 
   /** Renders all metrics in the Prometheus text format. */
-  text(): Promise<string> {
-    return this.registry.metrics();
+  async text(): Promise<string> {
+    // Three gauges of prom-client end in _total, which Prometheus keeps for counters. Dashboards know these names, so
+    // the type changes instead.
+    const builtIn = (await this.#registry.metrics()).replaceAll(/^(# TYPE \w+_total) gauge$/gm, '$1 untyped');
+    return `${builtIn}\n${this.recordedText()}`;
+  }
+
+  /** Renders only the metrics that were recorded through the port. */
+  recordedText(): string {
+    const texts = Array.from(this.#families.values(), (family) => family.text());
+    return texts.filter((text) => text !== '').join('\n');
   }
 
   close(): void {
-    this.registry.clear();
+    this.#registry.clear();
   }
 
   #collectProcessMetrics(): void {
     // Event loop monitoring runs a timer, which at prom-client's default of 10 ms would cost an idle node more than all
     // else it does.
-    collectDefaultMetrics({ register: this.registry, eventLoopMonitoringPrecision: 100 });
-    // Three of its gauges end in _total, which Prometheus keeps for counters. Dashboards know these names, so the type changes instead.
-    for (const metric of this.registry.getMetricsAsArray()) {
-      if (metric instanceof Gauge && metric.name.endsWith('_total')) Object.assign(metric, { type: 'untyped' });
-    }
+    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: 100 });
     // Resident memory counts the mapped tables of LevelDB, which the system takes back when it needs to.
     new Gauge({
       name: 'logboom_process_anonymous_bytes',
       help: 'Resident memory of the process that is not backed by files (RssAnon); 0 if the system does not report it.',
-      registers: [this.registry],
+      registers: [this.#registry],
       collect() {
         this.set(anonymousBytes());
       },
@@ -110,21 +115,8 @@ export class PromMetrics implements Metrics {
       assert(known.kind === kind, () => `metric ${name} is a ${known.kind} and was asked for as a ${kind}`);
       return known;
     }
-    const family = new MetricFamily({ kind, name, help }, make, {
-      onFirst: () => this.registry.registerMetric(asMetric(family)),
-      onDropped: () => this.#dropped.inc(),
-    });
+    const family = new MetricFamily({ kind, name, help }, make, () => this.#dropped.inc());
     this.#families.set(name, family);
     return family;
   }
-}
-
-/**
- * Implements only the members that the registry needs to render a metric. The declared type, prom-client's classes, has
- * many more.
- */
-function asMetric(family: MetricFamily<MetricSeries>): Metric {
-  const { name, help, kind } = family;
-  const get = (): Promise<object> => Promise.resolve({ name, help, type: kind, values: family.values() });
-  return { name, getForPromString: get, get } as unknown as Metric;
 }

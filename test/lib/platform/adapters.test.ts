@@ -126,6 +126,7 @@ describe('prom-client', () => {
     const own = new PromMetrics();
     const text = await own.text();
     expect(text).toContain('process_cpu_user_seconds_total');
+    expect(text).toContain('# TYPE nodejs_active_handles_total untyped');
     if (process.platform === 'linux') expect(text).toMatch(/^logboom_process_anonymous_bytes [1-9]\d{6,}$/m);
     own.close();
   });

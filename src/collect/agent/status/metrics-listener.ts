@@ -40,9 +40,7 @@ export async function listenForMetrics(
       "Lines of the agent's own log that were dropped because the file or the topic did not keep up, by destination.",
     );
     for (const [destination, lines] of droppedLogLines) dropped.add(lines, { destination });
-    const own = metrics.registry.getMetricsAsArray().filter(({ name }) => name.includes('_agent_'));
-    const texts = await Promise.all(own.map(({ name }) => metrics.registry.getSingleMetricAsString(name)));
-    return `${texts.join('\n')}\n${await processMetrics.text()}`;
+    return `${metrics.recordedText()}\n${await processMetrics.text()}`;
   };
   const listening = listeningAt(address, 'metrics');
   const server = new HealthServer({ ...listening, logger, liveness: () => ok, readiness, metricsText });
