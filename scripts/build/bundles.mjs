@@ -39,16 +39,6 @@ const installedLocations = {
   },
 };
 
-/** grpc-js needs the loader only for channelz and ORCA, which Logboom does not use. Every client command would parse it. */
-const withoutChannelzLoader = {
-  name: 'without-channelz-loader',
-  setup(bundler) {
-    bundler.onResolve({ filter: /^@grpc\/proto-loader$/ }, ({ importer }) =>
-      packageOf(importer)?.name === '@grpc/grpc-js' ? { external: true } : undefined,
-    );
-  },
-};
-
 /** To import a CommonJS package, Node compiles a lexer and scans the package for its exports, in every thread. */
 const requiredExports = { '@node-rs/crc32': 'crc32, crc32c', 'classic-level': 'ClassicLevel' };
 const requiredPackages = {
@@ -97,7 +87,7 @@ export async function buildBundles(root) {
       target: 'node20.15',
       external,
       banner: { js: banner },
-      plugins: [installedLocations, withoutChannelzLoader, requiredPackages],
+      plugins: [installedLocations, requiredPackages],
       minifyWhitespace: true,
       // Node prints the whole line in which an uncaught error was thrown.
       lineLimit: 160,

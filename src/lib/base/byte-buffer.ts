@@ -12,9 +12,6 @@ export const fieldHeadBytesMax = 6;
 /** Up to this size a native call costs more than V8's slow copy into shared memory. */
 const sharedSetBytesMax = 200;
 
-/** The writers behind `Buffer.write`, without its dispatch on the arguments; @types/node does not name them. */
-type TextWriters = Buffer & Record<'latin1Write' | 'utf8Write', (text: string, at: number, length: number) => number>;
-
 export class ByteBuffer {
   bytes: Buffer;
   length = 0;
@@ -119,10 +116,9 @@ export class ByteBuffer {
 
   /** @param byteLength the size of `text` in UTF-8 */
   text(text: string, byteLength: number): void {
-    const bytes = this.bytes as TextWriters;
-    const { length } = this;
-    if (byteLength !== text.length) bytes.utf8Write(text, length, byteLength);
-    else if (byteLength > loopWriteBytesMax) bytes.latin1Write(text, length, byteLength);
+    const { bytes, length } = this;
+    if (byteLength !== text.length) bytes.write(text, length, byteLength);
+    else if (byteLength > loopWriteBytesMax) bytes.write(text, length, byteLength, 'latin1');
     else for (let index = 0; index < byteLength; index += 1) bytes[length + index] = text.charCodeAt(index);
     this.length += byteLength;
   }
