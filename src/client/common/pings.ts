@@ -10,6 +10,7 @@ import type { LingeringSession } from '../../lib/async/session-linger.js';
 
 /** The part of Node's HTTP/2 session that the client uses. */
 interface Http2Session extends LingeringSession {
+  readonly closed: boolean;
   setLocalWindowSize(bytes: number): void;
   ping(onAnswer: (error: Error | null) => void): boolean;
 }
@@ -17,7 +18,10 @@ interface Http2Session extends LingeringSession {
 /** Pings of the session are sent until it is destroyed. */
 export function pingAfterGoaway(session: Http2Session): void {
   const asIfOpen = Object.create(session, { closed: { value: false } }) as Http2Session;
-  session.ping = session.ping.bind(asIfOpen);
+  const ping = session.ping.bind(session);
+  const pingAsIfOpen = session.ping.bind(asIfOpen);
+  // An open session takes the public way, so a change in Node can affect only connections that are closing.
+  session.ping = (...parameters) => (session.closed ? pingAsIfOpen : ping)(...parameters);
 }
 
 /** The part of a connection of grpc-js that the client uses. */
@@ -42,36 +46,43 @@ export function pingAfterShutdown(transport: Transport): void {
 }
 
 interface Connector {
-  connect(...parameters: unknown[]): Promise<Transport>;
+  connect?(...parameters: unknown[]): Promise<Partial<Transport>>;
 }
 
 interface ChannelInternals {
-  readonly internalChannel: {
-    readonly subchannelPool: { getOrCreateSubchannel(...parameters: unknown[]): { readonly connector: Connector } };
+  readonly internalChannel?: {
+    readonly subchannelPool?: { getOrCreateSubchannel?(...parameters: unknown[]): { readonly connector?: Connector } };
   };
 }
 
 /**
- * Reports each connection that a client makes; grpc-js has no public API for them.
+ * Reports each connection that a client makes; grpc-js has no public API for them. It reports none if the program has
+ * installed a version of grpc-js with other private parts.
  *
  * @param client a new client, with `grpc.use_local_subchannel_pool`: other channels of the process are left alone
  */
 export function watchTransports(client: Client, onTransport: (transport: Transport) => void): void {
-  const { subchannelPool: pool } = (client.getChannel() as unknown as ChannelInternals).internalChannel;
+  const pool = (client.getChannel() as ChannelInternals).internalChannel?.subchannelPool;
+  if (pool?.getOrCreateSubchannel === undefined) return;
   const getOrCreate = pool.getOrCreateSubchannel.bind(pool);
   pool.getOrCreateSubchannel = (...parameters) => {
     const subchannel = getOrCreate(...parameters);
-    const isWatched = Object.hasOwn(subchannel.connector, 'connect');
-    if (!isWatched) watchConnector(subchannel.connector, onTransport);
+    if (subchannel.connector !== undefined) watchConnector(subchannel.connector, onTransport);
     return subchannel;
   };
 }
 
 function watchConnector(connector: Connector, onTransport: (transport: Transport) => void): void {
+  const isWatched = Object.hasOwn(connector, 'connect');
+  if (isWatched || connector.connect === undefined) return;
   const connect = connector.connect.bind(connector);
   connector.connect = async (...parameters) => {
     const transport = await connect(...parameters);
-    onTransport(transport);
+    if (isKnown(transport)) onTransport(transport);
     return transport;
   };
+}
+
+function isKnown(transport: Partial<Transport>): transport is Transport {
+  return ['session', 'shutdown', 'maybeStartKeepalivePingTimer'].every((member) => member in transport);
 }

@@ -9,6 +9,7 @@ import { credentials, type ChannelCredentials } from '@grpc/grpc-js';
  */
 export function tlsCredentials(...files: Parameters<typeof credentials.createSsl>): ChannelCredentials {
   const made = credentials.createSsl(...files);
+  if (typeof made._createSecureConnector !== 'function') return made;
   const createConnector = made._createSecureConnector.bind(made);
   made._createSecureConnector = (...args) => {
     const connector = createConnector(...args);

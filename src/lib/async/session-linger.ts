@@ -25,6 +25,7 @@ export function limitLinger(session: LingeringSession): void {
   if (session.destroyed) return;
   // `session.socket` is a proxy that refuses `destroy`, and `valueOf` returns the socket behind it.
   const socket = session.socket.valueOf() as Socket;
+  if (socket === session.socket) return;
   const destroy = session.destroy.bind(session);
   session.destroy = (...parameters) => {
     if (!session.destroyed && !socket.destroyed) {

@@ -25,12 +25,18 @@ export type Wasm = Pick<typeof wasmExports, 'compress' | 'decompress'> & {
 };
 
 export async function loadNative(): Promise<Native> {
-  return (await import('@cloudpss/zstd/napi'))._NapiBindings;
+  return required((await import('@cloudpss/zstd/napi'))._NapiBindings);
 }
 
 export async function loadWasm(): Promise<Wasm> {
   const { compress, decompress, _WasmModule: raw } = await import('@cloudpss/zstd/wasm');
-  return { compress, decompress, raw };
+  return { compress, decompress, raw: required(raw) };
+}
+
+/** The public functions are no safe substitute, because they let a small frame expand to 1 GiB. */
+function required<Export>(found: Export | undefined): Export {
+  if (found !== undefined) return found;
+  throw new Error("this version of @cloudpss/zstd is not supported; install the one in logboom's package.json");
 }
 
 /** An expression that loads a build in a worker made from text, which has no location to resolve the package from. */

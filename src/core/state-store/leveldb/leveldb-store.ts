@@ -290,7 +290,8 @@ class LevelDbStore implements OrderedStore {
         }
         // LevelDB skips a table that it cannot read, and classic-level reports the error only when an iterator reaches
         // the end of its range or its limit. At the limit, the public `nextv` no longer calls LevelDB. So move the
-        // iterator to its end and call the private `_nextv`.
+        // iterator to its end and call the private `_nextv`. An iterator without a limit would need `seek` in every
+        // scan, which blocks this thread while it passes deleted keys.
         if (entries.length < range.limit) iterator.seek(range.to);
         await (iterator as unknown as { _nextv(size: number, options: object): Promise<unknown> })._nextv(1, {});
       } finally {

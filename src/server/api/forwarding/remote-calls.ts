@@ -11,7 +11,8 @@ import { decodeErrorInfo, statusTrailer } from '../../../lib/proto/status.js';
 import { isCertificateFailure } from '../common/certificate-failure.js';
 import { ForwardedError } from '../common/forwarded-error.js';
 import { lateResponseMs } from '../../cluster/leadership/leaders.js';
-import type { CallOptions, Client, ClientReadableStream, ClientUnaryCall, ServiceError } from '@grpc/grpc-js';
+import { limitReadAhead } from '../../../lib/async/read-ahead.js';
+import type { CallOptions, Client, ClientUnaryCall, ServiceError } from '@grpc/grpc-js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
@@ -223,12 +224,6 @@ export function unaryCall(
     signal?.addEventListener('abort', cancel, { once: true });
     if (signal?.aborted) cancel();
   });
-}
-
-/** One message ahead is enough; the rest waits in the HTTP/2 window. Node has no public way to say so afterwards. */
-function limitReadAhead(stream: ClientReadableStream<Buffer>): void {
-  const { _readableState: state } = stream as unknown as { _readableState?: { highWaterMark: number } };
-  if (state) state.highWaterMark = 1;
 }
 
 /** Extracts the operating system's error from the message of grpc-js about a call that never got a connection. */

@@ -1,5 +1,6 @@
 import { asBearer } from '../common/basic-authentication.js';
 import { toServiceError } from './errors.js';
+import { limitRequestBytes } from './private-parts.js';
 import type { ServerInterceptor, ServerInterceptingCallInterface as ServerCall } from '@grpc/grpc-js';
 import type { Authenticator } from '../../../server/auth/authenticator.js';
 
@@ -21,14 +22,12 @@ export function rejectUnauthenticated(authenticator: Authenticator, basicPaths: 
   const intercept = ({ path }: { readonly path: string }, call: ServerCall): ServerCall => {
     if (path.startsWith(openService)) {
       // The server's limit is sized for appends, and one connection can have thousands of calls.
-      const { decoder } = call as unknown as { readonly decoder: { maxReadMessageLength: number } };
-      decoder.maxReadMessageLength = openRequestBytesMax;
+      limitRequestBytes(call, openRequestBytesMax);
       return call;
     }
     const method = path.slice(path.lastIndexOf('/') + 1);
     const start = call.start.bind(call);
-    // This replaces `start` instead of wrapping the call, because every message of a session would pass through a
-    // wrapper.
+    // This replaces `start` instead of wrapping the call, because a wrapper would hide its stream from `transportOf`.
     call.start = (listener): void =>
       start({
         onReceiveMetadata: (metadata) => {

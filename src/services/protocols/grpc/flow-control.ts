@@ -9,25 +9,14 @@
  * being read. A call can make the node buffer its own window, plus the message that is being assembled, which may be
  * several times as large.
  */
-import type { Http2Server, ServerHttp2Session } from 'node:http2';
-import type { Server } from '@grpc/grpc-js';
+import type { ServerHttp2Session } from 'node:http2';
 
 /** The most that can arrive in a turn of the event loop, for all calls of a connection. */
 export const connectionWindowBytes = 4 * 1024 * 1024;
 /** A connection can make the node buffer this many unread bytes for each of its `grpc.maxConcurrentStreams` calls. */
 export const callWindowBytes = 256 * 1024;
 
-/** Widens the windows of all future connections. Call it once, as soon as the server listens. */
-export function widenWindows(server: Server): void {
-  for (const http2Server of http2ServersOf(server)) http2Server.on('session', widen);
-}
-
-/** grpc-js does not expose its HTTP/2 servers. */
-export function http2ServersOf(server: Server): Iterable<Http2Server> {
-  return (server as unknown as { readonly http2Servers: ReadonlyMap<Http2Server, unknown> }).http2Servers.keys();
-}
-
-function widen(session: ServerHttp2Session): void {
+export function widenWindows(session: ServerHttp2Session): void {
   session.setLocalWindowSize(connectionWindowBytes);
   // Frames are enlarged from the default of 16 KiB, because each costs a pass through Node's streams and grpc-js.
   session.settings({ initialWindowSize: callWindowBytes, maxFrameSize: callWindowBytes });

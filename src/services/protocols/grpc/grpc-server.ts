@@ -6,8 +6,9 @@ import { limitLinger } from '../../../lib/async/session-linger.js';
 import { isEverywhere } from '../../../lib/base/address.js';
 import { formatAddress, listenError } from '../../../lib/platform/listen.js';
 import { rejectUnauthenticated } from './auth-interceptor.js';
-import { http2ServersOf, widenWindows } from './flow-control.js';
+import { widenWindows } from './flow-control.js';
 import { dropLongTimeouts } from './long-timeouts.js';
+import { http2ServersOf } from './private-parts.js';
 import { addReflection } from './reflection.js';
 import { retireAfterManyResets } from './stream-resets.js';
 import type { ServerCredentials } from '@grpc/grpc-js';
@@ -94,9 +95,9 @@ export class GrpcServer implements ServesGrpc {
       this.#server.bindAsync(address, this.#parts.credentials, (error, port) => {
         if (error) reject(listenError(error, address, 'port'));
         else {
-          widenWindows(this.#server);
           for (const http2Server of http2ServersOf(this.#server)) {
             dropLongTimeouts(http2Server);
+            http2Server.on('session', widenWindows);
             http2Server.on('session', pingAfterGoaway);
             http2Server.on('session', retireAfterManyResets);
             http2Server.on('session', limitLinger);

@@ -16,6 +16,8 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import { latencyBoundsSeconds, type Counter, type Gauge, type Histogram } from '../../../lib/base/ports/metrics.js';
 import { allMethods, type Method } from '../../../lib/proto/methods.js';
 import { toServiceError } from './errors.js';
+import { transportOf } from './private-parts.js';
+import { limitReadAhead } from '../../../lib/async/read-ahead.js';
 
 export interface GrpcHandler {
   readonly method: { readonly path: string; readonly kind: Method['kind'] | 'clientStream' };
@@ -134,20 +136,16 @@ function incoming(call: AnyCall, clock: Clock): AdapterCall {
 
 /**
  * Closes the whole connection of a client: its other calls may be the next in the queue for the memory. That of a forwarding node
- * carries the calls of many clients, so only the one call is ended. grpc-js has no public way to either.
+ * carries the calls of many clients, so only the one call is ended.
  */
 function disconnect(call: object, isForwarded: boolean): void {
-  type Http2Stream = { destroy(): void; readonly session?: { destroy(): void } };
-  const { stream } = (call as { readonly call: { readonly stream: Http2Stream } }).call;
-  if (isForwarded) stream.destroy();
-  else stream.session?.destroy();
+  const stream = transportOf(call)?.stream;
+  if (isForwarded) stream?.destroy();
+  else stream?.session?.destroy();
 }
 
 export function channelOf(call: SessionCall): SessionChannel {
-  // A paused stream of objects still reads sixteen messages ahead, up to sixteen times the largest batch. One is enough: the
-  // rest waits in the HTTP/2 window. Node has no public way to say so after the stream was made.
-  const { _readableState: state } = call as unknown as { _readableState?: { highWaterMark: number } };
-  if (state) state.highWaterMark = 1;
+  limitReadAhead(call);
   return {
     listen: ({ onMessage, onEnd }) => void call.on('data', onMessage).on('end', onEnd),
     pause: () => void call.pause(),

@@ -12,6 +12,7 @@ import type { GrpcHandler } from '../grpc/handlers.js';
 import { BodyReader } from '../http/server/body.js';
 import { otlpProtobuf } from './protobuf-format.js';
 import { protobufResponse, protocol, statusCodeOf } from './responses.js';
+import { transportOf } from '../grpc/private-parts.js';
 
 type Call = ServerReadableStream<Buffer, Buffer>;
 type Parts = Pick<ListenerParts, 'environment' | 'configuration' | 'sink'>;
@@ -61,10 +62,10 @@ class Exports {
 
   async serve(call: Call): Promise<Buffer> {
     const { sink, configuration } = this.#parts;
-    // grpc-js has no public API for the stream and its encoding.
-    const { stream, incomingEncoding } = (
-      call as unknown as { call: { stream: ServerHttp2Stream; incomingEncoding: string } }
-    ).call;
+    const transport = transportOf(call);
+    if (transport === undefined)
+      throw new Error('this version of grpc-js hides the stream of a call; use OTLP over HTTP');
+    const { stream, incomingEncoding } = transport;
     stream.removeAllListeners('data');
     const ended = new AbortController();
     call.once('cancelled', () => ended.abort(callerGaveUp));

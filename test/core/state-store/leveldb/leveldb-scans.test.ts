@@ -46,3 +46,12 @@ test('a scan of a closed snapshot does not hand its freed memory to LevelDB', as
   await expect(snapshot.scan({ from: bytes('a'), to: bytes('z'), limit: 2 })).rejects.toThrow(StoreFailure);
   expect(iterator).not.toHaveBeenCalled();
 });
+
+test('a full scan fails, and is not returned unchecked, if the private step of classic-level is missing', async () => {
+  const { provider, directory } = await onLevelDb();
+  const store = await provider.open(directory, smallSizes.index);
+  onTestFinished(() => store.close());
+  const publicPart = { nextv: () => Promise.resolve([[bytes('a'), bytes('a')]]), close: () => Promise.resolve() };
+  vi.spyOn(ClassicLevel.prototype, 'iterator').mockReturnValueOnce(publicPart as never);
+  await expect(store.scan({ from: bytes('a'), to: bytes('z'), limit: 1 })).rejects.toThrow(StoreFailure);
+});

@@ -1,7 +1,7 @@
 /** WebSockets pass the same checks as other requests, and other offers to upgrade are ignored. */
 import { once } from 'node:events';
-import { request, type IncomingMessage } from 'node:http';
-import { connect } from 'node:net';
+import { createServer, request, type IncomingMessage } from 'node:http';
+import { connect, type AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
 import { WebSocket, type ClientOptions } from 'ws';
@@ -15,6 +15,7 @@ import { requireWebSocket, SendingSocket } from '../../../../src/services/protoc
 import { seededRandom } from '../../../core/state-store/support.js';
 import { TestAuthority } from '../../../support/certificates.js';
 import { ManualClock } from '../../../support/manual-clock.js';
+import { upgradeOptions } from '../../../../src/services/protocols/http/server/upgrades.js';
 
 async function greet(exchange: Exchange): Promise<void> {
   const socket = await SendingSocket.accept(exchange);
@@ -81,6 +82,19 @@ it('answers other offers to upgrade as plain requests, with their bodies', async
   expect(await outcomeOf(open({}, '/plain'))).toBe(200);
   expect(await outcomeOf(open({}, '/none'))).toBe(404);
   expect((await fetch(`http://127.0.0.1:${port}/live`)).status).toBe(426);
+});
+
+it('does so without the request class, where Node has the public callback', async ({ skip }) => {
+  const server = createServer({ ...upgradeOptions(() => false), IncomingMessage: undefined });
+  skip(!('shouldUpgradeCallback' in server), 'this version of Node.js has no such callback');
+  server.on('request', (asked, response) => asked.pipe(response)).on('upgrade', (_, socket) => socket.destroy());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const headers = { connection: 'Upgrade', upgrade: 'h2c' };
+  const posted = request(url, { method: 'POST', headers, agent: false }).end('records');
+  const [response] = (await once(posted, 'response')) as [IncomingMessage];
+  expect(await text(response)).toBe('records');
 });
 
 it('outlives a faulty handshake, and one that is pipelined', async () => {

@@ -17,7 +17,7 @@ import { BodyReader, type BodyReaderParts } from './body.js';
 import { refuseForeignLinks, refuseForeignPages, type BrowserPolicy } from './browser-guard.js';
 import { errorJson, HttpError, jsonBody, retryAfterSeconds, httpStatusOf } from './errors.js';
 import { Exchange, pathOf, type ExchangeParts, type HttpRoute } from './exchange.js';
-import { requestClass, responseToUpgrade } from './upgrades.js';
+import { responseToUpgrade, upgradeOptions } from './upgrades.js';
 
 export interface HttpServerParts extends Omit<BodyReaderParts, 'clock'> {
   readonly defaultTopic: string;
@@ -96,7 +96,7 @@ export class HttpServer {
       connectionsCheckingInterval: Math.ceil(receiveTimeoutMs / 4),
       keepAliveTimeout: parts.keepAliveMs,
       maxHeaderSize: headerBytesMax,
-      IncomingMessage: requestClass((request) => this.#isForWebSocket(request)),
+      ...upgradeOptions((request) => this.#isForWebSocket(request)),
     };
     const server = tls
       ? https.createServer({ ...options, ...tls, handshakeTimeout: receiveTimeoutMs })

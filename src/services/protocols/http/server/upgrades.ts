@@ -2,11 +2,21 @@
 import { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
+type RequestTest = (request: IncomingMessage) => boolean;
+
+/** Returns a server's options for taking only some offers to upgrade. Newer versions of Node need only the callback. */
+export function upgradeOptions(isWanted: RequestTest): {
+  IncomingMessage: typeof IncomingMessage;
+  shouldUpgradeCallback: RequestTest;
+} {
+  return { IncomingMessage: requestClass(isWanted), shouldUpgradeCallback: isWanted };
+}
+
 /**
  * A server with a listener for `upgrade` gives it every request that offers one, and reads no body of these. But Java's client and
  * `curl --http2` offer HTTP/2 along with their records. Node 20 decides by the request's field `upgrade`, and has no option for it.
  */
-export function requestClass(isWanted: (request: IncomingMessage) => boolean): typeof IncomingMessage {
+function requestClass(isWanted: RequestTest): typeof IncomingMessage {
   return class extends IncomingMessage {
     /** This cannot be a private field, because the base class sets it in its constructor. */
     declare offersUpgrade: boolean;
