@@ -4,13 +4,25 @@
 // CommonJS, and in the oldest syntax, on purpose: all of this must run before the first use of libuv's thread pool, which
 // loading an ES module already is, and an outdated Node must get as far as the message about its version.
 
-var isAgent = process.argv[2] === 'agent';
-var isNode = /^(server|dev)$/.test(process.argv[2]) || process.argv[4] === 'run-node';
+// No option can come before a command, except those that only print the help or the version.
+var commandLine = process.argv.slice(process.argv[2] === '--' ? 3 : 2).join(' ');
+var isAgent = /^agent( |$)/.test(commandLine);
+var isNode = /^(server|dev|cluster local run-node)( |$)/.test(commandLine);
+var opensStores = isNode || /^snapshot restore( |$)/.test(commandLine);
 
 // The pool's size is read once, at its first use. LevelDB's pending flushes and compactions each occupy a thread of it,
 // and the write-ahead log's fdatasync waits in the same queue: with the default of 4 threads it was seen to take ten
-// times as long as with 16. An agent has neither, and each thread costs it memory.
-if (!isAgent && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE = '16';
+// times as long as with 16. Other commands have neither. Each thread would cost them memory, and their exit waits for it.
+if (opensStores && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE = '16';
+
+var tuning = (process.env.LOGBOOM_RUNTIME_TUNING || '').trim();
+var isTuned = /^(on|true|yes|1|)$/i.test(tuning);
+if (!isTuned && !/^(off|false|no|0)$/i.test(tuning)) {
+  console.error('logboom: LOGBOOM_RUNTIME_TUNING: "' + tuning + '" is not valid: it must be on or off');
+  process.exit(2);
+}
+// Threads and child processes inherit this spelling, the only one that src/lib/platform/runtime-tuning.ts knows.
+if (!isTuned) process.env.LOGBOOM_RUNTIME_TUNING = 'off';
 
 // Record bytes live outside V8's heap but count towards its limits: with a live heap of about 25 MB, V8 runs a full
 // collection for every 20 MB of them, ten a second at 50 MB/s, which took a third of the main thread. At four times the
@@ -18,9 +30,9 @@ if (!isAgent && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE 
 // A node sizes its heap by the load (src/lib/platform/heap-sizing.ts).
 // An agent is to stay small instead: it reuses its buffers, and keeps the young generation, which would grow to 32 MB, as it starts.
 var v8 = require('node:v8');
-if (isAgent) v8.setFlagsFromString('--semi-space-growth-factor=1');
+if (isTuned && isAgent) v8.setFlagsFromString('--semi-space-growth-factor=1');
 // The flag waits for a second, because after any change of flags Node must compile its own modules instead of using their cache.
-else if (!isNode)
+else if (isTuned && !isNode)
   setTimeout(function () {
     v8.setFlagsFromString('--heap-growing-percent=300');
   }, 1000).unref();
@@ -41,7 +53,7 @@ if (isNode && require('node:fs').existsSync('/etc/alpine-release'))
 
 // These flags, often set in NODE_OPTIONS, have sized the main thread's heap by now. V8 would also apply them to every worker
 // thread, in place of `workers.heapBytes` and `query.heapBytes`.
-v8.setFlagsFromString('--max-old-space-size=0 --max-semi-space-size=0 --max-heap-size=0');
+if (isTuned) v8.setFlagsFromString('--max-old-space-size=0 --max-semi-space-size=0 --max-heap-size=0');
 
 var path = require('node:path');
 var main = path.join(__dirname, '..', 'dist', 'bundles', 'cli', 'main.js');

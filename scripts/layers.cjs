@@ -33,7 +33,7 @@ const areas = {
     content: [...basics, 'zstd'],
     platform: basics,
     proto: basics,
-    parsers: basics,
+    parsers: [...basics, 'platform/runtime-tuning.ts'],
     patterns: [],
     'own-logs': [...basics, 'platform'],
     kubernetes: [...basics, 'content', 'platform'],

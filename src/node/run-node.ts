@@ -6,6 +6,7 @@ import { sizeHeapByLoad } from '../lib/platform/heap-sizing.js';
 import { returnFreedMemory } from '../lib/platform/malloc.js';
 import { memoryBytesMin } from '../server/config/index.js';
 import { nodeNameOf, startNode } from './node-process.js';
+import { isRuntimeTuned } from '../lib/platform/runtime-tuning.js';
 import type { Logger } from '../lib/base/ports/logger.js';
 import type { Configuration } from '../server/config/index.js';
 import type { RunningNode, StartOptions } from './node-process.js';
@@ -80,6 +81,7 @@ export async function runNode(configuration: Configuration, options: RunNodeOpti
 }
 
 function manageMemory(logger: Logger): void {
+  if (!isRuntimeTuned) logger.info('the tuning of V8 and glibc is off (LOGBOOM_RUNTIME_TUNING)');
   sizeHeapByLoad();
   const cause = returnFreedMemory()?.message.split('\n')[0];
   if (cause !== undefined)

@@ -4,6 +4,7 @@
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { isRuntimeTuned } from '../../lib/platform/runtime-tuning.js';
 
 type Collect = (options?: { type: 'minor' }) => void;
 
@@ -16,8 +17,10 @@ const oldBytesMax = 12 << 20;
 
 /** Collects earlier than V8 would, until the returned function is called. */
 export function collectDeadBuffers(): () => void {
+  if (!isRuntimeTuned) return () => {};
   setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc') as Collect;
+  const collect = runInNewContext('globalThis.gc') as Collect | undefined;
+  if (collect === undefined) return () => {};
   const externalBytes = (): number => getHeapStatistics().external_memory;
   /**
    * These are the lowest readings since the last collection of each kind. V8 frees in the background, so the first

@@ -9,6 +9,7 @@ import { backoffMs } from '../async/backoff.js';
 import { programFile } from '../platform/package-files.js';
 import { arrangeFatalReport } from './fatal-report.js';
 import { answerFd, farewell } from './writer-protocol.js';
+import { isRuntimeTuned } from '../platform/runtime-tuning.js';
 import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
 import type { Logger } from '../base/ports/logger.js';
@@ -52,7 +53,8 @@ export class OwnLogFile {
 
   start(): void {
     const report = this.#reportFd === undefined ? [] : [this.#reportFd];
-    const args = ['--max-semi-space-size=1', '--v8-pool-size=1', writerModule, JSON.stringify(this.#options)];
+    const flags = isRuntimeTuned ? ['--max-semi-space-size=1', '--v8-pool-size=1'] : [];
+    const args = [...flags, writerModule, JSON.stringify(this.#options)];
     try {
       // A writer that hangs must hold nothing that others wait for, such as this process's standard error.
       const child = spawn(process.execPath, [...args, ...report.map(() => 'report')], {
@@ -84,7 +86,7 @@ export class OwnLogFile {
     const writer = this.#writer;
     const untilMs = performance.now() + closeMs;
     const received = Buffer.alloc(4096);
-    while (writer && this.#queue.length > 0 && performance.now() < untilMs) {
+    while (writer && descriptorOf(writer.answers) >= 0 && this.#queue.length > 0 && performance.now() < untilMs) {
       this.#send();
       const bytes = withoutWaiting(() => readSync(descriptorOf(writer.answers), received));
       if (bytes > 0) this.#onAnswers(writer, received.toString('utf8', 0, bytes));
@@ -92,7 +94,7 @@ export class OwnLogFile {
     }
     this.#isClosed = true;
     if (writer === undefined) return;
-    if (writer.unsent.length === 0) withoutWaiting(() => writeSync(descriptorOf(writer.lines), farewell));
+    if (writer.unsent.length === 0) writeNow(writer.lines, Buffer.from(farewell));
     writer.lines.destroy();
     writer.answers.destroy();
   }
@@ -117,7 +119,7 @@ export class OwnLogFile {
         writer.sentLines += lines.length;
         writer.unsent = Buffer.from(lines.join(''));
       }
-      const bytes = withoutWaiting(() => writeSync(descriptorOf(writer.lines), writer.unsent));
+      const bytes = writeNow(writer.lines, writer.unsent);
       if (bytes === 0) return;
       writer.unsent = writer.unsent.subarray(bytes);
     }
@@ -166,11 +168,19 @@ export class OwnLogFile {
 }
 
 /**
- * Returns the raw descriptor, or -1 once it is closed. The stream is bypassed, because it would buffer data that its
- * pipe does not accept, and nothing can flush that buffer on exit.
+ * Returns the raw descriptor, or -1 if it is closed or Node hides it. The stream is bypassed, because it would buffer
+ * data that its pipe does not accept, and nothing can flush that buffer on exit.
  */
 function descriptorOf(socket: Socket): number {
-  return (socket as unknown as { _handle: { fd: number } | null })._handle?.fd ?? -1;
+  return (socket as { _handle?: { fd?: number } | null })._handle?.fd ?? -1;
+}
+
+/** Returns the number of bytes taken. Without a descriptor the stream buffers them, up to the size of the queue. */
+function writeNow(socket: Socket, bytes: Buffer): number {
+  const descriptor = descriptorOf(socket);
+  if (descriptor >= 0) return withoutWaiting(() => writeSync(descriptor, bytes));
+  socket.write(bytes);
+  return bytes.length;
 }
 
 /** Returns 0 if the non-blocking pipe is full, empty or closed. */

@@ -4,18 +4,23 @@
  * - patterns for which it can fall back to its own linear engine after too many backtracks;
  * - short texts, because it does not count the steps back within a simple loop: `a*b` is still quadratic;
  * - and nothing for a while after a match that was slow all the same.
+ * The other texts reach re2js only if the queries' DFA cannot rule them out.
  */
 import { setFlagsFromString } from 'node:v8';
 import { RE2JS } from 're2js';
 import { isUtf8 } from '../base/protobuf.js';
 import { fieldKey, FormatError, notUtf8 } from './common/fields.js';
 import type { FieldParser } from './common/fields.js';
-import type { Program } from './regexp-program.js';
+import { Dfa } from './regexp-dfa.js';
+import { programOf, type Program } from './regexp-program.js';
 import { parseRegexp } from './regexp-tree.js';
+import { isRuntimeTuned } from '../platform/runtime-tuning.js';
 
 const groupsMax = 200;
 const unicodeClassesMax = 100;
 const nativeLengthMax = 2048;
+/** A state of the DFA takes 512 bytes. */
+const statesMax = 256;
 const slowMatchMs = 2;
 /** After a slow match, this many texts go to re2js for each millisecond that it took. */
 const textsPerSlowMs = 50;
@@ -35,6 +40,7 @@ export class UserRegexp {
    */
   #native: RegExp | null | undefined;
   #nativeOfAll: RegExp | undefined;
+  #dfa: Dfa | undefined;
   #linearTexts = 0;
 
   /** @throws FormatError */
@@ -56,18 +62,19 @@ export class UserRegexp {
   }
 
   get program(): Program {
-    return this.#linear.re2().prog as Program;
+    return programOf(this.#linear);
   }
 
   test(text: string): boolean {
     const match = this.#natively(text, (native) => native.exec(text));
-    return match === undefined ? this.#linear.test(text) : match !== null;
+    return match === undefined ? (this.#testByDfa(text) ?? this.#linear.test(text)) : match !== null;
   }
 
   /** Returns the groups of the first match by number, or null without a match. A group that took no part is undefined. */
   exec(text: string): readonly (string | undefined)[] | null {
     const match = this.#natively(text, (native) => native.exec(text));
     if (match !== undefined) return match;
+    if (this.#testByDfa(text) === false) return null;
     const matcher = this.#linear.matcher(text);
     if (!matcher.find()) return null;
     return Array.from({ length: matcher.groupCount() + 1 }, (_, group) => matcher.group(group) ?? undefined);
@@ -85,6 +92,7 @@ export class UserRegexp {
       return Array.from(text.matchAll(this.#nativeOfAll), ({ indices }) => indices ?? []);
     });
     if (found !== undefined) return found;
+    if (this.#testByDfa(text) === false) return [];
     const matcher = this.#linear.matcher(text);
     const spanOf = (_: unknown, group: number): MatchSpan | undefined =>
       matcher.start(group) < 0 ? undefined : [matcher.start(group), matcher.end(group)];
@@ -96,12 +104,17 @@ export class UserRegexp {
     return matches;
   }
 
+  #testByDfa(text: string): boolean | undefined {
+    this.#dfa ??= new Dfa(this.program, false, statesMax);
+    return this.#dfa.test(text);
+  }
+
   /**
    * Returns undefined if re2js must be used instead. That includes surrogate pairs, which V8 would treat as two
    * characters.
    */
   #natively<Found>(text: string, find: (native: RegExp) => Found): Found | undefined {
-    if (this.#native === undefined) this.#native = nativeOf(this.source);
+    if (this.#native === undefined) this.#native = isRuntimeTuned ? nativeOf(this.source) : null;
     if (this.#native === null || text.length > nativeLengthMax || /[\ud800-\udbff]/.test(text)) return undefined;
     if (this.#linearTexts > 0) {
       this.#linearTexts -= 1;

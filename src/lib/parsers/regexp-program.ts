@@ -1,3 +1,5 @@
+import type { RE2JS } from 're2js';
+
 /** The compiled form of a regular expression in re2js, whose version is pinned. Only the parts that are read here. */
 export interface Program {
   readonly start: number;
@@ -32,6 +34,22 @@ export const ops = {
 /** A larger program is left to re2js. */
 export const instructionsMax = 1000;
 
+const branch = (op: number, out: number, arg: number): Instruction => ({
+  op,
+  out,
+  arg,
+  runes: [],
+  matchRune: () => false,
+});
+
+/** If re2js hides its program, the result is one that is too large, so that every text is left to re2js. */
+export function programOf(engine: Partial<Pick<RE2JS, 're2'>>): Program {
+  const program = engine.re2?.().prog as Program | undefined;
+  if (program !== undefined) return program;
+  const inst = Array.from({ length: instructionsMax + 1 }, () => branch(ops.fail, 0, 0));
+  return { inst, start: 0, numInst: () => inst.length, startCond: () => 0 };
+}
+
 const assertions = { lineStart: 1, lineEnd: 2, textStart: 4, textEnd: 8, boundary: 16, noBoundary: 32 };
 const newline = 0x0a;
 /** This stands for the byte before the text, and for the one after it. */
@@ -59,13 +77,6 @@ export const takes = (instruction: Instruction, rune: number): boolean =>
 
 /** Returns a program that matches where any of the given ones does. */
 export function unionOf(programs: readonly Program[]): Program {
-  const branch = (op: number, out: number, arg: number): Instruction => ({
-    op,
-    out,
-    arg,
-    runes: [],
-    matchRune: () => false,
-  });
   const inst = [branch(ops.fail, 0, 0)];
   for (const program of programs) {
     const offset = inst.length;

@@ -4,6 +4,7 @@
  */
 import { constants, PerformanceObserver, type NodeGCPerformanceDetail } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { isRuntimeTuned } from './runtime-tuning.js';
 import type { Worker } from 'node:worker_threads';
 
 /** The time that should pass between two collections of each generation. */
@@ -23,11 +24,8 @@ const shrinking = '--optimize-for-size';
 const notShrinking = '--no-optimize-for-size --max-semi-space-size=0';
 /** A thread may be busy while the main thread allows no growth, so it starts with enough. `collectInPauses` calls `gc`. */
 const threadFlags = `${notShrinking} --min-semi-space-size=4 --expose-gc`;
-/**
- * A small young generation is collected sooner than other threads can be woken to help. And with V8's own limit on
- * inlining, compiling takes a fifth of the CPU time in a node's first minutes.
- */
-const frugalFlags = '--no-parallel-scavenge --max-inlined-bytecode-size-cumulative=200';
+/** With V8's own limit on inlining, compiling takes a fifth of the CPU time in a node's first minutes. */
+const lessInlining = '--max-inlined-bytecode-size-cumulative=200';
 
 export class HeapSizing {
   #wantedYoungBytes = 0;
@@ -76,13 +74,14 @@ export function withSteadyHeap(start: () => Worker): Worker {
 
 /** The flags hold for all threads of the process, so only a program's main thread may call this. */
 export function sizeHeapByLoad(): void {
+  if (!isRuntimeTuned) return;
   isSizing = true;
   // This waits, because after a change of flags Node compiles its own modules instead of using their cache.
   setTimeout(observeCollections, 1000).unref();
 }
 
 function observeCollections(): void {
-  setFlagsFromString(frugalFlags);
+  setFlagsFromString(lessInlining);
   const sizing = new HeapSizing();
   new PerformanceObserver((list) => {
     const youngBytes = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')?.space_size ?? 0;

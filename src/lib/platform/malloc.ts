@@ -3,6 +3,7 @@
  * Its environment variables are read before a program can set them, so this module calls it directly.
  */
 import { createRequire } from 'node:module';
+import { isRuntimeTuned } from './runtime-tuning.js';
 
 type Native = (...numbers: number[]) => number;
 interface Koffi {
@@ -24,7 +25,7 @@ const parameters = {
 
 /** Returns the reason if it cannot on Linux: the system has no glibc, or the optional package is not installed. */
 export function returnFreedMemory(): Error | undefined {
-  if (process.platform !== 'linux') return undefined;
+  if (!isRuntimeTuned || process.platform !== 'linux') return undefined;
   try {
     const libc = (require('koffi') as Koffi).load('libc.so.6');
     const mallopt = libc.func('int mallopt(int, int)');

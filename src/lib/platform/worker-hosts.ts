@@ -10,6 +10,7 @@ import { withSteadyHeap } from './heap-sizing.js';
 import { returnFreedMemory } from './malloc.js';
 import { MessageReader, sendMessage } from './message-channel.js';
 import { containerMemoryMarker, memoryMarker, offerToKernel, watchThisProcess } from './watched-child.js';
+import { isRuntimeTuned } from './runtime-tuning.js';
 import type { WatchOptions } from './watched-child.js';
 
 export interface Ending {
@@ -49,6 +50,16 @@ const keptErrorLength = 16_384;
 /** A child gets only the variables for libraries, the allocator, zones and locales. The others may hold credentials. */
 const passedVariables = /^(?:(?:DY)?LD_\w+|MALLOC_\w+|TZ|TZDIR|LANG|LC_\w+|ICU_\w+|NODE_ICU_DATA|NODE_ENV)$/;
 
+const tuningFlags = [
+  // Buffers count towards the heap's growth, so V8's own choice would collect too often.
+  '--heap-growing-percent=150',
+  // A pool has up to a process for each core, so further threads for V8's compiler and collector would only hold up tasks.
+  '--v8-pool-size=1',
+  // With V8's limit of 920, compiling takes as much time as a dashboard's queries do in their first minutes.
+  '--max-inlined-bytecode-size-cumulative=200',
+  '--expose-gc',
+];
+
 /** Loaders and the like are for the main thread; a profile is of use only with the workers in it. */
 const profileFlags = (): string[] => process.execArgv.filter((flag) => flag.startsWith('--cpu-prof'));
 
@@ -85,15 +96,9 @@ export function startProcess({ module, heapBytes, onMessage }: HostOptions): Hos
     ...profileFlags(),
     `--max-old-space-size=${Math.ceil(heapBytes / mib)}`,
     `--max-semi-space-size=${youngGenerationMib / 3}`,
-    // Buffers count towards the heap's growth, so V8's own choice would collect too often.
-    '--heap-growing-percent=150',
-    // A pool has up to a process for each core, so further threads for V8's compiler and collector would only hold up tasks.
-    '--v8-pool-size=1',
-    // With V8's limit of 920, compiling takes as much time as a dashboard's queries do in their first minutes.
-    '--max-inlined-bytecode-size-cumulative=200',
     // The stack is about as large as a thread's.
     '--stack-size=3900',
-    '--expose-gc',
+    ...(isRuntimeTuned ? tuningFlags : []),
     '--no-deprecation',
   ];
   // Typed arrays, code and Node itself are outside the heap.
@@ -101,7 +106,7 @@ export function startProcess({ module, heapBytes, onMessage }: HostOptions): Hos
   const watch: WatchOptions = { memoryBytes, parentPid: process.pid, group: limitingGroup() };
   const child = spawn(process.execPath, [...flags, fileURLToPath(module), JSON.stringify(watch)], {
     env: {
-      MALLOC_ARENA_MAX: '1',
+      ...(isRuntimeTuned ? { MALLOC_ARENA_MAX: '1' } : { LOGBOOM_RUNTIME_TUNING: 'off' }),
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => passedVariables.test(name))),
     },
     stdio: ['ignore', 'ignore', 'pipe', 'pipe'],

@@ -11,6 +11,7 @@ import { containerMemoryMarker, memoryMarker, offerToKernel } from '../../lib/pl
 import { programFile } from '../../lib/platform/package-files.js';
 import { outOfMemory } from './common/errors.js';
 import { channelDescriptor, frameOf, lengthBytes } from './common/messages.js';
+import { isRuntimeTuned } from '../../lib/platform/runtime-tuning.js';
 import type { NodeResponse, ChildOptions, Job, JobOutcome, ChildRequest } from './common/messages.js';
 
 const childModule = fileURLToPath(programFile('sql-engine'));
@@ -38,7 +39,7 @@ export class EngineProcess {
     // The library assigns the fields of a struct to a plain object, where one named __proto__ would be lost.
     flags.push('--disable-proto=delete');
     // The node's environment may hold credentials.
-    const env = { TZ: 'UTC', MALLOC_ARENA_MAX: '2' };
+    const env = { TZ: 'UTC', ...(isRuntimeTuned ? { MALLOC_ARENA_MAX: '2' } : { LOGBOOM_RUNTIME_TUNING: 'off' }) };
     const child = spawn(process.execPath, [...flags, childModule, JSON.stringify(options)], {
       env,
       stdio: ['ignore', 'ignore', 'pipe', 'pipe'],

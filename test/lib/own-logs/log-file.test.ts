@@ -28,6 +28,17 @@ test('the file has the lines of standard error, as JSON also when those are text
   expect(statSync(file).mode & 0o007).toBe(0);
 });
 
+test('lines reach the file also if Node hides the descriptors of pipes', async () => {
+  const file = newFile();
+  const logging = new LoggingProcess({ file });
+  const hidden = await logging.run(`process.stderr.write('');
+    Object.defineProperty(Object.getPrototypeOf(process.stderr._handle), 'fd', { value: undefined });
+    typeof process.stderr._handle.fd`);
+  expect(hidden).toBe('undefined');
+  await logging.run('count(500, 1000)');
+  await eventually(() => expect(numbersOf(file)).toEqual(upTo(500)));
+});
+
 describe('rotation', () => {
   test('by size: files are compressed, none is too large, and the oldest go', async () => {
     const file = newFile();

@@ -5,6 +5,9 @@ import { surplusMs, WorkerDemand } from '../../../src/lib/platform/worker-demand
 import { needsLinux } from '../../support/linux.js';
 
 const mib = 2 ** 20;
+const built = (name: string): string => new URL(`../../../dist/${name}.js`, import.meta.url).href;
+const outputOf = (program: string): string =>
+  execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8', stdio: 'pipe' }).trim();
 
 describe('workers', () => {
   /** One worker runs tasks of 10 ms, while `waiting` others wait. Returns the workers that are needed then. */
@@ -53,10 +56,9 @@ describe('the heap', () => {
 
 test('memory that is freed between live buffers goes back to the kernel', (context) => {
   needsLinux(context, 'glibc');
-  const built = (name: string): string => new URL(`../../../dist/lib/platform/${name}.js`, import.meta.url).href;
   const program = `
-    import { returnFreedMemory } from '${built('malloc')}';
-    import { freeBytes } from '${built('free-bytes')}';
+    import { returnFreedMemory } from '${built('lib/platform/malloc')}';
+    import { freeBytes } from '${built('lib/platform/free-bytes')}';
     let tick;
     globalThis.setInterval = (callback) => ((tick = callback), { unref() {} });
     const error = returnFreedMemory();
@@ -66,5 +68,49 @@ test('memory that is freed between live buffers goes back to the kernel', (conte
     const before = process.memoryUsage.rss();
     tick();
     console.log(String(before - process.memoryUsage.rss()));`;
-  expect(Number(execFileSync(process.execPath, ['--input-type=module', '-e', program]))).toBeGreaterThan(25e6);
+  expect(Number(outputOf(program))).toBeGreaterThan(25e6);
+});
+
+test('without koffi, the reason is returned and the process goes on', (context) => {
+  needsLinux(context, 'glibc');
+  const program = `
+    import Module from 'node:module';
+    import { returnFreedMemory } from '${built('lib/platform/malloc')}';
+    Module.prototype.require = (name) => { throw new Error('no ' + name); };
+    console.log(returnFreedMemory().message);`;
+  expect(outputOf(program)).toBe('no koffi');
+});
+
+describe('flags that change after the start', () => {
+  const youngBytesWith = (flags: string): number =>
+    Number(
+      outputOf(`
+      import v8 from 'node:v8';
+      v8.setFlagsFromString('${flags}');
+      globalThis.kept = Array.from({ length: 500_000 }, (_, n) => [n].slice());
+      console.log(String(v8.getHeapSpaceStatistics().find((space) => space.space_name === 'new_space').space_size));`),
+    );
+
+  test('V8 heeds them, and ignores one that it does not know', () => {
+    expect(youngBytesWith(new HeapSizing().after('young', 0, mib))).toBeLessThan(youngBytesWith('--no-such-flag') / 2);
+  });
+
+  test.each([true, false])('an agent collects its dead buffers only if V8 exposes its collector (%s)', (isExposed) => {
+    const program = `
+      import { syncBuiltinESMExports } from 'node:module';
+      import v8 from 'node:v8';
+      import { collectDeadBuffers } from '${built('collect/agent/dead-buffers')}';
+      if (!${isExposed}) v8.setFlagsFromString = () => {};
+      syncBuiltinESMExports();
+      let check;
+      globalThis.setTimeout = (callback) => ((check = callback), { unref() {} });
+      collectDeadBuffers();
+      check?.();
+      globalThis.kept = Buffer.alloc(${4 * mib});
+      const profiler = new v8.GCProfiler();
+      profiler.start();
+      check?.();
+      console.log(String(profiler.stop().statistics.length > 0));`;
+    expect(outputOf(program)).toBe(String(isExposed));
+  });
 });

@@ -1,5 +1,5 @@
 /** Regular expressions of RE2's syntax. A match takes time linear in the length of the text. */
-import { MatcherInput, RE2JS } from 're2js';
+import { RE2JS, type Matcher } from 're2js';
 import type { RegexpNode } from '../../../../lib/parsers/regexp-tree.js';
 import { parseRegexp } from '../../../../lib/parsers/regexp-tree.js';
 import { invalidQuery } from '../../common/errors.js';
@@ -8,7 +8,7 @@ import type { LineBytes } from '../needle.js';
 import { bytesOfLine, Needle } from '../needle.js';
 import { Dfa } from '../../../../lib/parsers/regexp-dfa.js';
 import { literalsOfRegexp } from './literals.js';
-import type { Program } from '../../../../lib/parsers/regexp-program.js';
+import { programOf, type Program } from '../../../../lib/parsers/regexp-program.js';
 import type { StagePosition } from '../stage.js';
 
 /**
@@ -26,8 +26,6 @@ const fullCachesMax = 4;
 const smallCacheBytes = 256 * 1024;
 /** A state of our own DFA takes 512 bytes. */
 const statesMax = { full: 1024, small: 64 };
-
-const unanchored = 0;
 
 /** The whole match, followed by the groups. A group that did not participate is ''. */
 export type CaptureGroups = readonly string[];
@@ -79,7 +77,7 @@ export function compileRegexp(
  * @param source must have compiled before, and so has been counted against its query's limits
  */
 export function wholeTestOfBytes(source: string): (value: LineBytes) => boolean | undefined {
-  const dfa = new Dfa(RE2JS.compile(source, RE2JS.DOTALL).re2().prog as Program, true, statesMax.small);
+  const dfa = new Dfa(programOf(RE2JS.compile(source, RE2JS.DOTALL)), true, statesMax.small);
   return (value) => dfa.testLine(value);
 }
 
@@ -105,7 +103,7 @@ export class Regexp {
     this.#engine = RE2JS.compile(source, this.#isWhole ? RE2JS.DOTALL : 0);
     // re2js, whose version is pinned, has no option for the size of its cache.
     if (cacheBytes !== undefined)
-      Object.assign(this.#engine.re2().dfa, { stateBudget: cacheBytes, memBudget: cacheBytes });
+      Object.assign(this.#engine.re2?.().dfa ?? {}, { stateBudget: cacheBytes, memBudget: cacheBytes });
     this.groupNumbers = new Map(Object.entries(this.#engine.namedGroups()));
     const { required, equivalent } = literalsOfRegexp(tree);
     const literals = this.#isWhole ? undefined : equivalent;
@@ -124,7 +122,7 @@ export class Regexp {
   }
 
   get program(): Program {
-    return this.#engine.re2().prog as Program;
+    return programOf(this.#engine);
   }
 
   get #dfa(): Dfa {
@@ -151,13 +149,9 @@ export class Regexp {
 
   /** Returns the first match. */
   exec(text: string): CaptureGroups | undefined {
-    if (this.#isWhole) {
-      const matcher = this.#engine.matcher(text);
-      if (!matcher.matches()) return undefined;
-      return Array.from({ length: matcher.groupCount() + 1 }, (_, group) => matcher.group(group) ?? '');
-    }
-    const places = this.#engine.re2().findSubmatchIndex(text) as Places | null;
-    return places === null ? undefined : groupsAt(text, places);
+    const matcher = this.#engine.matcher(text);
+    const isFound = this.#isWhole ? matcher.matches() : matcher.find();
+    return isFound ? groupsOf(matcher) : undefined;
   }
 
   /**
@@ -165,17 +159,11 @@ export class Regexp {
    * count. Each search may read the rest of the text, so the caller must limit how many matches it takes.
    */
   *matches(text: string): Generator<RegexpMatch> {
-    const input = MatcherInput.utf16(text);
-    const groupCount = this.groupCount + 1;
-    for (let from = 0, lastEnd = -1; from <= text.length;) {
-      const [, places] = this.#engine.re2().matchWithGroup(input, from, text.length, unanchored, groupCount) as [
-        boolean,
-        Places | null,
-      ];
-      if (places === null) return;
-      const [start, end] = [places[0] as number, places[1] as number];
-      if (end > lastEnd) yield { start, end, groups: groupsAt(text, places) };
-      from = end > from ? end : from + ((text.codePointAt(from) ?? 0) > 0xffff ? 2 : 1);
+    const matcher = this.#engine.matcher(text);
+    let lastEnd = -1;
+    while (matcher.find()) {
+      const end = matcher.end();
+      if (end > lastEnd) yield { start: matcher.start(), end, groups: groupsOf(matcher) };
       lastEnd = end;
     }
   }
@@ -192,13 +180,8 @@ export class Regexp {
   }
 }
 
-/** The start and end offset of each group, or -1 for a group that did not participate. */
-type Places = ArrayLike<number>;
-
-function groupsAt(text: string, places: Places): CaptureGroups {
-  const groups: string[] = [];
-  for (let at = 0; at < places.length; at += 2) groups.push(text.slice(places[at], places[at + 1]));
-  return groups;
+function groupsOf(matcher: Matcher): CaptureGroups {
+  return Array.from({ length: matcher.groupCount() + 1 }, (_, group) => matcher.group(group) ?? '');
 }
 
 function mayHaveWideForm(bytes: Buffer, start: number, end: number): boolean {
