@@ -56,7 +56,14 @@ export const onlyInSoak = [
 const quickExamples = ['integration/snapshots/append-to-bootstrap', 'integration/third-party/curl'];
 
 /** CI runs `npm test` on Node.js 20, and the rest on the image's version. These files depend on the version, so both run them. */
-export const inBothSuites = [...quickExamples];
+export const inBothSuites = [
+  ...quickExamples,
+  'lib/{async/{read-ahead,session-linger},parsers/regexp-engines,platform/sizing-by-load,zstd/{bindings,client-zstd}}',
+  'core/{state-store/leveldb/leveldb-scans,transport/sessions}',
+  'services/protocols/{grpc/{flow-control,long-timeouts,private-parts},http/web-socket}',
+  'services/{ingest/content-encoding,query/pipeline/regexp-{captures,dfa}}',
+  'cli/launcher',
+];
 
 /** `npm test` leaves these to `npm run test:all`, to stay short. Add a file that takes over three seconds. */
 export const slow = [

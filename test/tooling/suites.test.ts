@@ -102,6 +102,12 @@ test.each(['stores/s3', 'otlp-loki'])('CI runs %s against the real program', (wa
   expect(testFiles.find(({ name }) => name === `integration/third-party/${wanted}`)?.suites).toContain('rest');
 });
 
+test("CI runs the test of every workaround on the image's Node.js", () => {
+  const linked = readFileSync('docs/internals/workarounds.md', 'utf8').match(/\btest\/[\w/-]+\.test\.ts/g)!;
+  const onImage = testFiles.filter(({ suites }) => suites.includes('rest')).map(({ file }) => file);
+  expect(linked.filter((file) => !onImage.includes(file))).toEqual([]);
+});
+
 test('the soak runs every profile of the simulator from the seed that it drew', async () => {
   const commands = (await soakParts(5000)).flatMap((part) => part.commands).join('\n');
   for (const profile of profiles) expect(commands).toContain(`--profile ${profile} --seeds 5000..`);

@@ -13,8 +13,8 @@ export const buildTimeoutMs = 15 * 60_000;
 
 export async function buildOf(commit: string): Promise<Build> {
   const cache = path.join(process.env['XDG_CACHE_HOME'] ?? path.join(homedir(), '.cache'), 'logboom', 'releases');
-  // Native packages are installed for one platform and one version of Node.js.
-  const directory = path.join(cache, `${commit}-${process.platform}-${process.arch}-abi${process.versions.modules}`);
+  // Native packages are installed for one platform.
+  const directory = path.join(cache, `${commit}-${process.platform}-${process.arch}`);
   if (existsSync(directory)) return new Build(directory);
 
   await run('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: today.root }).catch((cause: unknown) => {
@@ -32,9 +32,10 @@ export async function buildOf(commit: string): Promise<Build> {
     await run('git', ['archive', '--output', tarFile, commit], { cwd: today.root });
     await run('tar', ['-xf', tarFile], { cwd: staging });
     rmSync(tarFile);
-    // Checking the types would take most of the time, and changes nothing in the JavaScript.
+    // The oldest releases check their types in the build. That would take most of the time, and changes nothing in the JavaScript.
     const config = path.join(staging, 'tsconfig.build.json');
-    writeFileSync(config, readFileSync(config, 'utf8').replace('"noEmitOnError": true', '"noCheck": true'));
+    if (existsSync(config))
+      writeFileSync(config, readFileSync(config, 'utf8').replace('"noEmitOnError": true', '"noCheck": true'));
     await run(process.execPath, ['scripts/setup.mjs'], { cwd: staging });
     if (!existsSync(directory)) renameSync(staging, directory);
   } finally {
