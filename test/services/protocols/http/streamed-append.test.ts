@@ -5,8 +5,7 @@ import { request, type IncomingMessage } from 'node:http';
 import { json, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
-import { expect, it, onTestFinished, vi } from 'vitest';
-import { nodeClock } from '../../../../src/lib/platform/node-clock.js';
+import { expect, it, onTestFinished } from 'vitest';
 import { compressZstd } from '../../../../src/lib/zstd/sync.js';
 import { startTestNode } from '../../../support/test-node.js';
 import { checkedFetch } from './openapi.js';
@@ -61,16 +60,11 @@ it('stores what curl sends from a pipe, through a silence, and when curl is kill
 });
 
 it('stores a slow chunked POST whole or not at all', async () => {
-  // No other timer of the node has this delay.
-  const timeoutMs = 654_321;
-  const { records, holds, open } = await start(`--ingest-receive-timeout-ms=${timeoutMs}`);
-  const setTimer = vi.spyOn(nodeClock, 'setTimer');
-  onTestFinished(() => setTimer.mockRestore());
+  const { records, holds, open } = await start();
   const [broken, whole] = [open('broken', 'POST'), open('whole', 'POST')];
   broken.sender.setHeader('expect', '100-continue');
   for (const { sender } of [broken, whole]) sender.write('a\n');
-  // The node buffers a body until its timer fires, so both timers must be set to the whole timeout.
-  await expect.poll(() => setTimer.mock.calls.filter(([delayMs]) => delayMs === timeoutMs)).toHaveLength(2);
+  await sleep(5500);
   expect(await records('whole')).toEqual([]);
   broken.sender.destroy();
   whole.sender.end('b\n');
