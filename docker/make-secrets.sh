@@ -24,7 +24,7 @@ token() {
   docker run --rm --network none --user "$(id -u):$(id -g)" --volume "$PWD/authority:/out" "${IMAGE:-logboom}" \
     token create --add-to /out/tokens.yaml --name "$@" >"authority/$1.token"
 }
-token ops --grant 'append,read,admin:*' --cluster read,admin,pipelines,access
+token ops --grant 'append,read,admin:*' --cluster read,admin,pipelines
 token agent --agent cluster
 
 for node in n1 n2 n3; do
