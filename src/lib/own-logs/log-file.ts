@@ -100,7 +100,8 @@ export class OwnLogFile {
   }
 
   #adopt(child: ChildProcess): void {
-    const [lines, answers] = [child.stdin as Socket, child.stdio[answerFd] as Socket];
+    const lines = child.stdin as Socket;
+    const answers = child.stdio[answerFd] as Socket;
     const writer: Writer = { lines, answers, sentLines: 0, unsent: Buffer.alloc(0), unparsed: '' };
     this.#writer = writer;
     for (const socket of [lines, answers]) socket.on('error', () => {}).unref();

@@ -6,7 +6,10 @@ import { holdsBetween, instructionsMax, isAnchored, kindOfByte, ops, outside, ta
 import type { Instruction, Program } from './regexp-program.js';
 
 /** The entries of the table that are no states. All are below `firstState`, so one comparison ends the loop. */
-const [unmade, matched, failed, undecided] = [0, 1, 2, 3];
+const unmade = 0;
+const matched = 1;
+const failed = 2;
+const undecided = 3;
 const firstState = 4;
 /** A state's row has an entry for each byte. Those of bytes beyond ASCII stay `unmade`. */
 const rowBits = 8;

@@ -80,7 +80,8 @@ export function findViolations(configuration: Configuration): Violation[] {
   for (const { smaller, larger, slackBytes = 0, share = 1, because } of quantityRules) {
     const [smallerKey, smallerOf] = smaller;
     const [largerKey, largerOf] = larger;
-    const [least, given] = [smallerOf(configuration) + slackBytes, largerOf(configuration)];
+    const least = smallerOf(configuration) + slackBytes;
+    const given = largerOf(configuration);
     if (least <= given / share) continue;
     const format = largerKey.endsWith('Bytes') ? formatExactBytes : String;
     const slack = slackBytes === 0 ? '' : ` plus ${formatExactBytes(slackBytes)} of overhead`;

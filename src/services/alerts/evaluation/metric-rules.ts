@@ -163,7 +163,7 @@ export class MetricRules {
     const isBehind = (): boolean => schedule.dueMs <= nowMsOf(this.#parts) && this.#rules.get(rule.id) === rule;
     schedule.beganMs = environment.clock.monotonicMs();
     let endMs: number | undefined;
-    let isLast: boolean = false;
+    let isLast = false;
     let changesMs: readonly number[] | undefined;
     do {
       // The wait ignores the signal, which would get thousands of listeners. After the term, each waiter releases its

@@ -16,7 +16,7 @@ export function replaySeries(all: readonly Series[], request: ReplayRequest): Ru
     Number(b.resolvedMs === undefined) - Number(a.resolvedMs === undefined) || b.firedMs - a.firedMs;
   const seriesAt = new Map<number, number>();
   let firings: Firing[] = [];
-  let total: number = 0;
+  let total = 0;
   for (const series of all) {
     for (const timeMs of series.timesUnixMs) seriesAt.set(timeMs, (seriesAt.get(timeMs) ?? 0) + 1);
     const own = firingsOf(series, request);

@@ -11,7 +11,8 @@ interface State {
 }
 
 /** Short texts are tried first, and a difference that needs a long one is rare. */
-const [statesMax, stepsMax] = [5000, 100_000];
+const statesMax = 5000;
+const stepsMax = 100_000;
 
 const isWord = (character: string): boolean => /\w/.test(character);
 const assertions: Readonly<Record<string, State['holds']>> = {
@@ -128,8 +129,10 @@ export function findsMatch(root: PostgresRegexp, wanted: 'longest' | 'shortest',
   let steps = 0;
   for (const place of places) {
     for (const after of alphabet) {
-      const [all, preferred] = [reached(place.all, place.before, after), reached(place.preferred, place.before, after)];
-      const [isMatch, at] = [all.includes(end), preferred.indexOf(end)];
+      const all = reached(place.all, place.before, after);
+      const preferred = reached(place.preferred, place.before, after);
+      const isMatch = all.includes(end);
+      const at = preferred.indexOf(end);
       if (wanted === 'shortest' && place.hasMatch && at >= 0) return false;
       const differs = wanted === 'longest' && (isMatch ? at < 0 : place.differs);
       if (after === '' && differs) return false;

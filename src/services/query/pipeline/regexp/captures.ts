@@ -10,7 +10,9 @@ import type { Instruction, Program } from '../../../../lib/parsers/regexp-progra
 const { holdsBetween, instructionsMax, isAnchored, ops, outside, takes } = programs;
 
 /** What a byte means to an instruction. The first byte of a longer character needs decoding. */
-const [refused, accepted, wide] = [0, 1, 2];
+const refused = 0;
+const accepted = 1;
+const wide = 2;
 
 /** A branch was taken at a position if its mark is the current `round`, which saves clearing the marks for each line. */
 const marks = new Uint16Array(2 ** 18);
