@@ -60,9 +60,9 @@ export const inBothSuites = [
   ...quickExamples,
   'lib/{async/{read-ahead,session-linger},parsers/regexp-engines,platform/sizing-by-load,zstd/{bindings,client-zstd}}',
   'core/{state-store/leveldb/leveldb-scans,transport/sessions}',
-  'services/protocols/{grpc/{flow-control,long-timeouts,private-parts},http/web-socket}',
+  'services/protocols/{grpc/{flow-control,goaway,long-timeouts,private-parts},http/web-socket}',
   'services/{ingest/content-encoding,query/pipeline/regexp-{captures,dfa}}',
-  'cli/launcher',
+  '{cli/launcher,lib/own-logs/log-file}',
 ];
 
 /** `npm test` leaves these to `npm run test:all`, to stay short. Add a file that takes over three seconds. */
@@ -83,7 +83,6 @@ export const slow = [
   'core/transport/{faults,tls}',
   'core/wal/{damage,purge}',
   'kernels/{twins,without-simd}',
-  'lib/own-logs/log-file',
   '{server/api/topics/read-audit,server/auth/route-permissions,services/owners/owners}',
   'lib/platform/worker-pool',
   'lib/zstd/server-zstd',
@@ -106,7 +105,7 @@ export const slow = [
   'services/protocols/kafka/{access,administration,groups/membership,groups/offsets,leader-epochs}',
   'services/protocols/kafka/records/{client-settings,fetch,produce}',
   'services/protocols/postgres/{connections,dialect,queries}',
-  'services/protocols/{grpc/goaway,http/stalled-reader,http/streamed-append,loki/grafana,loki/from-loki,loki/ruler,otlp/server}',
+  'services/protocols/{http/stalled-reader,http/streamed-append,loki/grafana,loki/from-loki,loki/ruler,otlp/server}',
   'services/query/{fan-out/fan-out,fan-out/large-queries,shard/searcher}',
   'services/query/{follow/filtered-tail,follow/source-context,index/in-a-node,index/indexer,index/sealed}',
   'services/query/{erasure/readers,in-repository,index/remote,many-topics}',
