@@ -47,6 +47,7 @@ const introduction = `# Configuration
 <!-- Made by scripts/generate-docs.ts from src/server/config/settings.ts; do not edit. -->
 
 Most installations need only the main settings, and [\`logboom cluster setup\`](../operate/production.md) writes a configuration for you.
+The [other ports](../operate/operations.md#ports) follow from \`port\`: by default, a peer address has port 7402, and the HTTP API 7403.
 `;
 
 const sources = `## Giving a setting
