@@ -53,12 +53,12 @@ export const onlyInSoak = [
 ];
 
 /** `npm test` has at least one file of every kind, and follows a record from its append to a replica's bootstrap. */
-const quickExamples = ['integration/snapshots/append-to-bootstrap', 'integration/third-party/curl'];
+export const quickExamples = ['integration/snapshots/append-to-bootstrap', 'integration/third-party/curl'];
 
 /** CI runs `npm test` on Node.js 20, and the rest on the image's version. These files depend on the version, so both run them. */
 export const inBothSuites = [
-  ...quickExamples,
-  'lib/{async/{read-ahead,session-linger},parsers/regexp-engines,platform/sizing-by-load,zstd/{bindings,client-zstd}}',
+  'integration/third-party/curl',
+  'lib/{async/{read-ahead,session-linger},parsers/regexp-engines,platform/sizing-by-load,zstd/bindings}',
   'core/{state-store/leveldb/leveldb-scans,transport/sessions}',
   'services/protocols/{grpc/{flow-control,goaway,long-timeouts,private-parts},http/web-socket}',
   'services/{ingest/content-encoding,query/pipeline/regexp-{captures,dfa}}',
@@ -85,7 +85,7 @@ export const slow = [
   'kernels/{twins,without-simd}',
   '{server/api/topics/read-audit,server/auth/route-permissions,services/owners/owners}',
   'lib/platform/worker-pool',
-  'lib/zstd/server-zstd',
+  'lib/zstd/{client,server}-zstd',
   'node/{corrupt-tail,given-up-history,lost-files,many-partitions,merging,node-lifecycle,node-limits,repository-findings}',
   'server/api/{admin/diagnose-without-node-ca,admin/growth,agents/simulated-cluster}',
   'server/api/streams/{rate-limits,remote-reads,sealed-appends,sealed-reads}',
@@ -155,6 +155,7 @@ const variesInSoak = /\/rounds\.js'|'fast-check'|\b(testSeed|soakProgram)\(/;
 
 const matchers = Object.entries(projects).map(([project, pattern]) => ({ project, matches: picomatch(pattern) }));
 const isOnlyInSoak = picomatch(onlyInSoak);
+const isQuickExample = picomatch(quickExamples);
 const isInBothSuites = picomatch(inBothSuites);
 const isSlow = picomatch(slow);
 const isAgainSealed = picomatch(Object.values(againSealed).flat(), {
@@ -168,7 +169,7 @@ function classify(name: string) {
   if (['unit', 'component'].includes(project) && needsOwnProcess.test(text)) project = 'mocked';
   const suites: Suite[] = [];
   if (isInBothSuites(name)) suites.push('quick', 'rest');
-  else if (!isOnlyInSoak(name)) suites.push(isSlow(name) ? 'rest' : 'quick');
+  else if (!isOnlyInSoak(name)) suites.push(isSlow(name) && !isQuickExample(name) ? 'rest' : 'quick');
   if (isOnlyInSoak(name) || variesInSoak.test(text) || project === 'upgrade') suites.push('soak');
   const run = { name, file: `test/${name}.test.ts`, project, suites };
   if (!isAgainSealed(name)) return [run];

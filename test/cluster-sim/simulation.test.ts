@@ -12,6 +12,11 @@ import { rounds } from '../support/rounds.js';
 const run = (plan: Plan, mutant?: string): Promise<SeedReport> =>
   inMacrotask(() => runPlan(plan, mutantOptions(mutant)).report);
 
+const slowSeeds: [Profile, number][] = [
+  ['sealing', 2],
+  ['operator', 4],
+];
+
 describe('a seed takes the same course each time', () => {
   test.each<[Profile, number]>([
     ['calm', 1],
@@ -25,9 +30,8 @@ describe('a seed takes the same course each time', () => {
     ['quiet', 8],
     ['cluster', 5],
     ['groups', 3],
-    ['sealing', 2],
     ['tiering', 2],
-    ['operator', 4],
+    ...rounds([], slowSeeds),
   ])('%s %i', async (profile, seed) => {
     const first = await run(makePlan(seed, profile, 15_000));
     const second = await run(makePlan(seed, profile, 15_000));

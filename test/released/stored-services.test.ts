@@ -5,6 +5,7 @@ import type { LogboomClient, ReadOptions } from '../../src/client/index.js';
 import type { ServerHost, ServerProcess } from '../integration/support/server-process.js';
 import { commit, committed, joinAlone } from '../services/protocols/kafka/groups/support.js';
 import { fetchOne } from '../services/protocols/kafka/support/record-calls.js';
+import { isSoak } from '../support/rounds.js';
 import { startAgent } from './support/agent.js';
 import { extractArchive } from './support/archive.js';
 import { jsonLines, today } from './support/build.js';
@@ -64,18 +65,22 @@ describe.each(releases.filter(hasServices))('what the services of $version store
     expect(await textsOf(client, 'jobs')).toEqual(expected);
   });
 
-  test('on a node is sealed, and all of them go on from its segments', async () => {
-    const node = await servicesNode();
-    const recorded = extract('services-node');
-    await node.start(sealEverything);
-    await sealedWhole(node);
+  // Later releases could seal by themselves, so CI leaves their second pass over this directory to the soak.
+  test.runIf(isSoak || !hasSealing(release))(
+    'on a node is sealed, and all of them go on from its segments',
+    async () => {
+      const node = await servicesNode();
+      const recorded = extract('services-node');
+      await node.start(sealEverything);
+      await sealedWhole(node);
 
-    const client = node.client();
-    expect(await readServices(client, await kafkaOf(node))).toMatchObject(recorded.state);
-    const { hits } = await client.search.page('{} |= "a needle in round"', { topics: ['traces'] });
-    expect(hits).toHaveLength(recorded.rounds);
-    await expectToGoOn(node, recorded);
-  });
+      const client = node.client();
+      expect(await readServices(client, await kafkaOf(node))).toMatchObject(recorded.state);
+      const { hits } = await client.search.page('{} |= "a needle in round"', { topics: ['traces'] });
+      expect(hits).toHaveLength(recorded.rounds);
+      await expectToGoOn(node, recorded);
+    },
+  );
 
   test('in a snapshot repository is restored whole, and all of them go on', async () => {
     const node = await servicesNode();

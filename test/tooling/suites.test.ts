@@ -3,7 +3,7 @@ import path from 'node:path';
 import picomatch from 'picomatch';
 import { expect, test, vi } from 'vitest';
 import { profiles } from '../../cluster-sim/plan.js';
-import { againSealed, inBothSuites, onlyInSoak, projects, slow, testFiles } from '../suites.js';
+import { againSealed, inBothSuites, onlyInSoak, projects, quickExamples, slow, testFiles } from '../suites.js';
 
 async function soakParts(seed: number) {
   vi.stubEnv('LOGBOOM_TEST_SEED', String(seed));
@@ -39,6 +39,7 @@ test('every pattern matches a file', () => {
     ...Object.values({ ...projects, ...againSealed }).flat(),
     ...onlyInSoak,
     ...inBothSuites,
+    ...quickExamples,
     ...slow,
   ].flatMap(alternatives);
   const matchesAFile = (matches: picomatch.Matcher): boolean => testFiles.some(({ name }) => matches(name));
