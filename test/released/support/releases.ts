@@ -1,6 +1,7 @@
 /** The pinned releases. Each has a folder in testdata/, named after its commit. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
+import { supportedFeatureLevel } from '../../../src/core/metadata/feature-level.js';
 import { rounds } from '../../support/rounds.js';
 
 export interface Release {
@@ -20,8 +21,10 @@ export const releases: readonly Release[] = [
 /** Only this release writes segments of derived version 1, which later ones reindex. */
 export const releaseWithOldIndex: Release = releases.find(({ version }) => version === '0.3.0')!;
 
-/** The rolling upgrades begin at these. CI has the newest release, and the soak all of them. */
-export const upgradedReleases: readonly Release[] = rounds(releases.slice(-1), releases);
+const newestOfLowerLevel = releases.findLastIndex(({ featureLevel }) => featureLevel < supportedFeatureLevel);
+
+/** The rolling upgrades begin at these. CI has the newest release, and one whose feature level rises under the load. */
+export const upgradedReleases: readonly Release[] = rounds(releases.slice(newestOfLowerLevel), releases);
 
 /** Whether the release has more than streams: topics, search, groups, exports, the agent, and the HTTP and Kafka listeners. */
 export const hasServices = ({ featureLevel }: Release): boolean => featureLevel >= 2;
