@@ -6,11 +6,13 @@ import type { Lsn, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import { formatStateHash } from '../../state-store/index.js';
 import type { StateHash } from '../../state-store/common/types.js';
 
-export type FencingReason = 'STATE_DIVERGED' | 'STATE_DISPUTED';
+export const fencingReasons = ['STATE_DIVERGED', 'STATE_DISPUTED', 'DISK_ROLLED_BACK'] as const;
+
+export type FencingReason = (typeof fencingReasons)[number];
 
 /** Whether a replica that stops with this error must stay out of service permanently. */
 export function isFencing(error: unknown): error is LogboomError & { readonly reason: FencingReason } {
-  return isLogboomError(error, 'STATE_DIVERGED') || isLogboomError(error, 'STATE_DISPUTED');
+  return fencingReasons.some((reason) => isLogboomError(error, reason));
 }
 
 export function diverged(partition: PartitionId, lsn: Lsn, own: StateHash, agreed: StateHash): LogboomError {

@@ -28,7 +28,7 @@ export class LocalReplicas {
     return replica === undefined || replica.stopped !== undefined ? undefined : asMetadataReplica(replica);
   }
 
-  /** The replicas that have stopped with STATE_DIVERGED. */
+  /** The replicas that have stopped with STATE_DIVERGED or DISK_ROLLED_BACK. */
   get diverged(): readonly NodeReplica[] {
     return this.#manager?.divergedReplicas ?? [];
   }
