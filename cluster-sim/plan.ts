@@ -19,6 +19,7 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * `erasure` is either of these with an operator who erases records, in place of most other clients.
  * `merging` is `erasure` with slow merges of segments, and faults that are aimed at them.
  * `operator` is a short run of `tiering`, after which an operator makes mistakes with disks and the repository, and restores the cluster.
+ * `bad-node` is a short run of `swarm` in which one node is up but wrong, and the others only crash or lag.
  * `large` has as many nodes as a cluster may have, a few faults, and a restore.
  */
 export const profiles = [
@@ -40,6 +41,7 @@ export const profiles = [
   'erasure',
   'merging',
   'operator',
+  'bad-node',
   'large',
 ] as const;
 export type Profile = (typeof profiles)[number];
@@ -426,6 +428,13 @@ export interface OperatorPlan {
   readonly faultShare: number;
 }
 
+export interface BadNodePlan {
+  /** The name of a row in cluster-sim/bad-node/defects.ts. */
+  readonly defect: string;
+  readonly node: number;
+  readonly atMs: number;
+}
+
 export interface Plan {
   readonly seed: number;
   readonly profile: Profile;
@@ -459,6 +468,7 @@ export interface Plan {
   readonly alerts?: AlertPlan;
   readonly erasure?: ErasurePlan;
   readonly operator?: OperatorPlan;
+  readonly badNode?: BadNodePlan;
   /** Undefined: sealing is switched off. */
   readonly sealing?: SealingPlan;
   /** Undefined: no stream has local limits. */

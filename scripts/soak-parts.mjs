@@ -49,6 +49,7 @@ export const parts = {
       range('erasure', 50, '1m'),
       range('merging', 100, '20s'),
       range('operator', 60, '10s'),
+      range('bad-node', 200, '20s'),
       range('large', 2, '30s'),
       range('bootstrap', 60, '1m'),
       range('single', 30, '1m'),

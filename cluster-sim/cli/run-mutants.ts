@@ -129,9 +129,14 @@ const provenBy: Readonly<Record<string, string>> = {
   'fencing-token-is-optional': 'fences-hold',
 };
 
-/** The mistakes of an operator come after this time, and are as many however long it is. `merging` is made for short runs. */
-const durationOf = (profile: Profile): number =>
-  profile === 'operator' ? 10_000 : profile === 'merging' ? 20_000 : profile === 'access' ? 60_000 : 120_000;
+/** The mistakes of an operator come after this time, and are as many however long it is. `merging` and `bad-node` are made for short runs. */
+const shortDurationsMs: Partial<Record<Profile, number>> = {
+  operator: 10_000,
+  merging: 20_000,
+  'bad-node': 20_000,
+  access: 60_000,
+};
+const durationOf = (profile: Profile): number => shortDurationsMs[profile] ?? 120_000;
 
 export function listMutants(print: (line: string) => void): void {
   for (const [name, what] of Object.entries(mutantDescriptions)) print(`${name.padEnd(44)} ${what}`);

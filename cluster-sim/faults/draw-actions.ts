@@ -267,6 +267,7 @@ const alwaysIn: Readonly<Record<Plan['profile'], readonly ActionKind[]>> = {
   erasure: ['flush', 'transfer-leader', 'replica-moves', 'node-joins', 'node-leaves', 'cut', 'power-loss'],
   merging: ['flush', 'transfer-leader', 'replica-moves', 'node-joins', 'delete-stream', 'wipe', 'power-loss'],
   operator: ['flush', 'transfer-leader', 'crash'],
+  'bad-node': ['flush', 'transfer-leader', 'crash', 'cut', 'slow-link'],
   wired: ['flush'],
   lease: ['cut', 'transfer-leader', 'pause'],
   bootstrap: [

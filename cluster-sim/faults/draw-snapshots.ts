@@ -61,6 +61,7 @@ const oddsOf: Readonly<Record<Profile, number>> = {
   erasure: 1,
   merging: 1,
   operator: 1,
+  'bad-node': 1,
   large: 1,
 };
 

@@ -136,7 +136,7 @@ export class Ending {
       const isAtRest = nemesis.operators.underWay.length === 0 && misplaced(cluster) === undefined;
       if (!isAtRest || version !== rest.version) rest = { version, sinceMs: nowMs };
       // The other profiles show that placement stays at rest, which would take a fifth of the time of these short runs.
-      return nowMs - rest.sinceMs >= (cluster.plan.profile === 'merging' ? 2000 : restMs);
+      return nowMs - rest.sinceMs >= (['merging', 'bad-node'].includes(cluster.plan.profile) ? 2000 : restMs);
     };
     if (this.#until(placementMsMax, 'placement at rest', isDone) !== undefined) {
       const what = misplaced(cluster) ?? `the table stays as it is (version ${cluster.tables.newest?.tableVersion})`;
@@ -244,7 +244,7 @@ export class Ending {
     const { cluster, history, books } = this.#parts;
     // The witness of a loss reads neither the shards of a group's topic nor its checkpoints.
     if (
-      ['calm', 'merging', 'access'].includes(cluster.plan.profile) ||
+      ['calm', 'merging', 'access', 'bad-node'].includes(cluster.plan.profile) ||
       (cluster.plan.group ?? cluster.plan.export ?? cluster.plan.alerts ?? cluster.plan.erasure) !== undefined
     )
       return undefined;

@@ -1,6 +1,7 @@
 /** Draws the plan of a run from its seed: which nodes, which weather, which clients, and what is done to them when. */
 import { withLongCuts } from '../access/draw-access.js';
 import { withAlerts } from '../alerts/draw-alerts.js';
+import { withBadNode } from '../bad-node/draw-bad-node.js';
 import { RandomStream } from '../engine/random.js';
 import { withErasure } from '../erasure/draw-erasure.js';
 import { fairWeather } from '../network/network.js';
@@ -81,6 +82,8 @@ function planOfProfile(seed: number, profile: Profile, durationMs: number): Plan
       return withMerging(withErasure(withSealing(withFewClients(swarmPlan(seed, durationMs, profile)))));
     case 'operator':
       return withOperator(withSealing(swarmPlan(seed, durationMs, profile)));
+    case 'bad-node':
+      return withBadNode(swarmPlan(seed, durationMs, profile));
     case 'wired':
     case 'bootstrap':
     case 'churn':
@@ -175,7 +178,7 @@ function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, '
   const snapshots = drawSnapshots(seed, profile, { nodes, durationMs, flushMsMax: drawn.stores.flushMsMax });
   const wired = { ...drawn, ...(snapshots === undefined ? {} : { snapshots }) };
   const base =
-    ['swarm', 'groups', 'exports', 'alerts', 'access'].includes(profile) || isAboutSegments(profile)
+    ['swarm', 'groups', 'exports', 'alerts', 'access', 'bad-node'].includes(profile) || isAboutSegments(profile)
       ? ofWholeServer(wired)
       : wired;
   return { ...base, actions: drawActions(new RandomStream(seed, 'actions'), base) };
@@ -254,6 +257,7 @@ function withGroup(plan: Plan): Plan {
 function nodesOf(random: RandomStream, profile: Profile): number {
   if (profile === 'single') return 1;
   if (profile === 'lease' || profile === 'quiet') return random.pick([3, 5]);
+  if (profile === 'bad-node') return random.pick([3, 3, 3, 5]);
   if (profile === 'bootstrap') return random.pick([3, 4, 4, 5]);
   if (profile === 'merging') return random.pick([1, 3, 3, 3, 4]);
   if (profile === 'operator') return random.pick([1, 1, 3, 3, 3]);

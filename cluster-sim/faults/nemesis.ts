@@ -1,6 +1,7 @@
 /** Does to a cluster what the plan says, when it says so; and no more than the fault budget allows. */
 import { asReplicaId } from '../../src/lib/base/ids.js';
 import { isLogboomError } from '../../src/lib/base/errors.js';
+import { spoilNode } from '../bad-node/defects.js';
 import { Operators } from './operators.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
@@ -34,6 +35,7 @@ export class Nemesis {
   readonly operators: Operators;
   readonly #cluster: Cluster;
   #ended = false;
+  #mendBadNode: (() => void) | undefined;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -63,6 +65,7 @@ export class Nemesis {
     if (plan.profile === 'bootstrap') this.#failReadsOfInstalled();
     if (plan.profile === 'lease') this.#cutOffLeaders();
     this.#disturbSealing();
+    this.#spoilBadNode();
     for (const { node, untilMs } of plan.snapshots?.blind ?? []) {
       world.at(untilMs, () => this.#cluster.node(node)?.restart(200));
     }
@@ -71,6 +74,14 @@ export class Nemesis {
         if (!this.#ended) this.do(action);
       });
     }
+  }
+
+  #spoilBadNode(): void {
+    const { badNode } = this.#cluster.plan;
+    if (badNode === undefined) return;
+    this.#cluster.world.at(badNode.atMs, () => {
+      if (!this.#ended) this.#mendBadNode = spoilNode(this.#cluster, this, badNode);
+    });
   }
 
   #disturbSealing(): void {
@@ -143,6 +154,7 @@ export class Nemesis {
     this.#cluster.faultsOn = false;
     this.#cluster.unheard = undefined;
     this.#cluster.clientsWaitUntilMs = 0;
+    this.#mendBadNode?.();
   }
 
   do(action: Action): void {

@@ -1,4 +1,5 @@
 /** What a range of runs must have met: a fault that never happened has proved nothing. */
+import { defectCounts } from '../bad-node/defects.js';
 import { placeKinds } from '../erasure/secrets.js';
 import { outageCounts } from '../nodes/object-outages.js';
 import { topologies } from '../network/topologies.js';
@@ -363,6 +364,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'records read after a restore',
     'files given up by later clusters',
   ],
+  'bad-node': [...defectCounts, 'appends acknowledged', 'crashes', 'network cuts', 'slow links'],
   large: ['nodes that joined', 'nodes replaced', 'runs ended with placement at rest', 'records read after a restore'],
   lease: [
     'appends acknowledged',
