@@ -6,13 +6,11 @@ import type { Lsn, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import { formatStateHash } from '../../state-store/index.js';
 import type { StateHash } from '../../state-store/common/types.js';
 
-export const fencingReasons = ['STATE_DIVERGED', 'STATE_DISPUTED', 'DISK_ROLLED_BACK'] as const;
-
-export type FencingReason = (typeof fencingReasons)[number];
+export type FencingReason = 'STATE_DIVERGED' | 'STATE_DISPUTED';
 
 /** Whether a replica that stops with this error must stay out of service permanently. */
 export function isFencing(error: unknown): error is LogboomError & { readonly reason: FencingReason } {
-  return fencingReasons.some((reason) => isLogboomError(error, reason));
+  return isLogboomError(error, 'STATE_DIVERGED') || isLogboomError(error, 'STATE_DISPUTED');
 }
 
 export function diverged(partition: PartitionId, lsn: Lsn, own: StateHash, agreed: StateHash): LogboomError {

@@ -1,5 +1,5 @@
 /**
- * The replicas of a node that must not serve, because their state has diverged, is disputed or was rolled back:
+ * The replicas of a node that must not serve, because their state has diverged or is disputed:
  * `partitions/fenced.json`. A restart does not repair a state, so each start stops these replicas before they answer
  * anything, until they are rebuilt under a new id.
  */
@@ -8,7 +8,7 @@ import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { readReplicaRows, writeReplicaRows, type ReplicaFileParts } from './replica-file.js';
-import { fencingReasons, type FencingReason } from '../common/state-errors.js';
+import type { FencingReason } from '../common/state-errors.js';
 
 interface Fence {
   readonly replicaId: ReplicaId;
@@ -37,7 +37,7 @@ export class FencedReplicas {
       const fence = {
         replicaId: replica as ReplicaId,
         // A diverged replica may be rebuilt automatically. An unknown reason from a later version must not allow that.
-        reason: fencingReasons.find((known) => known === reason) ?? 'STATE_DISPUTED',
+        reason: reason === 'STATE_DIVERGED' ? 'STATE_DIVERGED' : 'STATE_DISPUTED',
         message: String(message),
       } as const;
       return [partition as PartitionId, fence] as const;

@@ -125,9 +125,9 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     return [...this.#replicas.values()];
   }
 
-  /** Replicas that have stopped because their state differs from the majority's, or their disk was rolled back. */
+  /** Replicas that have stopped because their state differs from the majority's. */
   get divergedReplicas(): readonly Replica<Result, Machine>[] {
-    return this.replicas.filter((replica) => this.#storage.needsRebuild(replica));
+    return this.replicas.filter((replica) => this.#storage.hasDiverged(replica));
   }
 
   /** Returns undefined when this node has no replica of the partition. */

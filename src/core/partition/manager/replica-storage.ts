@@ -2,7 +2,7 @@
  * Manages a node's replicas on disk: creates their logs, deletes logs and state stores, and records which replicas were
  * removed or fenced. The process may be killed between any two steps. The next start resumes from those records.
  */
-import { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import { isDiskError } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -59,10 +59,8 @@ export class ReplicaStorage {
     return this.#removed.has(partitionId, replicaId);
   }
 
-  /** Whether the replica is fenced, and the rest of its group has a state from which to rebuild it. */
-  needsRebuild({ partitionId, replicaId }: ReplicaName): boolean {
-    const fence = this.fenced.of(partitionId, replicaId);
-    return fence !== undefined && fence.reason !== 'STATE_DISPUTED';
+  hasDiverged({ partitionId, replicaId }: ReplicaName): boolean {
+    return isLogboomError(this.fenced.of(partitionId, replicaId), 'STATE_DIVERGED');
   }
 
   /** The replicas to open at startup: those of `named` that were not removed, and those added while the node ran. */

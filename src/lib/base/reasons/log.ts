@@ -468,12 +468,6 @@ export const logReasons = {
     retryable: false,
     explanation: 'The replicas of a partition have different states, and no state has a majority. The partition stops.',
   },
-  DISK_ROLLED_BACK: {
-    status: GrpcStatus.dataLoss,
-    retryable: false,
-    explanation:
-      "A node's data directory is older than what its peers have seen of it. Its replicas stop, and are rebuilt with new replica ids.",
-  },
   CLUSTER_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,

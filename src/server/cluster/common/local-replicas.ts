@@ -28,7 +28,7 @@ export class LocalReplicas {
     return replica === undefined || replica.stopped !== undefined ? undefined : asMetadataReplica(replica);
   }
 
-  /** The replicas that have stopped with STATE_DIVERGED or DISK_ROLLED_BACK. */
+  /** The replicas that have stopped with STATE_DIVERGED. */
   get diverged(): readonly NodeReplica[] {
     return this.#manager?.divergedReplicas ?? [];
   }
