@@ -5,6 +5,7 @@ import { ClusterNodes } from '../server/api/admin/cluster-nodes.js';
 import { requireQuorumWithSpace } from '../server/cluster/leadership/quorum-space.js';
 import type { NodeId, PartitionId } from '../lib/base/ids.js';
 import type { Clock } from '../lib/base/ports/clock.js';
+import type { Receiver } from '../lib/proto/receiver-headers.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
 import type { ClusterMember } from '../server/cluster/cluster-member.js';
 import type { NodeSecurity } from '../server/auth/node-security.js';
@@ -28,7 +29,12 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
   const all = [channels, streamChannels];
   security.onGrpcRenewal(() => all.forEach((each) => each.renew()));
   const { leaders, membership } = member;
-  const remote = new RemoteCalls({ nodeId, channels, streamChannels, leaders, clock });
+  const receiverOf = (id: NodeId): Receiver => ({
+    clusterId: member.enrollment.record?.clusterId,
+    nodeId: id,
+    linkAddress: member.view.state?.nodes.get(id)?.linkAddress,
+  });
+  const remote = new RemoteCalls({ nodeId, channels, streamChannels, leaders, clock, receiverOf });
   const isLinked = (id: NodeId): boolean => !member.view.silentNodes.includes(id);
   const nodes = new ClusterNodes({
     nodeId,

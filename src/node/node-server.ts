@@ -30,6 +30,7 @@ import { LocalApi } from '../server/api/local-api.js';
 import { makeServices, type Services, type ServicesParts } from '../server/api/services.js';
 import { EmptyTopics } from '../server/api/topics/empty-topics.js';
 import { grpcHandlers, type GrpcHandler } from '../services/protocols/grpc/handlers.js';
+import { guardReceiver } from '../services/protocols/grpc/receiver-guard.js';
 import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
@@ -324,14 +325,17 @@ export class NodeServer {
 
   async #listen(encodedApi: EncodedApi, otherHandlers: readonly GrpcHandler[]): Promise<string> {
     const { environment, configuration, security, makeGrpcServer } = this.#parts;
+    const { id: nodeId, linkAddress } = opened(this.#storage.member).enrollment.self;
+    const self = { clusterId: this.clusterId, nodeId, linkAddress };
     const grpc = makeGrpcServer({
+      self,
       host: configuration.host,
       port: configuration.port,
       messageBytesMax: encodedApi.requestBytesMax,
       ...configuration.grpc,
       credentials: security.serverCredentials,
       authenticator: security.authenticator,
-      handlers: [...grpcHandlers(encodedApi, environment), ...otherHandlers],
+      handlers: guardReceiver(self, [...grpcHandlers(encodedApi, environment), ...otherHandlers]),
     });
     this.#grpc = grpc;
     const port = await grpc.run();

@@ -88,9 +88,9 @@ export class ClusterNodes {
     const call = { path: method.path, authorization: context.authorization, timeoutMs };
     const probed = await this.#parts.remote.probe({ nodeId: node.id, address }, call);
     if ('failure' in probed) {
-      const { failure, isCertificate = false } = probed;
-      if (!isCertificate) return { node, failure };
-      return { node, failure, details: { failure: 'CERTIFICATE', linked: `${this.#parts.isLinked(node.id)}` } };
+      const { failure, code } = probed;
+      if (code === undefined) return { node, failure };
+      return { node, failure, details: { failure: code, linked: `${this.#parts.isLinked(node.id)}` } };
     }
     try {
       return { node, answer: method.response.decode(probed.answer) };

@@ -8,12 +8,15 @@ import { grpcDeadline } from '../../../lib/async/deadlines.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { neverSent } from '../../../client/common/never-sent.js';
 import { decodeErrorInfo, statusTrailer } from '../../../lib/proto/status.js';
-import { isCertificateFailure } from '../common/certificate-failure.js';
+import { orAborted } from '../../../lib/async/abort.js';
+import { isMisdirected, nameReceiver, type Receiver } from '../../../lib/proto/receiver-headers.js';
+import { noAnswerOf, ReceiverCheck, silenceAt, type NoAnswer } from './receiver-check.js';
+import { passThrough, unaryCall, type WithClient } from './unary-call.js';
 import { ForwardedError } from '../common/forwarded-error.js';
 import { lateResponseMs } from '../../cluster/leadership/leaders.js';
 import { limitReadAhead } from '../../../lib/async/read-ahead.js';
-import type { CallOptions, Client, ClientUnaryCall, ServiceError } from '@grpc/grpc-js';
-import type { PartitionId } from '../../../lib/base/ids.js';
+import type { Client, ServiceError } from '@grpc/grpc-js';
+import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { Channels } from '../../../client/common/channels.js';
@@ -24,7 +27,8 @@ export const forwardedHeader = 'logboom-forwarded-by';
 /** Has the id and the secret of a node that audits reads. See audit-proofs.ts. */
 export const auditProofHeader = 'logboom-audited-by';
 
-const passThrough = (bytes: Buffer): Buffer => bytes;
+/** How long a request waits to learn who answers at an address. The time includes connecting. */
+const confirmWithinMs = 5000;
 
 export interface ForwardedCall {
   readonly path: string;
@@ -49,14 +53,18 @@ export interface RemoteCallsParts {
   readonly streamChannels: Channels;
   readonly leaders: Leaders;
   readonly clock: Clock;
+  /** Returns the names that calls to a node carry. */
+  readonly receiverOf: (nodeId: NodeId) => Receiver;
 }
 
 export class RemoteCalls {
   readonly #parts: RemoteCallsParts;
+  readonly #check: ReceiverCheck;
   #auditProof: string | undefined;
 
   constructor(parts: RemoteCallsParts) {
     this.#parts = parts;
+    this.#check = new ReceiverCheck({ ...parts, headers: (node, authorization) => this.headers(node, authorization) });
   }
 
   proveAuditWith(secret: string): void {
@@ -67,14 +75,15 @@ export class RemoteCalls {
     return this.#parts.channels.to(node.address);
   }
 
-  /** Makes a call that lasts until somebody ends it. */
+  /** Makes a call that lasts until somebody ends it. Call `confirm` first. */
   lasting<Call extends EventEmitter>(node: RemoteNode, make: (client: Client) => Call): Call {
     return this.#parts.channels.lasting(node.address, make);
   }
 
   /** @param authorization the original caller's token, which the other node checks again */
-  headers(authorization: string | undefined): Metadata {
+  headers(node: RemoteNode, authorization: string | undefined): Metadata {
     const metadata = new Metadata();
+    nameReceiver(metadata, this.#parts.receiverOf(node.nodeId));
     metadata.set(forwardedHeader, String(this.#parts.nodeId));
     if (authorization !== undefined) metadata.set('authorization', authorization);
     if (this.#auditProof !== undefined) metadata.set(auditProofHeader, this.#auditProof);
@@ -83,10 +92,11 @@ export class RemoteCalls {
 
   /** @throws LogboomError NOT_LEADER when it was certainly not carried out, or may be done twice; LEADERSHIP_LOST */
   async unary(node: RemoteNode, call: ForwardedCall, request: Buffer): Promise<Buffer> {
+    if (!this.#check.isConfirmed(node)) await this.#requireConfirmed(node, call);
     const ending = this.#ending(node, call);
     try {
       const client: Client | WithClient = call.isLasting ? (make) => this.lasting(node, make) : this.#client(node);
-      return await unaryCall(client, call.path, request, this.headers(call.authorization), {
+      return await unaryCall(client, call.path, request, this.headers(node, call.authorization), {
         deadline: grpcDeadline(call.deadlineUnixMs, this.#parts.clock.wallMs()),
         signal: ending.signal,
       });
@@ -102,28 +112,47 @@ export class RemoteCalls {
   async probe(
     node: RemoteNode,
     { path, authorization, timeoutMs }: Pick<ForwardedCall, 'path' | 'authorization'> & { readonly timeoutMs: number },
-  ): Promise<{ readonly answer: Buffer } | { readonly failure: string; readonly isCertificate?: boolean }> {
+  ): Promise<{ readonly answer: Buffer } | NoAnswer> {
+    const noAnswer = await this.confirm(node, authorization, timeoutMs);
+    if (noAnswer !== undefined) return noAnswer;
     const options = { deadline: this.#parts.clock.wallMs() + timeoutMs };
     try {
-      const headers = this.headers(authorization);
+      const headers = this.headers(node, authorization);
       return { answer: await unaryCall(this.#client(node), path, Buffer.alloc(0), headers, options) };
     } catch (error) {
-      const { code, details } = error as Partial<ServiceError>;
-      const silence = `it does not answer at ${node.address}`;
-      if (code === status.UNAVAILABLE) {
-        const cause = causeIn(details ?? '');
-        return { failure: `${silence}: ${cause}`, isCertificate: isCertificateFailure(cause) };
-      }
-      if (code === status.DEADLINE_EXCEEDED) return { failure: `${silence} within ${timeoutMs} ms` };
-      return { failure: details ?? String(error) };
+      return noAnswerOf(error as ServiceError, node, timeoutMs);
     }
+  }
+
+  /** Returns undefined if this very node answers at its address, or else the failure in words. 0.4.0 has no ping. */
+  async ping(node: RemoteNode, timeoutMs: number): Promise<string | undefined> {
+    return (await this.#check.ping(node, timeoutMs))?.failure;
+  }
+
+  /** Resolves with undefined when requests may be sent to the node's address. */
+  async confirm(
+    node: RemoteNode,
+    authorization: string | undefined,
+    timeoutMs = confirmWithinMs,
+  ): Promise<NoAnswer | undefined> {
+    return this.#check.isConfirmed(node) ? undefined : this.#check.confirm(node, authorization, timeoutMs);
+  }
+
+  /** @throws LogboomError NOT_LEADER; the reason of the call's signal */
+  async #requireConfirmed(node: RemoteNode, call: ForwardedCall): Promise<void> {
+    const ending = this.#ending(node, call);
+    const confirmed = orAborted(this.confirm(node, call.authorization), ending.signal);
+    const noAnswer = await confirmed.catch(() => ({ failure: silenceAt(node) })).finally(ending.end);
+    call.signal.throwIfAborted();
+    if (noAnswer !== undefined) throw notReached(node, call.partitionId, noAnswer.failure);
   }
 
   /** Passes messages on, one at a time: the other node is not read from while this node's caller does not read. */
   async stream(node: RemoteNode, call: ForwardedCall, request: Buffer, sink: MessageSink<Buffer>): Promise<void> {
+    if (!this.#check.isConfirmed(node)) await this.#requireConfirmed(node, call);
     const ending = this.#ending(node, call);
     const options = { deadline: grpcDeadline(call.deadlineUnixMs, this.#parts.clock.wallMs()) };
-    const headers = this.headers(call.authorization);
+    const headers = this.headers(node, call.authorization);
     const stream = this.#parts.streamChannels.lasting(node.address, (client) =>
       client.makeServerStreamRequest(call.path, passThrough, passThrough, request, headers, options),
     );
@@ -155,6 +184,9 @@ export class RemoteCalls {
     const [trailer] = error.metadata?.get(statusTrailer) ?? [];
     const remoteStatus = { code: error.code, message: error.details, details: trailer as Buffer | undefined };
     const info = decodeErrorInfo(trailer);
+    if (info !== undefined && isMisdirected(info)) {
+      return notReached(node, call.partitionId, `${error.details} at ${node.address}`, error);
+    }
     if (info !== undefined) return new ForwardedError(remoteStatus, info);
     if (error.code === status.DEADLINE_EXCEEDED) {
       return new LogboomError('DEADLINE_EXCEEDED', 'the deadline of the call has passed');
@@ -162,10 +194,8 @@ export class RemoteCalls {
     const isConnectionLost = [status.UNAVAILABLE, status.CANCELLED, status.INTERNAL].includes(error.code);
     if (!isConnectionLost) return new ForwardedError(remoteStatus, undefined);
     const facts = { partition: call.partitionId };
-    if (neverSent.test(error.details) || call.isIdempotent) {
-      const message = `node ${node.nodeId} (${node.address}) led partition ${call.partitionId} and does not answer`;
-      return new LogboomError('NOT_LEADER', message, { facts, retryAfterMs: 100, cause: error });
-    }
+    if (neverSent.test(error.details) || call.isIdempotent)
+      return notReached(node, call.partitionId, silenceAt(node), error);
     return new LogboomError(
       'LEADERSHIP_LOST',
       `the connection to node ${node.nodeId} (${node.address}), which led partition ${call.partitionId}, was lost while ` +
@@ -202,31 +232,13 @@ export class RemoteCalls {
   }
 }
 
-type WithClient = (make: (client: Client) => ClientUnaryCall) => ClientUnaryCall;
-
-/** @throws ServiceError */
-export function unaryCall(
-  client: Client | WithClient,
-  path: string,
-  request: Buffer,
-  headers: Metadata,
-  { signal, ...options }: CallOptions & { readonly signal?: AbortSignal },
-): Promise<Buffer> {
-  return new Promise((resolve, reject) => {
-    const cancel = (): void => call.cancel();
-    const make = (chosen: Client): ClientUnaryCall =>
-      chosen.makeUnaryRequest(path, passThrough, passThrough, request, headers, options, (error, response) => {
-        signal?.removeEventListener('abort', cancel);
-        if (error) reject(error);
-        else resolve(response as Buffer);
-      });
-    const call = typeof client === 'function' ? client(make) : make(client);
-    signal?.addEventListener('abort', cancel, { once: true });
-    if (signal?.aborted) cancel();
-  });
-}
-
-/** Extracts the operating system's error from the message of grpc-js about a call that never got a connection. */
-function causeIn(details: string): string {
-  return /Last error: (?:Error: )?(.*?)\.?(?: Resolution note:.*)?$/s.exec(details)?.[1] ?? details;
+/** Returns the error for a request that may be sent again, here or to another node. */
+export function notReached(
+  { nodeId }: RemoteNode,
+  partition: PartitionId,
+  failure: string,
+  cause?: unknown,
+): LogboomError {
+  const message = `node ${nodeId} led partition ${partition}, and ${failure}`;
+  return new LogboomError('NOT_LEADER', message, { facts: { partition }, retryAfterMs: 100, cause });
 }

@@ -4,10 +4,10 @@ import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { SessionAppendRequest } from '../common/session-appends.js';
 import type { RemoteNode } from '../../cluster/leadership/leaders.js';
-import type { RemoteCalls } from './remote-calls.js';
+import { notReached, type RemoteCalls } from './remote-calls.js';
+import { passThrough } from './unary-call.js';
 
 const path = '/logboom.v1.StreamService/AppendSession';
-const passThrough = (bytes: Buffer): Buffer => bytes;
 
 interface Pending {
   readonly requestId: Uint8Array;
@@ -23,10 +23,12 @@ interface Pending {
 export class UpstreamSession {
   readonly #remote: RemoteCalls;
   readonly #node: RemoteNode;
-  readonly #call: ClientDuplexStream<Buffer, Buffer>;
   readonly #onEnd: () => void;
   /** The requests that the other node has not responded to, in the order sent, including those that were given up. */
   readonly #pending: Pending[] = [];
+  /** Requests wait here until it is known who answers at the node's address. */
+  readonly #unsent: Buffer[] = [];
+  #call: ClientDuplexStream<Buffer, Buffer> | undefined;
   #hasEnded = false;
 
   constructor(
@@ -37,20 +39,17 @@ export class UpstreamSession {
     this.#remote = remote;
     this.#node = node;
     this.#onEnd = onEnd;
-    const headers = remote.headers(authorization);
-    this.#call = remote.lasting(node, (client) =>
-      client.makeBidiStreamRequest(path, passThrough, passThrough, headers, {}),
-    );
-    this.#call.on('data', (answer: Buffer) => this.#pending.shift()?.resolve(answer));
-    this.#call.on('error', (error: ServiceError) => this.#end(error));
-    // If the call has failed, the `error` event came first.
-    this.#call.on('end', () => this.#end(undefined));
+    void remote.confirm(node, authorization).then((noAnswer) => {
+      if (noAnswer !== undefined) this.#end((partitionId) => notReached(node, partitionId, noAnswer.failure));
+      else if (!this.#hasEnded) this.#open(authorization);
+    });
   }
 
   send(partitionId: PartitionId, { message, requestId }: SessionAppendRequest): Promise<Buffer> {
     return new Promise((resolve) => {
       this.#pending.push({ requestId, partitionId, resolve });
-      this.#call.write(message);
+      if (this.#call === undefined) this.#unsent.push(message);
+      else this.#call.write(message);
     });
   }
 
@@ -66,17 +65,32 @@ export class UpstreamSession {
    * memory.
    */
   end(): void {
-    this.#end(undefined);
-    this.#call.cancel();
+    this.#end();
+    this.#call?.cancel();
   }
 
-  #end(error: ServiceError | undefined): void {
+  #open(authorization: string | undefined): void {
+    const headers = this.#remote.headers(this.#node, authorization);
+    const call = this.#remote.lasting(this.#node, (client) =>
+      client.makeBidiStreamRequest(path, passThrough, passThrough, headers, {}),
+    );
+    this.#call = call;
+    call.on('data', (answer: Buffer) => this.#pending.shift()?.resolve(answer));
+    call.on('error', (error: ServiceError) =>
+      this.#end((partitionId) => this.#remote.failureOf(error, this.#node, { partitionId, isIdempotent: false })),
+    );
+    // If the call has failed, the `error` event came first.
+    call.on('end', () => this.#end());
+    for (const message of this.#unsent.splice(0)) call.write(message);
+  }
+
+  #end(failureOf?: (partitionId: PartitionId) => Error): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.#onEnd();
     for (const pending of this.#pending.splice(0)) {
       const { partitionId } = pending;
-      const failure = error && this.#remote.failureOf(error, this.#node, { partitionId, isIdempotent: false });
+      const failure = failureOf?.(partitionId);
       this.#fail(pending, failure instanceof LogboomError ? failure : this.#outcomeUnknown(partitionId));
     }
   }

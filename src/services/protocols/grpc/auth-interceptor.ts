@@ -1,3 +1,5 @@
+import { refusalOfMisdirected, type Receiver } from '../../../lib/proto/receiver-headers.js';
+import { pingPath } from '../../../server/api/forwarding/receiver-check.js';
 import { asBearer } from '../common/basic-authentication.js';
 import { toServiceError } from './errors.js';
 import { limitRequestBytes } from './private-parts.js';
@@ -18,9 +20,13 @@ const openRequestBytesMax = 1024;
  *
  * @param basicPaths of the methods that also take basic authentication
  */
-export function rejectUnauthenticated(authenticator: Authenticator, basicPaths: readonly string[]): ServerInterceptor {
+export function rejectUnauthenticated(
+  authenticator: Authenticator,
+  self: Receiver,
+  basicPaths: readonly string[],
+): ServerInterceptor {
   const intercept = ({ path }: { readonly path: string }, call: ServerCall): ServerCall => {
-    if (path.startsWith(openService)) {
+    if (path.startsWith(openService) || path === pingPath) {
       // The server's limit is sized for appends, and one connection can have thousands of calls.
       limitRequestBytes(call, openRequestBytesMax);
       return call;
@@ -32,7 +38,10 @@ export function rejectUnauthenticated(authenticator: Authenticator, basicPaths: 
       start({
         onReceiveMetadata: (metadata) => {
           const given = metadata.get('authorization')[0]?.toString();
-          const refusal = authenticator.refusalOf(method, basicPaths.includes(path) ? asBearer(given) : given);
+          // The receiver comes first, because a caller that has reached a stranger must not take its token for invalid.
+          const refusal =
+            refusalOfMisdirected(metadata, self) ??
+            authenticator.refusalOf(method, basicPaths.includes(path) ? asBearer(given) : given);
           if (refusal === undefined) listener.onReceiveMetadata(metadata);
           else call.sendStatus(toServiceError(refusal));
         },

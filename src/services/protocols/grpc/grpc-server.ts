@@ -14,9 +14,11 @@ import { retireAfterManyResets } from './stream-resets.js';
 import type { ServerCredentials } from '@grpc/grpc-js';
 import type { Authenticator } from '../../../server/auth/authenticator.js';
 import { allMethods } from '../../../lib/proto/methods.js';
+import type { Receiver } from '../../../lib/proto/receiver-headers.js';
 import type { GrpcHandler } from './handlers.js';
 
 export interface GrpcServerParts {
+  readonly self: Receiver;
   readonly host: string;
   readonly port: number;
   /** The maximum size of a request. */
@@ -66,7 +68,9 @@ export class GrpcServer implements ServesGrpc {
       'grpc.keepalive_timeout_ms': parts.keepaliveTimeoutMs,
       // Channelz would count and trace every call and message.
       'grpc.enable_channelz': 0,
-      ...(parts.authenticator.isOpen ? {} : { interceptors: [rejectUnauthenticated(parts.authenticator, basicPaths)] }),
+      ...(parts.authenticator.isOpen
+        ? {}
+        : { interceptors: [rejectUnauthenticated(parts.authenticator, parts.self, basicPaths)] }),
     });
     for (const { method, handle } of parts.handlers)
       this.#server.register(method.path, handle, asIs, asIs, method.kind);

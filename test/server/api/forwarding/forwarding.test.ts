@@ -124,7 +124,14 @@ test('a tail that was passed on to a leader that does not answer was waited for 
   } as unknown as Leaders;
   const forwarding = new Forwarding({
     leaders,
-    remote: new RemoteCalls({ nodeId: 1, channels, streamChannels: channels, leaders, clock }),
+    remote: new RemoteCalls({
+      nodeId: 1,
+      channels,
+      streamChannels: channels,
+      leaders,
+      clock,
+      receiverOf: () => ({ clusterId: 'c1' }),
+    }),
     clock,
     partitionOf: () => asPartitionId(1),
     hasReplica: () => false,

@@ -51,6 +51,7 @@ class Setup {
       },
     };
     const remote = {
+      confirm: async () => undefined,
       headers: () => undefined,
       lasting: ({ nodeId }: { readonly nodeId: number }) => {
         const call = new FakeCall();

@@ -8,7 +8,7 @@ import type { ChannelOptions, sendUnaryData, ServiceError } from '@grpc/grpc-js'
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { makeGrpcClient } from '../../../../src/client/common/channels.js';
 import { errorOfCall } from '../../../../src/client/wire/status.js';
-import { unaryCall } from '../../../../src/server/api/forwarding/remote-calls.js';
+import { unaryCall } from '../../../../src/server/api/forwarding/unary-call.js';
 import { GrpcServer } from '../../../../src/services/protocols/grpc/grpc-server.js';
 import { destroyAndLinger } from '../../../core/transport/support/linger.js';
 import { startProxy } from '../../../core/transport/support/proxy.js';
@@ -23,6 +23,7 @@ const answer = Buffer.from('stored');
 async function startServer(keepaliveMs = neverMs) {
   const waiting: sendUnaryData<Buffer>[] = [];
   const server = new GrpcServer({
+    self: { clusterId: 'c1' },
     host: '127.0.0.1',
     port: 0,
     messageBytesMax: 1 << 24,

@@ -1,0 +1,121 @@
+/**
+ * Finds out who answers at a node's address, before a connection carries its first request. Every call names its
+ * receiver, but a stranger of 0.4.0 or earlier ignores that, and would store an append. See safety rule "Calls name
+ * their receiver".
+ */
+import { connectivityState, status } from '@grpc/grpc-js';
+import { methods } from '../../../lib/proto/methods.js';
+import { isMisdirected, receiverMismatch } from '../../../lib/proto/receiver-headers.js';
+import { decodeErrorInfo, statusTrailer } from '../../../lib/proto/status.js';
+import { isCertificateFailure } from '../common/certificate-failure.js';
+import { unaryCall } from './unary-call.js';
+import type { Client, Metadata, ServiceError } from '@grpc/grpc-js';
+import type { Channels } from '../../../client/common/channels.js';
+import type { NodeId } from '../../../lib/base/ids.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { Receiver } from '../../../lib/proto/receiver-headers.js';
+import type { RemoteNode } from '../../cluster/leadership/leaders.js';
+
+/** This call has empty messages and needs no token. It succeeds if it has reached the receiver that it names. */
+export const pingPath = '/logboom.link.v1.Node/Ping';
+
+export interface NoAnswer {
+  /** The failure in words for an operator. */
+  readonly failure: string;
+  /** CERTIFICATE, CLUSTER_MISMATCH or NODE_MISMATCH, if the cause is one of them. */
+  readonly code?: string;
+}
+
+export interface ReceiverCheckParts {
+  readonly channels: Channels;
+  readonly clock: Clock;
+  readonly receiverOf: (nodeId: NodeId) => Receiver;
+  readonly headers: (node: RemoteNode, authorization: string | undefined) => Metadata;
+}
+
+export class ReceiverCheck {
+  readonly #parts: ReceiverCheckParts;
+  /** The node that has answered on each channel, since the channel was last found without a connection. */
+  readonly #confirmed = new WeakMap<Client, NodeId>();
+
+  constructor(parts: ReceiverCheckParts) {
+    this.#parts = parts;
+  }
+
+  isConfirmed({ nodeId, address }: RemoteNode): boolean {
+    const client = this.#parts.channels.to(address);
+    // The next connection may lead to another process.
+    if (client.getChannel().getConnectivityState(false) !== connectivityState.READY) this.#confirmed.delete(client);
+    return this.#confirmed.get(client) === nodeId;
+  }
+
+  /** Returns undefined if the node has answered. A release without the ping counts as a stranger. */
+  async ping(node: RemoteNode, timeoutMs: number): Promise<NoAnswer | undefined> {
+    const error = await this.#ping(node, timeoutMs);
+    if (error?.code === status.UNIMPLEMENTED) return { failure: `another server answers at ${node.address}` };
+    return error && noAnswerOf(error, node, timeoutMs);
+  }
+
+  /** Returns undefined if a request with this token may be sent to the node, whatever its release. */
+  async confirm(node: RemoteNode, authorization: string | undefined, timeoutMs: number): Promise<NoAnswer | undefined> {
+    const error = await this.#ping(node, timeoutMs);
+    if (error?.code === status.UNIMPLEMENTED) return this.#confirmOlder(node, authorization, timeoutMs);
+    return error && noAnswerOf(error, node, timeoutMs);
+  }
+
+  async #ping(node: RemoteNode, timeoutMs: number): Promise<ServiceError | undefined> {
+    const { channels, clock, headers } = this.#parts;
+    const client = channels.to(node.address);
+    const deadline = clock.wallMs() + timeoutMs;
+    try {
+      await unaryCall(client, pingPath, Buffer.alloc(0), headers(node, undefined), { deadline });
+      this.#confirmed.set(client, node.nodeId);
+      return undefined;
+    } catch (error) {
+      if (this.#confirmed.get(client) === node.nodeId) this.#confirmed.delete(client);
+      return error as ServiceError;
+    }
+  }
+
+  async #confirmOlder(
+    node: RemoteNode,
+    authorization: string | undefined,
+    timeoutMs: number,
+  ): Promise<NoAnswer | undefined> {
+    const { channels, clock, headers, receiverOf } = this.#parts;
+    const { path, request, response } = methods.DescribeCluster;
+    const client = channels.to(node.address);
+    const deadline = clock.wallMs() + timeoutMs;
+    try {
+      const question = request.encode({ ownView: true });
+      const answer = await unaryCall(client, path, question, headers(node, authorization), { deadline });
+      const { clusterId, answeredBy } = response.decode(answer);
+      const mismatch = receiverMismatch(receiverOf(node.nodeId), { clusterId, nodeId: answeredBy });
+      if (mismatch !== undefined) return { failure: `${mismatch.message} at ${node.address}`, code: mismatch.reason };
+      this.#confirmed.set(client, node.nodeId);
+      return undefined;
+    } catch (error) {
+      // Whoever refuses the token here refuses the request too, and the caller must get that error.
+      if ((error as ServiceError).code === status.UNAUTHENTICATED) return undefined;
+      return noAnswerOf(error as ServiceError, node, timeoutMs);
+    }
+  }
+}
+
+export const silenceAt = ({ address }: RemoteNode): string => `it does not answer at ${address}`;
+
+export function noAnswerOf(error: Error & Partial<ServiceError>, node: RemoteNode, timeoutMs: number): NoAnswer {
+  const { code, details = String(error), metadata } = error;
+  const info = decodeErrorInfo(metadata?.get(statusTrailer)[0]);
+  if (info !== undefined && isMisdirected(info)) return { failure: `${details} at ${node.address}`, code: info.reason };
+  const silence = silenceAt(node);
+  if (code === status.DEADLINE_EXCEEDED) return { failure: `${silence} within ${timeoutMs} ms` };
+  if (code !== status.UNAVAILABLE) return { failure: details };
+  const cause = causeIn(details);
+  return { failure: `${silence}: ${cause}`, ...(isCertificateFailure(cause) && { code: 'CERTIFICATE' }) };
+}
+
+/** Extracts the operating system's error from the message of grpc-js about a call that never got a connection. */
+function causeIn(details: string): string {
+  return /Last error: (?:Error: )?(.*?)\.?(?: Resolution note:.*)?$/s.exec(details)?.[1] ?? details;
+}
