@@ -411,7 +411,7 @@ export class NodeServer {
     if (this.#storage.space.isFull) {
       return {
         code: 'DISK_FULL',
-        message: 'disk full: free space fell below disk.lowWaterMarkBytes, appends are refused',
+        message: 'disk full: free space fell below disk.lowWaterMarkBytes',
       };
     }
     const refusal = this.#manager?.walHealth.appendsRefused();

@@ -69,7 +69,7 @@ function PartitionRows({ cluster, partition }: PartitionProps): JSX.Element {
         <h3>Partition {id}</h3>
         <small class="muted">
           {id === 0 ? 'metadata' : counted(partition.stream_count, 'stream')}
-          {leader !== undefined && `, ${formatBytes(leader.store_bytes)}`}
+          {leader !== undefined && !isSilent(leader) && `, ${formatBytes(leader.store_bytes)}`}
         </small>
         {leader === undefined && <Badge tone="bad">no leader</Badge>}
       </header>

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { timerMsMax } from '../../lib/async/deadlines.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import type { LogboomClient, PartitionInfo, Verification } from '../../client/index.js';
-import { diagnoseCluster, findingsText } from '../output/cluster-status.js';
+import { diagnoseAtNode, findingsText } from '../output/cluster-status.js';
 import {
   countArgument,
   durationArgument,
@@ -128,8 +128,8 @@ const allPartitions = ({ signal }: CommandContext, client: LogboomClient): Promi
   client.cluster.partitions({ signal, withMetadata: true });
 
 async function listText(context: CommandContext, client: LogboomClient): Promise<string> {
-  const { partitions, findings } = await diagnoseCluster(client, context.signal);
-  return `${partitionTable(partitions, context.columns)}${findingsText(findings, context.palette)}`;
+  const { cluster, partitions, findings } = await diagnoseAtNode(client, context.signal);
+  return `${partitionTable(partitions, context.columns)}${findingsText(findings, cluster.nodes, context.palette)}`;
 }
 
 const clearScreen = '\u001b[H\u001b[2J';

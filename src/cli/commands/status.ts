@@ -56,7 +56,7 @@ async function status(io: CommandIo, options: StatusOptions): Promise<void> {
   await withClient(options, async (client) => {
     const { signal } = context;
     const [diagnosis, streams, growth] = await Promise.all([
-      diagnoseCluster(client, signal),
+      diagnoseCluster(client, options, signal),
       streamsOf(client, signal),
       growthOf(client, signal),
     ]);
@@ -94,7 +94,7 @@ function statusText(
 ): string {
   const topics = typeof streams === 'string' ? streams : topicTotalsOf(streams);
   const summary = formatFields([
-    ['health', verdictText(findings, palette)],
+    ['health', verdictText(findings, cluster.nodes, palette)],
     ['topics', typeof topics === 'string' ? `not known: ${topics}` : topicsText(topics)],
     ['disk', diskText(cluster.nodes)],
     ['recovery point', recoveryPointText(cluster.nodes, partitions)],
@@ -112,7 +112,7 @@ function statusText(
   };
   const parts = [
     `${summary.join('\n')}\n`,
-    findingsText(findings, palette),
+    findingsText(findings, cluster.nodes, palette),
     newest('topic', topics, topicTable),
     ...(growth === undefined ? [] : growthSections(growth, palette, columns)),
     ...cluster.nodes.map((node) => nodeText(node, palette)),

@@ -62,9 +62,9 @@ async function runTrim(
   await withClient(options, async (client) => {
     const outcome = await client.cluster.trim(partition, { dryRun, signal: context.signal });
     const { trimPoint, archivedLsn, mode, heldBecause } = outcome;
-    const held = heldInGroup(outcome.holds, heldBecause);
     const [{ nodes }, partitions] = await fetchCluster(client, context.signal);
     const info = partitions.find(({ id }) => id === partition);
+    const held = heldInGroup(outcome.holds, heldBecause, info);
     const behind = info === undefined ? [] : cannotFollow(info, trimPoint);
     if (context.format === 'json') {
       const answer = { partition, dryRun, trimPoint, archivedLsn, mode, heldBecause, held, behind };
@@ -115,7 +115,7 @@ function explanationText(
   const archived = archivedLsn > 0 ? `, archived to ${formatCount(archivedLsn)}` : '';
   const range = `has LSN ${formatCount(trimPoint + 1)} to ${formatCount(commitLsn)}`;
   const log = `the log ${trimPoint >= commitLsn ? 'is empty' : range}${archived}`;
-  const what = explanation.leaderNode === undefined ? '' : `; ${log}; mode ${mode}`;
+  const what = leaderOf(info) === undefined ? '' : `; ${log}; mode ${mode}`;
   const others = behindText(behind, nodes, info);
   return `${palette.bold(`partition ${partition}`)}: ${verdict}${what}\n${heldText(held, context)}${others}`;
 }

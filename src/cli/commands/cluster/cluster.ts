@@ -1,5 +1,13 @@
 import type { Command } from 'commander';
-import { isMetadata, leaderOf, nodeNameOf, nodeProblemOf, replicaLag } from '../../../server/api/diagnosis/reports.js';
+import {
+  isMetadata,
+  isRunning,
+  leaderNodeOf,
+  leaderOf,
+  nodeNameOf,
+  nodeProblemOf,
+  replicaLag,
+} from '../../../server/api/diagnosis/reports.js';
 import type { Diagnosis, Membership, NodeInfo, PartitionInfo } from '../../../client/index.js';
 import { diagnoseCluster, findingsText, verdictText } from '../../output/cluster-status.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
@@ -50,7 +58,7 @@ Examples:
 async function showStatus(io: CommandIo, options: CommonOptions): Promise<void> {
   const context = makeContext(io, options.output);
   await withClient(options, async (client) => {
-    const diagnosis = await diagnoseCluster(client, context.signal);
+    const diagnosis = await diagnoseCluster(client, options, context.signal);
     if (options.output === 'text') return context.output.write(statusText(context, diagnosis));
     const { cluster, ...more } = diagnosis;
     const { limits: _limits, ...shown } = cluster;
@@ -63,7 +71,7 @@ function statusText(
   { cluster, partitions, membership, findings }: Diagnosis,
 ): string {
   const { nodes, clusterId } = cluster;
-  const verdict = verdictText(findings, palette);
+  const verdict = verdictText(findings, nodes, palette);
   // The counts leave out the metadata partition, as the configuration and `cluster drain` do. The replica table shows
   // it.
   const ofStreams = partitions.filter((partition) => !isMetadata(partition));
@@ -73,7 +81,7 @@ function statusText(
     nodeTable(nodes, ofStreams, membership, columns),
     replicaTable(nodes, partitions, columns),
   ];
-  if (findings.length > 0) parts.push(findingsText(findings, palette));
+  if (findings.length > 0) parts.push(findingsText(findings, nodes, palette));
   return parts.join('\n');
 }
 
@@ -83,8 +91,9 @@ const stateWords: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Returns only a word or two, because the findings explain the state. */
-function stateText(node: NodeInfo): string {
+function stateText(node: NodeInfo, nodes: readonly NodeInfo[]): string {
   const code = nodeProblemOf(node)?.code ?? 'OK';
+  if (code === 'UNREACHABLE' && isRunning(nodes, node.id)) return 'no report';
   return stateWords.get(code) ?? code.toLowerCase().replaceAll('_', ' ');
 }
 
@@ -97,13 +106,13 @@ function nodeTable(
   const draining = membership?.members.filter(({ state }) => state === 'draining').map(({ id }) => id) ?? [];
   const rows = nodes.map((node) => {
     const held = partitions.filter(({ replicas }) => replicas.some(({ nodeId }) => nodeId === node.id));
-    const led = partitions.filter((partition) => leaderOf(partition)?.nodeId === node.id);
+    const led = partitions.filter((partition) => leaderNodeOf(partition) === node.id);
     const isSilent = node.startedUnixMs === 0;
     return [
       node.id,
       node.name,
       node.zone,
-      `${stateText(node)}${draining.includes(node.id) ? ', draining' : ''}`,
+      `${stateText(node, nodes)}${draining.includes(node.id) ? ', draining' : ''}`,
       node.advertisedAddresses.join(' '),
       led.length,
       held.length,
@@ -126,12 +135,13 @@ function replicaTable(
 ): string {
   const rows = partitions.map((partition) => {
     const leader = leaderOf(partition);
+    const leaderNode = leaderNodeOf(partition);
     const replicas = partition.replicas.toSorted((left, right) => left.nodeId - right.nodeId);
     const lags = replicas.map((replica) => replicaLag(replica, leader));
     const known = lags.filter((lag) => lag !== undefined);
     return [
       partition.id,
-      leader ? nodeNameOf(nodes, leader.nodeId) : 'none',
+      leaderNode === undefined ? 'none' : nodeNameOf(nodes, leaderNode),
       leader?.term ?? '-',
       leader?.commitLsn ?? '-',
       replicas
@@ -144,6 +154,6 @@ function replicaTable(
   const table = formatTable(['PARTITION', 'LEADER', 'TERM', 'COMMIT', 'REPLICAS', 'LAG', 'STREAMS'], rows, columns);
   const hasSilent = rows.some((row) => String(row[4]).includes('?'));
   return hasSilent
-    ? `${table}?: lag unknown, because the replica does not answer or the partition has no leader\n`
+    ? `${table}?: lag unknown, because there is no report from the replica, or none from a leader\n`
     : table;
 }

@@ -67,6 +67,10 @@ export class ClusterNodes {
     return this.#parts.termOf(partitionId);
   }
 
+  isLinked(nodeId: NodeId): boolean {
+    return this.#parts.isLinked(nodeId);
+  }
+
   /** The nodes of the cluster except this one. */
   get known(): readonly NodeView[] {
     const nodes = [...(this.#parts.state()?.nodes.values() ?? [])];
@@ -89,8 +93,8 @@ export class ClusterNodes {
     const probed = await this.#parts.remote.probe({ nodeId: node.id, address }, call);
     if ('failure' in probed) {
       const { failure, code } = probed;
-      if (code === undefined) return { node, failure };
-      return { node, failure, details: { failure: code, linked: `${this.#parts.isLinked(node.id)}` } };
+      const linked = `${this.isLinked(node.id)}`;
+      return { node, failure, details: code === undefined ? { linked } : { failure: code, linked } };
     }
     try {
       return { node, answer: method.response.decode(probed.answer) };

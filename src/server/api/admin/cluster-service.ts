@@ -60,7 +60,7 @@ export interface ClusterMethodsParts {
   readonly featureLevel: () => number;
   readonly limits: StreamsLimits;
   readonly others: ClusterNodes;
-  readonly leaders: Pick<Leaders, 'routeOf'>;
+  readonly leaders: Pick<Leaders, 'leaderOf'>;
 }
 
 type Known<Message, Fields extends keyof Message> = Init<Message> & Pick<Message, Fields>;
@@ -182,10 +182,9 @@ export class ClusterMethods {
 
   /** Returns an empty list for a partition without a known leader. */
   #leaderOf(partitionId: PartitionId): readonly messages.PartitionLeader[] {
-    const { leaders, nodeFacts, partitions, others } = this.#parts;
+    const { leaders, partitions, others } = this.#parts;
     const replica = partitions.replicaOf(partitionId);
-    const route = leaders.routeOf(partitionId);
-    const node = route?.type === 'local' ? nodeFacts().identity.nodeId : route?.nodeId;
+    const node = leaders.leaderOf(partitionId);
     const term = replica?.status.term ?? others.termOf(partitionId) ?? 0;
     return node === undefined ? [] : [{ partition: partitionId, node, term }];
   }
@@ -201,11 +200,16 @@ export class ClusterMethods {
     const partitions = new Map([...found].map(([id, one]) => [id, one ?? this.#partitionWithout(id)]));
     const answers = await others.ask(methods.ListPartitions, context);
     for (const asked of answers) {
-      for (const { id, replicas, streamCount } of partitionsOf(asked, others)) {
+      for (const { id, replicas, streamCount, leaderNode = 0 } of partitionsOf(asked, others)) {
         const known = partitions.get(id);
         if (known === undefined) continue;
         const all = [...known.replicas, ...replicas].toSorted(byReplicaId);
-        partitions.set(id, { ...known, replicas: all, streamCount: Math.max(known.streamCount, streamCount) });
+        partitions.set(id, {
+          ...known,
+          replicas: all,
+          streamCount: Math.max(known.streamCount, streamCount),
+          leaderNode: known.leaderNode || leaderNode,
+        });
       }
     }
     const answer = metadataApart([...partitions.values()].map((partition) => this.#withLearners(partition)));
@@ -226,7 +230,20 @@ export class ClusterMethods {
 
   /** Describes a partition that has no replica here. */
   #partitionWithout(id: number): PartitionMessage {
-    return { id, replicas: [], slotCount: this.#slotCounts.get(id) ?? 0, streamCount: 0 };
+    return {
+      id,
+      replicas: [],
+      slotCount: this.#slotCounts.get(id) ?? 0,
+      streamCount: 0,
+      leaderNode: this.#linkedLeaderOf(asPartitionId(id)),
+    };
+  }
+
+  /** Returns 0 if there is none. A follower remembers a dead leader until the election, so the connection must be up. */
+  #linkedLeaderOf(partitionId: PartitionId): number {
+    const { leaders, others } = this.#parts;
+    const nodeId = leaders.leaderOf(partitionId);
+    return nodeId !== undefined && others.isLinked(nodeId) ? nodeId : 0;
   }
 
   get #slotCounts(): ReadonlyMap<number, number> {
@@ -249,6 +266,7 @@ export class ClusterMethods {
       replicas: [{ ...(await this.#withSealing(replica)), streamsAhead: streamsAheadOf(replica, clockUnixMs) }],
       slotCount: slots.get(replica.partitionId) ?? 0,
       streamCount: streamCountOf(replica),
+      leaderNode: this.#linkedLeaderOf(replica.partitionId),
     }));
     return [{ ...this.#partitionWithout(metadataPartition), replicas }, ...(await Promise.all(messages))];
   }
@@ -302,7 +320,7 @@ function metadataApart(all: readonly PartitionMessage[]): {
   };
 }
 
-type FoundPartition = Pick<PartitionMessage, 'id' | 'replicas' | 'streamCount'>;
+type FoundPartition = Pick<PartitionMessage, 'id' | 'replicas' | 'streamCount' | 'leaderNode'>;
 
 function partitionsOf(
   asked: NodeResponse<messages.ListPartitionsResponse>,

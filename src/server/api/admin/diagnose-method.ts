@@ -10,8 +10,9 @@ import type {
 import { methods } from '../../../lib/proto/methods.js';
 import type { CallContext } from '../common/context.js';
 import { withTimeout } from '../common/timeout.js';
+import { inResponseOrder } from '../diagnosis/causes.js';
 import { diagnose } from '../diagnosis/diagnose.js';
-import { worstFirst, type Finding } from '../diagnosis/finding.js';
+import type { Finding } from '../diagnosis/finding.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
 import type { ClusterMethods } from './cluster-service.js';
 import type { MembershipMethods } from './membership-methods.js';
@@ -45,7 +46,8 @@ export class DiagnoseMethod {
       context.signal,
     );
     const [diagnosed, ofServices] = await Promise.all([diagnosing, this.#parts.serviceFindings(context)]);
-    return { ...diagnosed, findings: [...diagnosed.findings, ...ofServices].toSorted(worstFirst) };
+    const findings = inResponseOrder([...diagnosed.findings, ...ofServices], diagnosed.cluster.nodes.length);
+    return { ...diagnosed, findings };
   }
 
   async #partitions(context: CallContext): Promise<readonly Partition[]> {

@@ -4,7 +4,7 @@ import type { Cause, Node, Partition } from '../../../lib/proto/generated/logboo
 import { finding, type Finding } from './finding.js';
 import { progressText } from './progress-text.js';
 import { idsOf, leaderOf, ofLeaders, partitionsText, unarchivedAgeOf } from './reports.js';
-import { explainHolds, naming, withoutRepository } from './trim-advice.js';
+import { explainHolds, naming, onSingleNode, withoutRepository } from './trim-advice.js';
 
 /** A log that is trimmed stays about below this size. */
 const logBytesMin = 2 ** 30;
@@ -123,6 +123,7 @@ export function trimFindings(nodes: readonly Node[], partitions: readonly Partit
         ({ kind }) => kind !== 'REPOSITORY_NOT_PROVED' || !trimHolds.some(({ code }) => code === 'REPOSITORY_PROBLEM'),
       )
       .map((held) => naming(held, lacking?.get(nodeId)))
+      .map((held) => (nodes.length === 1 ? onSingleNode(held) : held))
       .map(({ kind, reason, action, details }) => {
         const what = `the Raft log is not trimmed: ${reason}`;
         return finding({ code: 'TRIM_HELD', severity: 'note', what, action, details: { ...details, hold: kind } });

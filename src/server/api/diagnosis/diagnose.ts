@@ -8,8 +8,9 @@ import type {
   Node,
   Partition,
 } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { inResponseOrder } from './causes.js';
 import { clusterFindings } from './cluster-findings.js';
-import { finding, worstFirst, type Finding } from './finding.js';
+import { finding, type Finding } from './finding.js';
 import { membershipFindings } from './membership-findings.js';
 import { metadataBlock } from './quorum-findings.js';
 
@@ -43,7 +44,7 @@ export async function diagnose<Cluster extends { readonly nodes: readonly Node[]
     signal.throwIfAborted();
     unknown = membershipUnknown(error);
   }
-  const findings = [...findingsOf(nodes, partitions, membership), ...unknown].toSorted(worstFirst);
+  const findings = inResponseOrder([...findingsOf(nodes, partitions, membership), ...unknown], nodes.length);
   return { cluster, partitions, membership, findings };
 }
 

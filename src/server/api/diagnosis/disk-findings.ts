@@ -8,7 +8,8 @@ const soonMs = 24 * 60 * 60_000;
 const trustFactor = 30;
 
 export const freeSpaceAction =
-  'Delete a topic (`logboom topic delete NAME`), shorten its retention (`logboom topic update NAME --retention-bytes SIZE`), or enlarge the disk; none of them needs a restart.';
+  'Enlarge the disk, or move other programs’ files off it; neither needs a restart. If you can do without some records, shorten a ' +
+  'retention (`logboom topic update NAME --retention-bytes SIZE`) or delete a topic (`logboom topic delete NAME`): both act on every node.';
 
 export function diskFindings(nodes: readonly Node[]): Finding[] {
   return nodes.flatMap(({ id, name, diskForecast, problem }) => {

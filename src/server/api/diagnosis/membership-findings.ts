@@ -85,7 +85,7 @@ function pendingFinding({ id, name, kind, linkAddress, because }: PendingNode): 
         ...about,
         code: 'NODE_AWAITS_REPLACEMENT',
         what: `${node} at ${linkAddress} started with an empty data directory and is waiting to replace the old node`,
-        action: `If its old data is permanently lost, run \`logboom cluster replace ${id}\`. Otherwise restart it with its old data directory.`,
+        action: `Check that its disk is mounted, and restart it with its old data directory. If that data is permanently lost, run \`logboom cluster replace ${id}\`.`,
       });
     default:
       return finding({

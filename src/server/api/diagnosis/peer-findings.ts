@@ -4,12 +4,12 @@
  */
 import type { Node } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
-import { nodeProblemOf } from './reports.js';
+import { hasReported } from './reports.js';
 
 /** Each broken connection is named once, under the node that has the most, so that an isolated node gives one finding. */
 export function peerFindings(nodes: readonly Node[]): Finding[] {
   // A node that does not respond has a finding of its own.
-  const running = nodes.filter((node) => nodeProblemOf(node)?.code !== 'UNREACHABLE');
+  const running = nodes.filter(hasReported);
   const lostBy = (node: Node, among: readonly Node[]): Node[] =>
     among.filter((other) => node.disconnectedPeers.includes(other.id) || other.disconnectedPeers.includes(node.id));
   const ordered = running.toSorted((left, right) => lostBy(right, running).length - lostBy(left, running).length);

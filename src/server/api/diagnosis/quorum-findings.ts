@@ -1,18 +1,27 @@
 /** Reports partitions without a majority, without a leader, or without a voter to spare. */
 import type { Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
-import { idsOf, isMetadata, isSilent, leaderOf, nodeNameOf, partitionsText, runsUnseen } from './reports.js';
-
-const votersOf = ({ replicas }: Partition): Replica[] => replicas.filter(({ learner }) => !learner);
-
-const isUnseen = (nodes: readonly Node[], { nodeId }: Replica): boolean =>
-  nodes.some((node) => node.id === nodeId && runsUnseen(node));
+import {
+  idsOf,
+  isMetadata,
+  isRunning,
+  isSilent,
+  leaderNodeOf,
+  mayBeCutOff,
+  nodeNameOf,
+  partitionsText,
+  votersOf,
+} from './reports.js';
 
 const missingVotersOf = (nodes: readonly Node[], partition: Partition): Replica[] =>
-  votersOf(partition).filter((voter) => isSilent(voter) && !isUnseen(nodes, voter));
+  votersOf(partition).filter((voter) => isSilent(voter) && !isRunning(nodes, voter.nodeId));
 
-const mayHaveLeader = (nodes: readonly Node[], partition: Partition): boolean =>
-  leaderOf(partition) !== undefined || votersOf(partition).some((voter) => isUnseen(nodes, voter));
+function mayHaveLeader(nodes: readonly Node[], partition: Partition): boolean {
+  if (leaderNodeOf(partition) !== undefined) return true;
+  // An older server does not say whom it follows, so any voter that runs without reporting may lead.
+  if (partition.leaderNode !== undefined) return false;
+  return votersOf(partition).some((voter) => isSilent(voter) && isRunning(nodes, voter.nodeId));
+}
 
 /** The consequence of having no leader, for each kind of partition. */
 const waitingOf = {
@@ -59,8 +68,9 @@ function leaderFindings(nodes: readonly Node[], partitions: readonly Partition[]
         severity: 'blocked',
         what: `${partitionsText(withoutQuorum, partitions)}: a majority of the replicas does not answer, ${waiting}`,
         action:
-          `Start enough of ${silentNames(nodes, withoutQuorum)} for a majority of each partition; ` +
-          'if their data is permanently lost, see docs/operate/recovery.md.',
+          `Start enough of ${silentNames(nodes, withoutQuorum)} for a majority of each partition. ` +
+          (mayBeCutOff(nodes) ? 'If they are running, ask one of them: the node that you asked is cut off. ' : '') +
+          'If their data is permanently lost, see docs/operate/recovery.md.',
         nodes: silentVoters(nodes, withoutQuorum),
         partitions: idsOf(withoutQuorum),
       }),

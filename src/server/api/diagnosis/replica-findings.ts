@@ -4,7 +4,7 @@ import type { BootstrapProblemCode } from '../../../core/partition/index.js';
 import type { Bootstrap, Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
 import { bootstrapText } from './progress-text.js';
-import { isSilent, leaderOf, nodeNameOf, partitionsText, replicaLag } from './reports.js';
+import { isSilent, leaderOf, nodeNameOf, partitionsText, replicaLag, votersOf } from './reports.js';
 
 /** The number of entries by which a replica may be behind for a moment under load. */
 const lagMax = 10_000;
@@ -27,7 +27,7 @@ export function replicaFindings(nodes: readonly Node[], partitions: readonly Par
 
 function troubleOf(replica: Replica, partition: Partition, node: string, isFull: boolean): Trouble | undefined {
   const leader = leaderOf(partition);
-  const { fault, bootstrap, appliedLsn } = replica;
+  const { fault, bootstrap } = replica;
   if (fault !== '') {
     return {
       code: 'REPLICA_FAULT',
@@ -50,15 +50,8 @@ function troubleOf(replica: Replica, partition: Partition, node: string, isFull:
       details: { cause: replica.corruption },
     };
   }
-  if (leader?.appliedLsn === appliedLsn && leader.stateHash !== replica.stateHash) {
-    return {
-      code: 'REPLICA_DIVERGED',
-      severity: 'blocked',
-      what: `: at LSN ${appliedLsn} its content differs from the leader's`,
-      action: `Trust neither replica until \`logboom partition verify ${partition.id}\` has checked both. Keep the data directories.`,
-      details: { applied_lsn: `${appliedLsn}` },
-    };
-  }
+  const divergence = divergenceOf(replica, partition);
+  if (divergence !== undefined) return divergence;
   const lag = replicaLag(replica, leader) ?? 0;
   if (lag <= lagMax) return undefined;
   return {
@@ -69,6 +62,24 @@ function troubleOf(replica: Replica, partition: Partition, node: string, isFull:
       ? 'Its disk is full. Free space on it or enlarge it, and the replica catches up automatically. A deletion reaches it only after the next trim.'
       : 'A replica catches up automatically after an outage. If the lag grows, its disk or its network is too slow.',
     details: { lag_entries: `${lag}` },
+  };
+}
+
+/** Where a majority agrees at the replica's LSN, the one that differs from it is at fault, even if that is the leader. */
+function divergenceOf(replica: Replica, partition: Partition): Trouble | undefined {
+  const { appliedLsn, stateHash } = replica;
+  const leader = leaderOf(partition);
+  if (leader?.appliedLsn !== appliedLsn) return undefined;
+  const voters = votersOf(partition);
+  const hashes = voters.filter((one) => !isSilent(one) && one.appliedLsn === appliedLsn).map((one) => one.stateHash);
+  const agreed = hashes.find((hash) => 2 * hashes.filter((other) => other === hash).length > voters.length);
+  if (stateHash === (agreed ?? leader.stateHash)) return undefined;
+  return {
+    code: 'REPLICA_DIVERGED',
+    severity: agreed === leader.stateHash ? 'degraded' : 'blocked',
+    what: `: at LSN ${appliedLsn} its content differs from the ${agreed === undefined ? 'leader' : 'majority'}'s`,
+    action: `Keep the data directories, and check the replicas with \`logboom partition verify ${partition.id}\`.`,
+    details: { applied_lsn: `${appliedLsn}` },
   };
 }
 

@@ -15,6 +15,14 @@ export function leaderOf({ replicas }: Partition): Replica | undefined {
   return leaders.toSorted((left, right) => right.term - left.term)[0];
 }
 
+/** Returns the node that leads. If that node has sent no report, the word of its followers counts. */
+export function leaderNodeOf(partition: Partition): number | undefined {
+  const followed = partition.replicas.find((replica) => replica.nodeId === partition.leaderNode && isSilent(replica));
+  return (leaderOf(partition) ?? followed)?.nodeId;
+}
+
+export const votersOf = ({ replicas }: Partition): Replica[] => replicas.filter(({ learner }) => !learner);
+
 /** Returns how many committed entries the replica has yet to apply, or undefined if that is not known. */
 export function replicaLag(replica: Replica, leader: Replica | undefined): number | undefined {
   if (!leader || isSilent(replica)) return undefined;
@@ -38,8 +46,22 @@ export function nodeProblemOf({ problem, state, startedUnixMs }: Node): Cause | 
   };
 }
 
-/** The node cannot be asked for its report, but its peer connection is up, so its replicas still vote. */
-export const runsUnseen = ({ problem }: Node): boolean => problem?.details['linked'] === 'true';
+export const hasReported = (node: Node): boolean => nodeProblemOf(node)?.code !== 'UNREACHABLE';
+
+/** A node that is slow to report, or cannot be asked, still stores and votes while it has a peer connection. */
+export function isRunning(nodes: readonly Node[], id: number): boolean {
+  const node = nodes.find((each) => each.id === id);
+  if (node === undefined) return false;
+  if (hasReported(node) || node.problem?.details['linked'] === 'true') return true;
+  // A server of the first release reports neither its clock nor its connections.
+  const witnesses = nodes.filter(({ clockUnixMs }) => clockUnixMs > 0);
+  // The connections of a lone witness are those of the node that was asked, and `linked` is the later word on them.
+  return witnesses.length > 1 && witnesses.some(({ disconnectedPeers }) => !disconnectedPeers.includes(id));
+}
+
+/** Returns whether the node that was asked is in touch with none of the others, which may be serving without it. */
+export const mayBeCutOff = (nodes: readonly Node[]): boolean =>
+  nodes.length > 2 && nodes.filter(({ id }) => isRunning(nodes, id)).length === 1;
 
 export const nodeNameOf = (nodes: readonly Node[], id: number): string =>
   nodes.find((node) => node.id === id)?.name ?? `node ${id}`;

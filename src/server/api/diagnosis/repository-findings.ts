@@ -24,7 +24,7 @@ function findingOf({ code, message, details }: Cause, reporters: readonly Node[]
         severity: 'degraded',
         what: `${reporters.map(({ name }) => name).join(', ')} cannot use the snapshot repository: ${message}`,
         action:
-          'Fix the cause; see docs/operate/object-storage.md. Nodes retry automatically. Snapshots and trimming wait until then.',
+          'Fix the cause; see docs/operate/object-storage.md. Nodes retry automatically. Until then, these nodes take no snapshots, and trimming may wait.',
         nodes,
         details: { cause: message },
       });
@@ -67,7 +67,7 @@ function findingOf({ code, message, details }: Cause, reporters: readonly Node[]
         severity: 'note',
         what: `${message}: ${details['histories'] ?? ''}`,
         action:
-          'This cluster neither collects nor erases anything there. Once `logboom snapshot create --all` has succeeded and no segment is lost, delete each ' +
+          'This cluster neither collects nor erases anything there. Check that `logboom snapshot create --all` succeeds and that no segment is lost. Then delete each ' +
           'of these prefixes that no other copy uses and that you will not restore.',
         nodes,
         details,

@@ -20,8 +20,7 @@ const actions: ReadonlyMap<string, string> = new Map(
       'Set snapshots.repository on every node to one location that all nodes can access, such as s3://BUCKET/PREFIX or a shared ' +
       'directory, and restart them one after another; see docs/operate/snapshots.md.',
     NO_SNAPSHOT:
-      'Take a snapshot with `logboom snapshot create --all`, or wait until one is due (snapshots.logBytes, snapshots.maxAgeMs). ' +
-      'The metadata of a single node takes `logboom snapshot create 0`.',
+      'Take a snapshot with `logboom snapshot create --all`, or wait until one is due (snapshots.logBytes, snapshots.maxAgeMs).',
     SNAPSHOT_UNDER_WAY: 'Nothing to do: trimming resumes when the snapshot is archived.',
     SNAPSHOT_FAILED: `Fix the cause. The snapshot is retried automatically; \`logboom snapshot create --all\` retries now. ${untilThen}`,
     SNAPSHOT_NOT_READABLE:
@@ -65,6 +64,12 @@ export function explainHolds(holds: readonly Cause[], text: string): HeldReason[
     action: actions.get(code) ?? '',
     details,
   }));
+}
+
+/** Completes the advice for a single node, where `snapshot create --all` leaves out the metadata partition. */
+export function onSingleNode(held: HeldReason): HeldReason {
+  if (held.kind !== 'NO_SNAPSHOT') return held;
+  return { ...held, action: `${held.action} The metadata takes \`logboom snapshot create 0\`.` };
 }
 
 /** Returns the nodes that lead without a repository, or undefined if that may be all of them. */

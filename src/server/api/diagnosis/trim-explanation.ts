@@ -1,7 +1,7 @@
 /** Explains, from the reports of a partition's replicas, where its log begins and why it is not trimmed further. */
 import type { Cause, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
-import { isSilent, leaderOf } from './reports.js';
-import { explainHolds, naming, type HeldReason } from './trim-advice.js';
+import { isMetadata, isSilent, leaderNodeOf, leaderOf } from './reports.js';
+import { explainHolds, naming, onSingleNode, type HeldReason } from './trim-advice.js';
 
 export interface TrimExplanation {
   readonly partition: number;
@@ -34,12 +34,12 @@ export function explainTrim(partition: Partition, lacking?: ReadonlyMap<number, 
     .map((replica) => behindOf(replica, trimPoint));
   return {
     partition: partition.id,
-    leaderNode: leader?.nodeId,
+    leaderNode: leaderNodeOf(partition),
     mode: leader?.trimMode ?? '',
     trimPoint,
     archivedLsn: leader?.archivedLsn ?? 0,
     commitLsn: leader?.commitLsn ?? 0,
-    held: heldOf(leader).map((held) => naming(held, lacking?.get(leader?.nodeId ?? 0))),
+    held: heldOf(partition).map((held) => naming(held, lacking?.get(leader?.nodeId ?? 0))),
     behind,
   };
 }
@@ -58,15 +58,19 @@ const behindOf = (replica: Replica, trimPoint: number): ReplicaBehind => ({
 });
 
 /** Returns the holds of the whole group. The wait of a single replica is listed with that replica. */
-export const heldInGroup = (holds: readonly Cause[], heldBecause: string): HeldReason[] =>
-  explainHolds(holds, heldBecause).filter(({ kind }) => kind !== 'REPLICA_BEHIND');
+export function heldInGroup(holds: readonly Cause[], heldBecause: string, partition?: Partition): HeldReason[] {
+  const held = explainHolds(holds, heldBecause).filter(({ kind }) => kind !== 'REPLICA_BEHIND');
+  return partition?.replicas.length === 1 && isMetadata(partition) ? held.map(onSingleNode) : held;
+}
 
-function heldOf(leader: Replica | undefined): HeldReason[] {
-  if (leader === undefined) {
-    const action = 'See `logboom cluster status` for what is missing.';
-    return [{ kind: 'OTHER', reason: 'the partition has no leader now, and only a leader trims', action, details: {} }];
-  }
-  return heldInGroup(leader.trimHolds, leader.trimHeldBecause);
+function heldOf(partition: Partition): HeldReason[] {
+  const leader = leaderOf(partition);
+  if (leader !== undefined) return heldInGroup(leader.trimHolds, leader.trimHeldBecause, partition);
+  const reason =
+    leaderNodeOf(partition) === undefined
+      ? 'the partition has no leader now, and only a leader trims'
+      : 'not known, because the leader has sent no report';
+  return [{ kind: 'OTHER', reason, action: 'See `logboom cluster status` for what is missing.', details: {} }];
 }
 
 function whyBehind(replica: Replica, trimPoint: number): string {

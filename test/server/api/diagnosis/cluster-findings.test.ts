@@ -212,9 +212,9 @@ describe('what a cluster lacks', () => {
 
   test('a majority, as it stands below a table, also where names of nodes are not known', () => {
     const lost = partition(2, replica(1, 'pre-candidate'), silent(2), silent(3));
-    expect(findingsText(diagnose([], [whole, lost]), makePalette(false))).toBe(
+    expect(findingsText(diagnose([], [whole, lost]), [], makePalette(false))).toBe(
       'blocked: partition 2: a majority of the replicas does not answer, so appends and reads wait\n' +
-        '  Start enough of node 2, node 3 for a majority of each partition; if their data is permanently lost, see docs/operate/recovery.md.\n',
+        '  Start enough of node 2, node 3 for a majority of each partition. If their data is permanently lost, see docs/operate/recovery.md.\n',
     );
   });
 
@@ -279,8 +279,8 @@ describe('what a cluster lacks', () => {
       partition(3, replica(1, 'leader', { commitLsn: 60_000, appliedLsn: 60_000 }), replica(2, 'follower')),
     ]);
     expect(findings.map(({ severity, what }) => `${severity}: ${what}`)).toEqual([
-      'blocked: node 1 (n1): disk full: 1 MiB free',
-      "blocked: partition 2 on n2: at LSN 100 its content differs from the leader's",
+      'blocked: node 1 (n1): disk full: 1 MiB free; appends to all partitions are refused',
+      "degraded: partition 2 on n2: at LSN 100 its content differs from the majority's",
       'degraded: partition 1 on n2: I/O',
       'degraded: partition 3 on n2 is 59,900 entries behind',
       'degraded: node 1 (n1): its write-ahead log takes 64.0 MiB and will grow until the disk is full: no repository',

@@ -43,8 +43,8 @@ test('a node that waits for `cluster replace` is not to be started; one that is 
     ['NODE_UNREACHABLE', expect.stringContaining('127.0.0.1:7403')],
   ]);
   expect(await advice(membership)).toEqual([
-    ['NODE_UNREACHABLE', expect.stringMatching(/^Start the node if it is down\. .* can reach 127\.0\.0\.1:7403,/)],
     ['NODE_AWAITS_REPLACEMENT', expect.stringContaining('`logboom cluster replace 2`')],
+    ['NODE_UNREACHABLE', expect.stringMatching(/^Start the node if it is down\. .* can reach 127\.0\.0\.1:7403,/)],
     ['NODE_REFUSED', ''],
   ]);
 });

@@ -416,6 +416,11 @@ export interface Partition {
   readonly replicas: readonly Replica[];
   readonly slotCount: number;
   readonly streamCount: number;
+  /**
+   * The node that the reporting nodes follow as the leader, even if it has sent no report itself; 0 if they know of none.
+   * Not set by servers up to 0.4.0.
+   */
+  readonly leaderNode?: number | undefined;
 }
 
 export interface Replica {
@@ -4702,7 +4707,7 @@ export const ListPartitionsResponse: MessageFns<ListPartitionsResponse> = {
 };
 
 function createBasePartition(): Partition {
-  return { id: 0, replicas: [], slotCount: 0, streamCount: 0 };
+  return { id: 0, replicas: [], slotCount: 0, streamCount: 0, leaderNode: undefined };
 }
 
 export const Partition: MessageFns<Partition> = {
@@ -4718,6 +4723,9 @@ export const Partition: MessageFns<Partition> = {
     }
     if (message.streamCount !== 0) {
       writer.uint32(32).uint32(message.streamCount);
+    }
+    if (message.leaderNode !== undefined) {
+      writer.uint32(40).uint32(message.leaderNode);
     }
     return writer;
   },
@@ -4767,6 +4775,14 @@ export const Partition: MessageFns<Partition> = {
             message.streamCount = reader.uint32();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.leaderNode = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4788,6 +4804,7 @@ export const Partition: MessageFns<Partition> = {
     message.replicas = object.replicas?.map((e) => Replica.fromPartial(e)) || [];
     message.slotCount = object.slotCount ?? 0;
     message.streamCount = object.streamCount ?? 0;
+    message.leaderNode = object.leaderNode ?? undefined;
     return message;
   },
 };
