@@ -212,7 +212,7 @@ function exportsThatRepeat({ streams, groups }: RestoredState): RestoreNotice[] 
     what: `export ${name} keeps in ${location} the records of topic ${topic} that are lost now; those that are sent again will be there twice`,
     action: streams.has(topic)
       ? `When the cluster runs, \`logboom export describe ${name}\` names their files and rows.`
-      : 'The topic counts as deleted, so SQL reads both copies. To keep them apart, delete the export before senders start, and create one at another location.',
+      : 'The topic counts as deleted, so SQL reads both copies. To keep them apart, create an export at another location, and delete this one before senders start.',
   }));
 }
 

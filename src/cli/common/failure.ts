@@ -67,7 +67,7 @@ const hints: Readonly<Record<string, string>> = {
   PRODUCER_OVERLAP: 'Another process is appending with this producer id. Wait for it to finish, then run this again.',
   PRODUCER_NOT_FOUND: 'Leave --same-producer out to see the records around it in the stream.',
   PRODUCER_LIMIT_REACHED:
-    'Each run without --producer creates a new producer, which is kept for producers.expiryMs after its last append. Give --producer ID, lower that setting, or raise limits.producersPerStream.',
+    'Each run without --producer creates a new producer, which is kept for producers.expiryMs after its last append. Give --producer ID, raise limits.producersPerStream, or lower that setting.',
   PRODUCER_FENCED: 'Another process took over this producer id. Only one at a time can append with it.',
   FENCING_TOKEN_MISMATCH:
     'Give the stream’s current token: --fencing-token to append, --expected-fencing-token to update. `logboom stream describe` shows it.',
@@ -82,7 +82,7 @@ const hints: Readonly<Record<string, string>> = {
   TRANSFER_FAILED: 'No data is lost. See `logboom partition list` for the current leader, and try again.',
   QUEUE_FULL: 'The server is busy; try again.',
   DISK_FULL:
-    'Use `logboom topic delete` or `logboom topic update --retention-bytes`, or enlarge the disk; appends then resume automatically. See `logboom status` first: if the Raft log is not trimmed, follow `logboom trim explain`. Deleting streams does not shrink the Raft log.',
+    'Enlarge the disk that `logboom status` names; appends then resume automatically. If you can do without some records, use `logboom topic update --retention-bytes` or `logboom topic delete`. If the Raft log is not trimmed, follow `logboom trim explain`. Deleting streams does not shrink the Raft log.',
   DATA_CORRUPT: 'Run `logboom partition verify --all` to find the corrupt data, and see the server’s log.',
   PARTITION_STOPPED: 'See `logboom status` and the server’s log for the fault.',
   PIPELINE_NOT_FOUND: 'See `logboom pipeline list`, and `logboom pipeline show NAME --history`.',

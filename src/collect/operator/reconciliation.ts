@@ -92,7 +92,7 @@ export class Reconciliation {
     this.#counts.set(namespace, count);
     // A pipeline that already runs stays in force, even if the limit is lowered or creation times are equal.
     if (count > perNamespaceMax && !this.#pipelines.has(pipelineName(group, resourceKeyOf(resource)))) {
-      const message = `a namespace has at most ${perNamespaceMax} LogPipelines; delete or merge some`;
+      const message = `a namespace has at most ${perNamespaceMax} LogPipelines; merge or delete some`;
       return { reason: 'LimitReached', message };
     }
     const wanted = desiredStateOf(resource, group);

@@ -164,5 +164,5 @@ function put(known: Map<string, Resource>, object: Resource): void {
     status,
   });
   if (known.size > resourcesMax)
-    throw new Error(`it has more than ${resourcesMax} LogPipelines; delete some, and set a ResourceQuota`);
+    throw new Error(`it has more than ${resourcesMax} LogPipelines; set a ResourceQuota, and merge or delete some`);
 }

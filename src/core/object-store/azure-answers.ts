@@ -85,7 +85,10 @@ const meanings = new Map<string, RefusalMeaning>(
     BlobImmutableDueToPolicy: locked,
     BlobImmutableDueToLegalHold: locked,
     LeaseIdMissing: locked,
-    SnapshotsPresent: lasting('DENIED', 'another program has made snapshots of the blob; delete them first'),
+    SnapshotsPresent: lasting(
+      'DENIED',
+      'another program has made snapshots of the blob; check that it can do without them, and delete them first',
+    ),
     AuthorizationPermissionMismatch: lasting(
       'DENIED',
       'an identity needs the role Storage Blob Data Contributor, or Owner to delete versions, and a SAS the permissions rwdxl',

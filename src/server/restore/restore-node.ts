@@ -69,7 +69,7 @@ export interface RestoredPartition extends PlannedPartition {
 }
 
 const formatVersion = 1;
-const advice = 'Empty the directory, and start the restore again';
+const advice = 'Move the files out of the directory, and start the restore again';
 
 interface Held {
   readonly plan: RestorePlan;
@@ -201,7 +201,7 @@ function checkConfiguration(configuration: Configuration, plan: RestorePlan): vo
     throw new LogboomError(
       'CONFIGURATION_INVALID',
       `node ${nodeId} cannot be restored: it is not an initial member of cluster ${plan.clusterId} (${planned}). ` +
-        'When the cluster is running, start this node with an empty data directory and cluster.join',
+        'When the cluster is running, join it with cluster.join and an empty data directory',
       { facts: { node: nodeId, cluster: plan.clusterId } },
     );
   }

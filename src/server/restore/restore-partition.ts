@@ -188,8 +188,8 @@ function withOlderSnapshot(error: LogboomError, { manifest }: PlannedSnapshot, {
   const { reason, message, facts } = error;
   const advice =
     nodes.length === 1
-      ? `Empty the directory, and restore again from an older snapshot: --without ${manifest}`
-      : `Empty the directories of all nodes, restore one of them again from an older snapshot (--without ${manifest}), and join the ` +
+      ? `Move the files out of the directory, and restore again from an older snapshot: --without ${manifest}`
+      : `Move the files out of the directories of all nodes, restore one of them again from an older snapshot (--without ${manifest}), and join the ` +
         'others to it';
   return new LogboomError(reason, `${message}. ${advice}`, { facts, cause: error });
 }

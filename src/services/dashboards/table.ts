@@ -153,7 +153,7 @@ function requireReplaceable(
 /** Every reader may save views, so one of them must not be able to use up the cluster's limit. */
 function requireRoom(views: Views, caller: Caller, added: number): void {
   const full = (holder: string, max: number): LogboomError => {
-    const message = `${holder} can have ${max} dashboards and saved searches (a fixed limit); delete some`;
+    const message = `${holder} can have ${max} dashboards and saved searches (a fixed limit); check which are unused, and delete some`;
     return new LogboomError('VIEW_LIMIT_REACHED', message, { facts: { max } });
   };
   if (views.size + added > viewLimits.views) throw full('a cluster', viewLimits.views);

@@ -87,7 +87,7 @@ test.for<[string, Case]>([
   await client.topics.create('wild', { shards: 2, ifNotExists: true });
   await client.topics.create('calm', { ifNotExists: true });
   await client.append('calm', ['before']);
-  expect((await fill(impatient)).message).toMatch(/Delete a topic or shorten its retention/);
+  expect((await fill(impatient)).message).toMatch(/Enlarge the disk, or see `logboom status`/);
   if (given.firstDiskMib !== undefined) {
     // The small nodes refuse for their own disks, so only the large one shows that a leader spares its followers.
     const atLarge = cluster.node(1).client({ retry: { attemptsMax: 1 } });

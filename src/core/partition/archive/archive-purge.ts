@@ -176,7 +176,7 @@ export class ArchivePurge {
       if (chunks.length + segments.length === 0) continue;
       sentences.push(
         `The history ${left.clusterId}/ in ${left.tools.store.description}, from which this cluster has forked, may have the ` +
-          'records: delete that prefix, or erase them in the copy that uses it.',
+          'records. Check whether a copy uses it: if so, erase them there, and otherwise delete that prefix.',
       );
     }
     return sentences;
@@ -191,7 +191,7 @@ export class ArchivePurge {
       if (source === undefined) return '';
       return (
         `The prefix ${source}/ in ${first.tools.store.description}, from which this cluster was restored, may have the ` +
-        'records, as may those from which it was itself restored or forked. Delete them when no cluster uses them and this ' +
+        'records, as may those from which it was itself restored or forked. Check that no cluster uses them, and delete them when this ' +
         'one has a snapshot of every partition.'
       );
     } catch (error) {

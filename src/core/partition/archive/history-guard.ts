@@ -149,7 +149,7 @@ export class HistoryGuard {
       report(
         objection === undefined
           ? 'has just started, and gives another running copy of this cluster a minute to object'
-          : 'keeps its older snapshots for snapshots.collectGraceMs, because another copy of this cluster needs them. If that ' +
+          : 'keeps its older snapshots for snapshots.collectGraceMs, because another copy of this cluster needs them. Wait, or if that ' +
               `copy is gone for good, delete ${objection} in the repository`,
       );
       await sleep(environment.clock, earlyMs > 0 ? earlyMs : purgePollMs, signal);

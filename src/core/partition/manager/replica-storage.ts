@@ -144,7 +144,8 @@ export class ReplicaStorage {
     if (!hasReplica) await syncRemovals(disk, this.directoryOf(partitionId));
     const kept = `${this.directory}/diverged/${partitionId}`;
     for (const path of [kept, segmentsDirectory(kept)])
-      if (await disk.exists(path)) return `${path} holds a diverged state that was kept for inspection: delete it`;
+      if (await disk.exists(path))
+        return `${path} holds a diverged state that was kept for inspection: check that you need nothing of it, and delete it`;
     return undefined;
   }
 

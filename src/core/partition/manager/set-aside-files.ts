@@ -67,5 +67,5 @@ export class SetAsideFiles {
 function adviceOn(found: readonly SetAside[], partitions: ReadonlyMap<number, unknown>): string {
   const paths = found.filter(({ partitionId }) => partitionId === undefined || partitions.has(partitionId));
   if (paths.length === 0) return '';
-  return `files that were set aside may hold the records: delete ${paths.map(({ path }) => path).join(', ')}`;
+  return `files that were set aside may hold the records: check that you need nothing of them, and delete ${paths.map(({ path }) => path).join(', ')}`;
 }

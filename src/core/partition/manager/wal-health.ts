@@ -81,7 +81,7 @@ export class WalHealth {
     if (this.#wal.space === 'low') {
       return new LogboomError(
         'DISK_FULL',
-        'the disk has no space for another WAL segment. Appends are rejected until there is space; reads continue. Delete a topic or shorten its retention to go on',
+        'the disk has no space for another WAL segment. Appends are rejected until there is space; reads continue. Enlarge the disk, or see `logboom status` for other ways to make room',
         { retryAfterMs: 1000 },
       );
     }

@@ -88,7 +88,7 @@ function remainsText(place: string, left: readonly OldVersion[], refusal: string
   }
   if (held > 0) {
     sentences.push(
-      `The bucket keeps ${plural(held, 'old version')} in ${place}. Delete them when its lock or its permissions allow it` +
+      `The bucket keeps ${plural(held, 'old version')} in ${place}. Check its lock and its permissions, and delete them when those allow it` +
         (refusal === '' ? '.' : `: ${refusal}`),
     );
   }

@@ -294,7 +294,7 @@ export const logReasons = {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
     explanation:
-      'The node id is registered with a different data directory: two nodes have the same id, or the disk was wiped. Replace a node that lost its disk with `logboom cluster replace`.',
+      'The node id is registered with a different data directory: two nodes have the same id, or the disk was wiped. Check the id and the mount. Replace a node that lost its disk with `logboom cluster replace`.',
   },
   NODE_RUNS_TWICE: {
     status: GrpcStatus.failedPrecondition,

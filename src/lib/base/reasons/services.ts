@@ -72,7 +72,7 @@ export const serviceReasons = {
     status: GrpcStatus.resourceExhausted,
     retryable: false,
     explanation:
-      'The cluster has reached the maximum number of consumer groups, members or checkpoints. The error names the limit; delete groups that are no longer used.',
+      'The cluster has reached the maximum number of consumer groups, members or checkpoints. The error names the limit; check which groups are no longer used, and delete those.',
   },
   EXPORT_NOT_FOUND: {
     status: GrpcStatus.notFound,
@@ -87,7 +87,8 @@ export const serviceReasons = {
   EXPORT_LIMIT_REACHED: {
     status: GrpcStatus.resourceExhausted,
     retryable: false,
-    explanation: 'The cluster has reached the maximum number of exports. Delete those that are no longer used.',
+    explanation:
+      'The cluster has reached the maximum number of exports. Check which are no longer used, and delete those.',
   },
   EXPORT_LOCATION_NOT_ALLOWED: {
     status: GrpcStatus.permissionDenied,

@@ -129,7 +129,7 @@ export class PipelineHistory {
       dropped.push(...versions.slice(historyLimits.versions));
     }
     if (count > historyLimits.pipelines) {
-      const message = `a cluster has at most ${historyLimits.pipelines} pipelines, and this would make ${count}; delete some`;
+      const message = `a cluster has at most ${historyLimits.pipelines} pipelines, and this would make ${count}; merge or delete some`;
       throw new LogboomError('PIPELINE_LIMIT_REACHED', message, { facts: { max: historyLimits.pipelines } });
     }
     dropped.push(...older.sort((one, other) => other.revision - one.revision).slice(historyLimits.olderVersions));

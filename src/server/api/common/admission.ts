@@ -94,7 +94,7 @@ function diskFull(freeBytes: number, lowWaterMarkBytes: number): LogboomError {
   return new LogboomError(
     'DISK_FULL',
     `free disk space fell below disk.lowWaterMarkBytes (${lowWaterMarkBytes}) and is now ${freeBytes} bytes: appends are ` +
-      'refused until it is a quarter above that mark; reads still work. Delete a topic or shorten its retention to go on',
+      'refused until it is a quarter above that mark; reads still work. Enlarge the disk, or see `logboom status` for other ways to make room',
     { facts: { free_bytes: freeBytes, low_water_mark_bytes: lowWaterMarkBytes }, retryAfterMs: 5000 },
   );
 }

@@ -89,7 +89,10 @@ export class OwnTopics {
       expectResult(await propose(this.#creation(topic)), 'stream-created').stream;
     // Whoever may write to such a topic could forge samples.
     if (topic === sampleTopic && stream.fencingToken !== ownTopicMark)
-      throw new LogboomError('PERMISSION_DENIED', 'a user has created a topic of this name; delete it');
+      throw new LogboomError(
+        'PERMISSION_DENIED',
+        'a user has created a topic of this name; save its records, and delete it',
+      );
     const payload = Buffer.concat(records.map(encodeRecord));
     const sizes = { recordCount: records.length, uncompressedBytes: payload.length };
     const batch = { codec: Codec.none, ...sizes, contentCrc: environment.crc32(payload), payload };

@@ -170,7 +170,7 @@ export class ShardSync {
   #reportTakenIn({ name, firstSeq, nextSeq }: StreamView): void {
     const message =
       'a topic has taken in a restored shard with the records of another topic of its name, which was lost or deleted; ' +
-      'to be rid of them, delete the topic and create it again';
+      'to be rid of them, save the records that you need, delete the topic and create it again';
     this.#logger.warn(message, { topic: topicOfStream(name), stream: name, firstSeq, records: nextSeq - firstSeq });
   }
 }

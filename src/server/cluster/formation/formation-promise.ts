@@ -16,7 +16,7 @@ import type { ListedNode } from '../../config/index.js';
 import type { FormationState } from './formation-verdict.js';
 
 const formatVersion = 1;
-const advice = 'The node belongs to no cluster yet: give it an empty data directory';
+const advice = 'The node belongs to no cluster yet: move its files aside, so that it has an empty data directory';
 const fields = z.object({ founder: z.int().min(1).transform(asNodeId) });
 
 export interface PromiseState {

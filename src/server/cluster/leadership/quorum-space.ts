@@ -27,7 +27,7 @@ export function requireQuorumWithSpace(
   throw new LogboomError(
     'DISK_FULL',
     `the disk is full on ${short.length === 1 ? 'node' : 'nodes'} ${short.join(', ')}, so partition ${id} has no majority with free space: ` +
-      'appends are refused; reads still work. Delete a topic or shorten its retention to go on',
+      'appends are refused; reads still work. Enlarge the disk, or see `logboom status` for other ways to make room',
     { facts: { partition: id }, retryAfterMs: 5000 },
   );
 }

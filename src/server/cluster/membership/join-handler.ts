@@ -188,8 +188,8 @@ export class JoinHandler {
     if (found !== undefined) return found.node;
     const what =
       kind === 'add'
-        ? `no node ${nodeId} is waiting to join: start it with an empty data directory and cluster.join`
-        : `no replacement for node ${nodeId} is waiting: start one with an empty data directory, the same node id ` +
+        ? `no node ${nodeId} is waiting to join: check the id, and start the new node with an empty data directory and cluster.join`
+        : `no replacement for node ${nodeId} is waiting: check the id, and start one with an empty data directory, the same node id ` +
           'and cluster.nodes or cluster.join. If the node is running with its old data directory, there is nothing to replace';
     throw new LogboomError('NODE_NOT_FOUND', what, { facts: { node: nodeId } });
   }

@@ -144,7 +144,7 @@ function requireCapacity(groups: ReadonlyMap<string, StoredRuleGroup>): void {
   const check = (limit: string, max: number, sizeOf: (stored: StoredRuleGroup) => number): void => {
     const used = [...groups.values()].reduce((sum, stored) => sum + sizeOf(stored), 0);
     if (used <= max) return;
-    const message = `The cluster would have ${used} ${limit}, and ${max} are allowed. Delete groups that are no longer used.`;
+    const message = `The cluster would have ${used} ${limit}, and ${max} are allowed. Check which groups are no longer used, and delete those.`;
     throw new LogboomError('RULE_LIMIT_REACHED', message, { facts: { limit, used, max } });
   };
   // An empty group counts as a rule, so that their number has a limit too.

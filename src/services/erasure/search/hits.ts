@@ -96,7 +96,7 @@ export class Found implements HitSink {
     if (this.#rangeCount <= limits.rangesMax) return ranges;
     throw limitReached(
       `The matches are in more than ${formatCount(limits.rangesMax)} separate places, and nothing was erased. ` +
-        'Erase a shorter time range at a time, or delete the topic and purge it.',
+        'Choose a shorter time range, or delete the topic and purge it.',
       limits.rangesMax,
     );
   }

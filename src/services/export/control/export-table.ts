@@ -51,7 +51,7 @@ export function requireCreatable(state: GroupsState, { name, location }: Pick<De
     throw new LogboomError('EXPORT_ALREADY_EXISTS', `there is an export ${name} already`, { facts: { export: name } });
   const others = exportDefinitionsOf(state);
   if (others.length >= exportsMax) {
-    const message = `there can be ${exportsMax} exports; delete one that is no longer used`;
+    const message = `there can be ${exportsMax} exports; check which are no longer used, and delete one`;
     throw new LogboomError('EXPORT_LIMIT_REACHED', message, { facts: { max: exportsMax } });
   }
   if (others.some((other) => locationsOverlap(parseLocation(other.location), parseLocation(location))))

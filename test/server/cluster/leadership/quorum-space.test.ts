@@ -34,5 +34,5 @@ test.for(['vV', 'vVV', 'vvVV', 'vvVVV', 'vVVl', 'vVx', 'vdV', 'vVVj'])(
 );
 
 test('the refusal names the nodes and the remedy', () => {
-  expect((refusal('vVV') as Error).message).toMatch(/nodes 2, 3, .*Delete a topic/);
+  expect((refusal('vVV') as Error).message).toMatch(/nodes 2, 3, .*Enlarge the disk/);
 });
