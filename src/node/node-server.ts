@@ -437,6 +437,7 @@ export class NodeServer {
       problem: this.#problem(),
       repositoryProblem: this.#storage.repository?.problem?.(),
       repositoryProblemIfEmpty: this.#storage.repository?.problemIfEmpty?.(),
+      rollback: this.#storage.member?.rollback.repair.status,
       certificateProblems: this.#parts.security.certificateProblems ?? [],
       disconnectedPeers: this.#storage.member?.view.silentNodes ?? [],
     };

@@ -129,6 +129,7 @@ export class NodeStorage {
     const directory = await this.#openDirectory();
     await this.#parts.onDirectory?.();
     const member = this.#makeMember(directory);
+    await member.rollback.load();
     const record = await member.enrollment.join();
     const manager = await this.#openPartitions(directory, member.partitionOptions(record));
     this.#stops.push(() => member.detach());

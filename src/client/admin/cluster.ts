@@ -304,6 +304,15 @@ export class Cluster {
   }
 
   /**
+   * Lets a node that waits with DISK_ROLLED_BACK vote with its old data directory. Acknowledged records may be lost.
+   *
+   * @throws LogboomError NODE_NOT_FOUND, NODE_UNREACHABLE, INVALID_ARGUMENT
+   */
+  async acceptRollback(node: number, options: CallOptions = {}): Promise<void> {
+    await this.#connection.unary(methods.AcceptRollback, { node }, { ...options, idempotent: false });
+  }
+
+  /**
    * Schedules the move of a replica. `membership` shows when the move is complete. @throws LogboomError
    * PLACEMENT_INVALID, PLACEMENT_IN_PROGRESS
    */

@@ -33,7 +33,7 @@ export { expectApplied, MetadataMachine, tableTopic } from './metadata-machine.j
 
 export { presentNodes } from './present-nodes.js';
 export { hasPrivateRepositories, historiesOf, repositoryOfCluster, repositoryOfNode } from './repository-pin.js';
-export { isNeededForQuorum } from './commands/replica-edits.js';
+export { isCounted, isNeededForQuorum, losesQuorum } from './commands/replica-edits.js';
 export { clusterSettings, forksSetting, settingRules } from './common/settings.js';
 export { initialSlotPattern, partitionsOfSlots } from './common/slots.js';
 

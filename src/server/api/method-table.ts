@@ -520,6 +520,11 @@ export const methodTable: MethodTable = {
     route: routes.metadataLeader({ isIdempotent: false }),
     handle: ({ membership }, request) => membership.replace(request),
   },
+  AcceptRollback: {
+    requires: onCluster('admin'),
+    route: routes.thisNode,
+    handle: ({ membership }, request) => membership.acceptRollback(request),
+  },
   MovePartition: {
     requires: onCluster('admin'),
     route: routes.metadataLeader({ isIdempotent: false }),

@@ -24,6 +24,7 @@ import { GroupReconciler } from './placement/group-reconciler.js';
 import { PlacementController } from './placement/placement-controller.js';
 import { Rebuilder } from './placement/rebuilder.js';
 import { ReplicaReconciler } from './placement/replica-reconciler.js';
+import { RollbackGuard } from './rollback/rollback-guard.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Configuration } from '../config/index.js';
@@ -67,6 +68,7 @@ export interface ClusterMemberParts {
 export class ClusterMember {
   readonly view: ClusterView;
   readonly enrollment: Enrollment;
+  readonly rollback: RollbackGuard;
   readonly leadership: NodeLeadership;
   /** Routes the requests for a partition to its leader. */
   readonly leaders: Leaders;
@@ -135,6 +137,7 @@ export class ClusterMember {
     this.#joins = joins;
 
     this.#groupReconciler = new GroupReconciler({ environment, electionTimeoutMs, view, replicas, proposals });
+    this.rollback = new RollbackGuard({ environment, nodeId, directory, view, replicas, links, proposals, signal });
     this.#rebuilder = new Rebuilder({ environment, replicas, proposals });
     this.#controller = new PlacementController({
       environment,
@@ -190,6 +193,7 @@ export class ClusterMember {
       propose: (command) => this.#proposals.propose(command),
       approve: (nodeId) => this.#joins.approve(nodeId),
       replace: (nodeId) => this.#joins.replace(nodeId),
+      acceptRollback: (nodeId) => this.rollback.repair.accept(nodeId),
     };
   }
 
@@ -211,7 +215,7 @@ export class ClusterMember {
     const { environment, onFatal } = this.#parts;
     const { enrollment, leadership } = this;
     this.#replicas.attach(manager);
-    this.#links.attach(manager);
+    this.#links.attach(manager, this.rollback);
     this.#replicaReconciler = new ReplicaReconciler({
       environment,
       nodeId: enrollment.self.id,
@@ -225,6 +229,7 @@ export class ClusterMember {
     for (const replica of manager.replicas.toSorted((one, other) => other.partitionId - one.partitionId)) {
       this.#added(replica);
     }
+    this.rollback.run();
     this.#tables.run();
     this.#loops = [this.#initializeMetadata(record), this.#tryOtherAddresses()].map((loop) => loop.catch(onFatal));
     await this.#tables.known;
@@ -267,6 +272,7 @@ export class ClusterMember {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#links.stop();
+    await this.rollback.stop();
   }
 
   /** Only the initial members initialize the metadata. A node that joins later finds it initialized. */

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { ClusterSetting, LogboomClient, MemberInfo, Membership } from '../../../client/index.js';
-import { positiveArgument, makeContext, toJsonLine, withCommonOptions } from '../../common/context.js';
+import { positiveArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
 import type { CommandContext, CommonOptions } from '../../common/context.js';
 import { UsageError } from '../../common/failure.js';
 import { formatTable, plural } from '../../common/format.js';
@@ -53,6 +53,17 @@ Examples:
   logboom cluster replace 2
 `;
 
+const acceptExamples = `
+A node whose data directory went back in time waits for a majority of other
+nodes to rebuild it. Use this only if none will come, as after putting back
+backups of different moments on all nodes. Records that are only on the missing
+disks are lost. Accept one node at a time, the one with the newest backup first.
+
+Examples:
+  logboom status
+  logboom cluster accept-rollback 2
+`;
+
 const setExamples = `
 Without a value, shows the setting. Without a name, shows all settings.
 docs/operate/cluster.md describes them.
@@ -101,6 +112,9 @@ export function addMemberCommands(cluster: Command, io: CommandIo): void {
         ({ name }) => `${name} is replaced; \`logboom cluster status\` shows its replicas being rebuilt`,
       ),
   );
+  withNode('accept-rollback', 'let a node go on with a data directory that went back in time', acceptExamples).action(
+    (id: number, options: CommonOptions) => acceptRollback(io, id, options),
+  );
   const set = cluster
     .command('set')
     .description('change a setting of the whole cluster, or show the settings')
@@ -135,6 +149,12 @@ async function writeMember(
   text: (member: MemberInfo) => string,
 ): Promise<void> {
   await output.write(format === 'json' ? toJsonLine(member) : `node ${member.id}: ${text(member)}\n`);
+}
+
+async function acceptRollback(io: CommandIo, id: number, options: CommonOptions): Promise<void> {
+  const { format, output, signal } = makeContext(io, options.output);
+  await withClient(options, (client) => client.cluster.acceptRollback(id, { signal }));
+  await output.write(format === 'json' ? toJsonLine({ id }) : `node ${id} votes again with its old data directory\n`);
 }
 
 async function drain(io: CommandIo, id: number, options: DrainOptions): Promise<void> {

@@ -8,7 +8,7 @@ import { refused, type ApplyContext } from './apply-context.js';
 export const isDesired = (replica: ReplicaView): boolean => replica.state === 'joining' || replica.state === 'settled';
 
 /** Whether the group counts the replica's vote, as far as the table knows. */
-const isCounted = (replica: ReplicaView): boolean => replica.role === 'voter' && replica.state !== 'joining';
+export const isCounted = (replica: ReplicaView): boolean => replica.role === 'voter' && replica.state !== 'joining';
 
 /** Whether the group would lose its quorum without the replicas that match `isGone`. */
 export function losesQuorum(partition: PartitionView, isGone: (replica: ReplicaView) => boolean): boolean {

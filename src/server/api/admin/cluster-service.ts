@@ -5,6 +5,8 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, type PartitionId } from '../../../lib/base/ids.js';
 import { clockToleranceMs, checkpointLimitsOf, readLimits } from '../../../core/streams/index.js';
 import { formatStateHash } from '../../../core/state-store/index.js';
+import { rollbackCause } from '../diagnosis/rollback-findings.js';
+import type { RollbackStatus } from '../../cluster/rollback/rollback-repair.js';
 import type { Sealing } from '../../../core/sealing/sealing.js';
 import type { ReplicaStatus, ReplicaVerification } from '../../../core/partition/index.js';
 import type { WalStats } from '../../../core/wal/types.js';
@@ -49,6 +51,7 @@ export interface NodeFacts {
   readonly repositoryProblemIfEmpty?: messages.Cause | undefined;
   readonly certificateProblems: readonly messages.Cause[];
   readonly disconnectedPeers: readonly number[];
+  readonly rollback: RollbackStatus | undefined;
 }
 
 export interface ClusterMethodsParts {
@@ -141,6 +144,7 @@ export class ClusterMethods {
               lacksRepository: configuration.snapshots.repository === '',
               certificateProblems: facts.certificateProblems,
               disconnectedPeers: facts.disconnectedPeers,
+              rollback: facts.rollback && rollbackCause(facts.rollback),
               memoryRssBytes: facts.memoryRssBytes,
             },
       ],

@@ -1,4 +1,4 @@
-/** The methods of ClusterService that change membership and placement. They run on the metadata leader. */
+/** The methods of ClusterService that change membership and placement. All but one run on the metadata leader. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import { clusterSettings, isNeededForQuorum, settingRules } from '../../../core/metadata/index.js';
@@ -58,6 +58,11 @@ export class MembershipMethods {
   async replace({ node }: messages.ReplaceNodeRequest): Promise<Init<messages.Member>> {
     await this.#settled(this.#membership.replace(node as NodeId));
     return this.#member(node);
+  }
+
+  async acceptRollback({ node }: messages.AcceptRollbackRequest): Promise<messages.AcceptRollbackResponse> {
+    await this.#membership.acceptRollback(node as NodeId);
+    return {};
   }
 
   async move({

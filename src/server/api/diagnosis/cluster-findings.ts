@@ -10,6 +10,7 @@ import { peerFindings } from './peer-findings.js';
 import { quorumFindings } from './quorum-findings.js';
 import { replicaFindings } from './replica-findings.js';
 import { repositoryFindings } from './repository-findings.js';
+import { rollbackFindings } from './rollback-findings.js';
 import { sealingFindings } from './sealing-findings.js';
 import { tieringFindings } from './tiering-findings.js';
 
@@ -26,6 +27,7 @@ export function clusterFindings(
   const findings = [
     ...nodes.filter(({ id }) => !explained.has(id)).flatMap((node) => nodeFindings(node, nodes, partitions)),
     ...diskFindings(nodes),
+    ...rollbackFindings(nodes),
     ...certificateFindings(nodes),
     ...peerFindings(nodes),
     ...quorumFindings(nodes, partitions),

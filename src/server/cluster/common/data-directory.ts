@@ -6,6 +6,7 @@
  * DIR/cluster.json    the cluster's initial members (formation-record.ts)
  * DIR/formation.json  the node's promise from before the cluster existed (formation/formation-promise.ts)
  * DIR/restored.json   the source of a node restored from a snapshot repository (restore/restore-node.ts)
+ * DIR/marks.json      how far this disk and those of the peers have come (rollback/marks-file.ts)
  * DIR/lock            held by the process that uses the directory
  * DIR/holder.json     which process that is, for messages only; may be stale
  * DIR/wal/            write-ahead log

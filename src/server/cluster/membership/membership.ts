@@ -14,6 +14,8 @@ export interface MembershipAdmin {
   readonly propose: (command: MetadataCommand) => Promise<AppliedResult>;
   readonly approve: (nodeId: NodeId) => Promise<void>;
   readonly replace: (nodeId: NodeId) => Promise<void>;
+  /** This one works on any node, because it is needed when there is no majority. */
+  readonly acceptRollback: (nodeId: NodeId) => Promise<void>;
 }
 
 interface PendingSketch {

@@ -36,6 +36,12 @@ export type LinkSecurity = Pick<NodeSecurity, 'linkTls' | 'onLinkRenewal' | 'fol
 
 export type PeerCalls = Pick<ClusterLinks, 'handle' | 'call'>;
 
+/** Decides which Raft messages reach this node's replicas. */
+export interface MessageGate {
+  admits(from: NodeId, partitionId: PartitionId, message: WireMessage): boolean;
+  onDisconnected(nodeId: NodeId): void;
+}
+
 export interface ClusterLinksParts {
   readonly environment: Environment;
   readonly configuration: Configuration;
@@ -55,6 +61,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   #state: ClusterState | undefined;
   #directory: ReplicaDirectory | undefined;
   #manager: NodeManager | undefined;
+  #gate: MessageGate | undefined;
   readonly #addresses: PeerAddresses;
 
   constructor(parts: ClusterLinksParts) {
@@ -100,7 +107,8 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   }
 
   /** Messages are delivered to these replicas from here on. */
-  attach(manager: NodeManager): void {
+  attach(manager: NodeManager, gate: MessageGate): void {
+    this.#gate = gate;
     this.#manager = manager;
   }
 
@@ -252,7 +260,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
       const isKnown =
         this.#directory?.nodeOf(partitionId, message.from) === from &&
         this.#directory.nodeOf(partitionId, message.to) === self.id;
-      if (isKnown) this.#manager?.deliver(partitionId, message);
+      if (isKnown && this.#gate?.admits(from, partitionId, message)) this.#manager?.deliver(partitionId, message);
     }
   }
 
@@ -261,6 +269,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   }
 
   onUnreachable(nodeId: NodeId, partitions: LossScope): void {
+    if (partitions === 'all') this.#gate?.onDisconnected(nodeId);
     for (const [partitionId, replicaId] of this.#directory?.replicasOn(nodeId) ?? []) {
       if (partitions === 'all' || partitions.includes(partitionId))
         this.#manager?.peerUnreachable(partitionId, replicaId);

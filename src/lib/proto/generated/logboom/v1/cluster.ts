@@ -198,6 +198,13 @@ export interface ReplaceNodeRequest {
   readonly node: number;
 }
 
+export interface AcceptRollbackRequest {
+  readonly node: number;
+}
+
+export interface AcceptRollbackResponse {
+}
+
 export interface MovePartitionRequest {
   readonly partition: number;
   /** A node with a replica of the partition. */
@@ -351,7 +358,11 @@ export interface Node {
   /** snapshots.repository is not set on it. False from servers before 0.3.0. */
   readonly lacksRepository: boolean;
   /** Not set while the disk is not filling. */
-  readonly diskForecast: DiskForecast | undefined;
+  readonly diskForecast:
+    | DiskForecast
+    | undefined;
+  /** Set if the node's data directory went back in time: WAITING or REBUILDING, and then REBUILT or KEPT for an hour. */
+  readonly rollback: Cause | undefined;
 }
 
 /** The trend of a disk's free space. */
@@ -2663,6 +2674,104 @@ export const ReplaceNodeRequest: MessageFns<ReplaceNodeRequest> = {
   },
 };
 
+function createBaseAcceptRollbackRequest(): AcceptRollbackRequest {
+  return { node: 0 };
+}
+
+export const AcceptRollbackRequest: MessageFns<AcceptRollbackRequest> = {
+  encode(message: AcceptRollbackRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.node !== 0) {
+      writer.uint32(8).uint32(message.node);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AcceptRollbackRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAcceptRollbackRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.node = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<AcceptRollbackRequest>): AcceptRollbackRequest {
+    return AcceptRollbackRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AcceptRollbackRequest>): AcceptRollbackRequest {
+    const message = createBaseAcceptRollbackRequest() as any;
+    message.node = object.node ?? 0;
+    return message;
+  },
+};
+
+function createBaseAcceptRollbackResponse(): AcceptRollbackResponse {
+  return {};
+}
+
+export const AcceptRollbackResponse: MessageFns<AcceptRollbackResponse> = {
+  encode(_: AcceptRollbackResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AcceptRollbackResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAcceptRollbackResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<AcceptRollbackResponse>): AcceptRollbackResponse {
+    return AcceptRollbackResponse.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<AcceptRollbackResponse>): AcceptRollbackResponse {
+    const message = createBaseAcceptRollbackResponse() as any;
+    return message;
+  },
+};
+
 function createBaseMovePartitionRequest(): MovePartitionRequest {
   return { partition: 0, fromNode: 0, toNode: 0 };
 }
@@ -3855,6 +3964,7 @@ function createBaseNode(): Node {
     disconnectedPeers: [],
     lacksRepository: false,
     diskForecast: undefined,
+    rollback: undefined,
   };
 }
 
@@ -3929,6 +4039,9 @@ export const Node: MessageFns<Node> = {
     }
     if (message.diskForecast !== undefined) {
       DiskForecast.encode(message.diskForecast, writer.uint32(178).fork()).join();
+    }
+    if (message.rollback !== undefined) {
+      Cause.encode(message.rollback, writer.uint32(186).fork()).join();
     }
     return writer;
   },
@@ -4132,6 +4245,14 @@ export const Node: MessageFns<Node> = {
             message.diskForecast = DiskForecast.decode(reader, reader.uint32());
             continue;
           }
+          case 23: {
+            if (tag !== 186) {
+              break;
+            }
+
+            message.rollback = Cause.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4176,6 +4297,9 @@ export const Node: MessageFns<Node> = {
     message.lacksRepository = object.lacksRepository ?? false;
     message.diskForecast = (object.diskForecast !== undefined && object.diskForecast !== null)
       ? DiskForecast.fromPartial(object.diskForecast)
+      : undefined;
+    message.rollback = (object.rollback !== undefined && object.rollback !== null)
+      ? Cause.fromPartial(object.rollback)
       : undefined;
     return message;
   },
@@ -6832,6 +6956,18 @@ export const ClusterServiceDefinition = {
       requestType: ReplaceNodeRequest as typeof ReplaceNodeRequest,
       requestStream: false,
       responseType: Member as typeof Member,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Lets a node whose data directory went back in time vote again, although no majority can rebuild it. Acknowledged
+     * records may be lost. Any node answers, also without a majority.
+     */
+    acceptRollback: {
+      name: "AcceptRollback",
+      requestType: AcceptRollbackRequest as typeof AcceptRollbackRequest,
+      requestStream: false,
+      responseType: AcceptRollbackResponse as typeof AcceptRollbackResponse,
       responseStream: false,
       options: {},
     },

@@ -1,0 +1,142 @@
+/** Advances this disk's mark, tells it to the peers, and keeps their marks. Each peer answers with what it has seen. */
+import * as z from 'zod';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { encodeJson, parseObject } from '../../../lib/base/json-file.js';
+import { sleep, untilNextRoundMs } from '../../../lib/base/ports/clock.js';
+import { nextIdentity } from '../../../lib/base/ports/random.js';
+import { advanced, covers, emptyMark, markSchema, type DiskMark } from './disk-mark.js';
+import type { NodeId } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { PeerCallContext } from '../../../core/transport/index.js';
+import type { ClusterView } from '../common/cluster-view.js';
+import type { ClusterLinks } from '../peers/cluster-links.js';
+import type { MarksFile } from './marks-file.js';
+
+const marksMethod = 'disk-marks';
+const requestBytesMax = 16 * 1024;
+/** Each mark costs two syncs and a call to every peer. An idle node makes none. */
+const markEveryMs = 2000;
+
+const requestSchema = z.object({ mark: markSchema.optional() });
+const answerSchema = z.object({ seen: markSchema, tableVersion: z.int(), isRolledBack: z.boolean() });
+
+export type PeerAnswer = z.infer<typeof answerSchema>;
+
+const olderRelease: PeerAnswer = { seen: emptyMark, tableVersion: 0, isRolledBack: false };
+
+export interface MarkExchangeParts {
+  readonly environment: Pick<Environment, 'clock' | 'random'>;
+  readonly file: MarksFile;
+  readonly view: Pick<ClusterView, 'state'>;
+  readonly links: Pick<ClusterLinks, 'peers' | 'call' | 'handle'>;
+  readonly onAnswer: (nodeId: NodeId, answer: PeerAnswer) => void;
+  readonly signal: AbortSignal;
+}
+
+export class MarkExchange {
+  readonly #parts: MarkExchangeParts;
+  readonly #token: number;
+  readonly #answers = new Map<NodeId, PeerAnswer>();
+  readonly #asking = new Map<NodeId, Promise<void>>();
+  #hasTakenPart = false;
+  #isDue = false;
+  #rounds: Promise<void> | undefined;
+
+  constructor(parts: MarkExchangeParts) {
+    this.#parts = parts;
+    this.#token = nextIdentity(parts.environment.random);
+    parts.links.handle(marksMethod, {
+      kind: 'unary',
+      access: 'members',
+      requestBytesMax,
+      handle: async (request, { hello }) =>
+        encodeJson(this.#answer(hello, requestSchema.parse(parseObject(request)).mark)),
+    });
+  }
+
+  /** Returns undefined if the peer has not answered on its current connection. */
+  answerOf(nodeId: NodeId): PeerAnswer | undefined {
+    return this.#answers.get(nodeId);
+  }
+
+  /** A virtual machine that is put back with its memory has no restart. It only finds its connections broken. */
+  onDisconnected(nodeId: NodeId): void {
+    this.#answers.delete(nodeId);
+  }
+
+  /** Call it for each message that may make this node vote or store entries. */
+  onTakingPart(): void {
+    this.#hasTakenPart = true;
+    this.#schedule();
+  }
+
+  /** Resolves when each peer has answered or has failed to. */
+  async askAll(): Promise<void> {
+    await Promise.all(this.#parts.links.peers.map((nodeId) => this.ask(nodeId)));
+  }
+
+  ask(nodeId: NodeId): Promise<void> {
+    const asking = this.#asking.get(nodeId) ?? this.#ask(nodeId).finally(() => this.#asking.delete(nodeId));
+    this.#asking.set(nodeId, asking);
+    return asking;
+  }
+
+  /** Call it after the signal has aborted. */
+  async stop(): Promise<void> {
+    await this.#rounds;
+    await this.#parts.file.save();
+  }
+
+  async #ask(nodeId: NodeId): Promise<void> {
+    const { file, links, onAnswer, signal } = this.#parts;
+    const mark = file.synced;
+    let answer = olderRelease;
+    try {
+      answer = answerSchema.parse(parseObject(await links.call(nodeId, marksMethod, encodeJson({ mark }))));
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      if (error.reason !== 'UNIMPLEMENTED') return;
+    }
+    if (signal.aborted) return;
+    onAnswer(nodeId, answer);
+    this.#answers.set(nodeId, answer);
+    if (file.synced !== mark) await this.#ask(nodeId);
+  }
+
+  /** The answer waits for no write, so that a peer with a hung disk holds nobody up. */
+  #answer({ nodeId, incarnation }: PeerCallContext['hello'], mark: DiskMark | undefined): PeerAnswer {
+    const { file, view, signal } = this.#parts;
+    const { peers, rollback } = file.content;
+    const known = peers[`${nodeId}`];
+    const seen = known?.incarnation === incarnation ? known.mark : emptyMark;
+    if (mark !== undefined && covers(mark, seen) && !covers(seen, mark) && !signal.aborted) {
+      file.change({ peers: { ...peers, [`${nodeId}`]: { incarnation, mark } } });
+      this.#schedule();
+      // A backup is often taken while the node is stopped, so the first mark of a run matters most.
+      if (mark.runs.at(-1)?.token !== seen.runs.at(-1)?.token) void file.save();
+    }
+    if (nodeId !== undefined && !this.#answers.has(nodeId)) void this.ask(nodeId);
+    return { seen, tableVersion: view.state?.tableVersion ?? 0, isRolledBack: rollback !== undefined };
+  }
+
+  #schedule(): void {
+    this.#isDue = true;
+    this.#rounds ??= this.#repeat();
+  }
+
+  /** The first round begins at once, and the others follow while there is something new. */
+  async #repeat(): Promise<void> {
+    const { environment, file, signal } = this.#parts;
+    const { clock } = environment;
+    while (this.#isDue && !signal.aborted) {
+      const advances = this.#hasTakenPart;
+      this.#isDue = false;
+      this.#hasTakenPart = false;
+      if (advances) file.change({ own: advanced(file.content.own, this.#token) });
+      await file.save();
+      if (advances) void this.askAll();
+      await sleep(clock, untilNextRoundMs(clock, markEveryMs), signal);
+    }
+    this.#rounds = undefined;
+  }
+}

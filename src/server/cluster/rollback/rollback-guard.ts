@@ -1,0 +1,100 @@
+/**
+ * Keeps Raft messages from the replicas of a disk that went back in time (safety rule "No votes from the past"). A
+ * replica that hears nothing can neither vote, nor acknowledge, nor win an election.
+ */
+import { covers, hasForked } from './disk-mark.js';
+import { MarkExchange, type MarkExchangeParts, type PeerAnswer } from './mark-exchange.js';
+import { MarksFile } from './marks-file.js';
+import { RollbackRepair, type RollbackRepairParts } from './rollback-repair.js';
+import type { NodeId, PartitionId, Term } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { WireMessage } from '../../../core/raft/types.js';
+import type { DataDirectory } from '../common/data-directory.js';
+import type { NodeReplica } from '../common/replicas.js';
+import type { MessageGate } from '../peers/cluster-links.js';
+
+export type RollbackGuardParts = Omit<RollbackRepairParts & MarkExchangeParts, 'file' | 'exchange' | 'onAnswer'> & {
+  readonly environment: Environment;
+  readonly directory: Pick<DataDirectory, 'path' | 'isNew'>;
+};
+
+/** A node makes promises, or acts on those of others, only after these messages. */
+const takesPart = ({ type }: WireMessage): boolean =>
+  type === 'append' || type === 'append-response' || type === 'vote';
+
+export class RollbackGuard implements MessageGate {
+  readonly repair: RollbackRepair;
+  readonly #parts: RollbackGuardParts;
+  readonly #file: MarksFile;
+  readonly #exchange: MarkExchange;
+  /** The term of a leader that counts on entries which the replica no longer has. */
+  readonly #forgottenTerms = new WeakMap<NodeReplica, Term>();
+  #hasAskedAll: boolean;
+
+  constructor(parts: RollbackGuardParts) {
+    this.#parts = parts;
+    this.#hasAskedAll = parts.directory.isNew;
+    const file = new MarksFile(parts.environment, parts.directory.path);
+    this.#file = file;
+    this.#exchange = new MarkExchange({ ...parts, file, onAnswer: (nodeId, answer) => this.#judge(nodeId, answer) });
+    this.repair = new RollbackRepair({ ...parts, file, exchange: this.#exchange });
+  }
+
+  /** Call it before the node listens for peers, who rely on its answers. */
+  load(): Promise<void> {
+    return this.#file.load();
+  }
+
+  /** Every peer is asked before any is heard, because the first to answer may have been away and know nothing. */
+  run(): void {
+    void this.#exchange.askAll().then(() => (this.#hasAskedAll = true));
+    this.repair.resume();
+  }
+
+  /** Call it after the signal has aborted. */
+  async stop(): Promise<void> {
+    await this.repair.ended();
+    await this.#exchange.stop();
+  }
+
+  admits(from: NodeId, partitionId: PartitionId, message: WireMessage): boolean {
+    if (this.#exchange.answerOf(from) === undefined) {
+      void this.#exchange.ask(from);
+      return false;
+    }
+    if (!this.#hasAskedAll || this.repair.holds(partitionId, message.to)) return false;
+    if (this.#countsOnForgottenEntries(from, partitionId, message)) return false;
+    if (takesPart(message)) this.#exchange.onTakingPart();
+    return true;
+  }
+
+  onDisconnected(nodeId: NodeId): void {
+    this.#exchange.onDisconnected(nodeId);
+  }
+
+  #judge(witness: NodeId, { seen, tableVersion }: PeerAnswer): void {
+    const { own, rollback } = this.#file.content;
+    if (covers(own, seen)) return;
+    const found = { witness, tableVersion, epoch: seen.epoch };
+    // A majority has gone on with this disk, and may need it for its newest entries. The witness keeps what was lost.
+    if (rollback === undefined && hasForked(own, seen)) this.repair.goOn(found);
+    else this.repair.begin(found);
+  }
+
+  /**
+   * Notices a rollback that is shorter than the interval of marks: a heartbeat commits only what its receiver has
+   * acknowledged. That leader would never send the entries again, so the replica ignores the rest of its term.
+   */
+  #countsOnForgottenEntries(witness: NodeId, partitionId: PartitionId, message: WireMessage): boolean {
+    const replica = this.#parts.replicas.find(partitionId);
+    if (replica?.replicaId !== message.to || !('term' in message)) return false;
+    if (message.term === this.#forgottenTerms.get(replica)) return true;
+    if (message.type !== 'heartbeat' && message.type !== 'quiet') return false;
+    if (message.commit <= replica.lsns.durable || replica.stopped !== undefined) return false;
+    if (message.term < replica.term || message.commit <= replica.raftStatus.lastLsn) return false;
+    this.#forgottenTerms.set(replica, message.term);
+    const tableVersion = this.#exchange.answerOf(witness)?.tableVersion ?? 0;
+    this.repair.begin({ witness, tableVersion, epoch: this.#file.content.own.epoch });
+    return true;
+  }
+}
