@@ -126,6 +126,9 @@ export const invariants = {
     'A cluster archives nothing in another repository and trims nothing for its sake, until an operator adopts it. Its status names the mismatch (rule 17).',
   'files-go-with-the-proof-of-a-trim':
     "A replica gives up a file only if the cluster's own repository and history have the segment, and every voter's node has seen it there (rule 17).",
+  'no-votes-from-the-past':
+    'A replica on a disk that a running peer knows to be old neither votes nor acknowledges (rule 21).',
+  'sound-disks-are-trusted': 'No crash, power loss or other fault makes a node take its disk for an old one (rule 21).',
   'one-history-a-prefix':
     'The confirmed snapshots under a prefix are of one history. A copy that is out of date changes nothing there, only a cluster with a copy reports one, and a restore does not choose (rule 18).',
   'damage-costs-only-its-records':

@@ -24,6 +24,11 @@ export const operatorMutants = {
       replace(historyGuard, 'this.#isForeignClaim(stored) || this.#isForeignSnapshot(confirmedLsn)', 'false'),
     ],
   },
+  'old-disks-vote': {
+    description: 'a node ignores that a peer has seen a newer mark of its disk',
+    provenBy: 'no-votes-from-the-past',
+    patches: [replace('src/server/cluster/rollback/rollback-guard.ts', 'if (covers(own, seen)) return;', 'return;')],
+  },
   'restore-takes-any-history': {
     description: 'a restore takes the first of several histories without asking',
     provenBy: 'one-history-a-prefix',

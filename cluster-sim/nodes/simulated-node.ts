@@ -50,6 +50,8 @@ export class SimulatedNode implements Machine {
   manager: Manager | undefined;
   /** Its data was damaged on purpose: it may refuse to serve, and what it promised is void. */
   damaged = false;
+  /** An operator has given it an old disk. */
+  wasPutBack = false;
   /** Simulated time at which its damaged data was last given up. */
   damageEndedMs = Number.NEGATIVE_INFINITY;
   /** It is not started again until this is undefined; why. */
@@ -275,6 +277,8 @@ export class SimulatedNode implements Machine {
       logger: nodeLogger((level, message) => {
         if (life !== this.#life) return;
         this.#cluster.note(this.id, `${level}: ${message}`);
+        if (message.includes('went back in time') && !this.wasPutBack && !this.damaged)
+          this.#cluster.verdict.broken('sound-disks-are-trusted', `node ${this.id}: ${message}`);
         if (loggedBug.test(message)) this.#cluster.verdict.broken('assertion', `node ${this.id}: ${message}`);
       }),
       metrics: quietMetrics(this.#cluster),

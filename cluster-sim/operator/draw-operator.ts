@@ -96,7 +96,8 @@ function drawMistake(random: RandomStream, nodes: number): Mistake {
   return random.pick<Mistake>([
     { kind: 'old-disks', isHot: random.chance(0.5), erases: random.chance(0.3) },
     { kind: 'clone', erases: random.chance(0.3) },
-    nodes === 1 ? { kind: 'clone', erases: false } : { kind: random.pick(['old-disk', 'old-disk', 'cloned-node']) },
+    nodes === 1 ? { kind: 'clone', erases: false } : { kind: random.pick(['old-disk', 'cloned-node']) },
+    ...(nodes === 1 ? [] : [{ kind: 'old-disk' } as const]),
     unmounted(),
     unmounted(),
     { kind: 'new-repository', isCopy: random.chance(0.5) },

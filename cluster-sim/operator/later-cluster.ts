@@ -4,6 +4,7 @@
  */
 import type { ReplicaObserver, ReplicaStart } from '../../src/core/partition/index.js';
 import { historiesOf } from '../../src/core/metadata/index.js';
+import type { WireMessage } from '../../src/core/raft/types.js';
 import { StreamsStateMachine } from '../../src/core/streams/index.js';
 import { isLogboomError } from '../../src/lib/base/errors.js';
 import type { KnownSegment } from '../checkers/history-book.js';
@@ -42,6 +43,7 @@ export class LaterCluster extends Cluster {
   /** By partition: the highest LSN that any log has had. */
   readonly lastLsns = new Map<number, number>();
   onTrim: (partitionId: number, trimPoint: number) => void = () => {};
+  onSent: (partitionId: number, message: WireMessage) => void = () => {};
   readonly #origin: LaterClusterParts['origin'];
   readonly #nemesis = new Nemesis(this);
   /** By partition and LSN. */
@@ -148,7 +150,9 @@ export class LaterCluster extends Cluster {
     return new StreamsStateMachine(tinySegmentTable) as ObservedMachine;
   }
 
-  override checkSent(): void {}
+  override checkSent(partitionId: number, message: WireMessage): void {
+    this.onSent(partitionId, message);
+  }
 
   override note(nodeId: number, text: string): void {
     super.note(nodeId, `${this.name}: ${text}`);
@@ -197,9 +201,6 @@ export class LaterCluster extends Cluster {
     const node = this.node(nodeId);
     if (node === undefined || node.state === 'down' || isLogboomError(error, 'SHUTTING_DOWN')) return;
     this.note(nodeId, `${where} stops: ${error.message}`);
-    // A replica on an old disk stops when its leader counts on entries that it no longer has.
-    if (node.damaged && error.message.includes('was the log damaged or truncated?'))
-      this.count('replicas that stopped on an old disk');
-    else this.verdict.broken('assertion', `${where}: ${error.stack ?? error.message}`);
+    this.verdict.broken('assertion', `${where}: ${error.stack ?? error.message}`);
   }
 }

@@ -1,6 +1,5 @@
 /** The mistakes of an operator, one after another. After each, the documented commands must bring the cluster back in order. */
 import { encodeRepository } from '../../src/core/snapshot/repository.js';
-import { replicaOn } from '../checkers/segment-checker.js';
 import type { StreamBooks } from '../checkers/stream-books.js';
 import type { RandomStream } from '../engine/random.js';
 import type { Cluster } from '../nodes/cluster.js';
@@ -11,6 +10,7 @@ import { Backup } from './backup.js';
 import { identityObject, objectsOf, type Bucket } from './bucket.js';
 import { isTiered, keptStreams, lateMsMax } from './draw-operator.js';
 import { LaterCluster, type LaterClusterParts } from './later-cluster.js';
+import { putBackOneDisk } from './old-disk.js';
 import { Operator, Stuck } from './operator.js';
 import { RecordBook } from './record-book.js';
 import { BucketBook, RepositoryChecker } from './repository-checker.js';
@@ -152,37 +152,10 @@ export class Mistakes {
     await this.#pass(4000);
   }
 
-  /**
-   * One node of several gets an old disk, and is then replaced as the manual says. It has forgotten votes and entries, so no other fault
-   * comes meanwhile.
-   */
-  async #putBackOne(): Promise<void> {
+  #putBackOne(): Promise<void> {
     const { cluster, operator } = this.#site;
     if (cluster.nodes.length === 1) return this.#putBackAll({ kind: 'old-disks', isHot: true, erases: false });
-    const node = this.#random.pick(cluster.nodes);
-    const backup = new Backup(node);
-    await this.#pass(8000);
-    cluster.stop([node]);
-    const lsns = new Map(cluster.lastLsns);
-    const others = cluster.nodes.filter((other) => other !== node);
-    await operator.until('other nodes that have everything', () =>
-      others.every((other) => [...lsns].every(([id, lsn]) => (replicaOn(other, id)?.lsns.applied ?? 0) >= lsn)),
-    );
-    backup.putOn(node);
-    node.damaged = true;
-    cluster.start([node]);
-    cluster.count('old disks put back into one node');
-    await this.#pass(6000);
-    await operator.insist('a read beside an old disk', () => operator.readAll());
-    const { incarnation } = cluster.tables.node(node.id) ?? {};
-    node.wipe(100, false);
-    await operator.until('the replacement of the node', async () => {
-      if (cluster.tables.node(node.id)?.incarnation === incarnation) await operator.client.cluster.replaceNode(node.id);
-      const replicas = [...(cluster.tables.newest?.partitions.values() ?? [])].flatMap((each) => each.replicas);
-      return (
-        cluster.tables.node(node.id)?.incarnation !== incarnation && replicas.every(({ state }) => state === 'settled')
-      );
-    });
+    return putBackOneDisk(operator, this.#random);
   }
 
   /** A clone of all nodes runs beside them, and may erase records. Both must keep what they have, and then one is switched off. */
