@@ -188,9 +188,14 @@ export class SimulatedLinks implements NodeLinks {
     return this.#callOn(machineAt(address), undefined, { method, request, timeoutMs });
   }
 
-  get status(): readonly Pick<PeerStatus, 'nodeId' | 'state' | 'hello'>[] {
+  get status(): NodeLinks['status'] {
     return [...this.#peers.values()]
-      .map(({ nodeId, state, hello }) => ({ nodeId, state, hello: state === 'connected' ? hello : undefined }))
+      .map(({ nodeId, state, hello, roundTripMs }) => ({
+        nodeId,
+        state,
+        hello: state === 'connected' ? hello : undefined,
+        roundTripMs: state === 'connected' ? roundTripMs : undefined,
+      }))
       .toSorted((left, right) => left.nodeId - right.nodeId);
   }
 
@@ -364,6 +369,7 @@ class Peer {
   state: PeerStatus['state'] = 'waiting';
   /** Of the last connection. */
   hello: MemberHello | undefined;
+  roundTripMs: number | undefined;
   readonly #links: SimulatedLinks;
   #session: Session | undefined;
   #queue: { readonly partitionId: PartitionId; readonly frames: readonly Uint8Array[] }[] = [];
@@ -515,10 +521,13 @@ class Peer {
     if (clock.monotonicMs() - this.#heardMs > options.pingTimeoutMs) {
       return this.#end(nodeUnreachable(`node ${this.nodeId} does not answer pings`, 'unknown'));
     }
+    const sentMs = clock.monotonicMs();
     this.#links.transmit(this.machine, 0, (target) => {
       if (!session.isOpen || target === undefined || target !== session.server) return this.#reset(session);
       this.#links.answer(this.machine, 0, () => {
-        if (session === this.#session) this.#heardMs = clock.monotonicMs();
+        if (session !== this.#session) return;
+        this.#heardMs = clock.monotonicMs();
+        this.roundTripMs = this.#heardMs - sentMs;
       });
     });
     this.#wait(options.pingIntervalMs, () => this.#ping(session));

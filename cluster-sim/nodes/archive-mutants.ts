@@ -74,6 +74,10 @@ function withOverrides(
   return {
     location: repository.location,
     firstCheck: repository.firstCheck,
+    check: () => repository.check(),
+    get isConnecting() {
+      return repository.isConnecting;
+    },
     get seenId() {
       return repository.seenId;
     },

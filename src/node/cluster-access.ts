@@ -51,7 +51,17 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
     if (partition !== undefined) requireQuorumWithSpace(partition, { isShortOfSpace, isLinked });
   };
   return {
-    access: { leaders, remote, nodes, membership, peers: member.peerCalls, featureLevel, levelOfNode, requireSpace },
+    access: {
+      leaders,
+      remote,
+      nodes,
+      membership,
+      peers: member.peerCalls,
+      featureLevel,
+      levelOfNode,
+      requireSpace,
+      leadership: member.leadership,
+    },
     close: () => all.forEach((each) => each.close()),
   };
 }

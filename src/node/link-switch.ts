@@ -107,7 +107,12 @@ export class SwitchedLinks implements NodeLinks {
 
   get status(): NodeLinks['status'] {
     if (this.#links !== undefined) return this.#links.status;
-    return [...this.#peers.keys()].map((nodeId) => ({ nodeId, state: 'waiting' as const, hello: undefined }));
+    return [...this.#peers.keys()].map((nodeId) => ({
+      nodeId,
+      state: 'waiting' as const,
+      hello: undefined,
+      roundTripMs: undefined,
+    }));
   }
 
   async stop(): Promise<void> {

@@ -32,12 +32,14 @@ import { EmptyTopics } from '../server/api/topics/empty-topics.js';
 import { grpcHandlers, type GrpcHandler } from '../services/protocols/grpc/handlers.js';
 import { guardReceiver } from '../services/protocols/grpc/receiver-guard.js';
 import { opened } from './opened.js';
+import { repositoryProbe } from './snapshots.js';
 import { StopSequence } from './stop-sequence.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
 import type { Api } from '../server/api/api.js';
 import type { CallContext } from '../server/api/common/context.js';
 import type { Finding } from '../server/api/diagnosis/finding.js';
 import type { ClusterMember } from '../server/cluster/cluster-member.js';
+import type { PeerChecks } from '../server/cluster/fitness/peer-checks.js';
 import type { ObservedReplica } from './health.js';
 import type { NodeStorageParts } from './node-storage.js';
 import type { NodeManager } from '../server/cluster/common/replicas.js';
@@ -93,6 +95,7 @@ export class NodeServer {
   readonly #drain = new AbortController();
   readonly #startedUnixMs: number;
   #freeSpace: FreeSpaceMonitor | undefined;
+  #peerChecks: PeerChecks | undefined;
   #services: Services | undefined;
   #ingestApi: IngestApi | undefined;
   #ingestRules: IngestRuleService | undefined;
@@ -248,7 +251,12 @@ export class NodeServer {
     const { authenticator } = security;
     this.#ingestApi = new IngestApi({ ...cluster.access, environment, api: this.#api, services, authenticator });
     const { walHealth } = this.#openedManager();
-    walHealth.onSpaceChanged = () => member.leadership.gossip.changed();
+    walHealth.onSpaceChanged = () => member.leadership.fitness.review();
+    this.#peerChecks = member.makePeerChecks({
+      repository: repositoryProbe(this.#storage.repository, clock),
+      ping: (node, timeoutMs) => cluster.access.remote.ping(node, timeoutMs),
+      takeSyncMs: () => walHealth.takeSyncMs(),
+    });
     const { space } = this.#storage;
     const monitoring = { space, directory: dataDirectory, checkIntervalMs: configuration.disk.checkIntervalMs };
     const freeSpace = new FreeSpaceMonitor(environment, monitoring);
@@ -342,6 +350,8 @@ export class NodeServer {
     this.#stops.push(() => grpc.stop());
     this.#advertised = this.#addressesAt(port);
     this.#storage.member?.announce(this.#advertised, this.#storage.repository?.connection);
+    this.#peerChecks?.run(opened(this.#advertised[0]));
+    this.#stops.push(() => this.#peerChecks?.stop());
     return formatAddress(configuration.host, port);
   }
 
@@ -373,6 +383,7 @@ export class NodeServer {
     const services = opened(this.#services);
     logger.info('the node is draining calls in flight', { timeoutMs });
     this.#health.setPhase('draining');
+    await this.#peerChecks?.stop();
     // The node resigns while it still forwards requests, so that they reach the new leaders.
     await this.#storage.member?.leadership.resign();
     void services.admission.close();

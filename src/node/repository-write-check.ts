@@ -1,6 +1,6 @@
 /**
  * Tests that the snapshot repository still takes writes, so that a full or read-only one shows before a snapshot needs
- * it. The result is only reported: such a repository still serves installations, and deleting may free space in it.
+ * it. Such a repository stays in use: it still serves installations, and deleting may free space in it.
  */
 import type { ObjectStore } from '../core/object-store/index.js';
 import { repositoryProblemOf } from '../core/partition/index.js';
@@ -16,6 +16,9 @@ type CheckEnvironment = Pick<Environment, 'clock' | 'random' | 'logger'>;
 export class WriteCheck {
   readonly #environment: CheckEnvironment;
   #rounds: PeriodicTask | undefined;
+  readonly #stopping = new AbortController();
+  #store: ObjectStore | undefined;
+  #checking: Promise<void> | undefined;
   #problem = '';
 
   constructor(environment: CheckEnvironment) {
@@ -30,13 +33,23 @@ export class WriteCheck {
   /** Checks now and then periodically. Later calls do nothing. */
   watch(store: ObjectStore): void {
     if (this.#rounds !== undefined) return;
+    this.#store = store;
     const pause = (): number => (this.#problem === '' ? pauseMs.well : pauseMs.failing);
-    this.#rounds = new PeriodicTask(this.#environment.clock, pause, (signal) => this.#check(store, signal));
+    this.#rounds = new PeriodicTask(this.#environment.clock, pause, () => this.check());
     this.#rounds.run();
   }
 
+  /** Writes now, or joins the check in progress. */
+  async check(): Promise<void> {
+    if (this.#store === undefined) return;
+    this.#checking ??= this.#check(this.#store, this.#stopping.signal).finally(() => (this.#checking = undefined));
+    await this.#checking;
+  }
+
   async stop(): Promise<void> {
+    this.#stopping.abort();
     await this.#rounds?.stop();
+    await this.#checking;
   }
 
   async #check(store: ObjectStore, signal: AbortSignal): Promise<void> {

@@ -6,6 +6,8 @@ import type { Environment } from '../lib/base/ports/environment.js';
 import type { Configuration } from '../server/config/index.js';
 import type { NodeFacts } from '../server/api/admin/cluster-service.js';
 import type { ClusterRepository } from '../server/cluster/common/cluster-view.js';
+import type { Clock } from '../lib/base/ports/clock.js';
+import type { RepositoryProbe } from '../server/cluster/fitness/peer-checks.js';
 import { WriteCheck } from './repository-write-check.js';
 
 const secondMs = 1000;
@@ -21,6 +23,7 @@ const emptyBesideOthers = 'this cluster has no streams, and its repository has s
 
 export interface NodeRepository {
   readonly connection: RepositoryAccess;
+  readonly writes?: Pick<WriteCheck, 'problem' | 'check'>;
   /** Returns the problem for the node's report. */
   problem?(): NodeFacts['repositoryProblem'];
   /** Returns the problem to report if `problem` has none and the node has no streams. */
@@ -79,6 +82,7 @@ export function connectRepository(
   connection.run();
   return {
     connection,
+    writes,
     problem: () => {
       if (connection.isConnecting && clock.monotonicMs() - startedMs < connectGraceMs) return undefined;
       if (connection.problem !== '') return connectionProblem(connection);
@@ -93,6 +97,22 @@ export function connectRepository(
       await connection.stop();
       await writes.stop();
       await store?.close();
+    },
+  };
+}
+
+export function repositoryProbe(repository: NodeRepository | undefined, clock: Clock): RepositoryProbe {
+  if (repository === undefined) return { problem: () => 'snapshots.repository is not set', check: async () => {} };
+  const { connection, writes } = repository;
+  const graceUntilMs = clock.monotonicMs() + connectGraceMs;
+  return {
+    problem: () => {
+      if (connection.isConnecting && clock.monotonicMs() < graceUntilMs) return undefined;
+      return connection.problem || (writes?.problem ?? '');
+    },
+    check: async () => {
+      await connection.check();
+      if (connection.problem === '') await writes?.check();
     },
   };
 }

@@ -16,7 +16,7 @@ import {
 } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, describeFailure, failureJson, failureText, UsageError } from '../common/failure.js';
-import { formatBytes, formatCount, formatTime, plural } from '../common/format.js';
+import { formatBytes, formatCount, formatDuration, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { withMetadata } from '../common/metadata-client.js';
 import { partitionTable } from '../output/partition-view.js';
@@ -271,6 +271,9 @@ function addTransfer(partition: Command, io: CommandIo): void {
 Returns when the new leader has taken over. Appends in flight finish first, and
 new ones wait for the new leader. None fails.
 
+Leader balancing leaves the leadership there for 10 minutes, unless that node
+becomes unfit to lead, is drained or restarts.
+
 Examples:
   logboom partition transfer-leader 3
   logboom partition transfer-leader 3 --to n2
@@ -296,8 +299,15 @@ async function transfer(io: CommandIo, partition: number, options: TransferOptio
       leader === formerNode
         ? `${nameOf(leader)} is already the leader`
         : `${palette.green(nameOf(leader))} took over as leader from ${nameOf(formerNode)} in ${tookMs} ms`;
-    await context.output.write(`partition ${partition}: ${what}, term ${term}\n`);
+    await context.output.write(`partition ${partition}: ${what}, term ${term}\n${outlookOf(outcome)}\n`);
   });
+}
+
+function outlookOf({ holdMs, unfitCause }: { readonly holdMs: number; readonly unfitCause: string }): string {
+  if (unfitCause !== '')
+    return `That node is unfit to lead, and hands over as soon as a fitter one can lead: ${unfitCause}.`;
+  if (holdMs === 0) return 'Leader balancing may move the leadership back at any time.';
+  return `This holds for ${formatDuration(holdMs)} while that node is fit to lead. Then leader balancing may move it back.`;
 }
 
 function nodeNamed(wanted: string, nodes: readonly { readonly id: number; readonly name: string }[]): number {

@@ -255,7 +255,7 @@ export class Cluster {
 
   /**
    * Transfers a partition's leadership, and resolves when the transfer is complete. Without `node`, the most up-to-date
-   * voter is chosen.
+   * of the fittest voters is chosen. Leader balancing leaves the leadership there for the result's `holdMs`.
    *
    * @throws LogboomError NODE_HAS_NO_REPLICA, REPLICA_IS_LEARNER, REPLICA_NOT_ANSWERING, REPLICA_BEHIND,
    *   TRANSFER_IN_PROGRESS, TRANSFER_FAILED, PARTITION_NOT_FOUND

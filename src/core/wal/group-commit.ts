@@ -60,6 +60,7 @@ export class GroupCommit {
   private leftSequence = 0;
   /** When the write in progress began. */
   private writingSinceMs: number | undefined;
+  private lastSyncMs: number | undefined;
   private arena = Buffer.allocUnsafeSlow(64 * 1024);
   private readonly zerosAhead: ZerosAhead;
   /** Whether the newest group is empty, so that truncating it as a torn write would lose nothing. */
@@ -90,6 +91,12 @@ export class GroupCommit {
   /** The age of the group write in progress, or 0 if there is none. */
   get writeAgeMs(): number {
     return this.writingSinceMs === undefined ? 0 : this.host.environment.clock.monotonicMs() - this.writingSinceMs;
+  }
+
+  takeSyncMs(): number | undefined {
+    const syncMs = this.lastSyncMs;
+    this.lastSyncMs = undefined;
+    return syncMs;
   }
 
   enqueue(operation: Operation): void {
@@ -273,7 +280,8 @@ export class GroupCommit {
         await file.datasync();
         metrics.writeSeconds.observe((writtenMs - openedMs) / 1000);
       }
-      metrics.fsyncSeconds.observe((clock.monotonicMs() - writtenMs) / 1000);
+      this.lastSyncMs = clock.monotonicMs() - writtenMs;
+      metrics.fsyncSeconds.observe(this.lastSyncMs / 1000);
     } finally {
       const closing = openSegments.release(segment);
       if (closing !== undefined) await closing;

@@ -112,6 +112,8 @@ export interface WriteAheadLog {
    * waiting for disk space does not count; see `space`.
    */
   readonly writeAgeMs: number;
+  /** Returns how long the last sync took, or undefined if there was none since the previous call. */
+  takeSyncMs(): number | undefined;
   /**
    * Resolves when the WAL has failed permanently: the node must stop (safety rule
    * "A failed write is not retried in place").

@@ -246,6 +246,10 @@ export class Wal implements WriteAheadLog {
     return Math.max(this.groupCommit.writeAgeMs, this.space === 'low' ? 0 : this.supply.stepAgeMs);
   }
 
+  takeSyncMs(): number | undefined {
+    return this.groupCommit.takeSyncMs();
+  }
+
   beginPurge(): void {
     // The next segment may be a recycled file, with old entries beyond its end.
     this.supply.markOld((this.segments.at(-1)?.sequence ?? 0) + 1);

@@ -25,7 +25,7 @@ import { RepositoryMethods } from './admin/repository-methods.js';
 import { RepositoryMove } from './admin/repository-move.js';
 import { SnapshotMethods, type SnapshotParts } from './admin/snapshot-methods.js';
 import { StreamGrowth } from './admin/stream-growth.js';
-import { TransferMethod, type TransferredReplica } from './admin/transfer-method.js';
+import { TransferMethod, type TransferParts, type TransferredReplica } from './admin/transfer-method.js';
 import { VerifyMethod } from './admin/verify-method.js';
 import { AgentMethods, type CheckPipelines } from './agents/agent-service.js';
 import { AppendAdmission } from './common/admission.js';
@@ -87,6 +87,7 @@ export interface ServicesParts {
 
 export interface ClusterAccess {
   readonly leaders: Leaders;
+  readonly leadership: TransferParts['leadership'];
   readonly remote: RemoteCalls;
   readonly nodes: ClusterNodes;
   readonly membership: MembershipAdmin;
@@ -324,6 +325,7 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
   const nodeId = (): NodeId => nodeFacts().identity.nodeId;
   const accepted = { featureLevel: parts.cluster.featureLevel, limits: streamsLimitsOf(configuration) };
   const cluster = new ClusterMethods({
+    unfitCausesOf: (id) => parts.cluster.leadership.causesOf(id),
     configuration,
     partitions,
     router,
@@ -351,6 +353,7 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
     repository,
     repositoryMove: new RepositoryMove({ ...parts, clock: environment.clock, nodes, forwarding, adoption: repository }),
     transfers: new TransferMethod({
+      leadership: parts.cluster.leadership,
       clock: environment.clock,
       nodeId,
       replicaOf,

@@ -8,6 +8,7 @@ import { MetadataProposals, notMetadataLeader, reportMethod } from './common/met
 import { partitionsOf } from './common/partitions.js';
 import { metadataPlacement } from './common/replica-directory.js';
 import { asMetadataReplica, asStreamsReplica, holdsStreams, metadataPartition } from './common/replicas.js';
+import { PeerChecks, type PeerChecksParts } from './fitness/peer-checks.js';
 import { initializeMetadata } from './formation/cluster-start.js';
 import { Leaders } from './leadership/leaders.js';
 import { NodeLeadership } from './leadership/node-leadership.js';
@@ -104,7 +105,7 @@ export class ClusterMember {
     const links = new ClusterLinks({ environment, configuration, security, makeLinks, self, formationState });
     const enrollment = new Enrollment({ environment, configuration, directory, self, links, signal });
     const waitReason = (partitionId: PartitionId): string => this.#groupReconciler.waitReason(partitionId);
-    const leadership = new NodeLeadership({ environment, nodeId, replicas, links, waitReason });
+    const leadership = new NodeLeadership({ environment, nodeId, replicas, links, waitReason, view: () => this.view });
     const view = new ClusterView({ nodeId, replicas, links, leadership });
     const proposals = new MetadataProposals({ clock, nodeId, view, replicas, links });
     this.#links = links;
@@ -175,6 +176,18 @@ export class ClusterMember {
     return this.#links;
   }
 
+  /** Serves reports to the peers. The caller runs and stops the checks, because they use its gRPC connections. */
+  makePeerChecks(probes: Pick<PeerChecksParts, 'repository' | 'ping' | 'takeSyncMs'>): PeerChecks {
+    return new PeerChecks({
+      ...probes,
+      clock: this.#parts.environment.clock,
+      nodeId: this.enrollment.self.id,
+      view: this.view,
+      links: this.#links,
+      onCauses: (causes) => this.leadership.fitness.notePeerChecks(causes),
+    });
+  }
+
   /** Call when every service has registered its peer methods. */
   onServicesStarted(): void {
     this.#links.isStarting = false;
@@ -237,7 +250,7 @@ export class ClusterMember {
     for (const replica of manager.replicas) {
       if (this.view.isSettled(replica.partitionId)) leadership.catchUp.watch(replica);
     }
-    leadership.gossip.run();
+    leadership.run();
     this.#groupReconciler.run();
     this.#rebuilder.run();
     this.#controller.run();
@@ -257,11 +270,9 @@ export class ClusterMember {
 
   /** Stops the tasks that use replicas. Call it before the replicas are stopped. */
   async detach(): Promise<void> {
-    const { led, gossip, catchUp } = this.leadership;
     this.#stopping.abort();
     this.#tables.unwatch();
-    led.stop();
-    const tasks = [this.#controller, this.#groupReconciler, this.#rebuilder, this.#tables, gossip, catchUp];
+    const tasks = [this.#controller, this.#groupReconciler, this.#rebuilder, this.#tables, this.leadership];
     await Promise.all(tasks.map((task) => task.stop()));
     await Promise.all(this.#loops);
     await this.#replicaReconciler?.stop();

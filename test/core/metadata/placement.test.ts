@@ -71,7 +71,10 @@ function stateOf(
 function livenessOf(nodes: readonly MadeNode[]): Liveness {
   const ageMs = { alive: 0, short: 0, silent: 60_000, dead: 400_000, unknown: 0 };
   const seen = nodes.map(({ life }, at) => {
-    return [asNodeId(at + 1), { lastSeenMs: nowMs - ageMs[life], upSinceMs: 0, mayLead: life !== 'short' }] as const;
+    return [
+      asNodeId(at + 1),
+      { lastSeenMs: nowMs - ageMs[life], upSinceMs: 0, takesReplicas: life !== 'short' },
+    ] as const;
   });
   return { nowMs, nodes: new Map(seen.filter((_, at) => nodes[at]!.life !== 'unknown')) };
 }

@@ -66,7 +66,7 @@ function transferOf(
   const [preferred] = voters;
   const isSteadyLeader = (replica: ReplicaView): boolean =>
     canLead(replica) && isSteady(replica.nodeId, liveness, settings);
-  // A node that has just returned may fail again, and a node short of disk space rejects appends. So such a node is
+  // A node that has just returned may fail again, and an unfit one serves badly. So such a node is
   // chosen only if the leader must leave and there is no better target.
   const to = mustLeave ? (voters.find(isSteadyLeader) ?? voters.find(canLead)) : preferred;
   if (to === undefined || !canLead(to) || (!mustLeave && !isSteadyLeader(to))) return undefined;

@@ -7,12 +7,14 @@ export interface NodeLiveness {
   /** Monotonic time at which the node was last seen alive. */
   readonly lastSeenMs: number;
   /**
-   * The time since which the node has been continuously up and allowed to lead. While it is not, this is the time of
+   * The time since which the node has been continuously up and fit to lead. While it is not, this is the time of
    * the last check.
    */
   readonly upSinceMs: number;
+  /** False means that the node is unfit to lead. */
+  readonly isFit?: boolean;
   /** False means that the node is short of disk space, or about to stop. */
-  readonly mayLead?: boolean;
+  readonly takesReplicas?: boolean;
 }
 
 /**
@@ -40,7 +42,7 @@ export function isDead(nodeId: NodeId, liveness: Liveness, settings: ClusterSett
 /** Whether the node has been up long enough to get its leaderships back. */
 export function isSteady(nodeId: NodeId, liveness: Liveness, settings: ClusterSettings): boolean {
   const seen = liveness.nodes.get(nodeId);
-  if (seen === undefined || !isAlive(nodeId, liveness, settings)) return false;
+  if (seen === undefined || seen.isFit === false || !isAlive(nodeId, liveness, settings)) return false;
   return liveness.nowMs - seen.upSinceMs >= settings.leaderReturnDelayMs;
 }
 
@@ -50,18 +52,18 @@ export function verdictOn(
   liveness: Liveness,
   settings: ClusterSettings,
 ): 'steady' | 'alive' | 'short' | 'silent' | 'dead' {
-  if (isAlive(nodeId, liveness, settings) && !mayLead(nodeId, liveness)) return 'short';
+  if (isAlive(nodeId, liveness, settings) && !takesReplicas(nodeId, liveness)) return 'short';
   if (isSteady(nodeId, liveness, settings)) return 'steady';
   if (isAlive(nodeId, liveness, settings)) return 'alive';
   return isDead(nodeId, liveness, settings) ? 'dead' : 'silent';
 }
 
 /** Returns true for an unknown node. */
-export function mayLead(nodeId: NodeId, liveness: Liveness): boolean {
-  return liveness.nodes.get(nodeId)?.mayLead !== false;
+export function takesReplicas(nodeId: NodeId, liveness: Liveness): boolean {
+  return liveness.nodes.get(nodeId)?.takesReplicas !== false;
 }
 
-/** Whether the node is alive and active. To get new replicas it also needs disk space (`mayLead`). */
+/** Whether the node is alive and active. To get new replicas it also needs disk space (`takesReplicas`). */
 export function isEligible(node: NodeView, liveness: Liveness, settings: ClusterSettings): boolean {
   return node.state === 'active' && isAlive(node.id, liveness, settings);
 }

@@ -8,7 +8,7 @@ import type { ClusterSettings } from '../common/settings.js';
 import type { ClusterState, NodeView, PartitionView, ReplicaView } from '../common/types.js';
 import { nextLeaderSwap, preferring } from './leader-balance.js';
 import { metadataPartitionId } from '../common/limits.js';
-import { mayLead, isAlive, isDead, isEligible } from './liveness.js';
+import { takesReplicas, isAlive, isDead, isEligible } from './liveness.js';
 import type { Liveness } from './liveness.js';
 import { nextMetadataMove } from './metadata-group.js';
 import type { Move, MoveReason } from './move.js';
@@ -70,7 +70,7 @@ class Planner {
     this.#nodes = state.nodes;
     this.#liveness = liveness;
     this.#eligible = [...state.nodes.values()].filter((node) => isEligible(node, liveness, this.settings));
-    this.#targets = this.#eligible.filter(({ id }) => mayLead(id, liveness));
+    this.#targets = this.#eligible.filter(({ id }) => takesReplicas(id, liveness));
     for (const node of state.nodes.keys()) this.#loads.set(node, 0);
     for (const { nodeId } of this.partitions.flatMap(({ replicas }) => replicas.filter(isDesired))) {
       this.#loads.set(nodeId, this.#load(nodeId) + 1);
@@ -81,7 +81,7 @@ class Planner {
   isMoving(partition: PartitionView): boolean {
     const isStuck = partition.replicas.some(({ nodeId, state }) => {
       if (state !== 'joining') return false;
-      return isDead(nodeId, this.#liveness, this.settings) || !mayLead(nodeId, this.#liveness);
+      return isDead(nodeId, this.#liveness, this.settings) || !takesReplicas(nodeId, this.#liveness);
     });
     return !isAtRest(partition) && !isStuck && this.#hasMajority(partition);
   }
@@ -147,7 +147,7 @@ class Planner {
     // zone spread and balance. In a tie, the preferred leader stays.
     const cost = (replica: ReplicaView): number =>
       (this.#mustLeave(replica) ? -1e12 : 0) +
-      (mayLead(replica.nodeId, this.#liveness) ? 0 : -1e11) +
+      (takesReplicas(replica.nodeId, this.#liveness) ? 0 : -1e11) +
       zonePenalty(this.#nodesOf(partition, replica)) * 1e6 -
       this.#load(replica.nodeId) * 10 +
       (replica === partition.replicas[0] ? 1 : 0);

@@ -32,6 +32,10 @@ export interface RepositoryAccess {
   readonly problem: string;
   /** Resolves when the first check after the start has succeeded or failed. */
   readonly firstCheck: Promise<unknown>;
+  /** The first check has neither succeeded nor failed. */
+  readonly isConnecting: boolean;
+  /** Reads the repository's id now, or joins the check in progress. Returns whether the repository was reached. */
+  check(): Promise<boolean>;
   /** The pin is undefined for replicas that run without a cluster's metadata. */
   readonly pin: RepositoryPin | undefined;
   /** Records that another copy of the cluster has written to the archive's prefix. That is a `problem` until a fork. */
@@ -117,6 +121,7 @@ export class RepositoryConnection implements RepositoryAccess {
   #otherHistory = '';
   #loggedMismatch = '';
   #reachedMs = 0;
+  #checking: Promise<boolean> | undefined;
   #loop: Promise<void> | undefined;
 
   constructor(environment: Environment, options: RepositoryConnectionOptions) {
@@ -129,7 +134,6 @@ export class RepositoryConnection implements RepositoryAccess {
     this.#loop = this.#keepChecking();
   }
 
-  /** The first check has neither succeeded nor failed. */
   get isConnecting(): boolean {
     return this.#problem === notReachedYet;
   }
@@ -241,6 +245,7 @@ export class RepositoryConnection implements RepositoryAccess {
   async stop(): Promise<void> {
     this.#stopping.abort(new LogboomError('SHUTTING_DOWN', 'the node is stopping'));
     await this.#loop;
+    await this.#checking;
   }
 
   async #keepChecking(): Promise<void> {
@@ -249,7 +254,7 @@ export class RepositoryConnection implements RepositoryAccess {
     const { signal } = this.#stopping;
     let failures = 0;
     while (!signal.aborted) {
-      const check = this.#check();
+      const check = this.check();
       if (this.isConnecting) this.firstCheck = check;
       failures = (await check) ? 0 : failures + 1;
       if (failures === 0) await this.#awaitNextCheck();
@@ -267,6 +272,11 @@ export class RepositoryConnection implements RepositoryAccess {
     while (this.pin?.isKnown === false && clock.monotonicMs() < dueMs && !signal.aborted)
       await sleep(clock, retryMsMin, signal);
     await sleep(clock, this.#logMismatch() ? retryMsMin : Math.max(0, dueMs - clock.monotonicMs()), signal);
+  }
+
+  check(): Promise<boolean> {
+    this.#checking ??= this.#check().finally(() => (this.#checking = undefined));
+    return this.#checking;
   }
 
   async #check(): Promise<boolean> {

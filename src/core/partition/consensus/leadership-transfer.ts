@@ -11,6 +11,8 @@ export interface TransferOptions {
   readonly timeoutMs: number;
   /** The name of the successor in error messages; `replica <id>` by default. */
   readonly successorName?: string;
+  /** The leader's own disk or link may be slow, so each step may take longer. */
+  readonly isLeaderSlow?: boolean;
 }
 
 export interface GracefulTransferParts {
@@ -31,6 +33,8 @@ export interface GracefulTransferParts {
 const unfitMsMax = 1000;
 /** How long proposals may be rejected. Appends wait meanwhile, so keep it below their 3 s wait for a leader. */
 const refusingMsMax = 1000;
+/** A slow leader's steps may take this many times as long, which still stays below that wait. */
+const slowLeaderFactor = 2.5;
 const pollMs = 2;
 /** The poll interval grows to this fraction of the time already waited. */
 const pollShare = 1 / 8;
@@ -95,15 +99,16 @@ export class GracefulTransfer {
     const name = options.successorName ?? `replica ${to}`;
     const left = (): number => startedMs + options.timeoutMs - clock.monotonicMs();
 
+    const factor = options.isLeaderSlow === true ? slowLeaderFactor : 1;
     const { lastLsn } = raftStatus();
     const isFit = (): boolean => this.#fitness(to, name) === undefined && this.#matchOf(to) >= lastLsn;
-    if (!(await this.#until(isFit, term, Math.min(left(), unfitMsMax)))) throw this.#unfit(to, name);
+    if (!(await this.#until(isFit, term, Math.min(left(), factor * unfitMsMax)))) throw this.#unfit(to, name);
 
     this.#refuse(true);
     const isReady = (): boolean => proposalsInFlight() === 0 && this.#matchOf(to) === raftStatus().lastLsn;
-    if (!(await this.#until(isReady, term, Math.min(left(), refusingMsMax)))) {
+    if (!(await this.#until(isReady, term, Math.min(left(), factor * refusingMsMax)))) {
       const why = proposalsInFlight() > 0 ? 'the writes in flight were not applied' : `${name} did not catch up`;
-      throw this.#failed(name, `${why} within ${refusingMsMax} ms`);
+      throw this.#failed(name, `${why} within ${factor * refusingMsMax} ms`);
     }
     transferInCore(to);
     await this.#elected(to, term, name, left);

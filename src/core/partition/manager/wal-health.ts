@@ -66,6 +66,11 @@ export class WalHealth {
     return this.#isOutgrown || writableBytes < segmentBytes / 4;
   }
 
+  /** See {@link WriteAheadLog.takeSyncMs}. */
+  takeSyncMs(): number | undefined {
+    return this.#wal.takeSyncMs();
+  }
+
   tick(): void {
     if (this.#wal.space === 'ok') this.#isOutgrown = false;
     this.#takenBytes = 0;

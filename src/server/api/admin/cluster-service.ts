@@ -2,7 +2,7 @@
 import { isSystemStream, isUnlisted } from '../../../lib/base/shards.js';
 import { userStreamCount } from '../streams/list-streams.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { asPartitionId, type PartitionId } from '../../../lib/base/ids.js';
+import { asPartitionId, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
 import { clockToleranceMs, checkpointLimitsOf, readLimits } from '../../../core/streams/index.js';
 import { formatStateHash } from '../../../core/state-store/index.js';
 import { rollbackCause } from '../diagnosis/rollback-findings.js';
@@ -64,6 +64,7 @@ export interface ClusterMethodsParts {
   readonly limits: StreamsLimits;
   readonly others: ClusterNodes;
   readonly leaders: Pick<Leaders, 'leaderOf'>;
+  readonly unfitCausesOf: (nodeId: NodeId) => readonly Init<messages.Cause>[];
 }
 
 type Known<Message, Fields extends keyof Message> = Init<Message> & Pick<Message, Fields>;
@@ -102,7 +103,10 @@ export class ClusterMethods {
     const nodes = answers.map((asked) =>
       'answer' in asked
         ? (asked.answer.nodes[0] ?? unreachableNode(asked.node, 'its answer is empty'))
-        : unreachableNode(asked.node, asked.failure, asked.details),
+        : {
+            ...unreachableNode(asked.node, asked.failure, asked.details),
+            unfitCauses: this.#parts.unfitCausesOf(asked.node.id),
+          },
     );
     return { ...own, nodes: [...own.nodes, ...nodes].toSorted(byId) };
   }
@@ -145,6 +149,7 @@ export class ClusterMethods {
               certificateProblems: facts.certificateProblems,
               disconnectedPeers: facts.disconnectedPeers,
               rollback: facts.rollback && rollbackCause(facts.rollback),
+              unfitCauses: this.#parts.unfitCausesOf(id),
               memoryRssBytes: facts.memoryRssBytes,
             },
       ],

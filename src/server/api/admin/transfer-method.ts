@@ -1,7 +1,10 @@
 /** Implements TransferLeadership. It runs on the partition's leader, and responds once another node leads. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asNodeId, asPartitionId } from '../../../lib/base/ids.js';
-import { chooseSuccessor, otherVoters, unfitError, unfitnessOf } from '../../../core/partition/index.js';
+import { otherVoters, unfitError, unfitnessOf } from '../../../core/partition/index.js';
+import { causesFor, describeCauses, handicapOf, type UnfitCause } from '../../cluster/fitness/fitness.js';
+import { nextSuccessor } from '../../cluster/leadership/transfers.js';
+import type { NodeLeadership } from '../../cluster/leadership/node-leadership.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { RaftStatus } from '../../../core/raft/types.js';
@@ -14,12 +17,15 @@ import type {
 
 /** The part of `Replica` that a transfer uses. */
 export interface TransferredReplica {
+  readonly partitionId: PartitionId;
+  readonly isLeader: boolean;
   readonly raftStatus: RaftStatus;
   handOver(to: ReplicaId, options: TransferOptions): Promise<void>;
 }
 
 export interface TransferParts {
   readonly clock: Clock;
+  readonly leadership: Pick<NodeLeadership, 'causesOf' | 'handicapOf' | 'holds'>;
   readonly nodeId: () => NodeId;
   /** Finds the replica of any partition, including the metadata partition. @throws LogboomError PARTITION_NOT_FOUND */
   readonly replicaOf: (id: PartitionId) => TransferredReplica;
@@ -29,6 +35,8 @@ export interface TransferParts {
 
 /** The timeout allows for the successor to catch up (1 s), appends in progress to end (1 s), and an election timeout. */
 const transferMs = 5000;
+/** This is enough to look into the former leader or restart it, and a forgotten transfer does not unbalance the cluster for long. */
+const operatorHoldMs = 600_000;
 
 export class TransferMethod {
   readonly #parts: TransferParts;
@@ -47,20 +55,55 @@ export class TransferMethod {
     { partition, node }: TransferLeadershipRequest,
     context: Pick<CallContext, 'deadlineUnixMs'>,
   ): Promise<TransferLeadershipResponse> {
-    const { clock, nodeId, replicaOf, nodeOf } = this.#parts;
+    const { clock, nodeId, replicaOf, nodeOf, leadership } = this.#parts;
     const partitionId = asPartitionId(partition);
     const replica = replicaOf(partitionId);
     const formerNode = nodeId();
     const { term } = replica.raftStatus;
-    if (node === formerNode) return { node, formerNode, term };
-    const to = node === 0 ? this.#best(partitionId, replica) : this.#replicaOn(partitionId, replica, asNodeId(node));
+    if (node === formerNode) return { node, formerNode, term, ...(await this.#hold(partitionId, formerNode)) };
+    const to = node === 0 ? await this.#best(replica) : this.#replicaOn(partitionId, replica, asNodeId(node));
     const successor = nodeOf(partitionId, to);
+    if (successor === undefined) throw unfitError('no-member', { partitionId, name: `replica ${to}`, lacks: 0 });
+    this.#requireNoLessFit(partitionId, successor);
     const timeoutMs = Math.min(transferMs, context.deadlineUnixMs - clock.wallMs());
-    await replica.handOver(to, {
-      timeoutMs,
-      successorName: successor === undefined ? `replica ${to}` : `node ${successor}`,
-    });
-    return { node: successor ?? 0, formerNode, term: replica.raftStatus.term };
+    // The hold is sent first, so that balancing has no moment in which to undo the transfer.
+    const hold = this.#hold(partitionId, successor);
+    try {
+      await replica.handOver(to, { timeoutMs, successorName: `node ${successor}` });
+    } catch (error) {
+      void hold.then(() => leadership.holds.set(successor, partitionId, 0));
+      throw error;
+    }
+    await leadership.holds.set(formerNode, partitionId, 0);
+    return { node: successor, formerNode, term: replica.raftStatus.term, ...(await hold) };
+  }
+
+  async #hold(
+    partitionId: PartitionId,
+    node: NodeId,
+  ): Promise<Pick<TransferLeadershipResponse, 'holdMs' | 'unfitCause'>> {
+    const causes = this.#causesOf(partitionId, node);
+    const isHeld = causes.length === 0 && (await this.#parts.leadership.holds.set(node, partitionId, operatorHoldMs));
+    return { holdMs: isHeld ? operatorHoldMs : 0, unfitCause: describeCauses(causes) };
+  }
+
+  /** A node that is less fit than this one would hand the leadership back at once. */
+  #requireNoLessFit(partitionId: PartitionId, node: NodeId): void {
+    const causes = this.#causesOf(partitionId, node);
+    const own = this.#causesOf(partitionId, this.#parts.nodeId());
+    if (handicapOf(causes, partitionId) <= handicapOf(own, partitionId)) return;
+    throw new LogboomError(
+      'TRANSFER_FAILED',
+      `node ${node} is unfit to lead partition ${partitionId}: ${describeCauses(causes)}`,
+      {
+        facts: { partition: partitionId, node },
+      },
+    );
+  }
+
+  /** A node that has just restarted may still be known as stopping. If it really stops, the transfer fails by itself. */
+  #causesOf(partitionId: PartitionId, node: NodeId): UnfitCause[] {
+    return causesFor(this.#parts.leadership.causesOf(node), partitionId).filter(({ code }) => code !== 'STOPPING');
   }
 
   #replicaOn(partitionId: PartitionId, { raftStatus }: TransferredReplica, node: NodeId): ReplicaId {
@@ -71,11 +114,14 @@ export class TransferMethod {
   }
 
   /**
-   * If no replica is fit, picks the best candidate anyway: it may be fit in a moment, and otherwise the error says why
+   * If no replica is ready, picks the best candidate anyway: it may be ready in a moment, and otherwise the error says why
    * it is not.
    */
-  #best(partitionId: PartitionId, { raftStatus }: TransferredReplica): ReplicaId {
-    const chosen = chooseSuccessor(raftStatus, partitionId);
+  async #best(replica: TransferredReplica): Promise<ReplicaId> {
+    const { clock, leadership } = this.#parts;
+    const { partitionId, raftStatus } = replica;
+    const untilMs = clock.monotonicMs() + transferMs;
+    const chosen = await nextSuccessor(replica, new Set(), { clock, handicapOf: leadership.handicapOf, untilMs });
     if (chosen !== undefined) return chosen;
     const [best] = otherVoters(raftStatus).toSorted(
       (left, right) =>

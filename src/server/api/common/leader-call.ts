@@ -3,10 +3,10 @@
  * an empty body.
  */
 import type { z } from 'zod';
-import { LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Leaders } from '../../cluster/leadership/leaders.js';
 import type { PeerCalls } from '../../cluster/peers/cluster-links.js';
+import { decodeMessage, encodeMessage } from '../../cluster/peers/json-call.js';
 
 export interface LeaderCallParts {
   readonly leaders: Leaders;
@@ -34,19 +34,11 @@ export function serveLeaderCall<Request, Answer>(
   { leaders, peers }: LeaderCallParts,
   { name, request, answer, handle }: LeaderMethod<Request, Answer>,
 ): LeaderCall<Request, Answer> {
-  const encode = (value: unknown): Uint8Array => Buffer.from(value === undefined ? '' : JSON.stringify(value));
-  const decode = <Value>(schema: z.ZodType<Value>, bytes: Uint8Array): Value => {
-    try {
-      return schema.parse(bytes.length === 0 ? undefined : JSON.parse(new TextDecoder().decode(bytes)));
-    } catch (error) {
-      throw new LogboomError('INVALID_ARGUMENT', `the request of the call ${name} cannot be decoded`, { cause: error });
-    }
-  };
   peers.handle(name, {
     kind: 'unary',
     access: 'members',
     requestBytesMax,
-    handle: async (bytes, { signal }) => encode(await handle(decode(request, bytes), signal)),
+    handle: async (bytes, { signal }) => encodeMessage(await handle(decodeMessage(name, request, bytes), signal)),
   });
   return (partitionId, message, signal) =>
     leaders.run(
@@ -54,7 +46,8 @@ export function serveLeaderCall<Request, Answer>(
       { signal, isForwarded: false },
       {
         local: () => handle(message, signal),
-        remote: async ({ nodeId }) => decode(answer, await peers.call(nodeId, name, encode(message))),
+        remote: async ({ nodeId }) =>
+          decodeMessage(name, answer, await peers.call(nodeId, name, encodeMessage(message))),
       },
     );
 }

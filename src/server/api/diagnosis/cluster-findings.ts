@@ -5,6 +5,7 @@ import { inResponseOrder } from './causes.js';
 import { clockFindings } from './clock-findings.js';
 import { diskFindings } from './disk-findings.js';
 import { finding, type Finding } from './finding.js';
+import { fitnessFindings } from './fitness-findings.js';
 import { nodeFindings } from './node-findings.js';
 import { peerFindings } from './peer-findings.js';
 import { quorumFindings } from './quorum-findings.js';
@@ -26,6 +27,7 @@ export function clusterFindings(
 ): Finding[] {
   const findings = [
     ...nodes.filter(({ id }) => !explained.has(id)).flatMap((node) => nodeFindings(node, nodes, partitions)),
+    ...fitnessFindings(nodes),
     ...diskFindings(nodes),
     ...rollbackFindings(nodes),
     ...certificateFindings(nodes),

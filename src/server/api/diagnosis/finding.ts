@@ -4,6 +4,7 @@ import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.
 export type FindingCode =
   | 'NODE_UNREACHABLE'
   | 'NODE_REFUSES_APPENDS'
+  | 'NODE_UNFIT'
   | 'DISK_FILLING'
   | 'DISK_ROLLED_BACK'
   | 'PEER_DISCONNECTED'

@@ -1,6 +1,6 @@
 /**
- * Each node tells every other node which partitions it leads, whether it may lead more, and whether it is short of disk
- * space. A node without a replica of a partition has no other way to learn of its elections. This is only a hint: a node
+ * Each node tells every other node which partitions it leads, and why it is unfit to lead, if it is.
+ * A node without a replica of a partition has no other way to learn of its elections. This is only a hint: a node
  * that does not lead rejects the requests sent to it.
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -8,6 +8,7 @@ import { sleep, untilNextRoundMs } from '../../../lib/base/ports/clock.js';
 import { asPartitionId, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { CallMethod } from '../../../core/transport/index.js';
+import { diskFull, handicapOf, stopping, type UnfitCause } from '../fitness/fitness.js';
 
 export const leadersMethod = 'leaders';
 
@@ -26,6 +27,8 @@ const requestBytesMax = 256 * 1024;
 const leadsNoMore = asPartitionId(-1);
 /** This sentinel means that the node rejects appends for lack of disk space. */
 const shortOfSpace = asPartitionId(-2);
+/** This sentinel has the causes of unfitness, as JSON, in place of a wait reason. Release 0.4.0 knows only the two above. */
+const unfitCauses = asPartitionId(-3);
 
 export interface Led {
   readonly partitionId: PartitionId;
@@ -33,15 +36,15 @@ export interface Led {
   readonly term: number;
   /** The reason why the group's reconciliation is waiting, or empty if it is not. */
   readonly waitsFor: string;
+  /** Whether an operator has put the leadership here, so that balancing leaves it alone. */
+  readonly isHeld: boolean;
 }
 
 export interface LeaderGossipParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   /** The partitions that this node leads. */
   readonly led: () => readonly Led[];
-  /** Whether this node may be given leaderships. */
-  readonly mayLead: () => boolean;
-  readonly isShortOfSpace: () => boolean;
+  readonly causes: () => readonly UnfitCause[];
   /** The connected nodes, each with a value that identifies the current connection. */
   readonly peers: () => ReadonlyMap<NodeId, unknown>;
   readonly call: (nodeId: NodeId, request: Uint8Array) => Promise<unknown>;
@@ -50,7 +53,7 @@ export interface LeaderGossipParts {
 /** A peer's last announcement, decoded and as received. */
 interface ReceivedAnnouncement {
   readonly text: string;
-  readonly mayLead: boolean;
+  readonly causes: readonly UnfitCause[];
   readonly isShortOfSpace: boolean;
   readonly led: ReadonlyMap<PartitionId, Led>;
 }
@@ -86,7 +89,7 @@ export class LeaderGossip {
     await this.#loop;
   }
 
-  /** Call it when this node's leaderships or its lack of space have changed. */
+  /** Call it when this node's leaderships or its fitness have changed. */
   changed(): void {
     this.#isDue = true;
     this.#wake?.();
@@ -105,9 +108,13 @@ export class LeaderGossip {
     return this.#newest(partitionId)?.waitsFor ?? '';
   }
 
-  /** Returns true for a node that has announced nothing yet. */
-  mayLead(nodeId: NodeId): boolean {
-    return this.#received.get(nodeId)?.mayLead ?? true;
+  isHeld(partitionId: PartitionId): boolean {
+    return this.#newest(partitionId)?.isHeld ?? false;
+  }
+
+  /** A node that has announced nothing yet counts as fit. */
+  causesOf(nodeId: NodeId): readonly UnfitCause[] {
+    return this.#received.get(nodeId)?.causes ?? [];
   }
 
   /** Returns false for a node that has announced nothing yet. */
@@ -160,11 +167,8 @@ export class LeaderGossip {
 
   /** Sends the announcement to each peer that has not been sent it recently on its current connection. */
   #announce(): void {
-    const { environment, led, mayLead, isShortOfSpace, peers, call } = this.#parts;
-    const leads = led().map(({ partitionId, term, waitsFor }) => [partitionId, term, waitsFor]);
-    if (!mayLead()) leads.push([leadsNoMore, 0, '']);
-    if (isShortOfSpace()) leads.push([shortOfSpace, 0, '']);
-    const text = JSON.stringify(leads);
+    const { environment, led, causes, peers, call } = this.#parts;
+    const text = encode(led(), causes());
     const request = new TextEncoder().encode(text);
     const nowMs = environment.clock.monotonicMs();
     for (const [nodeId, connection] of peers()) {
@@ -190,8 +194,24 @@ export class LeaderGossip {
   }
 }
 
+type Row = [partitionId: PartitionId, term: number, waitsFor: string, isHeld?: boolean];
+
+function encode(led: readonly Led[], causes: readonly UnfitCause[]): string {
+  const rows = led.map(({ partitionId, term, waitsFor, isHeld }): Row => [partitionId, term, waitsFor, isHeld]);
+  if (handicapOf(causes) > 0) rows.push([leadsNoMore, 0, '']);
+  if (causes.some(({ code }) => code === 'DISK_FULL')) rows.push([shortOfSpace, 0, '']);
+  if (causes.length > 0) rows.push([unfitCauses, 0, JSON.stringify(causes)]);
+  return JSON.stringify(rows);
+}
+
 function decode(text: string): Omit<ReceivedAnnouncement, 'text'> {
-  const list = JSON.parse(text) as [PartitionId, number, string][];
-  const led = new Map(list.map(([partitionId, term, waitsFor]) => [partitionId, { partitionId, term, waitsFor }]));
-  return { mayLead: !led.delete(leadsNoMore), isShortOfSpace: led.delete(shortOfSpace), led };
+  const rows = JSON.parse(text) as Row[];
+  const led = new Map(
+    rows.map(([partitionId, term, waitsFor, isHeld = false]) => [partitionId, { partitionId, term, waitsFor, isHeld }]),
+  );
+  const isShortOfSpace = led.delete(shortOfSpace);
+  const implied = led.delete(leadsNoMore) ? [isShortOfSpace ? diskFull : stopping] : [];
+  const stated = led.get(unfitCauses)?.waitsFor;
+  led.delete(unfitCauses);
+  return { causes: stated === undefined ? implied : (JSON.parse(stated) as UnfitCause[]), isShortOfSpace, led };
 }

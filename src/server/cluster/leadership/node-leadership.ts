@@ -1,30 +1,34 @@
-/** This node's leaderships: which it holds, whether it may get more, and the gossip about them. */
+/** This node's leaderships: which it holds, whether it is fit for them, and the gossip about them. */
+import { PeriodicTask } from '../../../lib/async/periodic-task.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { handicapOf, type UnfitCause } from '../fitness/fitness.js';
+import { NodeFitness, type NodeFitnessParts } from '../fitness/node-fitness.js';
+import { serveJsonCall, type JsonCall } from '../peers/json-call.js';
 import { CatchUp } from './catch-up.js';
 import { LeaderGossip, leadersMethod } from './leader-gossip.js';
+import { LeaderHolds } from './leader-holds.js';
 import { LedPartitions } from './led-partitions.js';
-import {
-  encodeTransferRequest,
-  transferLocally,
-  transferHandler,
-  transferMethod,
-  transferAllLeaderships,
-} from './transfers.js';
+import { transferLocally, transferMethod, transferAllLeaderships } from './transfers.js';
+import { UnfitHandover } from './unfit-handover.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { ReplicaView } from '../../../core/metadata/index.js';
 import type { ClusterView } from '../common/cluster-view.js';
 import type { LocalReplicas } from '../common/local-replicas.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
 import type { RoutingView } from './leaders.js';
-import type { TransferRequest } from './transfers.js';
+import type { ReplicaHandicap, TransferRequest } from './transfers.js';
 
 /** Transfers take milliseconds. After this long, an election is just as good. */
 const shutdownTransferMs = 2000;
+const reviewEveryMs = 2000;
 
-export interface NodeLeadershipParts {
+export interface NodeLeadershipParts extends Pick<NodeFitnessParts, 'clockProblem'> {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   readonly nodeId: NodeId;
   readonly replicas: LocalReplicas;
   readonly links: Pick<ClusterLinks, 'hellos' | 'call' | 'handle'>;
+  readonly view: () => Pick<ClusterView, 'state' | 'partition'>;
   /** Returns the reason why the reconciliation of a group that this node leads is waiting, or an empty string. */
   readonly waitReason: (partitionId: PartitionId) => string;
 }
@@ -33,24 +37,62 @@ export class NodeLeadership {
   readonly led: LedPartitions;
   readonly gossip: LeaderGossip;
   readonly catchUp: CatchUp;
+  readonly fitness: NodeFitness;
+  readonly holds: LeaderHolds;
   readonly #parts: NodeLeadershipParts;
-  #isLeaving = false;
+  readonly #handover: UnfitHandover;
+  readonly #reviews: PeriodicTask;
+  readonly #askToTransfer: JsonCall<TransferRequest, void>;
 
   constructor(parts: NodeLeadershipParts) {
     this.#parts = parts;
     const { environment, nodeId, replicas, links, waitReason } = parts;
     this.gossip = new LeaderGossip({
       environment,
-      led: () => this.led.all.map((led) => ({ ...led, waitsFor: waitReason(led.partitionId) })),
-      mayLead: () => this.mayLead(nodeId),
-      isShortOfSpace: () => replicas.isShortOfSpace,
+      led: () =>
+        this.led.all.map((led) => ({
+          ...led,
+          waitsFor: waitReason(led.partitionId),
+          isHeld: this.#holdsHere(led.partitionId),
+        })),
+      causes: () => this.fitness.causes,
       peers: () => links.hellos,
       call: (to, request) => links.call(to, leadersMethod, request),
     });
     this.catchUp = new CatchUp(environment.clock);
-    this.led = new LedPartitions(environment.clock, () => this.gossip.changed());
+    this.led = new LedPartitions(environment.clock, () => this.#onChange());
+    this.fitness = new NodeFitness({ ...parts, onChange: () => this.#onChange() });
+    this.holds = new LeaderHolds(environment.clock, nodeId, links);
+    this.#handover = new UnfitHandover({ environment, replicas, handicapOf: this.handicapOf });
+    this.#reviews = new PeriodicTask(environment.clock, reviewEveryMs, () => this.#review());
     links.handle(leadersMethod, this.gossip.handler);
-    links.handle(transferMethod, transferHandler(replicas));
+    this.#askToTransfer = serveJsonCall(links, {
+      ...transferMethod,
+      handle: (request) => this.transfer(nodeId, request),
+    });
+  }
+
+  run(): void {
+    this.fitness.review();
+    this.gossip.run();
+    this.#reviews.run('later');
+  }
+
+  async stop(): Promise<void> {
+    this.led.stop();
+    await Promise.all([this.#reviews.stop(), this.gossip.stop(), this.catchUp.stop()]);
+  }
+
+  #onChange(): void {
+    this.gossip.changed();
+    // A replica reports its election from within a Raft step, in which no transfer may begin.
+    void Promise.resolve().then(() => this.#handover.step(this.fitness.causes));
+  }
+
+  async #review(): Promise<void> {
+    await this.fitness.lookForDamage();
+    this.fitness.review();
+    this.#handover.step(this.fitness.causes);
   }
 
   /** Whether this node leads the partition and has applied all that earlier leaders acknowledged. */
@@ -63,26 +105,61 @@ export class NodeLeadership {
     return this.catchUp.isBehind(partitionId) && !this.leads(partitionId);
   }
 
-  /** Whether a node may be given leaderships: not while it stops, and not without space for appends. */
-  mayLead(nodeId: NodeId): boolean {
-    if (nodeId !== this.#parts.nodeId) return this.gossip.mayLead(nodeId);
-    return !this.#isLeaving && !this.#parts.replicas.isShortOfSpace;
+  /** Returns why a node is unfit to lead. The last word of a node that is no longer connected does not count. */
+  causesOf(nodeId: NodeId): readonly UnfitCause[] {
+    if (nodeId === this.#parts.nodeId) return this.fitness.causes;
+    const causes = this.gossip.causesOf(nodeId);
+    return causes.length > 0 && this.#parts.links.hellos.has(nodeId) ? causes : [];
   }
 
-  /** Asks the node `from`, which may be this one, to transfer one leadership. */
+  /** A replica that is leaving comes last, because placement would take the leadership from it again. */
+  readonly handicapOf: ReplicaHandicap = (partitionId, replicaId) => {
+    const nodeId = this.#stayingVoters(partitionId).find((voter) => voter.replicaId === replicaId)?.nodeId;
+    if (nodeId === undefined || !this.#parts.links.hellos.has(nodeId)) return Number.POSITIVE_INFINITY;
+    return handicapOf(this.causesOf(nodeId), partitionId);
+  };
+
+  /** Whether an operator's transfer keeps the partition's leadership where it is. */
+  isHeld(partitionId: PartitionId): boolean {
+    return this.leads(partitionId) ? this.#holdsHere(partitionId) : this.gossip.isHeld(partitionId);
+  }
+
+  #holdsHere(partitionId: PartitionId): boolean {
+    return (
+      this.holds.has(partitionId) &&
+      this.#stayingVoters(partitionId).some(({ nodeId }) => nodeId === this.#parts.nodeId)
+    );
+  }
+
+  #stayingVoters(partitionId: PartitionId): readonly ReplicaView[] {
+    const view = this.#parts.view();
+    return (view.partition(partitionId)?.replicas ?? []).filter(
+      ({ nodeId, role, state }) =>
+        role === 'voter' && state === 'settled' && view.state?.nodes.get(nodeId)?.state === 'active',
+    );
+  }
+
+  /** Asks the node `from`, which may be this one, to transfer one leadership for the placement controller. */
   async transfer(from: NodeId, request: TransferRequest): Promise<void> {
-    const { nodeId, replicas, links } = this.#parts;
-    if (from === nodeId) await transferLocally(replicas, request);
-    else await links.call(from, transferMethod, encodeTransferRequest(request));
+    const { nodeId, replicas } = this.#parts;
+    const { partitionId } = request;
+    if (from !== nodeId) return this.#askToTransfer(from, request);
+    // The controller may not have heard of the hold yet, or be of release 0.4.0.
+    if (this.#holdsHere(partitionId)) {
+      throw new LogboomError('TRANSFER_FAILED', `an operator has chosen the leader of partition ${partitionId}`, {
+        facts: { partition: partitionId },
+      });
+    }
+    await transferLocally(replicas, request);
   }
 
   /** Transfers all leaderships of this node, before it stops. */
   resign(): Promise<void> {
-    // Without this flag, the placement controller would give the leaderships back for as long as it sees this node.
-    this.#isLeaving = true;
-    this.gossip.changed();
-    const { environment, replicas } = this.#parts;
-    return transferAllLeaderships(replicas.all, { clock: environment.clock, timeoutMs: shutdownTransferMs });
+    // Without this, the placement controller would give the leaderships back for as long as it sees this node.
+    this.fitness.noteStopping();
+    const { clock } = this.#parts.environment;
+    const untilMs = clock.monotonicMs() + shutdownTransferMs;
+    return transferAllLeaderships(this.#parts.replicas.all, { clock, handicapOf: this.handicapOf, untilMs });
   }
 
   /** Returns the view by which `Leaders` routes requests. */

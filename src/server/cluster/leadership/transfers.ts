@@ -3,17 +3,13 @@
  * round trips, whereas an election takes many.
  */
 import * as z from 'zod';
-import { asPartitionId, asReplicaId, type ReplicaId } from '../../../lib/base/ids.js';
+import { asPartitionId, asReplicaId, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
 import { LogboomError, isLogboomError } from '../../../lib/base/errors.js';
-import type { CallMethod } from '../../../core/transport/index.js';
 import type { LocalReplicas } from '../common/local-replicas.js';
 import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
 import { chooseSuccessor, otherVoters } from '../../../core/partition/index.js';
 import type { NodeReplica } from '../common/replicas.js';
 
-export const transferMethod = 'transfer-leader';
-
-const requestBytesMax = 1024;
 /** This must be shorter than the timeout of the peer call. */
 const transferTimeoutMs = 1500;
 
@@ -23,19 +19,15 @@ const requestSchema = z.object({
 });
 export type TransferRequest = z.infer<typeof requestSchema>;
 
-export const encodeTransferRequest = (request: TransferRequest): Uint8Array =>
-  new TextEncoder().encode(JSON.stringify(request));
+export const transferMethod = { name: 'transfer-leader', request: requestSchema, answer: z.void() };
 
-export function transferHandler(replicas: LocalReplicas): CallMethod {
-  return {
-    kind: 'unary',
-    access: 'members',
-    requestBytesMax,
-    handle: async (bytes) => {
-      await transferLocally(replicas, requestSchema.parse(JSON.parse(new TextDecoder().decode(bytes))));
-      return new Uint8Array(0);
-    },
-  };
+/** Returns the handicap of a replica as a successor, which is 0 on a fit node. */
+export type ReplicaHandicap = (partitionId: PartitionId, replicaId: ReplicaId) => number;
+
+export interface Succession {
+  readonly clock: Clock;
+  readonly handicapOf: ReplicaHandicap;
+  readonly untilMs: number;
 }
 
 /** Resolves when the other replica leads. @throws LogboomError NOT_LEADER, or why it cannot lead now */
@@ -59,18 +51,15 @@ const unknownMsMax = 1000;
 const pollMs = 10;
 
 /** Resolves when this node has no leadership left that another could take over, or on timeout. */
-export async function transferAllLeaderships(
-  replicas: readonly NodeReplica[],
-  { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
-): Promise<void> {
-  const untilMs = clock.monotonicMs() + timeoutMs;
-  await Promise.all(replicas.map((replica) => handOver(replica, clock, untilMs)));
+export async function transferAllLeaderships(replicas: readonly NodeReplica[], succession: Succession): Promise<void> {
+  await Promise.all(replicas.map((replica) => handOver(replica, succession)));
 }
 
-async function handOver(replica: NodeReplica, clock: Clock, untilMs: number): Promise<void> {
+async function handOver(replica: NodeReplica, succession: Succession): Promise<void> {
+  const { clock, untilMs } = succession;
   const tried = new Set<ReplicaId>();
   while (tried.size < attemptsMax && replica.isLeader) {
-    const successor = await nextSuccessor(replica, tried, clock, untilMs);
+    const successor = await nextSuccessor(replica, tried, succession);
     if (successor === undefined) return;
     tried.add(successor);
     const timeoutMs = (untilMs - clock.monotonicMs()) / (1 + attemptsMax - tried.size);
@@ -84,21 +73,24 @@ async function handOver(replica: NodeReplica, clock: Clock, untilMs: number): Pr
 
 /**
  * The leader's quorum check resets its list of active followers once per election timeout. A single check just after
- * that would find no successor, so this polls.
+ * that would find no successor, or miss the fittest, so this polls.
  */
-async function nextSuccessor(
-  replica: NodeReplica,
-  tried: ReadonlySet<ReplicaId>,
-  clock: Clock,
-  untilMs: number,
+export async function nextSuccessor(
+  replica: Pick<NodeReplica, 'partitionId' | 'isLeader' | 'raftStatus'>,
+  excluded: ReadonlySet<ReplicaId>,
+  { clock, handicapOf, untilMs }: Succession,
 ): Promise<ReplicaId | undefined> {
+  const { partitionId } = replica;
   const pollUntilMs = Math.min(untilMs, clock.monotonicMs() + unknownMsMax);
   while (replica.isLeader) {
     const status = replica.raftStatus;
-    const successor = chooseSuccessor(status, replica.partitionId, tried);
-    if (successor !== undefined) return successor;
-    const mayBecomeFit = otherVoters(status).some((voter) => !tried.has(voter));
-    if (!mayBecomeFit || clock.monotonicMs() >= pollUntilMs) return undefined;
+    const candidates = otherVoters(status).filter((voter) => !excluded.has(voter));
+    if (candidates.length === 0) return undefined;
+    const lowest = Math.min(...candidates.map((voter) => handicapOf(partitionId, voter)));
+    const lessFit = candidates.filter((voter) => handicapOf(partitionId, voter) > lowest);
+    const fittest = chooseSuccessor(status, partitionId, new Set([...excluded, ...lessFit]));
+    if (fittest !== undefined) return fittest;
+    if (clock.monotonicMs() >= pollUntilMs) return chooseSuccessor(status, partitionId, excluded);
     await sleep(clock, pollMs);
   }
   return undefined;

@@ -158,6 +158,15 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     );
   }
 
+  /** The time of the last ping to each connected peer. */
+  get roundTrips(): ReadonlyMap<NodeId, number> {
+    return new Map(
+      this.#links.status.flatMap(({ nodeId, roundTripMs }) =>
+        roundTripMs === undefined ? [] : [[nodeId, roundTripMs]],
+      ),
+    );
+  }
+
   /** The known addresses of other nodes, which may be outdated. */
   get addresses(): readonly string[] {
     return this.#addresses.all;
@@ -186,8 +195,8 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   }
 
   /** @throws LogboomError see `Links.call` */
-  call(nodeId: NodeId, method: string, request: Uint8Array): Promise<Uint8Array> {
-    return this.#links.call(nodeId, method, request, { timeoutMs: askTimeoutMs });
+  call(nodeId: NodeId, method: string, request: Uint8Array, timeoutMs = askTimeoutMs): Promise<Uint8Array> {
+    return this.#links.call(nodeId, method, request, { timeoutMs });
   }
 
   send(partitionId: PartitionId, messages: readonly WireMessage[]): void {

@@ -2,10 +2,14 @@
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Liveness } from '../../../core/metadata/index.js';
 
-interface Seen {
+interface Fitness {
+  readonly isFit: boolean;
+  readonly takesReplicas: boolean;
+}
+
+interface Seen extends Partial<Fitness> {
   readonly lastSeenMs: number;
   readonly upSinceMs: number;
-  readonly mayLead: boolean;
 }
 
 export class LivenessTracker {
@@ -16,18 +20,17 @@ export class LivenessTracker {
     this.#seen.clear();
   }
 
-  /** @param alive the nodes that are alive now, and whether they may be given leaderships */
-  observe(nodes: Iterable<NodeId>, alive: ReadonlyMap<NodeId, { readonly mayLead: boolean }>, nowMs: number): Liveness {
+  /** @param alive the nodes that are alive now */
+  observe(nodes: Iterable<NodeId>, alive: ReadonlyMap<NodeId, Fitness>, nowMs: number): Liveness {
     const known = new Set(nodes);
     for (const nodeId of this.#seen.keys()) if (!known.has(nodeId)) this.#seen.delete(nodeId);
     for (const nodeId of known) {
       const before = this.#seen.get(nodeId);
-      const mayLead = alive.get(nodeId)?.mayLead !== false;
-      if (before === undefined) this.#seen.set(nodeId, { lastSeenMs: nowMs, upSinceMs: nowMs, mayLead });
-      else if (!alive.has(nodeId)) this.#seen.set(nodeId, { ...before, upSinceMs: nowMs, mayLead });
-      // A node that is short of disk space or about to stop is treated like one that has just returned.
-      else if (!mayLead) this.#seen.set(nodeId, { lastSeenMs: nowMs, upSinceMs: nowMs, mayLead });
-      else this.#seen.set(nodeId, { lastSeenMs: nowMs, upSinceMs: before.upSinceMs, mayLead });
+      const fitness = alive.get(nodeId);
+      const lastSeenMs = fitness === undefined ? (before?.lastSeenMs ?? nowMs) : nowMs;
+      // An unfit node is treated like one that has just returned.
+      const upSinceMs = fitness?.isFit === true ? (before?.upSinceMs ?? nowMs) : nowMs;
+      this.#seen.set(nodeId, { ...fitness, lastSeenMs, upSinceMs });
     }
     return { nowMs, nodes: new Map(this.#seen) };
   }

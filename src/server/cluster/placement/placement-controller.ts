@@ -10,6 +10,7 @@ import {
   presentNodes,
   verdictOn,
 } from '../../../core/metadata/index.js';
+import { handicapOf, takesReplicas } from '../fitness/fitness.js';
 import { LivenessTracker } from './node-liveness.js';
 import { TransferPauses } from '../leadership/transfer-pauses.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
@@ -40,7 +41,7 @@ export interface PlacementControllerParts {
   /** The other nodes that are connected now, and the feature level that each supports. */
   readonly links: { readonly hellos: ReadonlyMap<NodeId, { readonly featureLevel: number }> };
   readonly joins: Pick<JoinHandler, 'arriving'>;
-  readonly leadership: Pick<NodeLeadership, 'mayLead' | 'transfer'>;
+  readonly leadership: Pick<NodeLeadership, 'causesOf' | 'isHeld' | 'transfer'>;
   readonly leaders: Pick<Leaders, 'leaderOf'>;
 }
 
@@ -89,7 +90,12 @@ export class PlacementController {
     const present = presentNodes(state).map(({ id }) => id);
     const nowMs = environment.clock.monotonicMs();
     const heard = [nodeId, ...links.hellos.keys(), ...joins.arriving];
-    const alive = new Map(heard.map((id) => [id, { mayLead: leadership.mayLead(id) }]));
+    const alive = new Map(
+      heard.map((id) => {
+        const causes = leadership.causesOf(id);
+        return [id, { isFit: handicapOf(causes) === 0, takesReplicas: takesReplicas(causes) }];
+      }),
+    );
     const liveness = this.#liveness.observe(present, alive, nowMs);
     await this.#raiseFeatureLevel(state);
     const situation = this.#situation(state, present, liveness);
@@ -139,7 +145,7 @@ export class PlacementController {
     return true;
   }
 
-  /** Returns whether there was something to transfer, or may be once recent transfers and pauses are over. */
+  /** Returns whether there was something to transfer, or may be once recent transfers, pauses and holds are over. */
   async #transfer(state: ClusterState, liveness: Liveness, nowMs: number): Promise<boolean> {
     if (nowMs - this.#lastTransferMs < transferEveryMs) return true;
     const leaders = new Map<PartitionId, NodeId>();
@@ -150,11 +156,21 @@ export class PlacementController {
     // Read this first, so that a pause that expires during this check is not missed.
     const isAnyPaused = this.#pauses.isAny;
     const wanted = leaderTransfers(state, liveness, leaders, (partitionId) => this.#pauses.of(partitionId));
-    const transfers = wanted.slice(0, Math.ceil(leaders.size / partitionsPerTransfer));
-    if (transfers.length === 0) return isAnyPaused;
+    const transfers = wanted
+      .filter((transfer) => !this.#mustWait(transfer))
+      .slice(0, Math.ceil(leaders.size / partitionsPerTransfer));
+    if (wanted.length === 0) return isAnyPaused;
+    if (transfers.length === 0) return true;
     this.#lastTransferMs = nowMs;
     await Promise.all(transfers.map((next) => this.#carryOut(next).catch((error: unknown) => this.#failed(error))));
     return true;
+  }
+
+  /** Balancing waits while an operator's transfer holds, and while the preferred replica is damaged. */
+  #mustWait({ reason, partitionId, toNodeId }: LeaderTransfer): boolean {
+    const { leadership } = this.#parts;
+    if (reason !== 'preferred') return false;
+    return leadership.isHeld(partitionId) || handicapOf(leadership.causesOf(toNodeId), partitionId) > 0;
   }
 
   async #carryOut({

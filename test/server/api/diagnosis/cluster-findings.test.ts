@@ -21,6 +21,7 @@ const node = (id: number, problem?: Cause): NodeInfo =>
     state: problem?.message ?? 'ok',
     problem,
     certificateProblems: [],
+    unfitCauses: [],
     disconnectedPeers: [],
     advertisedAddresses: [`127.0.0.1:${7400 + id}`],
     walBytes: 64 << 20,

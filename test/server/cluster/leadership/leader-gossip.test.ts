@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { asNodeId, asPartitionId } from '../../../../src/lib/base/ids.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
+import { diskFull, stopping, type UnfitCause } from '../../../../src/server/cluster/fitness/fitness.js';
 import { LeaderGossip } from '../../../../src/server/cluster/leadership/leader-gossip.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import type { NodeId } from '../../../../src/lib/base/ids.js';
@@ -10,7 +11,12 @@ import type { PeerCallContext } from '../../../../src/core/transport/index.js';
 import type { Led } from '../../../../src/server/cluster/leadership/leader-gossip.js';
 
 const [n2, n3] = [2, 3].map(asNodeId) as [NodeId, NodeId];
-const led = (partition: number, term: number): Led => ({ partitionId: asPartitionId(partition), term, waitsFor: '' });
+const led = (partition: number, term: number): Led => ({
+  partitionId: asPartitionId(partition),
+  term,
+  waitsFor: '',
+  isHeld: partition === 2,
+});
 
 let clock: ManualClock;
 let leads: Led[];
@@ -18,7 +24,7 @@ let peers: Map<NodeId, unknown>;
 let calls: NodeId[];
 let failing: Set<NodeId>;
 let newest: Uint8Array;
-let mayLead: boolean;
+let causes: UnfitCause[];
 let gossip: LeaderGossip;
 
 beforeEach(async () => {
@@ -27,12 +33,11 @@ beforeEach(async () => {
   peers = new Map([n2, n3].map((id) => [id, {}]));
   calls = [];
   failing = new Set();
-  mayLead = true;
+  causes = [];
   gossip = new LeaderGossip({
     environment: { clock, logger: noLogger },
     led: () => leads,
-    mayLead: () => mayLead,
-    isShortOfSpace: () => !mayLead,
+    causes: () => causes,
     peers: () => peers,
     call: async (nodeId, request) => {
       calls.push(nodeId);
@@ -78,13 +83,12 @@ test('who has connected anew, or did not answer, is told at the next look', asyn
 });
 
 test('what another node says of itself is known, and who watches hears of news only', async () => {
-  mayLead = false;
+  causes = [diskFull];
   await told(2500);
   const other = new LeaderGossip({
     environment: { clock, logger: noLogger },
     led: () => [],
-    mayLead: () => true,
-    isShortOfSpace: () => false,
+    causes: () => [],
     peers: () => new Map(),
     call: async () => {},
   });
@@ -100,7 +104,19 @@ test('what another node says of itself is known, and who watches hears of news o
     7,
     undefined,
   ]);
-  expect([other.mayLead(n2), other.mayLead(n3)]).toEqual([false, true]);
+  expect([other.causesOf(n2), other.causesOf(n3)]).toEqual([[diskFull], []]);
+  expect([1, 2].map((id) => other.isHeld(asPartitionId(id)))).toEqual([false, true]);
   expect([other.isShortOfSpace(n2), other.isShortOfSpace(n3)]).toEqual([true, false]);
   expect(changes).toBe(1);
+});
+
+test('unfitness is told in the words of release 0.4.0 too, and those are understood', async () => {
+  causes = [{ code: 'SLOW_DISK', message: 'slow' }];
+  await told(2500);
+  expect(JSON.parse(Buffer.from(newest).toString())).toContainEqual([-1, 0, '']);
+  const { handler } = gossip;
+  if (handler.kind !== 'unary') throw new Error('it is a call with one answer');
+  await handler.handle(Buffer.from('[[-1,0,""]]'), { hello: { nodeId: n2 } } as unknown as PeerCallContext);
+  await handler.handle(Buffer.from('[[-1,0,""],[-2,0,""]]'), { hello: { nodeId: n3 } } as unknown as PeerCallContext);
+  expect([gossip.causesOf(n2), gossip.causesOf(n3)]).toEqual([[stopping], [diskFull]]);
 });

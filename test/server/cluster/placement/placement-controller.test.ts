@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { asNodeId, asPartitionId } from '../../../../src/lib/base/ids.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
+import { diskFull, type UnfitCause } from '../../../../src/server/cluster/fitness/fitness.js';
 import { PlacementController } from '../../../../src/server/cluster/placement/placement-controller.js';
 import { supportedFeatureLevel } from '../../../../src/core/metadata/index.js';
 import { Cluster, describeNode, initialize } from '../../../core/metadata/support/cluster.js';
@@ -19,6 +20,8 @@ let state: ClusterState;
 let leaders: Map<PartitionId, NodeId>;
 let levels: Map<NodeId, number>;
 let full: Set<NodeId>;
+let unfit: Map<NodeId, UnfitCause[]>;
+let isHeld: boolean;
 let arriving: NodeId[];
 let proposed: { readonly type: string }[];
 let transfers: { readonly from: NodeId; readonly request: TransferRequest }[];
@@ -35,6 +38,8 @@ beforeEach(() => {
   leaders = new Map([...state.partitions.values()].map(({ id, replicas }) => [id, replicas[0]?.nodeId ?? n1]));
   levels = new Map([n2, n3].map((id) => [id, supportedFeatureLevel]));
   full = new Set();
+  unfit = new Map();
+  isHeld = false;
   arriving = [];
   proposed = [];
   transfers = [];
@@ -70,7 +75,8 @@ beforeEach(() => {
       },
     },
     leadership: {
-      mayLead: (nodeId) => !full.has(nodeId),
+      causesOf: (nodeId) => (full.has(nodeId) ? [diskFull] : (unfit.get(nodeId) ?? [])),
+      isHeld: () => isHeld,
       transfer: async (from, request) => {
         transfers.push({ from, request });
         if (stalled.has(request.partitionId) || request.replicaId === unwilling)
@@ -103,6 +109,24 @@ test('a cluster at rest is planned for once, and again as soon as anything has c
   leaders.set(asPartitionId(1), leaders.get(asPartitionId(1)) === n2 ? n3 : n2);
   await pass(1000);
   expect(transfers).toHaveLength(1);
+});
+
+test.for<[string, UnfitCause[]]>([
+  ['the preferred node is unfit', [{ code: 'UNREACHABLE', message: '' }]],
+  ['the preferred replica is damaged', [{ code: 'DAMAGE', message: '', partitionId: asPartitionId(1) }]],
+  ["an operator's transfer holds", []],
+])('neither a leadership nor a replica moves while %s', async ([, causes]) => {
+  await pass(15_000);
+  const preferred = leaders.get(asPartitionId(1))!;
+  unfit.set(preferred, causes);
+  isHeld = causes.length === 0;
+  leaders.set(asPartitionId(1), preferred === n2 ? n3 : n2);
+  await pass(30_000);
+  expect([proposed, transfers]).toEqual([[], []]);
+  unfit.clear();
+  isHeld = false;
+  await pass(11_000);
+  expect(transfers[0]?.request.partitionId).toBe(1);
 });
 
 test('a leadership does not come back to a node that has no room for appends, until it has had some for a while', async () => {

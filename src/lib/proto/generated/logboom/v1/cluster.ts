@@ -96,7 +96,7 @@ export interface SourceGrowth_LabelsEntry {
 export interface TransferLeadershipRequest {
   /** 0 is the partition of the cluster's metadata. */
   readonly partition: number;
-  /** 0 picks the most up-to-date voter. */
+  /** 0 picks the most up-to-date of the fittest voters. */
   readonly node: number;
 }
 
@@ -106,6 +106,13 @@ export interface TransferLeadershipResponse {
   /** The previous leader. Equal to the new one if the target was already the leader. */
   readonly formerNode: number;
   readonly term: number;
+  /**
+   * For how long leader balancing leaves the leadership there, unless that node becomes unfit, is drained or restarts.
+   * 0 if it may move back at once.
+   */
+  readonly holdMs: number;
+  /** Why the node that leads now is unfit to lead. Empty if it is fit. */
+  readonly unfitCause: string;
 }
 
 export interface DescribeMembershipRequest {
@@ -362,7 +369,14 @@ export interface Node {
     | DiskForecast
     | undefined;
   /** Set if the node's data directory went back in time: WAITING or REBUILDING, and then REBUILT or KEPT for an hour. */
-  readonly rollback: Cause | undefined;
+  readonly rollback:
+    | Cause
+    | undefined;
+  /**
+   * Why the node is unfit to lead: UNREACHABLE, CLOCK, REPOSITORY, SLOW_DISK, SLOW_LINK, RECOVERING, DAMAGE, DISK_FULL or
+   * STOPPING. Empty for a fit node.
+   */
+  readonly unfitCauses: readonly Cause[];
 }
 
 /** The trend of a disk's free space. */
@@ -1657,7 +1671,7 @@ export const TransferLeadershipRequest: MessageFns<TransferLeadershipRequest> = 
 };
 
 function createBaseTransferLeadershipResponse(): TransferLeadershipResponse {
-  return { node: 0, formerNode: 0, term: 0 };
+  return { node: 0, formerNode: 0, term: 0, holdMs: 0, unfitCause: "" };
 }
 
 export const TransferLeadershipResponse: MessageFns<TransferLeadershipResponse> = {
@@ -1670,6 +1684,12 @@ export const TransferLeadershipResponse: MessageFns<TransferLeadershipResponse> 
     }
     if (message.term !== 0) {
       writer.uint32(24).uint64(message.term);
+    }
+    if (message.holdMs !== 0) {
+      writer.uint32(32).uint64(message.holdMs);
+    }
+    if (message.unfitCause !== "") {
+      writer.uint32(42).string(message.unfitCause);
     }
     return writer;
   },
@@ -1711,6 +1731,22 @@ export const TransferLeadershipResponse: MessageFns<TransferLeadershipResponse> 
             message.term = longToNumber(reader.uint64());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.holdMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.unfitCause = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1731,6 +1767,8 @@ export const TransferLeadershipResponse: MessageFns<TransferLeadershipResponse> 
     message.node = object.node ?? 0;
     message.formerNode = object.formerNode ?? 0;
     message.term = object.term ?? 0;
+    message.holdMs = object.holdMs ?? 0;
+    message.unfitCause = object.unfitCause ?? "";
     return message;
   },
 };
@@ -3965,6 +4003,7 @@ function createBaseNode(): Node {
     lacksRepository: false,
     diskForecast: undefined,
     rollback: undefined,
+    unfitCauses: [],
   };
 }
 
@@ -4042,6 +4081,9 @@ export const Node: MessageFns<Node> = {
     }
     if (message.rollback !== undefined) {
       Cause.encode(message.rollback, writer.uint32(186).fork()).join();
+    }
+    for (const v of message.unfitCauses) {
+      Cause.encode(v!, writer.uint32(250).fork()).join();
     }
     return writer;
   },
@@ -4253,6 +4295,14 @@ export const Node: MessageFns<Node> = {
             message.rollback = Cause.decode(reader, reader.uint32());
             continue;
           }
+          case 31: {
+            if (tag !== 250) {
+              break;
+            }
+
+            message.unfitCauses.push(Cause.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4301,6 +4351,7 @@ export const Node: MessageFns<Node> = {
     message.rollback = (object.rollback !== undefined && object.rollback !== null)
       ? Cause.fromPartial(object.rollback)
       : undefined;
+    message.unfitCauses = object.unfitCauses?.map((e) => Cause.fromPartial(e)) || [];
     return message;
   },
 };

@@ -1,0 +1,50 @@
+/** Decides how fit a node is to lead (safety rule "Fit nodes lead"). */
+import type { PartitionId } from '../../../lib/base/ids.js';
+
+/**
+ * How much each cause harms the clients of a leader. Leadership moves only to a node with a lower handicap, so it
+ * cannot circle, and it stays where it is if all nodes have the same trouble.
+ */
+const handicaps = {
+  RECOVERING: 1,
+  SLOW_DISK: 2,
+  SLOW_LINK: 2,
+  REPOSITORY: 3,
+  DAMAGE: 4,
+  CLOCK: 4,
+  DISK_FULL: 5,
+  UNREACHABLE: 5,
+  STOPPING: 6,
+};
+
+export type UnfitCode = keyof typeof handicaps;
+
+export interface UnfitCause {
+  readonly code: UnfitCode;
+  /** A clause about the node, such as "its disk is full". */
+  readonly message: string;
+  /** The only partition that the cause concerns. Without it, the cause concerns all. */
+  readonly partitionId?: PartitionId;
+}
+
+export const stopping: UnfitCause = { code: 'STOPPING', message: 'it is stopping' };
+export const diskFull: UnfitCause = { code: 'DISK_FULL', message: 'its disk is full' };
+
+/** Returns 0 for a node that is fit to lead the partition. Without a partition, only causes that concern all count. */
+export function handicapOf(causes: readonly UnfitCause[], partitionId?: PartitionId): number {
+  // A newer build may announce a code that this one does not know.
+  return Math.max(0, ...causesFor(causes, partitionId).map(({ code }) => handicaps[code] ?? handicaps.RECOVERING));
+}
+
+export function causesFor(causes: readonly UnfitCause[], partitionId: PartitionId | undefined): UnfitCause[] {
+  return causes.filter((cause) => cause.partitionId === undefined || cause.partitionId === partitionId);
+}
+
+/** The other causes move no data, because such a node stores and votes as well as any. */
+export function takesReplicas(causes: readonly UnfitCause[]): boolean {
+  return !causes.some(({ code }) => code === 'STOPPING' || code === 'DISK_FULL');
+}
+
+export function describeCauses(causes: readonly { readonly message: string }[]): string {
+  return causes.map(({ message }) => message).join('; ');
+}

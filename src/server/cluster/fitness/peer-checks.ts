@@ -1,0 +1,175 @@
+/**
+ * Finds the causes of unfitness that a node cannot tell alone. It asks one peer in turn for a report, and several as
+ * soon as something looks wrong, so the cost for a node does not grow with the cluster. See docs/formats/links.md.
+ */
+import * as z from 'zod';
+import { orAborted } from '../../../lib/async/abort.js';
+import { PeriodicTask } from '../../../lib/async/periodic-task.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
+import type { NodeId } from '../../../lib/base/ids.js';
+import type { ClusterView } from '../common/cluster-view.js';
+import type { ClusterLinks } from '../peers/cluster-links.js';
+import { serveJsonCall, type JsonCall } from '../peers/json-call.js';
+import { compareWithPeers, peerReportSchema, slowDiskMs, slowLinkMs, type PeerReport } from './comparison.js';
+import type { UnfitCause, UnfitCode } from './fitness.js';
+import { Latencies } from './latencies.js';
+
+const roundMs = 2000;
+/** While nothing changes, a check is made in one of this many rounds. */
+const calmRounds = 5;
+const peersMax = 4;
+/** How long a ping, or a check of the repository, may take. */
+const probeMs = 3000;
+/** A cause counts once every check has found it for this long, which takes at least two checks. */
+const confirmMs = 3000;
+
+const requestSchema = z.object({ address: z.string(), checksRepository: z.boolean() });
+type ReportRequest = z.infer<typeof requestSchema>;
+
+export interface RepositoryProbe {
+  /** The problem is empty if the last checks could read and write, and undefined while the node is connecting. */
+  readonly problem: () => string | undefined;
+  readonly check: () => Promise<void>;
+}
+
+export interface PeerChecksParts {
+  readonly clock: Clock;
+  readonly nodeId: NodeId;
+  readonly view: Pick<ClusterView, 'state' | 'repository'>;
+  readonly links: Pick<ClusterLinks, 'handle' | 'call' | 'connected' | 'roundTrips'>;
+  readonly repository: RepositoryProbe;
+  /** Calls a node's gRPC port, and resolves with the failure if there is one. */
+  readonly ping: (node: { nodeId: NodeId; address: string }, timeoutMs: number) => Promise<string | undefined>;
+  readonly takeSyncMs: () => number | undefined;
+  readonly onCauses: (causes: readonly UnfitCause[]) => void;
+}
+
+export class PeerChecks {
+  readonly #parts: PeerChecksParts;
+  readonly #latencies: Latencies;
+  readonly #askPeer: JsonCall<ReportRequest, PeerReport>;
+  #rounds: PeriodicTask | undefined;
+  /** For each cause that the last check found, the time since which every check has. */
+  #foundSinceMs = new Map<UnfitCode, number>();
+  #confirmed: readonly UnfitCause[] = [];
+  #asksSeveral = true;
+  #hadSymptoms = false;
+  #roundsToWait = 0;
+  #turn: number;
+
+  constructor(parts: PeerChecksParts) {
+    this.#parts = parts;
+    this.#turn = parts.nodeId;
+    this.#latencies = new Latencies(parts.clock);
+    this.#askPeer = serveJsonCall(parts.links, {
+      name: 'fitness-report',
+      request: requestSchema,
+      answer: peerReportSchema,
+      timeoutMs: probeMs + roundMs,
+      handle: (request, from) => this.#reportTo(from, request),
+    });
+  }
+
+  /** Call it once gRPC listens, with the address that the other nodes use. */
+  run(address: string): void {
+    this.#rounds = new PeriodicTask(this.#parts.clock, roundMs, (signal) =>
+      // A node that stops does not wait for its peers' reports.
+      orAborted(this.#round(address, signal), signal).catch((error: unknown) => {
+        if (!signal.aborted) throw error;
+      }),
+    );
+    this.#rounds.run();
+  }
+
+  async stop(): Promise<void> {
+    await this.#rounds?.stop();
+  }
+
+  async #round(address: string, signal: AbortSignal): Promise<void> {
+    const { links, repository, takeSyncMs } = this.#parts;
+    await this.#latencies.sample(takeSyncMs(), links.roundTrips);
+    const { syncMs, roundTripMs } = this.#latencies.sustained;
+    const hasSymptoms = Boolean(repository.problem()) || syncMs >= slowDiskMs || roundTripMs >= slowLinkMs;
+    this.#roundsToWait = hasSymptoms === this.#hadSymptoms ? this.#roundsToWait - 1 : 0;
+    this.#hadSymptoms = hasSymptoms;
+    if (links.connected.length === 0) this.#conclude([], 0);
+    else if (this.#roundsToWait <= 0) await this.#check(address, signal);
+  }
+
+  async #check(address: string, signal: AbortSignal): Promise<void> {
+    const { clock, nodeId, view, repository, ping } = this.#parts;
+    const startedMs = clock.monotonicMs();
+    const lacksRepository = Boolean(repository.problem());
+    // Nodes notice the start and the end of a common outage at different times. So a peer's access counts only if it is
+    // tested between two failures here.
+    const checksRepository = lacksRepository && !this.#isConfirmed('REPOSITORY');
+    const reports = await this.#collect({ address, checksRepository });
+    signal.throwIfAborted();
+    const pingFailures = reports.filter(({ pingFailure }) => pingFailure).length;
+    const doubtsAddress =
+      this.#isConfirmed('UNREACHABLE') ||
+      (pingFailures === 1 && this.#asksSeveral && (await ping({ nodeId, address }, probeMs)) !== undefined);
+    if (lacksRepository) await this.#checkRepository();
+    signal.throwIfAborted();
+    const repositoryProblem = lacksRepository ? (repository.problem() ?? '') : '';
+    const isRepositoryPinned = view.repository.repositoryId !== '';
+    const own = { ...this.#latencies.sustained, doubtsAddress, repositoryProblem, isRepositoryPinned };
+    const found = reports.length === 0 ? this.#confirmed : compareWithPeers(own, reports);
+    this.#conclude(found, startedMs);
+
+    const isOdd =
+      found.length > 0 || pingFailures > 0 || (lacksRepository && reports.some((one) => one.usesRepository));
+    const isIncomplete = reports.some(({ pingFailure }) => pingFailure === undefined);
+    const isSettled = found.length === this.#confirmed.length && !isIncomplete && (this.#asksSeveral || !isOdd);
+    this.#roundsToWait = isSettled ? calmRounds : 0;
+    this.#asksSeveral = isOdd || isIncomplete || reports.length === 0;
+  }
+
+  /** A peer that does not answer, such as one of release 0.4.0, has no say. */
+  async #collect(request: ReportRequest): Promise<PeerReport[]> {
+    const { connected } = this.#parts.links;
+    this.#turn += 1;
+    const first = this.#turn % connected.length;
+    const peers = [...connected.slice(first), ...connected.slice(0, first)].slice(0, this.#asksSeveral ? peersMax : 1);
+    const reports = peers.map((peer) =>
+      this.#askPeer(peer, request).catch((error: unknown) => {
+        if (!isLogboomError(error)) throw error;
+        return [];
+      }),
+    );
+    return (await Promise.all(reports)).flat();
+  }
+
+  #conclude(found: readonly UnfitCause[], startedMs: number): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const before = this.#foundSinceMs;
+    this.#confirmed = found.filter(({ code }) => nowMs - (before.get(code) ?? nowMs) >= confirmMs);
+    this.#foundSinceMs = new Map(found.map(({ code }) => [code, before.get(code) ?? startedMs]));
+    this.#parts.onCauses(this.#confirmed);
+  }
+
+  #isConfirmed(code: UnfitCode): boolean {
+    return this.#confirmed.some((cause) => cause.code === code);
+  }
+
+  async #reportTo(nodeId: NodeId, { address, checksRepository }: ReportRequest): Promise<PeerReport> {
+    const { view, repository, ping } = this.#parts;
+    // The table has the former address of a node that has just moved, and a ping there would say nothing about it.
+    const isRegistered = view.state?.nodes.get(nodeId)?.advertisedAddresses[0] === address;
+    const [pingFailure, isCurrent] = await Promise.all([
+      isRegistered ? ping({ nodeId, address }, probeMs).then((failure) => failure ?? '') : undefined,
+      checksRepository && repository.problem() === '' ? this.#checkRepository() : true,
+    ]);
+    const usesRepository = isCurrent && repository.problem() === '';
+    return { pingFailure, usesRepository, ...this.#latencies.baselineFor(nodeId) };
+  }
+
+  /** Returns whether the check has ended in time. */
+  async #checkRepository(): Promise<boolean> {
+    const ended = new AbortController();
+    void this.#parts.repository.check().then(() => ended.abort());
+    await sleep(this.#parts.clock, probeMs, ended.signal);
+    return ended.signal.aborted;
+  }
+}

@@ -1,0 +1,43 @@
+/** Keeps a node from leading for a while after a cause has gone, and for longer each time that the cause returns. */
+import { formatDuration } from '../../../lib/base/format.js';
+import type { UnfitCause, UnfitCode } from './fitness.js';
+
+const minuteMs = 60_000;
+/** A fault that an operator has mended costs no wait at first. */
+const afterFaultMs = [0, minuteMs / 2, 2 * minuteMs, 10 * minuteMs];
+/** A slow disk or link may look sound only because it no longer has a leader's load. */
+const afterSlownessMs = [2 * minuteMs, 10 * minuteMs, 60 * minuteMs, 360 * minuteMs];
+/** A cause that stays away for this long after the wait counts as new when it returns. */
+const forgetMs = 60 * minuteMs;
+
+interface Wait {
+  readonly step: number;
+  readonly untilMs: number;
+  readonly cause: UnfitCause;
+}
+
+export class Probation {
+  readonly #waits = new Map<UnfitCode, Wait>();
+  #before: readonly UnfitCause[] = [];
+
+  /** Returns the present causes, or if there are none, a RECOVERING for each that has gone too recently. */
+  apply(present: readonly UnfitCause[], nowMs: number): readonly UnfitCause[] {
+    const isPresent = (code: UnfitCode): boolean => present.some((cause) => cause.code === code);
+    for (const cause of this.#before) if (!isPresent(cause.code)) this.#begin(cause, nowMs);
+    this.#before = present;
+    if (present.length > 0) return present;
+    for (const [code, { untilMs }] of this.#waits) if (nowMs > untilMs + forgetMs) this.#waits.delete(code);
+    return [...this.#waits.values()].filter(({ untilMs }) => nowMs < untilMs).map(({ cause }) => cause);
+  }
+
+  #begin({ code, message }: UnfitCause, nowMs: number): void {
+    const steps = code === 'SLOW_DISK' || code === 'SLOW_LINK' ? afterSlownessMs : afterFaultMs;
+    const step = Math.min(steps.length - 1, (this.#waits.get(code)?.step ?? -1) + 1);
+    const waitMs = steps[step] as number;
+    this.#waits.set(code, {
+      step,
+      untilMs: nowMs + waitMs,
+      cause: { code: 'RECOVERING', message: `it must stay well for ${formatDuration(waitMs)} after this: ${message}` },
+    });
+  }
+}
