@@ -291,7 +291,7 @@ const rooms = {
   proto: ['generated'],
   client: ['common', 'wire', 'routing', 'read', 'search', 'sql', 'admin', 'append', 'consume'],
   partition: ['common', 'segments', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
-  cluster: ['common', 'formation', 'peers', 'membership', 'fitness', 'leadership', 'placement', 'rollback'],
+  cluster: ['common', 'formation', 'peers', 'clocks', 'membership', 'fitness', 'leadership', 'placement', 'rollback'],
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'agents', 'admin'],
   groups: ['table', 'shards', 'members'],
   query: [

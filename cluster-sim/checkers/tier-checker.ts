@@ -1,10 +1,13 @@
 /** Which files a replica may give up or do without, by the limits that the log has set and by what the repository holds. */
+import type { Clock } from '../../src/lib/base/ports/clock.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { Surroundings } from '../nodes/surroundings.js';
 import type { HistoryBook, KnownSegment, KnownStream } from './history-book.js';
 import type { ReplicaRecord } from './replica-record.js';
 import type { SegmentObjects } from './segment-objects.js';
 import { segmentPath } from './segment-places.js';
+
+const clockOf = (node: SimulatedNode): Clock => node.memberProgram?.clock ?? node.clock;
 
 export class TierChecker {
   readonly #cluster: Surroundings;
@@ -65,7 +68,7 @@ export class TierChecker {
     const stream = this.#streamOf(segment);
     const limits = stream.limits.findLast(({ lsn }) => lsn <= appliedLsn);
     const { localAgeMs = 0, localBytes = 0 } = limits ?? {};
-    const isOld = localAgeMs > 0 && node.clock.wallMs() - stream.timeOf(segment.last, appliedLsn) >= localAgeMs;
+    const isOld = localAgeMs > 0 && clockOf(node).wallMs() - stream.timeOf(segment.last, appliedLsn) >= localAgeMs;
     const isTooMuch = localBytes > 0 && this.#bytesFrom(segment, stream) > localBytes;
     verdict.require(
       isOld || isTooMuch,
@@ -92,14 +95,15 @@ export class TierChecker {
   placeOf(node: SimulatedNode, segment: KnownSegment): 'disk' | 'repository' | undefined {
     const stream = this.#streamOf(segment);
     const { localAgeMs = 0, localBytes = 0 } = stream.limits.at(-1) ?? {};
-    const mayBeOld = localAgeMs > 0 && node.clock.wallMs() - stream.timeOf(segment.last) >= localAgeMs;
+    const mayBeOld = localAgeMs > 0 && clockOf(node).wallMs() - stream.timeOf(segment.last) >= localAgeMs;
     if (!mayBeOld && (localBytes === 0 || 2 * this.#bytesFrom(segment, stream) <= localBytes)) return 'disk';
     const newer = stream.segments.filter(({ toSeq }) => toSeq >= segment.toSeq);
     const files = newer.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
     const newestMs = Math.max(
       ...stream.segments.map(({ toSeq, appendTimeMsMax }) => (toSeq > segment.toSeq ? 0 : appendTimeMsMax)),
     );
-    const isOld = localAgeMs > 0 && node.clock.wallMs() - newestMs > 2 * localAgeMs;
+    const isOld =
+      localAgeMs > 0 && clockOf(node).isTrusted?.() !== false && clockOf(node).wallMs() - newestMs > 2 * localAgeMs;
     return isOld || (localBytes > 0 && files > localBytes) ? 'repository' : undefined;
   }
 

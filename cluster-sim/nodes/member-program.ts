@@ -13,6 +13,7 @@ import type { SnapshotRepository } from '../../src/core/snapshot/index.js';
 import type { RestorePlan } from '../../src/server/restore/plan.js';
 import { planRestore, restoreNode, type RestoreOptions } from '../../src/server/restore/restore-node.js';
 import { NodeServer } from '../../src/node/node-server.js';
+import { MajorityClock } from '../../src/server/cluster/clocks/majority-clock.js';
 import type { ClusterMember } from '../../src/server/cluster/cluster-member.js';
 import type { ManagerOptions } from '../../src/server/cluster/common/partition-options.js';
 import { inProcessSegmentCodec } from './in-process-codec.js';
@@ -61,6 +62,7 @@ export class MemberProgram implements ServerProgram {
   readonly #plan: MembershipPlan;
   /** Of the process that runs. */
   #node: NodeServer | undefined;
+  #clock: MajorityClock | undefined;
   /** Of the newest build that was ever put on the machine. */
   #featureLevel = supportedFeatureLevel;
   /** By partition: what the last process had. */
@@ -89,6 +91,11 @@ export class MemberProgram implements ServerProgram {
     return this.#node?.storage.member;
   }
 
+  /** The clock that the running server's code reads. */
+  get clock(): MajorityClock | undefined {
+    return this.#clock;
+  }
+
   get server(): NodeServer | undefined {
     return this.#node;
   }
@@ -102,9 +109,11 @@ export class MemberProgram implements ServerProgram {
       clock: environment.clock,
       endpoint: { machine: id, inProcess: (run: () => void) => clock.inProcess(() => isAlive() && run()) },
     };
-    const authenticator = this.#cluster.access?.authenticatorOf(id, environment, grpcMachine.endpoint.inProcess);
+    const serverEnvironment = { ...environment, clock: new MajorityClock(environment.clock) };
+    this.#clock = serverEnvironment.clock;
+    const authenticator = this.#cluster.access?.authenticatorOf(id, serverEnvironment, grpcMachine.endpoint.inProcess);
     const node = new NodeServer({
-      environment: { ...environment, disk: forgettingRemovals(disk, mutant) },
+      environment: { ...serverEnvironment, disk: forgettingRemovals(disk, mutant) },
       configuration: this.#configuration(),
       security: { ...noSecurity, ...(authenticator && { authenticator }) },
       makeLinks: (_environment, { host }) =>
@@ -139,7 +148,7 @@ export class MemberProgram implements ServerProgram {
       segmentCodec: this.#segmentCodec(environment),
       connectRepository: (clusterId, pin) =>
         repository && {
-          connection: repository.connect(environment, clock, clusterId, pin),
+          connection: repository.connect(serverEnvironment, clock, clusterId, pin),
           // Only this operator reads it, and a longer report would change the course of the stored seeds.
           problem: () => plan.operator && repository.problem,
           stop: () => repository.stop(),
@@ -192,6 +201,7 @@ export class MemberProgram implements ServerProgram {
       this.#held = new Map(manager.replicas.map(({ partitionId, replicaId }) => [partitionId, replicaId]));
     }
     this.#node = undefined;
+    this.#clock = undefined;
     this.#cluster.fabric.end(this.#machine.id);
     this.#cluster.sockets.endProcess(this.#machine.id);
   }

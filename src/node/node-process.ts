@@ -25,6 +25,7 @@ import { kafkaCluster } from './kafka-cluster.js';
 import { BatchVerifier } from '../services/ingest/batch-verifier.js';
 import { Listeners, type ListenersParts } from './listeners.js';
 import { NodeLogTopic } from './log-topic.js';
+import { MajorityClock, type MemberEnvironment } from '../server/cluster/clocks/majority-clock.js';
 import { NodeServer } from './node-server.js';
 import { connectRepository } from './snapshots.js';
 import { NodeSecurity } from '../server/auth/node-security.js';
@@ -124,7 +125,7 @@ class NodeProcess implements RunningNode {
   startMs = 0;
   readonly #configuration: Configuration;
   readonly #options: StartOptions;
-  readonly #environment: Environment;
+  readonly #environment: MemberEnvironment;
   readonly #metrics: PromMetrics;
   readonly #verifier: BatchVerifier;
   readonly #compressor = new ServerZstd();
@@ -151,6 +152,7 @@ class NodeProcess implements RunningNode {
       metrics: this.#metrics,
       logger: logger.child({ node: this.name }),
       ...options.environment,
+      clock: new MajorityClock(options.environment?.clock ?? nodeEnvironmentParts.clock),
     };
     if (options.log) this.#countDrops(options.log);
     this.#stops = new StopSequence(this.#environment.logger);

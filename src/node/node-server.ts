@@ -431,13 +431,15 @@ export class NodeServer {
 
   #facts(): NodeFacts {
     const { name, version, dataDirectory, memoryRssBytes } = this.#parts;
+    const { clock } = this.#parts.environment;
     return {
       identity: this.#storage.directory.identity,
       clusterId: this.clusterId,
       name,
       version,
       startedUnixMs: this.#startedUnixMs,
-      clockUnixMs: Math.floor(this.#parts.environment.clock.wallMs()),
+      clockUnixMs: Math.floor(clock.system.wallMs()),
+      clockCorrectionMs: clock.verdict.isOutvoted ? clock.correctionMs() : 0,
       retentionPausedMs: Math.ceil(this.#storage.retentionPausedMs),
       dataDirectory,
       advertisedAddresses: this.#advertised,

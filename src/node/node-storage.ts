@@ -22,7 +22,6 @@ import {
 } from '../server/cluster/common/partition-options.js';
 import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
-import type { Environment } from '../lib/base/ports/environment.js';
 import type { PurgeProgress } from '../lib/base/ports/purge.js';
 import type { SegmentCodec } from '../lib/base/ports/segment-codec.js';
 import { DiskSpace } from '../core/disk-space/disk-space.js';
@@ -32,6 +31,7 @@ import type { OrderedStoreProvider } from '../core/state-store/index.js';
 import type { MakeLinks } from '../core/transport/index.js';
 import type { LinkSecurity } from '../server/cluster/peers/cluster-links.js';
 import type { Configuration } from '../server/config/index.js';
+import type { MemberEnvironment } from '../server/cluster/clocks/majority-clock.js';
 import type { ClusterRepository } from '../server/cluster/common/cluster-view.js';
 import type { DataDirectory, DataDirectoryOptions } from '../server/cluster/common/data-directory.js';
 import type { ManagerOptions, MemberOptions } from '../server/cluster/common/partition-options.js';
@@ -39,7 +39,7 @@ import type { NodeManager, OwnStreamsReplica } from '../server/cluster/common/re
 import type { NodeRepository } from './snapshots.js';
 
 export interface NodeStorageParts {
-  readonly environment: Environment;
+  readonly environment: MemberEnvironment;
   readonly configuration: Configuration;
   readonly security: LinkSecurity;
   readonly makeLinks: MakeLinks;

@@ -6,7 +6,7 @@
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
-import { sleep } from '../../lib/base/ports/clock.js';
+import { sleep, toSystemMs, trustedWallMs } from '../../lib/base/ports/clock.js';
 import {
   batchHolding,
   encodeCommand,
@@ -104,6 +104,7 @@ export class RetentionTask {
   #failure: LogboomError | undefined;
   /** The offset of the wall clock from the monotonic one. */
   #clockOffsetMs: number;
+  #wasClockTrusted: boolean;
   readonly #startedMs: number;
   #distrustedUntilMs = Number.NEGATIVE_INFINITY;
   #hasLoggedRestore = false;
@@ -120,7 +121,10 @@ export class RetentionTask {
     this.#options = options;
     this.#startedMs = environment.clock.monotonicMs();
     this.#producersCheckedMs = this.#startedMs;
-    this.#clockOffsetMs = environment.clock.wallMs() - this.#startedMs;
+    const { clock } = environment;
+    const wallMs = trustedWallMs(clock);
+    this.#wasClockTrusted = wallMs !== undefined;
+    this.#clockOffsetMs = (wallMs ?? toSystemMs(clock, clock.wallMs())) - this.#startedMs;
     const { metrics } = environment;
     this.#trimmedRecords = metrics.counter('logboom_retention_records_total', 'Records deleted by retention.');
     this.#droppedProducers = metrics.counter(
@@ -189,14 +193,18 @@ export class RetentionTask {
   /**
    * Returns the wall time, or undefined while the clock is not trusted. Records that a wrong clock expires are lost
    * permanently. So after a jump in either direction, the clock is ignored for long enough that an operator or the time
-   * service can correct it.
+   * service can correct it. The jump of one node's clock in a cluster is outvoted, and never shows here.
    */
   #trustedTime(): number | undefined {
     const { clock, logger } = this.#environment;
     const monotonicMs = clock.monotonicMs();
-    const wallMs = clock.wallMs();
+    const wallMs = trustedWallMs(clock);
+    if (wallMs === undefined) return undefined;
     const offsetMs = wallMs - monotonicMs;
-    const leapMs = Math.round(offsetMs - this.#clockOffsetMs);
+    // Until its first comparison a node shows its system clock, and the step from there to the majority's is no jump.
+    const comparedMs = this.#wasClockTrusted ? offsetMs : toSystemMs(clock, offsetMs);
+    const leapMs = Math.round(comparedMs - this.#clockOffsetMs);
+    this.#wasClockTrusted = true;
     this.#clockOffsetMs = offsetMs;
     if (Math.abs(leapMs) > clockJumpMsMax) {
       this.#distrustedUntilMs = monotonicMs + clockDistrustMs;

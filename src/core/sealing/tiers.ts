@@ -4,6 +4,7 @@
  */
 import { assert } from '../../lib/base/assert.js';
 import { isLogboomError } from '../../lib/base/errors.js';
+import { trustedWallMs } from '../../lib/base/ports/clock.js';
 import {
   isTiered,
   someId,
@@ -161,11 +162,18 @@ export class Tiers {
     for (const id of [...this.#streams.keys()]) {
       for (let segment = this.#nextToEvict(id); segment !== undefined; segment = this.#nextToEvict(id)) {
         if (signal.aborted) return;
+        if (this.#waitsForClock(segment)) break;
         if (await this.#evict(segment)) continue;
         this.#retryAtMs = environment.clock.monotonicMs() + pauseIntervals * options.intervalMs;
         break;
       }
     }
+  }
+
+  /** A clock that is not trusted still moves the boundary, or every start would download all that was evicted by age. */
+  #waitsForClock({ streamId, toSeq }: SealedSegment): boolean {
+    const fullSeq = this.#streams.get(streamId)?.boundary.fullSeq ?? 0;
+    return toSeq > fullSeq && trustedWallMs(this.#parts.environment.clock) === undefined;
   }
 
   #boundaryOf(streamId: number): Boundary | undefined {

@@ -2,6 +2,7 @@
 import { sleep } from '../../lib/base/ports/clock.js';
 import { advertisedLinkAddress } from '../config/index.js';
 import { supportedFeatureLevel } from '../../core/metadata/index.js';
+import { ClockComparison } from './clocks/clock-comparison.js';
 import { ClusterView } from './common/cluster-view.js';
 import { appliedState, LocalReplicas } from './common/local-replicas.js';
 import { MetadataProposals, notMetadataLeader, reportMethod } from './common/metadata-proposals.js';
@@ -27,11 +28,11 @@ import { Rebuilder } from './placement/rebuilder.js';
 import { ReplicaReconciler } from './placement/replica-reconciler.js';
 import { RollbackGuard } from './rollback/rollback-guard.js';
 import type { PartitionId } from '../../lib/base/ids.js';
-import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Configuration } from '../config/index.js';
 import type { NodeDescription } from '../../core/metadata/index.js';
 import type { RepositoryAccess } from '../../core/partition/index.js';
 import type { MakeLinks } from '../../core/transport/index.js';
+import type { MemberEnvironment } from './clocks/majority-clock.js';
 import type { DataDirectory } from './common/data-directory.js';
 import type { FormationRecord } from './common/formation-record.js';
 import type { MemberOptions } from './common/partition-options.js';
@@ -46,7 +47,7 @@ const singleNodeLeadMs = 1000;
 const otherAddressesMs = 3000;
 
 export interface ClusterMemberParts {
-  readonly environment: Environment;
+  readonly environment: MemberEnvironment;
   readonly configuration: Configuration;
   readonly security: LinkSecurity;
   readonly makeLinks: MakeLinks;
@@ -80,6 +81,7 @@ export class ClusterMember {
   readonly #stopping = new AbortController();
   readonly #replicas = new LocalReplicas();
   readonly #links: ClusterLinks;
+  readonly #clocks: ClockComparison;
   readonly #tables: TableFollower;
   readonly #proposals: MetadataProposals;
   readonly #scaleOut: ScaleOut;
@@ -105,10 +107,20 @@ export class ClusterMember {
     const links = new ClusterLinks({ environment, configuration, security, makeLinks, self, formationState });
     const enrollment = new Enrollment({ environment, configuration, directory, self, links, signal });
     const waitReason = (partitionId: PartitionId): string => this.#groupReconciler.waitReason(partitionId);
-    const leadership = new NodeLeadership({ environment, nodeId, replicas, links, waitReason, view: () => this.view });
+    const clocks = new ClockComparison({ environment, links, onChange: () => this.leadership.fitness.review() });
+    const leadership = new NodeLeadership({
+      environment,
+      nodeId,
+      replicas,
+      links,
+      clocks,
+      waitReason,
+      view: () => this.view,
+    });
     const view = new ClusterView({ nodeId, replicas, links, leadership });
     const proposals = new MetadataProposals({ clock, nodeId, view, replicas, links });
     this.#links = links;
+    this.#clocks = clocks;
     this.enrollment = enrollment;
     this.leadership = leadership;
     this.view = view;
@@ -246,6 +258,7 @@ export class ClusterMember {
     this.#tables.run();
     this.#loops = [this.#initializeMetadata(record), this.#tryOtherAddresses()].map((loop) => loop.catch(onFatal));
     await this.#tables.known;
+    await this.#clocks.run();
     await this.#replicaReconciler.settled;
     for (const replica of manager.replicas) {
       if (this.view.isSettled(replica.partitionId)) leadership.catchUp.watch(replica);
@@ -272,7 +285,14 @@ export class ClusterMember {
   async detach(): Promise<void> {
     this.#stopping.abort();
     this.#tables.unwatch();
-    const tasks = [this.#controller, this.#groupReconciler, this.#rebuilder, this.#tables, this.leadership];
+    const tasks = [
+      this.#controller,
+      this.#groupReconciler,
+      this.#rebuilder,
+      this.#tables,
+      this.#clocks,
+      this.leadership,
+    ];
     await Promise.all(tasks.map((task) => task.stop()));
     await Promise.all(this.#loops);
     await this.#replicaReconciler?.stop();

@@ -23,8 +23,17 @@ export function findSignIn(view: AccessView, id: string, nowMs: number): SignIn 
   return signIn && user && renewal && { ...describe(view, signIn, user), ...renewal };
 }
 
-/** The result is undefined if the person has no role. */
-export function planBegin(view: AccessView, request: NewSignIn, nowMs: number): Planned<SignIn | undefined> {
+/**
+ * The result is undefined if the person has no role.
+ *
+ * @param sweepMs the time by which ended sign-ins and absent users are deleted
+ */
+export function planBegin(
+  view: AccessView,
+  request: NewSignIn,
+  nowMs: number,
+  sweepMs: number = nowMs,
+): Planned<SignIn | undefined> {
   const { id, identity, state, endsUnixMs, token } = request;
   const { issuer, subject } = identity;
   const groups = keptGroups(view, identity.groups);
@@ -37,7 +46,7 @@ export function planBegin(view: AccessView, request: NewSignIn, nowMs: number): 
   if (view.get('sign-in', id) !== undefined)
     throw new LogboomError('INVALID_ARGUMENT', 'the sign-in has begun already');
   const newestFirst = signInsOf(view, user).sort((one, other) => other.endsUnixMs - one.endsUnixMs);
-  const edits = [...sweep(view, nowMs), ...newestFirst.slice(signInsOfUserMax - 1).flatMap(dropSignIn)];
+  const edits = [...sweep(view, sweepMs), ...newestFirst.slice(signInsOfUserMax - 1).flatMap(dropSignIn)];
   view.requireRoom('sign-in', edits);
   if (known === undefined) view.requireRoom('user', edits);
   const signIn = withToken({ id, user: user.name, epoch: view.epoch, endsUnixMs, tokens: [] }, token, nowMs);

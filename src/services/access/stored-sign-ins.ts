@@ -2,11 +2,12 @@
 import * as z from 'zod';
 import { LogboomError } from '../../lib/base/errors.js';
 import { fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
+import { trustedWallMs } from '../../lib/base/ports/clock.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import { serveLeaderCall } from '../../server/api/common/leader-call.js';
 import type { NodeServiceParts } from '../../server/api/node-service.js';
 import type { TableMirror } from '../../server/api/streams/table-mirror.js';
-import type { SignIns } from './common/sign-ins.js';
+import type { NewSignIn, SignIns } from './common/sign-ins.js';
 import { AccessView, type AccessValue, type Planned } from './common/table.js';
 import { findSignIn, planBegin, planEnd, planRenew } from './sign-in-plans.js';
 
@@ -29,7 +30,11 @@ export function serveSignIns(
     ): Call<Request, Result> =>
     (request, signal) =>
       mirror.table.change(signal, (state) => plan(new AccessView(state), request, Math.floor(clock.wallMs())));
-  const begin = serve('sign-in-begin', changing(planBegin));
+  const begin = serve(
+    'sign-in-begin',
+    // While the clock is not trusted, time 0 makes nothing too old.
+    changing((view, request: NewSignIn, nowMs) => planBegin(view, request, nowMs, trustedWallMs(clock) ?? 0)),
+  );
   const renew = serve('sign-in-renew', changing(planRenew));
   const end = serve('sign-in-end', changing(planEnd));
   // The calling node spreads a change, because a slow node would use up the time of the call to the leader.

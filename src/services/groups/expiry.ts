@@ -2,6 +2,7 @@
  * Removes the groups that nobody uses: one without checkpoints and holds as soon as it has no members, and the others after
  * `groups.expiryMs`. Exports are not among them.
  */
+import { trustedWallMs } from '../../lib/base/ports/clock.js';
 import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Coordination } from './coordination.js';
@@ -95,14 +96,14 @@ export class Expiry {
     const { coordination, environment, expiryMs } = this.#parts;
     const stored = state.entries.group(name);
     const nowMs = environment.clock.monotonicMs();
-    const nowUnixMs = environment.clock.wallMs();
+    const nowUnixMs = trustedWallMs(environment.clock);
     if (stored.checkpoint.size === 0 && stored.hold.size === 0) {
       // A member that waits for a topic has no lease from which a new coordinator could learn of it. Without its
       // subscription it could skip the first records.
       const mayReturn = stored.subscribed.size > 0 && !usedMs.has(name) && nowMs - beganMs <= returnMs;
       return mayReturn || coordination.hasMembers(name) ? undefined : 'remove';
     }
-    if (!this.#expires()) return undefined;
+    if (!this.#expires() || nowUnixMs === undefined) return undefined;
     const used = stored.used.get('until');
     const untilUnixMs = used?.tableEpoch === state.epoch ? used.timeMs : undefined;
     // A time so far ahead is that of a wrong clock, or of a much longer setting.

@@ -225,6 +225,21 @@ test('a damaged stream keeps neither the others from being trimmed nor their spa
   expect(partition.store.records.size).toBe(1 + 1);
 });
 
+test('nothing is too old until the peers have told the time, and their correction causes no pause', async () => {
+  partition.create('s', { retentionAgeMs: 100_000 });
+  await fill('s', 3);
+  const aheadMs = 9 * 3_600_000;
+  Object.assign(clock, { leapMs: aheadMs, isTrusted: () => false });
+  const task = makeTask();
+  await round(task);
+  Object.assign(clock, { leapMs: 0, isTrusted: () => true, correctionMs: () => -aheadMs });
+  await round(task);
+  expect(partition.view('s').firstSeq).toBe(0);
+  clock.nowMs += 200_000;
+  await round(task);
+  expect(partition.view('s').firstSeq).toBe(3);
+});
+
 test('by a clock that leaps nothing is too old: it may be the one that is wrong', async () => {
   partition.create('s', { retentionAgeMs: 100_000 });
   await fill('s', 3);

@@ -44,13 +44,18 @@ class Rig {
   level = 3;
   epoch = 1;
   wallMs = 0;
+  isClockTrusted = true;
   changes = 0;
   #monotonicMs = 0;
   readonly #coordination = { coordinator: {}, hasMembers: (name: string) => this.withMembers.has(name) };
 
   constructor(expiryMs: number, groups: readonly string[]) {
     for (const group of groups) this.entries.set(groupKeyOf('checkpoint', 't', group), { seq: 0, epoch: 1, timeMs: 0 });
-    const clock = { wallMs: () => this.wallMs, monotonicMs: () => this.#monotonicMs };
+    const clock = {
+      wallMs: () => this.wallMs,
+      monotonicMs: () => this.#monotonicMs,
+      isTrusted: () => this.isClockTrusted,
+    };
     this.expiry = new Expiry({
       environment: { clock, logger: { info: () => {} } } as unknown as Environment,
       coordination: this.#coordination as unknown as Coordination,
@@ -126,6 +131,15 @@ test('consumers have time to return after an outage, and a clock that jumps expi
   expect(await rig.pass(1)).toEqual(['returns']);
   rig.wallMs += 100 * hourMs;
   expect(await rig.pass(1)).toEqual(['returns']);
+});
+
+test('no group expires while the clock is not trusted', async () => {
+  const rig = new Rig(hourMs, ['idle']);
+  await rig.pass(0.1);
+  rig.isClockTrusted = false;
+  expect(await rig.pass(3)).toEqual(['idle']);
+  rig.isClockTrusted = true;
+  expect(await rig.pass(0.1)).toEqual([]);
 });
 
 test('the age of a snapshot does not count against the groups that are restored from it', async () => {

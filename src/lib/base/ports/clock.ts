@@ -11,6 +11,25 @@ export interface Clock {
   monotonicMs(): number;
   /** Runs `callback` once, not before `delayMs` from now. A pending timer keeps no process alive. */
   setTimer(delayMs: number, callback: () => void): Timer;
+  /** Returns what `wallMs` adds to the system clock. Only a server's clock is corrected, by those of its peers. */
+  correctionMs?(): number;
+  /** Returns false while a server's peers have not confirmed its time. */
+  isTrusted?(): boolean;
+}
+
+/** Returns the wall time for deleting something by its age, or undefined while nothing may be deleted by age. */
+export function trustedWallMs(clock: Clock): number | undefined {
+  return clock.isTrusted?.() === false ? undefined : clock.wallMs();
+}
+
+/** Converts a wall time for a library that reads the system clock itself, as gRPC does for deadlines. */
+export function toSystemMs(clock: Clock, unixMs: number): number {
+  return unixMs - (clock.correctionMs?.() ?? 0);
+}
+
+/** Converts a time of the system clock to wall time. */
+export function fromSystemMs(clock: Clock, systemMs: number): number {
+  return systemMs + (clock.correctionMs?.() ?? 0);
 }
 
 /** Resolves after `delayMs`, or as soon as `signal` aborts. The promise never rejects, so callers must check the signal. */

@@ -37,6 +37,7 @@ export interface NodeFacts {
   readonly version: string;
   readonly startedUnixMs: number;
   readonly clockUnixMs: number;
+  readonly clockCorrectionMs: number;
   readonly retentionPausedMs: number;
   readonly dataDirectory: string;
   readonly advertisedAddresses: readonly string[];
@@ -134,6 +135,7 @@ export class ClusterMethods {
               incarnation: facts.identity.incarnation,
               startedUnixMs: facts.startedUnixMs,
               clockUnixMs: facts.clockUnixMs,
+              clockCorrectionMs: facts.clockCorrectionMs,
               retentionPausedMs: facts.retentionPausedMs,
               dataDirectory: facts.dataDirectory,
               diskFreeBytes: facts.diskFreeBytes,

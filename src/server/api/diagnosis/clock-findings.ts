@@ -1,13 +1,12 @@
 /** Reports clocks that differ or have jumped, and the append times that a wrong one has left. */
 import { formatCount, plural } from '../../../lib/base/format.js';
 import type { Node, Partition } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { clockToleranceMs } from '../../cluster/clocks/clock-vote.js';
 import { finding, type Finding } from './finding.js';
 import { idsOf, isSilent, partitionsText } from './reports.js';
 
-/** The nodes respond within a second or two of each other. */
-const differenceMsMax = 30_000;
-
 const timeText = (unixMs: number): string => new Date(unixMs).toISOString().replace(/\.\d+/, '');
+const secondsText = (ms: number): string => `${formatCount(Math.round(Math.abs(ms) / 1000))} s`;
 
 export function clockFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
   return [...differenceFindings(nodes), ...aheadFindings(partitions), ...nodes.flatMap(pauseFindings)];
@@ -17,22 +16,32 @@ function differenceFindings(nodes: readonly Node[]): Finding[] {
   const told = nodes.filter(({ clockUnixMs }) => clockUnixMs > 0);
   const times = told.map(({ clockUnixMs }) => clockUnixMs);
   const differenceMs = Math.max(...times) - Math.min(...times);
-  if (differenceMs <= differenceMsMax) return [];
+  const outvoted = told.filter(({ clockCorrectionMs }) => clockCorrectionMs !== 0);
+  // An outvoted clock counts as wrong until it is within half the tolerance.
+  if (differenceMs <= (outvoted.length > 0 ? clockToleranceMs / 2 : clockToleranceMs)) return [];
   const agreeing = (node: Node): number =>
-    times.filter((timeMs) => Math.abs(timeMs - node.clockUnixMs) <= differenceMsMax / 2).length;
-  const outliers = told.filter((node) => agreeing(node) <= told.length / 2);
+    times.filter((timeMs) => Math.abs(timeMs - node.clockUnixMs) <= clockToleranceMs / 2).length;
+  const outliers = outvoted.length > 0 ? outvoted : told.filter((node) => agreeing(node) <= told.length / 2);
   const shown = told.map(({ name, clockUnixMs }) => `${name} ${timeText(clockUnixMs)}`).join(', ');
   return [
     finding({
       code: 'CLOCKS_DIFFER',
       severity: 'degraded',
-      what: `the clocks of the nodes differ by ${formatCount(Math.round(differenceMs / 1000))} s: ${shown}`,
+      what: [
+        ...outvoted.map(outvotedText),
+        `the clocks of the nodes differ by ${secondsText(differenceMs)}: ${shown}`,
+      ].join('; '),
       action:
-        'Correct the wrong clock, or stop its node. A leader uses its own clock for append times and for retention.',
+        'Correct the wrong clock; its node needs no restart. Retention by age runs only while the clocks of most nodes agree.',
       nodes: outliers.map(({ id }) => id),
       details: { difference_ms: `${differenceMs}` },
     }),
   ];
+}
+
+function outvotedText({ id, name, clockCorrectionMs }: Node): string {
+  const side = clockCorrectionMs < 0 ? 'ahead' : 'behind';
+  return `node ${id} (${name}): its clock is ${secondsText(clockCorrectionMs)} ${side}, so it uses the majority's time`;
 }
 
 function aheadFindings(partitions: readonly Partition[]): Finding[] {

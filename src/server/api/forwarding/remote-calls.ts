@@ -17,7 +17,7 @@ import { lateResponseMs } from '../../cluster/leadership/leaders.js';
 import { limitReadAhead } from '../../../lib/async/read-ahead.js';
 import type { Client, ServiceError } from '@grpc/grpc-js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
-import type { Clock } from '../../../lib/base/ports/clock.js';
+import { toSystemMs, type Clock } from '../../../lib/base/ports/clock.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { Channels } from '../../../client/common/channels.js';
 import type { MessageSink } from '../common/context.js';
@@ -75,6 +75,11 @@ export class RemoteCalls {
     return this.#parts.channels.to(node.address);
   }
 
+  #deadline(unixMs: number): number {
+    const { clock } = this.#parts;
+    return toSystemMs(clock, grpcDeadline(unixMs, clock.wallMs()));
+  }
+
   /** Makes a call that lasts until somebody ends it. Call `confirm` first. */
   lasting<Call extends EventEmitter>(node: RemoteNode, make: (client: Client) => Call): Call {
     return this.#parts.channels.lasting(node.address, make);
@@ -97,7 +102,7 @@ export class RemoteCalls {
     try {
       const client: Client | WithClient = call.isLasting ? (make) => this.lasting(node, make) : this.#client(node);
       return await unaryCall(client, call.path, request, this.headers(node, call.authorization), {
-        deadline: grpcDeadline(call.deadlineUnixMs, this.#parts.clock.wallMs()),
+        deadline: this.#deadline(call.deadlineUnixMs),
         signal: ending.signal,
       });
     } catch (error) {
@@ -115,7 +120,7 @@ export class RemoteCalls {
   ): Promise<{ readonly answer: Buffer } | NoAnswer> {
     const noAnswer = await this.confirm(node, authorization, timeoutMs);
     if (noAnswer !== undefined) return noAnswer;
-    const options = { deadline: this.#parts.clock.wallMs() + timeoutMs };
+    const options = { deadline: this.#deadline(this.#parts.clock.wallMs() + timeoutMs) };
     try {
       const headers = this.headers(node, authorization);
       return { answer: await unaryCall(this.#client(node), path, Buffer.alloc(0), headers, options) };
@@ -151,7 +156,7 @@ export class RemoteCalls {
   async stream(node: RemoteNode, call: ForwardedCall, request: Buffer, sink: MessageSink<Buffer>): Promise<void> {
     if (!this.#check.isConfirmed(node)) await this.#requireConfirmed(node, call);
     const ending = this.#ending(node, call);
-    const options = { deadline: grpcDeadline(call.deadlineUnixMs, this.#parts.clock.wallMs()) };
+    const options = { deadline: this.#deadline(call.deadlineUnixMs) };
     const headers = this.headers(node, call.authorization);
     const stream = this.#parts.streamChannels.lasting(node.address, (client) =>
       client.makeServerStreamRequest(call.path, passThrough, passThrough, request, headers, options),

@@ -14,6 +14,7 @@ import * as z from 'zod';
 import { isEmptySince, type StreamView } from '../../../core/streams/index.js';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
+import { trustedWallMs } from '../../../lib/base/ports/clock.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
@@ -102,7 +103,9 @@ export class EmptyTopics {
 
   async #deleteDue(stopping: AbortSignal): Promise<void> {
     const { clock } = this.#parts.environment;
-    const sinceMs = clock.wallMs() - this.#emptyMs;
+    const nowMs = trustedWallMs(clock);
+    if (nowMs === undefined) return;
+    const sinceMs = nowMs - this.#emptyMs;
     const isDue = (stream: StreamView): boolean =>
       stream.isAutomatic === true && stream.sharding?.isDeleting !== true && isEmptySince(stream, sinceMs);
     let consumed = new Set<string>();
@@ -173,7 +176,9 @@ export class EmptyTopics {
     const shard = find();
     if (step === 'sync') return true;
     if (shard?.sharding?.topicId !== topicId) return false;
-    if (step === 'check') return isEmptySince(shard, environment.clock.wallMs() - emptyMs);
+    const nowMs = trustedWallMs(environment.clock);
+    if (nowMs === undefined) return false;
+    if (step === 'check') return isEmptySince(shard, nowMs - emptyMs);
     return succeeds(streams.update(name, { type: 'close-empty-shard', streamId: shard.id, revision, emptyMs }));
   }
 

@@ -3,9 +3,12 @@ import { sleep } from '../../../lib/base/ports/clock.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { LeadingReplica } from './leaders.js';
+import type { ClockComparison } from '../clocks/clock-comparison.js';
 import type { NodeReplica } from '../common/replicas.js';
 
 const tryAgainMs = 20;
+
+type Clocks = Pick<ClockComparison, 'awaitCompared'>;
 
 /**
  * The partitions that this node is ready to serve as leader.
@@ -16,18 +19,20 @@ const tryAgainMs = 20;
  */
 export class LedPartitions {
   readonly #clock: Clock;
+  readonly #clocks: Clocks;
   readonly #leads = new Map<PartitionId, Lead>();
   readonly #onChange: () => void;
 
   /** @param onChange called when this node's leaderships may have changed */
-  constructor(clock: Clock, onChange: () => void) {
+  constructor(clock: Clock, clocks: Clocks, onChange: () => void) {
     this.#clock = clock;
+    this.#clocks = clocks;
     this.#onChange = onChange;
   }
 
   add(replica: NodeReplica): void {
     if (this.#leads.has(replica.partitionId)) return;
-    const lead = new Lead(replica, this.#clock);
+    const lead = new Lead(replica, this.#clock, this.#clocks);
     this.#leads.set(replica.partitionId, lead);
     lead.watchLeadership(this.#onChange);
   }
@@ -65,15 +70,17 @@ export class LedPartitions {
 class Lead implements LeadingReplica {
   readonly #replica: NodeReplica;
   readonly #clock: Clock;
+  readonly #clocks: Clocks;
   readonly #watchers = new Set<() => void>();
   readonly #unwatch: () => void;
   /** Aborts the confirmation of the current leadership. */
   #term: AbortController | undefined;
   #isConfirmed = false;
 
-  constructor(replica: NodeReplica, clock: Clock) {
+  constructor(replica: NodeReplica, clock: Clock, clocks: Clocks) {
     this.#replica = replica;
     this.#clock = clock;
+    this.#clocks = clocks;
     this.#unwatch = replica.watchLeadership(() => this.#onChange());
     this.#onChange();
   }
@@ -135,6 +142,8 @@ class Lead implements LeadingReplica {
     while (!signal.aborted && this.#replica.isLeader) {
       try {
         await this.#replica.awaitLinearizable(signal);
+        // A leader dates records, and a node can win an election in the moment of its start.
+        await this.#clocks.awaitCompared();
         if (signal.aborted) return;
         this.#isConfirmed = true;
         return this.#notify();

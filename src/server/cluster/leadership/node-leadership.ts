@@ -2,7 +2,7 @@
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { handicapOf, type UnfitCause } from '../fitness/fitness.js';
-import { NodeFitness, type NodeFitnessParts } from '../fitness/node-fitness.js';
+import { NodeFitness } from '../fitness/node-fitness.js';
 import { serveJsonCall, type JsonCall } from '../peers/json-call.js';
 import { CatchUp } from './catch-up.js';
 import { LeaderGossip, leadersMethod } from './leader-gossip.js';
@@ -13,6 +13,7 @@ import { UnfitHandover } from './unfit-handover.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { ReplicaView } from '../../../core/metadata/index.js';
+import type { ClockComparison } from '../clocks/clock-comparison.js';
 import type { ClusterView } from '../common/cluster-view.js';
 import type { LocalReplicas } from '../common/local-replicas.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
@@ -23,10 +24,11 @@ import type { ReplicaHandicap, TransferRequest } from './transfers.js';
 const shutdownTransferMs = 2000;
 const reviewEveryMs = 2000;
 
-export interface NodeLeadershipParts extends Pick<NodeFitnessParts, 'clockProblem'> {
+export interface NodeLeadershipParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   readonly nodeId: NodeId;
   readonly replicas: LocalReplicas;
+  readonly clocks: Pick<ClockComparison, 'awaitCompared' | 'problem'>;
   readonly links: Pick<ClusterLinks, 'hellos' | 'call' | 'handle'>;
   readonly view: () => Pick<ClusterView, 'state' | 'partition'>;
   /** Returns the reason why the reconciliation of a group that this node leads is waiting, or an empty string. */
@@ -60,8 +62,12 @@ export class NodeLeadership {
       call: (to, request) => links.call(to, leadersMethod, request),
     });
     this.catchUp = new CatchUp(environment.clock);
-    this.led = new LedPartitions(environment.clock, () => this.#onChange());
-    this.fitness = new NodeFitness({ ...parts, onChange: () => this.#onChange() });
+    this.led = new LedPartitions(environment.clock, parts.clocks, () => this.#onChange());
+    this.fitness = new NodeFitness({
+      ...parts,
+      clockProblem: () => parts.clocks.problem,
+      onChange: () => this.#onChange(),
+    });
     this.holds = new LeaderHolds(environment.clock, nodeId, links);
     this.#handover = new UnfitHandover({ environment, replicas, handicapOf: this.handicapOf });
     this.#reviews = new PeriodicTask(environment.clock, reviewEveryMs, () => this.#review());

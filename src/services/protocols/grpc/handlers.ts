@@ -11,7 +11,7 @@ import type { EncodedApi } from '../../../server/api/encoded-api.js';
 import { auditProofHeader, forwardedHeader } from '../../../server/api/forwarding/remote-calls.js';
 import type { SessionChannel } from '../../../server/api/streams/append-session.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
-import type { Clock } from '../../../lib/base/ports/clock.js';
+import { fromSystemMs, type Clock } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { latencyBoundsSeconds, type Counter, type Gauge, type Histogram } from '../../../lib/base/ports/metrics.js';
 import { allMethods, type Method } from '../../../lib/proto/methods.js';
@@ -120,7 +120,7 @@ class CallMetrics {
 }
 
 function incoming(call: AnyCall, clock: Clock): AdapterCall {
-  const deadlineUnixMs = Number(call.getDeadline());
+  const deadlineUnixMs = fromSystemMs(clock, Number(call.getDeadline()));
   const isForwarded = call.metadata.get(forwardedHeader).length > 0;
   return {
     authorization: call.metadata.get('authorization')[0]?.toString(),

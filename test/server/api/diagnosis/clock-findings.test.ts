@@ -15,6 +15,13 @@ test('a clock that differs from the majority is named; a node that tells no time
   expect(clockFindings(nodesAt(nowMs, nowMs + 90_000), [])).toMatchObject([{ nodes: [1, 2] }]);
 });
 
+test('of two nodes, only the one that knows its clock to be wrong is named', () => {
+  const odd = Node.fromPartial({ id: 2, name: 'n2', clockUnixMs: nowMs + 90_000, clockCorrectionMs: -90_000 });
+  const [found] = clockFindings([...nodesAt(nowMs), odd], []);
+  expect(found?.nodes).toEqual([2]);
+  expect(found?.what).toContain('node 2 (n2): its clock is 90 s ahead');
+});
+
 test('streams are ahead when every replica that answers says so', () => {
   const partitions = [
     Partition.fromPartial({ id: 1, replicas: [{ streamsAhead: 2 }, { streamsAhead: 2 }, { role: 'unreachable' }] }),

@@ -347,8 +347,10 @@ export interface Node {
   readonly problem:
     | Cause
     | undefined;
-  /** The node's clock when it answered; 0 from a server of the first release. */
+  /** The node's system clock when it answered; 0 from a server of the first release. */
   readonly clockUnixMs: number;
+  /** What the node adds to that clock to get the majority's time; 0 unless the other nodes have outvoted it. */
+  readonly clockCorrectionMs: number;
   /** How much longer retention by age is paused because the node's clock jumped; 0 if it is not paused. */
   readonly retentionPausedMs: number;
   /**
@@ -3996,6 +3998,7 @@ function createBaseNode(): Node {
     memoryRssBytes: 0,
     problem: undefined,
     clockUnixMs: 0,
+    clockCorrectionMs: 0,
     retentionPausedMs: 0,
     repositoryProblem: undefined,
     certificateProblems: [],
@@ -4056,6 +4059,9 @@ export const Node: MessageFns<Node> = {
     }
     if (message.clockUnixMs !== 0) {
       writer.uint32(128).int64(message.clockUnixMs);
+    }
+    if (message.clockCorrectionMs !== 0) {
+      writer.uint32(216).sint64(message.clockCorrectionMs);
     }
     if (message.retentionPausedMs !== 0) {
       writer.uint32(136).uint64(message.retentionPausedMs);
@@ -4229,6 +4235,14 @@ export const Node: MessageFns<Node> = {
             message.clockUnixMs = longToNumber(reader.int64());
             continue;
           }
+          case 27: {
+            if (tag !== 216) {
+              break;
+            }
+
+            message.clockCorrectionMs = longToNumber(reader.sint64());
+            continue;
+          }
           case 17: {
             if (tag !== 136) {
               break;
@@ -4338,6 +4352,7 @@ export const Node: MessageFns<Node> = {
       ? Cause.fromPartial(object.problem)
       : undefined;
     message.clockUnixMs = object.clockUnixMs ?? 0;
+    message.clockCorrectionMs = object.clockCorrectionMs ?? 0;
     message.retentionPausedMs = object.retentionPausedMs ?? 0;
     message.repositoryProblem = (object.repositoryProblem !== undefined && object.repositoryProblem !== null)
       ? Cause.fromPartial(object.repositoryProblem)
