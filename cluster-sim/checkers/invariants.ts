@@ -88,6 +88,10 @@ export const invariants = {
   'successive-quorums-intersect': 'Every majority of one configuration overlaps every majority of the next.',
   'snapshots-are-seen-whole':
     "A replica reports that its node can read a snapshot only if all chunks were in that node's repository.",
+  'sound-clocks-are-not-outvoted':
+    'While most clocks are right, no node whose clock is right takes it for wrong (rule 23).',
+  'time-is-the-majoritys':
+    "One wrong clock expires no record. It dates none either, unless no running node knows the majority's time (rule 23).",
   'streams-keep-their-own-time':
     "An append's time is the later of the leader's time and the stream's last append time. No record's time exceeds that of a later time reset.",
   'term-never-regresses': "A replica's term never decreases.",

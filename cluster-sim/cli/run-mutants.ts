@@ -3,6 +3,7 @@ import { fork, type ChildProcess } from 'node:child_process';
 import { mutantDescriptions } from '../mutants/descriptions.js';
 import { accessMutants } from '../mutants/access-mutants.js';
 import { alertMutants } from '../mutants/alert-mutants.js';
+import { clockMutants } from '../mutants/clock-mutants.js';
 import { erasureMutants } from '../mutants/erasure-mutants.js';
 import { mergingMutants } from '../mutants/merging-mutants.js';
 import { operatorMutants } from '../mutants/operator-mutants.js';
@@ -43,6 +44,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
   ...Object.fromEntries(Object.keys(tieringMutants).map((name) => [name, 'tiering'])),
   ...Object.fromEntries(Object.keys(accessMutants).map((name) => [name, 'access'])),
   ...Object.fromEntries(Object.keys(alertMutants).map((name) => [name, 'alerts'])),
+  ...Object.fromEntries(Object.keys(clockMutants).map((name) => [name, 'bad-node'])),
   ...Object.fromEntries(Object.keys(erasureMutants).map((name) => [name, 'erasure'])),
   ...Object.fromEntries(Object.keys(mergingMutants).map((name) => [name, 'merging'])),
   ...Object.fromEntries(Object.keys(operatorMutants).map((name) => [name, 'operator'])),
@@ -91,6 +93,7 @@ const provenBy: Readonly<Record<string, string>> = {
     Object.entries({
       ...accessMutants,
       ...alertMutants,
+      ...clockMutants,
       ...erasureMutants,
       ...mergingMutants,
       ...operatorMutants,

@@ -7,6 +7,7 @@ import { Keyspace } from '../../src/core/streams/format/keys.js';
 import { StreamsStateMachine, type StreamsResult } from '../../src/core/streams/index.js';
 import { ClearingWork } from '../../src/core/streams/state/clearing-work.js';
 import type { AppliedEntry } from '../checkers/history-book.js';
+import type { ClockChecker } from '../checkers/clock-checker.js';
 import { TimeChecker } from '../checkers/time-checker.js';
 import type { Verdict } from '../checkers/verdict.js';
 import { valuesOf } from './records.js';
@@ -24,8 +25,10 @@ export class AppliedCommands {
   /** By partition and LSN. */
   readonly #recordsChecksums = new Map<number, Map<number, number>>();
   readonly #times: TimeChecker;
+  readonly #clocks: ClockChecker;
 
-  constructor(verdict: Verdict) {
+  constructor(verdict: Verdict, clocks: ClockChecker) {
+    this.#clocks = clocks;
     this.#times = new TimeChecker(verdict);
   }
 
@@ -51,6 +54,7 @@ export class AppliedCommands {
     if (this.isApplied(partitionId, lsn)) return;
     this.#appliedLsn.set(partitionId, lsn);
     this.#times.applied(partitionId, command, result);
+    this.#clocks.applied(partitionId, command, result);
     this.#results.set(AppliedCommands.keyOf(command), result);
     if (result.type !== 'stream-created' || !result.created) return;
     const { name } = result.stream;

@@ -1,6 +1,7 @@
 /** Deliberate bugs in the server's own logic, as patches that are applied to src/ while it is bundled (cli/bundle.ts). */
 import { accessMutants } from './access-mutants.js';
 import { alertMutants } from './alert-mutants.js';
+import { clockMutants } from './clock-mutants.js';
 import { after, before, remove, replace, type Patch } from './patches.js';
 import { sealingMutants } from './sealing-mutants.js';
 import { erasureMutants } from './erasure-mutants.js';
@@ -314,6 +315,7 @@ export const sourceMutants = {
   },
   ...accessMutants,
   ...alertMutants,
+  ...clockMutants,
   ...sealingMutants,
   ...tieringMutants,
   ...erasureMutants,

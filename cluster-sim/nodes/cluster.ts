@@ -3,6 +3,7 @@ import type { ConfState, StorageFault, WireMessage } from '../../src/core/raft/t
 import { isDiskError } from '../../src/lib/base/ports/disk.js';
 import type { ReplicaObserver, ReplicaStart } from '../../src/core/partition/index.js';
 import { ArchiveChecker } from '../checkers/archive-checker.js';
+import { ClockChecker } from '../checkers/clock-checker.js';
 import { ClusterChecker } from '../checkers/cluster-checker.js';
 import type { ReplicaRecord } from '../checkers/replica-record.js';
 import { describeConfiguration, membersOf, votersOf } from '../checkers/quorums.js';
@@ -76,6 +77,7 @@ export class Cluster implements Surroundings {
   readonly archives: ArchiveChecker;
   readonly segments: SegmentChecker | undefined;
   objectsOutage: OutagePeriod | undefined;
+  readonly clocks: ClockChecker;
   readonly applied: AppliedCommands;
   readonly nodes: readonly SimulatedNode[];
   readonly mutant: SimulationMutant | undefined;
@@ -116,7 +118,8 @@ export class Cluster implements Surroundings {
       );
     this.network = new Network(world, this.random('network'), plan.network);
     this.staleMessages = plan.profile === 'bootstrap' ? new StaleMessages(world, this.random('stale')) : undefined;
-    this.applied = new AppliedCommands(this.verdict);
+    this.clocks = new ClockChecker(this);
+    this.applied = new AppliedCommands(this.verdict, this.clocks);
     this.checker = new ClusterChecker(this.verdict, this.#events(), {
       nodesKnown: () => this.#nodesKnown,
       isPlaced: plan.membership !== undefined,

@@ -39,6 +39,7 @@ export class Sampler {
   #sample(): void {
     const { fabric, nodes, verdict, world } = this.#cluster;
     if (this.#timeLine.isKept) this.#draw();
+    this.#cluster.clocks.sample();
     verdict.require(
       world.pendingEvents <= pendingEventsMax,
       'memory-is-bounded',

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { accessMutants } from '../../../cluster-sim/mutants/access-mutants.js';
 import { alertMutants } from '../../../cluster-sim/mutants/alert-mutants.js';
+import { clockMutants } from '../../../cluster-sim/mutants/clock-mutants.js';
 import { erasureMutants } from '../../../cluster-sim/mutants/erasure-mutants.js';
 import { mergingMutants } from '../../../cluster-sim/mutants/merging-mutants.js';
 import { operatorMutants } from '../../../cluster-sim/mutants/operator-mutants.js';
@@ -52,6 +53,7 @@ type SoupMutant = Exclude<
   | (typeof uncaught)[number]
   | keyof typeof accessMutants
   | keyof typeof alertMutants
+  | keyof typeof clockMutants
   | keyof typeof erasureMutants
   | keyof typeof sealingMutants
   | keyof typeof tieringMutants
@@ -103,6 +105,7 @@ describe('consensus under random schedules', () => {
         ...Object.keys({
           ...accessMutants,
           ...alertMutants,
+          ...clockMutants,
           ...erasureMutants,
           ...mergingMutants,
           ...operatorMutants,
