@@ -12,7 +12,7 @@ import { unaryCall } from './unary-call.js';
 import type { Client, Metadata, ServiceError } from '@grpc/grpc-js';
 import type { Channels } from '../../../client/common/channels.js';
 import type { NodeId } from '../../../lib/base/ids.js';
-import type { Clock } from '../../../lib/base/ports/clock.js';
+import { toSystemMs, type Clock } from '../../../lib/base/ports/clock.js';
 import type { Receiver } from '../../../lib/proto/receiver-headers.js';
 import type { RemoteNode } from '../../cluster/leadership/leaders.js';
 
@@ -66,7 +66,7 @@ export class ReceiverCheck {
   async #ping(node: RemoteNode, timeoutMs: number): Promise<ServiceError | undefined> {
     const { channels, clock, headers } = this.#parts;
     const client = channels.to(node.address);
-    const deadline = clock.wallMs() + timeoutMs;
+    const deadline = toSystemMs(clock, clock.wallMs() + timeoutMs);
     try {
       await unaryCall(client, pingPath, Buffer.alloc(0), headers(node, undefined), { deadline });
       this.#confirmed.set(client, node.nodeId);
@@ -85,7 +85,7 @@ export class ReceiverCheck {
     const { channels, clock, headers, receiverOf } = this.#parts;
     const { path, request, response } = methods.DescribeCluster;
     const client = channels.to(node.address);
-    const deadline = clock.wallMs() + timeoutMs;
+    const deadline = toSystemMs(clock, clock.wallMs() + timeoutMs);
     try {
       const question = request.encode({ ownView: true });
       const answer = await unaryCall(client, path, question, headers(node, authorization), { deadline });

@@ -3,7 +3,8 @@
  * reads all clocks anew, so that no vote outlives the correction of its clock.
  */
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
-import { clockMethod, encodeClockResponse, readPeerClock } from './clock-call.js';
+import { serveJsonCall, type JsonCall } from '../peers/json-call.js';
+import { clockMethod, clockResponseOf, readPeerClock, type ClockResponse } from './clock-call.js';
 import { dissentOf, majorityVerdict, verdictWithoutMajority } from './clock-vote.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
@@ -36,6 +37,7 @@ interface Round {
 export class ClockComparison {
   readonly #parts: ClockComparisonParts;
   readonly #checks: PeriodicTask;
+  readonly #askForTime: JsonCall<undefined, ClockResponse>;
   /** The hellos of the connections over which a peer has responded. */
   readonly #heard = new WeakSet<object>();
   readonly #waiting: (() => void)[] = [];
@@ -48,14 +50,12 @@ export class ClockComparison {
     this.#parts = parts;
     const { clock } = parts.environment;
     this.#checks = new PeriodicTask(clock, checkEveryMs, () => this.#check());
-    parts.links.handle(clockMethod, {
-      kind: 'unary',
-      access: 'members',
-      requestBytesMax: 256,
+    this.#askForTime = serveJsonCall(parts.links, {
+      ...clockMethod,
       handle: () => {
         // The first node of a cluster to start has found nobody to ask until now.
         if (!this.#isInTouch) void this.#compare();
-        return Promise.resolve(encodeClockResponse(clock));
+        return Promise.resolve(clockResponseOf(clock));
       },
     });
   }
@@ -132,7 +132,7 @@ export class ClockComparison {
 
   async #ask(nodeId: NodeId, round: Round): Promise<void> {
     const { environment, links } = this.#parts;
-    const response = await readPeerClock(environment.clock, () => links.call(nodeId, clockMethod, new Uint8Array(0)));
+    const response = await readPeerClock(environment.clock, () => this.#askForTime(nodeId, undefined));
     round.callsLeft -= 1;
     if (response !== 'silent') {
       if (response === 'abstains') round.abstentions += 1;

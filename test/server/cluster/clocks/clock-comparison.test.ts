@@ -61,7 +61,7 @@ class Member {
   }
 
   handle(_name: string, method: CallMethod): void {
-    this.#respond = () => (method.handle as () => Promise<Uint8Array>)();
+    if (method.kind === 'unary') this.#respond = () => method.handle(new Uint8Array(0), { hello: {} } as never);
   }
 
   async call(nodeId: NodeId): Promise<Uint8Array> {
