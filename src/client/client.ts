@@ -33,6 +33,7 @@ import { SessionCalls } from './append/session-calls.js';
 import { Streams } from './admin/streams.js';
 import { Agents, Pipelines } from './admin/agents.js';
 import { Alerts } from './admin/alerts.js';
+import { DivergedStates } from './admin/diverged-states.js';
 import { Erasures } from './admin/erasures.js';
 import { Access } from './admin/access.js';
 import { Owners } from './admin/owners.js';
@@ -153,6 +154,7 @@ export class LogboomClient {
   readonly ingestRules: IngestRules;
   readonly agents: Agents;
   readonly cluster: Cluster;
+  readonly divergedStates: DivergedStates;
   readonly search: Search;
   readonly sql: Sql;
   readonly checkpoints: Checkpoints;
@@ -206,6 +208,7 @@ export class LogboomClient {
     this.ingestRules = new IngestRules(this.#connection);
     this.agents = new Agents(this.#connection);
     this.cluster = new Cluster(this.#connection);
+    this.divergedStates = new DivergedStates(this.#reader);
     this.search = new Search(this.#connection);
     this.sql = new Sql(this.#connection);
     this.checkpoints = new Checkpoints({

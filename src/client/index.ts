@@ -104,6 +104,7 @@ export type {
   RuleTest,
   TestRuleOptions,
 } from './admin/alerts.js';
+export type { DivergedRange, DivergedStateName, DivergedStates } from './admin/diverged-states.js';
 export type { EraseOptions, Erasure, ErasurePreview, Erasures } from './admin/erasures.js';
 export type { AppliedIngestRules, IngestRules, IngestRuleSet } from './admin/ingest-rules.js';
 export type { Access, AccessChange, AccessRole, CallerInfo, Rights, TokenInfo, UserInfo } from './admin/access.js';

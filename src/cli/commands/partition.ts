@@ -22,6 +22,7 @@ import { withMetadata } from '../common/metadata-client.js';
 import { partitionTable } from '../output/partition-view.js';
 import { ProgressBar } from '../output/progress.js';
 import { addGiveUp } from './partition-give-up.js';
+import { addSalvage } from './salvage/command.js';
 
 export function addPartitionCommands(program: Command, io: CommandIo): void {
   const partition = program
@@ -40,6 +41,7 @@ Examples:
   addMove(partition, io);
   addVerify(partition, io);
   addGiveUp(partition, io);
+  addSalvage(partition, io);
   addTransfer(partition, io);
 }
 

@@ -78,6 +78,9 @@ export function requireNoLoss(findings: readonly Finding[]): void {
   );
   if (loss !== undefined)
     throw new CommandError(loss.code, 'some records are damaged or missing in every copy; see the findings');
+  const kept = findings.find(({ code }) => code === 'DIVERGED_STATE_KEPT');
+  if (kept !== undefined)
+    throw new CommandError(kept.code, 'the cluster may have lost records that a node still keeps; see the findings');
 }
 
 export function findingsText(findings: readonly Finding[], nodes: readonly NodeInfo[], palette: Palette): string {

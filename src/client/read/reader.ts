@@ -203,7 +203,11 @@ async function fetchArchivePage(
   }
 }
 
-async function pageOf(setup: ReaderSetup, response: ReadResponse, { reverse = false }: ReadPageOptions): Promise<Page> {
+export async function pageOf(
+  setup: ReaderSetup,
+  response: ReadResponse,
+  { reverse = false }: ReadPageOptions,
+): Promise<Page> {
   return new Page(response, await unpackBatches(response.batches, setup.compressor), reverse);
 }
 

@@ -88,7 +88,8 @@ export {
 export type { Hold, OldestBatches } from './retention/retention.js';
 export { nextPhysicalDeletion } from './retention/physical-deletion.js';
 export { isUnreadable } from './read/batch-source.js';
-export { firstIndexWhere, indexAbove, type SegmentList } from './state/segment-list.js';
+export { firstIndexWhere } from '../../lib/base/search/binary-search.js';
+export { indexAbove, type SegmentList } from './state/segment-list.js';
 export { forEachDescriptor } from './state/load-segments.js';
 export { eventMsOf, joinSummaries, someId, summaryOf, type SegmentSummary } from './common/segment-summary.js';
 export { refusesRemote, RemoteNeeded, waitsBriefly, type RemoteGate } from './read/remote-gates.js';

@@ -484,6 +484,21 @@ export const methodTable: MethodTable = {
     route: routes.partitionLeader({ isIdempotent: false }),
     handle: ({ losses }, request, context) => losses.giveUp(request, context),
   },
+  CompareDivergedState: {
+    requires: onCluster('admin'),
+    route: routes.namedNode,
+    handle: ({ diverged }, request, context) => diverged.compare(request, context),
+  },
+  ReadDivergedState: {
+    requires: onCluster('admin'),
+    route: routes.namedNode,
+    handle: ({ diverged }, request, context) => diverged.read(request, context),
+  },
+  DeleteDivergedState: {
+    requires: onCluster('admin'),
+    route: routes.namedNode,
+    handle: ({ diverged }, request) => diverged.delete(request),
+  },
   ReindexSegment: {
     requires: onCluster('admin'),
     route: routes.partitionLeader({ isIdempotent: true }),

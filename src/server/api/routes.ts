@@ -105,6 +105,9 @@ export const anyReplica: Route<OfPartition> = (services, name, local, request) =
     ? local
     : partitionLeader({ isIdempotent: true })(services, name, local, request);
 
+export const namedNode: Route<{ readonly node: number }> = ({ toNode }, name, local, { node }) =>
+  toNode(node, methods[name].path, local);
+
 export const metadataLeader =
   (how: Forwarded): Route<unknown> =>
   ({ forwarding }, name, local) =>

@@ -17,6 +17,8 @@ import type { Configuration } from '../config/index.js';
 import type { ClusterNodes } from './admin/cluster-nodes.js';
 import { ClusterMethods, type NodeFacts } from './admin/cluster-service.js';
 import { DiagnoseMethod, type DiagnoseParts } from './admin/diagnose-method.js';
+import { DivergedMethods } from './admin/diverged-methods.js';
+import { routeToNode, type RouteToNode } from './admin/named-node.js';
 import { GiveUpMethod } from './admin/give-up-method.js';
 import { ReindexMethod } from './admin/reindex-method.js';
 import { GrowthMethod } from './admin/growth-method.js';
@@ -150,6 +152,8 @@ interface AdminServices {
   readonly snapshots: SnapshotMethods;
   readonly repository: RepositoryMethods;
   readonly losses: GiveUpMethod;
+  readonly diverged: DivergedMethods;
+  readonly toNode: RouteToNode;
   readonly reindexing: ReindexMethod;
   readonly repositoryMove: RepositoryMove;
   readonly transfers: TransferMethod;
@@ -166,7 +170,13 @@ export function makeServices(parts: ServicesParts): Services {
   const shared = sharedServices(parts);
   const streams = streamServices(parts, shared);
   const agents = new AgentMethods({ ...parts, ...shared, ...shared.tableParts });
-  return { ...shared, ...streams, ...topicServices(parts, shared, streams), ...adminServices(parts, shared), agents };
+  return {
+    ...shared,
+    ...streams,
+    ...topicServices(parts, shared, streams),
+    ...adminServices(parts, shared, streams),
+    agents,
+  };
 }
 
 function sharedServices(parts: ServicesParts): SharedServices {
@@ -318,7 +328,11 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
   };
 }
 
-function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }: SharedServices): AdminServices {
+function adminServices(
+  parts: ServicesParts,
+  { router, hasReplica, forwarding }: SharedServices,
+  local: StreamServices,
+): AdminServices {
   const { environment, configuration, partitions, nodeFacts, replicaOf, serviceFindings } = parts;
   const { leaders, remote, nodes } = parts.cluster;
   const membership = new MembershipMethods(parts.cluster.membership, environment.random);
@@ -349,6 +363,8 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
     diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding, serviceFindings }),
     snapshots: new SnapshotMethods(parts),
     losses: new GiveUpMethod(parts),
+    diverged: new DivergedMethods({ environment, partitions, streams: streamCalls(forwarding, local) }),
+    toNode: routeToNode(nodeId, nodes, remote),
     reindexing: new ReindexMethod(parts),
     repository,
     repositoryMove: new RepositoryMove({ ...parts, clock: environment.clock, nodes, forwarding, adoption: repository }),

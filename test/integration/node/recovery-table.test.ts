@@ -345,6 +345,70 @@ wayOut(
   },
 );
 
+wayOut(['DIVERGED_STATE_KEPT'], async (kept) => {
+  const { cluster, client, address } = await startCluster('');
+  const [first, second, third] = cluster.hosts as [ServerHost, ServerHost, ServerHost];
+  await write(client, 'ab');
+  await third.process.stop();
+  await second.process.kill();
+  const backup = copyOf(second.dataDirectory);
+  await second.start();
+  await write(client, 'cd');
+  // The lost metadata gets further than a rebuild would take that of the majority.
+  for (let moves = 3; moves < 20; moves += 1)
+    await eventually(() => client.cluster.setSetting('moves-max', `${moves}`));
+  await client.streams.create('late', { ifNotExists: true });
+  await client.append('late', [{ value: 'e', timestampNanos: 7n, labels: { host: 'h' }, attributes: { user: 'u' } }]);
+  await Promise.all([first.process.kill(), second.process.kill()]);
+  rmSync(second.dataDirectory, { recursive: true });
+  cpSync(backup, second.dataDirectory, { recursive: true });
+  await Promise.all([second.start(), third.start()]);
+  await write(client, 'xyz');
+
+  await first.start();
+  const statesKept = async (): Promise<string[]> =>
+    (await client.cluster.describe()).nodes.flatMap(({ divergedStates }) => divergedStates.map(({ name }) => name));
+  await expect.poll(statesKept).toEqual(['0', '1']);
+  await cluster.ready();
+  expect(await lettersOf(client)).toBe('abxyz');
+  const run = (...words: string[]): ReturnType<typeof runHere> => runHere([...words, '--address', second.address]);
+  const status = await run('status');
+  expect(status.code).toBe(1);
+  expect(status.text).toMatch(/node 1 .* has lost/);
+  expect(await kept.type({ address })).toContain('node 1, partition 1: 3 records');
+
+  const folder = path.join(first.dataDirectory, 'diverged');
+  const evidence = copyOf(folder);
+  expect(await kept.type({ address, words: { TOPIC: 'saved' } })).toContain('saved 3 records');
+  expect(readdirSync(folder)).toEqual([]);
+  expect(await run('status')).toMatchObject({ code: 0 });
+
+  // This is what an interruption before the deletion leaves. A comparison makes the node list its folder again.
+  const keepAgain = async (): Promise<void> => {
+    cpSync(evidence, folder, { recursive: true });
+    await client.divergedStates.compare({ node: 1, name: '0' });
+  };
+  await keepAgain();
+  expect(await run('partition', 'salvage', '--topic', 'saved')).toMatchObject({ code: 0 });
+  const saved = [...(await client.readPage('saved', { fromSeq: 0 }))];
+  expect(saved.map(({ text }) => text)).toEqual([lineOf('c'), lineOf('d'), 'e']);
+  expect(saved[2]!.timestampNanos).toBe(7n);
+  expect(saved[2]!.labels.map(({ key, value }) => `${key}=${value}`)).toEqual(['host=h', 'salvaged_from=late']);
+  expect(saved[2]!.ownAttributes).toEqual([{ key: 'user', value: 'u' }]);
+
+  await keepAgain();
+  await client.erasures.erase('{topic="app"} |= "bbb"');
+  const file = path.join(temporaryDirectory(), 'saved.ndjson');
+  expect((await run('partition', 'salvage', '--file', file)).errors).toContain('could not search these records');
+  expect(await run('partition', 'salvage', '--file', file, '--despite-erasures')).toMatchObject({ code: 0 });
+  expect(readFileSync(file, 'utf8').match(/(?<="value":")./g)).toEqual(['c', 'd', 'e']);
+
+  await keepAgain();
+  expect((await run('partition', 'salvage', '--file', file, '--despite-erasures')).errors).toContain('exists already');
+  expect((await run('partition', 'salvage', '--dismiss')).text).toContain('deleted 2 diverged states');
+  expect(await statesKept()).toEqual([]);
+});
+
 wayOut(['HISTORY_DIVERGED', 'most or all nodes'], async (diverged, allLost) => {
   const repository = newRepository();
   const { cluster, client, address } = await startCluster(repository);

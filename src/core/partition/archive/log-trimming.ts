@@ -8,6 +8,7 @@ import type { PartitionLog } from '../../wal/types.js';
 import type { ArchiveState } from '../common/archive-state.js';
 import type { ConfHistory } from '../consensus/conf-history.js';
 import type { ReplicaObserver } from '../common/observer.js';
+import type { ReplicaHost } from '../common/replica-host.js';
 import { decideTrim, type TrimDecision } from './trim.js';
 import type { TrimHold } from '../common/trim-holds.js';
 import type { TrimMode } from '../common/types.js';
@@ -17,6 +18,7 @@ export interface LogTrimmingParts {
   readonly mode: TrimMode;
   readonly hasRepository: boolean;
   readonly log: PartitionLog;
+  readonly trimmedTerms: ReplicaHost['trimmedTerms'];
   readonly watermarks: Watermarks;
   readonly observer: ReplicaObserver | undefined;
   readonly confHistory: () => ConfHistory;
@@ -53,6 +55,7 @@ export class LogTrimming {
     const { trimPoint } = this.decide();
     if (trimPoint <= log.trimPoint) return;
     this.#assertSafe(mode, trimPoint, watermarks.persisted, archive().archivedLsn);
+    if (this.#parts.nodesKnown() > 1) this.#parts.trimmedTerms.beforeTrim(log, trimPoint);
     observer?.onTrimPoint(trimPoint);
     log.setTrimPoint(trimPoint, confHistory().atTrimPoint(trimPoint));
     confHistory().forgetBelow(trimPoint);

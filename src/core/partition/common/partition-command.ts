@@ -8,6 +8,7 @@ import { encodeUtf8 } from '../../../lib/base/bytes.js';
 import { encodeEntry, splitEntry } from '../../../lib/base/command-entry.js';
 import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
+import { EntryKind, type RaftEntry } from '../../raft/types.js';
 import type { Claim } from '../../snapshot/index.js';
 import type { ApplyTransaction } from '../../state-store/index.js';
 import {
@@ -40,6 +41,10 @@ export type PartitionCommand =
 
 export function isPartitionCommand(entry: Uint8Array): boolean {
   return entry[0] === 1 && (entry[1] ?? 0) >= firstPartitionType;
+}
+
+export function isMachineCommand({ kind, data }: RaftEntry): boolean {
+  return kind === EntryKind.normal && data.length > 0 && !isPartitionCommand(data);
 }
 
 export function encodePartitionCommand(command: PartitionCommand): Uint8Array {

@@ -1,6 +1,7 @@
 import type { LogboomError } from '../../../lib/base/errors.js';
-import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import type { Lsn, NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { RaftEntry, WireMessage, StorageFault } from '../../raft/types.js';
+import type { PartitionLog } from '../../wal/types.js';
 import type { ReplicaTransport } from './types.js';
 
 /** The services that a node provides to its replicas. */
@@ -13,6 +14,11 @@ export interface ReplicaHost {
   /** Backpressure: returns a promise to await while unflushed state exceeds the node's memory budget. */
   awaitCapacity(): Promise<void> | undefined;
   nodesKnown(): number;
+  /** See manager/trimmed-terms.ts. */
+  readonly trimmedTerms: {
+    beforeTrim(log: PartitionLog, trimPoint: Lsn): void;
+    lowerBound(log: PartitionLog, lsn: Lsn): number;
+  };
   /** The reason why appends are rejected now; undefined if they are accepted. */
   appendsRefused(): LogboomError | undefined;
   /** The current fault of the WAL's disk, if any. */

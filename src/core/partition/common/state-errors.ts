@@ -24,6 +24,18 @@ export function diverged(partition: PartitionId, lsn: Lsn, own: StateHash, agree
   );
 }
 
+export function lostByLeader(partition: PartitionId, lsn: Lsn): LogboomError {
+  return new LogboomError(
+    'STATE_DIVERGED',
+    `this replica of partition ${partition} has committed entries, up to LSN ${lsn}, that the majority lacks: another ` +
+      'node may have been put back from a backup. It stops serving and is rebuilt, and its data is kept',
+    { facts: { partition, lsn } },
+  );
+}
+
+export const salvageAdvice =
+  '`logboom partition salvage` lists the records that only it has, and saves or dismisses them';
+
 export function noMajority(partition: PartitionId, lsn: Lsn): LogboomError {
   return new LogboomError(
     'STATE_DISPUTED',

@@ -58,6 +58,11 @@ export class FencedReplicas {
     return fence !== undefined && fence.replicaId <= replicaId && fence.reason === 'STATE_DIVERGED';
   }
 
+  /** The partitions whose diverged replicas have not been set aside yet. */
+  get divergedPartitions(): PartitionId[] {
+    return [...this.#fences].filter(([, { reason }]) => reason === 'STATE_DIVERGED').map(([id]) => id);
+  }
+
   /** The change is durable on return. @throws DiskError */
   async add(partitionId: PartitionId, replicaId: ReplicaId, error: LogboomError): Promise<void> {
     if (this.#fences.get(partitionId)?.replicaId === replicaId) return;

@@ -14,6 +14,7 @@ import { shuttingDown } from '../common/errors.js';
 import type { ReplicaHost } from '../common/replica-host.js';
 import { isFencing } from '../common/state-errors.js';
 import type { Replica } from '../replica/replica.js';
+import { partitionOfState, type DivergedStates } from './diverged-states.js';
 import { LogPurge } from './log-purge.js';
 import {
   defaultWalTargetBytes,
@@ -97,7 +98,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   ): Promise<PartitionManager<Result, Machine>> {
     const wal = await Wal.open(environment, options.wal ?? {}, `${directory}/wal`, options.space);
     const flushScheduler = new FlushScheduler(environment, options.flush ?? {});
-    const storage = await ReplicaStorage.load(environment, wal, directory);
+    const storage = await ReplicaStorage.load(environment, options, wal, directory);
     const manager = new PartitionManager(environment, options, wal, flushScheduler, storage);
     try {
       await storage.finishRemovals(options.replicas);
@@ -128,6 +129,19 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   /** Replicas that have stopped because their state differs from the majority's. */
   get divergedReplicas(): readonly Replica<Result, Machine>[] {
     return this.replicas.filter((replica) => this.#storage.hasDiverged(replica));
+  }
+
+  get divergedStates(): Pick<DivergedStates, 'read' | 'delete'> {
+    return this.#storage.diverged;
+  }
+
+  /** Lists the diverged states. One has no name while its replica waits to be rebuilt. */
+  listDivergedStates(): { readonly partition: PartitionId; readonly name: string }[] {
+    const { diverged, fenced } = this.#storage;
+    return [
+      ...diverged.names.map((name) => ({ partition: partitionOfState(name), name })),
+      ...fenced.divergedPartitions.map((partition) => ({ partition, name: '' })),
+    ];
   }
 
   /** Returns undefined when this node has no replica of the partition. */
@@ -206,6 +220,8 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     await flushed;
     await attempt(() => this.#factory.coldCache.stop());
     await this.#storage.fenced.settled();
+    await this.#storage.diverged.settled();
+    await this.#storage.trimmedTerms.stop();
     await attempt(() => this.#wal.stop());
     if (failures.length > 0) throw failures[0];
   }
@@ -311,6 +327,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       awaitCapacity: () => this.#flushScheduler.awaitCapacity(id),
       atEndOfTurn: (work) => this.#turnQueue.add(work),
       nodesKnown,
+      trimmedTerms: this.#storage.trimmedTerms,
       appendsRefused: () => walHealth.appendsRefused(),
       storageFault: () => walHealth.fault,
       takeSpaceFor: (entries) => walHealth.takeSpaceFor(entries),
@@ -339,6 +356,8 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       scheduler: this.#scheduler,
     });
     this.#logPurge.tick();
+    this.#storage.diverged.tick();
+    void this.#storage.trimmedTerms.save();
     // The first failure of this write was already logged.
     this.#storage.fenced.catchUp().catch(() => {});
   }

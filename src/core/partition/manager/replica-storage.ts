@@ -4,7 +4,6 @@
  */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
-import { isDiskError } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { PartitionLog, WriteAheadLog } from '../../wal/types.js';
 import {
@@ -14,10 +13,12 @@ import {
   stateDirectories,
   syncRemovals,
 } from '../install/installation.js';
-import { segmentsDirectory } from '../segments/segment-files.js';
+import { salvageAdvice } from '../common/state-errors.js';
+import { DivergedStates, partitionOfState, type DivergedStatesOptions } from './diverged-states.js';
 import { FencedReplicas } from './fenced-replicas.js';
 import type { ReplicaPlacement } from './partition-manager-options.js';
 import { RemovedReplicas } from './removed-replicas.js';
+import { TrimmedTerms } from './trimmed-terms.js';
 
 type ReplicaName = Pick<ReplicaPlacement, 'partitionId' | 'replicaId'>;
 
@@ -25,6 +26,8 @@ export class ReplicaStorage {
   /** The absolute path that holds `partitions/<id>/` and `diverged/<id>/`, each with its `<id>.segments/`. */
   readonly directory: string;
   readonly fenced: FencedReplicas;
+  readonly diverged: DivergedStates;
+  readonly trimmedTerms: TrimmedTerms;
   readonly #removed: RemovedReplicas;
   readonly #environment: Environment;
   readonly #wal: WriteAheadLog;
@@ -33,18 +36,29 @@ export class ReplicaStorage {
     environment: Environment,
     wal: WriteAheadLog,
     directory: string,
-    records: { readonly removed: RemovedReplicas; readonly fenced: FencedReplicas },
+    records: { readonly removed: RemovedReplicas } & Pick<ReplicaStorage, 'fenced' | 'diverged' | 'trimmedTerms'>,
   ) {
     this.#environment = environment;
     this.#wal = wal;
     this.directory = directory;
     this.#removed = records.removed;
     this.fenced = records.fenced;
+    this.diverged = records.diverged;
+    this.trimmedTerms = records.trimmedTerms;
   }
 
   /** @throws LogboomError DATA_CORRUPT */
-  static async load(environment: Environment, wal: WriteAheadLog, directory: string): Promise<ReplicaStorage> {
+  static async load(
+    environment: Environment,
+    options: DivergedStatesOptions,
+    wal: WriteAheadLog,
+    directory: string,
+  ): Promise<ReplicaStorage> {
+    const diverged = new DivergedStates(environment, options, directory);
+    await diverged.refresh();
     return new ReplicaStorage(environment, wal, directory, {
+      diverged,
+      trimmedTerms: await TrimmedTerms.load(environment, `${directory}/partitions`),
       removed: await RemovedReplicas.load(environment, `${directory}/partitions`),
       fenced: await FencedReplicas.load(environment, `${directory}/partitions`),
     });
@@ -121,9 +135,13 @@ export class ReplicaStorage {
    * removals tells which.
    */
   async delete(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
+    const directory = this.directoryOf(partitionId);
+    const log = this.#wal.partition(partitionId);
+    const hasDiverged = this.fenced.hasDiverged(partitionId, replicaId);
+    if (hasDiverged && log !== undefined) await this.diverged.absorbLog(log, directory);
     await this.#wal.removePartition(partitionId);
-    if (this.fenced.hasDiverged(partitionId, replicaId)) await this.#setAside(partitionId);
-    await removeState(this.#environment.disk, this.directoryOf(partitionId));
+    if (hasDiverged) await this.diverged.keep(partitionId, replicaId, directory);
+    await removeState(this.#environment.disk, directory);
     // Lift the fence after the state is set aside, and before the removal is marked done. Until then, the fence tells a
     // start that resumes the removal to keep the state.
     await this.fenced.lift(partitionId, replicaId);
@@ -142,10 +160,9 @@ export class ReplicaStorage {
       if (await disk.exists(path)) return `${path} is still there, although this node runs no replica in it`;
     // A removal in progress may not have synced the directory yet.
     if (!hasReplica) await syncRemovals(disk, this.directoryOf(partitionId));
-    const kept = `${this.directory}/diverged/${partitionId}`;
-    for (const path of [kept, segmentsDirectory(kept)])
-      if (await disk.exists(path))
-        return `${path} holds a diverged state that was kept for inspection: check that you need nothing of it, and delete it`;
+    await this.diverged.refresh();
+    const kept = this.diverged.names.find((name) => partitionOfState(name) === partitionId);
+    if (kept !== undefined) return `${this.directory}/diverged/${kept} holds a diverged state: ${salvageAdvice}`;
     return undefined;
   }
 
@@ -158,39 +175,6 @@ export class ReplicaStorage {
         facts,
       );
     });
-  }
-
-  /** Keeps a partition's latest diverged state for the operator to inspect. It may prove to be the correct one. */
-  async #setAside(partitionId: PartitionId): Promise<void> {
-    const { disk, logger } = this.#environment;
-    const folder = `${this.directory}/diverged`;
-    const state = this.directoryOf(partitionId);
-    const target = `${folder}/${partitionId}`;
-    try {
-      // If the process was killed after the rename, only the rest remains to be done.
-      const isThere = await disk.exists(state);
-      if (!(await disk.exists(folder))) {
-        if (!isThere) return;
-        await disk.makeDirectory(folder);
-      }
-      // This attempt or an interrupted one may have created the folder, so sync its parent.
-      await disk.syncDirectory(this.directory);
-      if (isThere) {
-        await disk.removeTree(target);
-        await disk.removeTree(segmentsDirectory(target));
-        await disk.rename(state, target);
-      }
-      // The segments are moved after the store, so a start that resumes the move never deletes segments that were
-      // already set aside.
-      if ((await disk.exists(segmentsDirectory(state))) && !(await disk.exists(segmentsDirectory(target))))
-        await disk.rename(segmentsDirectory(state), segmentsDirectory(target));
-      await disk.syncDirectory(folder);
-      if (!isThere) return;
-      logger.warn('diverged state kept for inspection', { partition: partitionId, directory: target });
-    } catch (error) {
-      if (!isDiskError(error)) throw error;
-      logger.error('diverged state could not be kept', { partition: partitionId, error: error.message });
-    }
   }
 
   /** Refuses a partition that has a store but no log. It is not new: it has lost its votes and its newest entries. */

@@ -3,6 +3,7 @@ import type { PartitionId } from '../../../lib/base/ids.js';
 import { type Disk, syncIfThere } from '../../../lib/base/ports/disk.js';
 import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import { isWalFile } from '../../wal/index.js';
+import { salvageAdvice } from '../common/state-errors.js';
 
 interface SetAside {
   readonly path: string;
@@ -67,5 +68,8 @@ export class SetAsideFiles {
 function adviceOn(found: readonly SetAside[], partitions: ReadonlyMap<number, unknown>): string {
   const paths = found.filter(({ partitionId }) => partitionId === undefined || partitions.has(partitionId));
   if (paths.length === 0) return '';
-  return `files that were set aside may hold the records: check that you need nothing of them, and delete ${paths.map(({ path }) => path).join(', ')}`;
+  const hint = paths.some(({ partitionId }) => partitionId !== undefined)
+    ? ` (for a diverged state, ${salvageAdvice})`
+    : '';
+  return `files that were set aside may hold the records${hint}: check that you need nothing of them, and delete ${paths.map(({ path }) => path).join(', ')}`;
 }

@@ -145,6 +145,7 @@ export class ReplicaAssembly<Result, Machine extends StateMachine<Result>> imple
     this.snapshots = new ReplicaSnapshots(parts, snapshotHost, store, this.segments);
     this.trimming = new LogTrimming({
       mode: parts.options.trimMode,
+      trimmedTerms: parts.host.trimmedTerms,
       hasRepository: parts.repository !== undefined,
       log: parts.log,
       watermarks: this.watermarks,

@@ -2,11 +2,10 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { IndexEntry, PastState } from '../../../lib/base/state-machine.js';
-import { EntryKind } from '../../raft/types.js';
 import { readIndexEntries, readRecordsEntries, unlessUnusable } from '../../snapshot/index.js';
 import type { Manifest, PartitionArchive } from '../../snapshot/index.js';
 import type { PartitionLog } from '../../wal/types.js';
-import { isPartitionCommand } from '../common/partition-command.js';
+import { isMachineCommand } from '../common/partition-command.js';
 
 export interface PastStateRequest {
   /** The state must reach this LSN. */
@@ -88,6 +87,6 @@ async function* commandsOf(
     const entries = await log.read(asLsn(lsn), asLsn(toLsn), readBytesMax);
     if (entries.length === 0) throw new LogboomError('RECORD_TRIMMED', `the log has no entry at LSN ${lsn}`);
     lsn += entries.length;
-    yield entries.filter(({ kind, data }) => kind === EntryKind.normal && data.length > 0 && !isPartitionCommand(data));
+    yield entries.filter(isMachineCommand);
   }
 }

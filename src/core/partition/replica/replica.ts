@@ -5,6 +5,8 @@ import type { PurgeProgress, VersionsProgress } from '../../../lib/base/ports/pu
 import type { PastState, StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import type { ConfChange, ConfState, RaftStatus, WireMessage } from '../../raft/types.js';
 import type { StateStore, StateStoreStats } from '../../state-store/index.js';
+import { LogComparison } from '../checkpoint/log-comparison.js';
+import { isSampleRequest } from '../checkpoint/log-sample.js';
 import type { ArchiveState } from '../common/archive-state.js';
 import { highestReplicaId, highestReplicaKey } from '../common/conf-state.js';
 import { notLeader } from '../common/errors.js';
@@ -47,6 +49,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   readonly #components: ReplicaAssembly<Result, Machine>;
   readonly leftHistories: LeftHistories;
   readonly #corruptionHandover: CorruptionHandover<Result, Machine>;
+  readonly #logComparison: LogComparison;
   /** The closure is allocated once, because it is called about twenty times a second. */
   readonly #tickNow = (): void => {
     const { group, reads } = this.#components;
@@ -63,6 +66,11 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
       this.segments.remote.holds({ sealLsn }),
     );
     this.#corruptionHandover = new CorruptionHandover(components);
+    this.#logComparison = new LogComparison({
+      ...components.parts,
+      replica: this,
+      deliver: (message) => components.group.deliver(message),
+    });
     this.replayed = { from: components.watermarks.applied, to: components.parts.log.lastLsn };
   }
 
@@ -382,6 +390,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
    * do
    */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    if (isSampleRequest(request)) return this.#logComparison.answer(request, signal);
     if (isVerifyRequest(request)) return answerVerifyRequest(this, request, signal);
     if (isRecordsRequest(request)) return answerRecordsRequest(this, request, signal);
     if (isSpareRequest(request)) return answerSpareRequest(this.#components, request, signal);
@@ -402,7 +411,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   /** Delivers a message from another replica of the group. */
   deliver(message: WireMessage): void {
     const { group, snapshots } = this.#components;
-    if (message.type !== 'host') group.deliver(message);
+    if (message.type !== 'host') this.#logComparison.receive(message);
     else if (message.to === this.replicaId) {
       group.report(() => {
         group.followerSpace.onMessage(message.from, message.payload);
@@ -440,6 +449,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   /** See `ReplicaLifecycle.stop`. */
   stop(options: { readonly flush: boolean } = { flush: true }): Promise<void> {
     this.#corruptionHandover.stop();
+    this.#logComparison.stop();
     return this.#components.lifecycle.stop(options);
   }
 

@@ -1,4 +1,5 @@
 /** One stream's segments in seq order, read on demand. */
+import { firstIndexWhere } from '../../../lib/base/search/binary-search.js';
 import { joinSummaries, type SegmentRun, type SegmentSummary } from '../common/segment-summary.js';
 import type { SealedSegment } from '../common/types.js';
 import type { RunPage } from '../format/directory-values.js';
@@ -182,19 +183,4 @@ const rowAbove = (page: RunPage, seq: number): number =>
 /** Returns the index of the first segment that ends above `seq`, or the number of segments if there is none. */
 export function indexAbove(segments: readonly { readonly toSeq: number }[], seq: number): number {
   return firstIndexWhere(segments.length, (index) => (segments[index]?.toSeq as number) > seq);
-}
-
-/**
- * Returns the first index below `count` for which `holds` is true, or else `count`. The search is binary, so `holds`
- * must be true for all later indexes.
- */
-export function firstIndexWhere(count: number, holds: (index: number) => boolean): number {
-  let low = 0;
-  let high = count;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }

@@ -153,6 +153,7 @@ export class ClusterMethods {
               rollback: facts.rollback && rollbackCause(facts.rollback),
               unfitCauses: this.#parts.unfitCausesOf(id),
               memoryRssBytes: facts.memoryRssBytes,
+              divergedStates: this.#parts.partitions.storage?.listDivergedStates() ?? [],
             },
       ],
       tableVersion: others.tableVersion,

@@ -2,11 +2,12 @@
  * Routes VerifyPartition to the named node. Without a name it runs on this node, or on the leader if this node has no
  * replica.
  */
-import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { LogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { ForwardedCall, RemoteCalls } from '../forwarding/remote-calls.js';
 import type { ClusterNodes } from './cluster-nodes.js';
+import { callNode } from './named-node.js';
 import type { CallContext, MessageSink, StreamMethod } from '../common/context.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import type {
@@ -53,20 +54,7 @@ export class VerifyMethod {
     // Forwarding the call again could loop, because its sender mistook this node for another.
     if (context.isForwarded) throw noReplica(request);
     const { partition, node } = request;
-    const known = this.#parts.nodes.known.find(({ id }) => id === node);
-    const address = known?.advertisedAddresses[0];
-    if (known === undefined || address === undefined)
-      throw new LogboomError('NODE_NOT_FOUND', `no address of node ${node} is known`, { facts: { node } });
-    try {
-      await this.#send({ nodeId: known.id, address }, request, sink, context);
-    } catch (error) {
-      // A lost connection is reported as NOT_LEADER, which here would wrongly make the caller look for a leader.
-      if (!isLogboomError(error, 'NOT_LEADER')) throw error;
-      throw new LogboomError('REPLICA_NOT_ANSWERING', `node ${node} (${address}) does not answer`, {
-        facts: { partition, node },
-        cause: error,
-      });
-    }
+    await callNode(this.#parts.nodes, { partition, node }, (to) => this.#send(to, request, sink, context));
   }
 
   #atLeader(request: VerifyRequest, sink: MessageSink<VerifyMessage>, context: CallContext): Promise<void> {

@@ -4,6 +4,7 @@ import { growthFindings, logFindings, snapshotFindings, trimFindings } from './a
 import { inResponseOrder } from './causes.js';
 import { clockFindings } from './clock-findings.js';
 import { diskFindings } from './disk-findings.js';
+import { divergedFindings } from './diverged-findings.js';
 import { finding, type Finding } from './finding.js';
 import { fitnessFindings } from './fitness-findings.js';
 import { nodeFindings } from './node-findings.js';
@@ -33,6 +34,7 @@ export function clusterFindings(
     ...certificateFindings(nodes),
     ...peerFindings(nodes),
     ...quorumFindings(nodes, partitions),
+    ...divergedFindings(nodes),
     ...replicaFindings(nodes, partitions),
     ...repositoryFindings(nodes),
     ...snapshotFindings(partitions),

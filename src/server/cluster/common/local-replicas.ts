@@ -33,6 +33,10 @@ export class LocalReplicas {
     return this.#manager?.divergedReplicas ?? [];
   }
 
+  get storage(): Pick<NodeManager, 'divergedStates' | 'listDivergedStates'> | undefined {
+    return this.#manager;
+  }
+
   get isShortOfSpace(): boolean {
     return this.#manager?.walHealth.isOutOfSpace === true;
   }

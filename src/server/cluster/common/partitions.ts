@@ -20,6 +20,8 @@ export interface Partitions {
   replicaOf(partitionId: PartitionId): StreamsReplica | undefined;
   /** Partition 0, which holds no streams; undefined as long as this node has no replica of it. */
   readonly metadata: ShownReplica | undefined;
+  /** The access to the states of diverged replicas; undefined until the partitions are open. */
+  readonly storage: LocalReplicas['storage'];
 }
 
 export function partitionsOf(view: ClusterView, replicas: LocalReplicas): Partitions {
@@ -33,6 +35,9 @@ export function partitionsOf(view: ClusterView, replicas: LocalReplicas): Partit
     replicaOf: (id) => {
       const replica = id === metadataPartition ? undefined : replicas.find(id);
       return replica && asStreamsReplica(replica);
+    },
+    get storage() {
+      return replicas.storage;
     },
     get metadata() {
       return replicas.find(metadataPartition);

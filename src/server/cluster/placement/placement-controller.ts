@@ -12,6 +12,7 @@ import {
 } from '../../../core/metadata/index.js';
 import { handicapOf, takesReplicas } from '../fitness/fitness.js';
 import { LivenessTracker } from './node-liveness.js';
+import { overtakeVersion } from './table-version.js';
 import { TransferPauses } from '../leadership/transfer-pauses.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -37,7 +38,7 @@ export interface PlacementControllerParts {
   readonly proposals: MetadataProposals;
   /** The highest feature level that this node's build supports. */
   readonly featureLevel: number;
-  readonly view: Pick<ClusterView, 'leaderState'>;
+  readonly view: Pick<ClusterView, 'leaderState' | 'state'>;
   /** The other nodes that are connected now, and the feature level that each supports. */
   readonly links: { readonly hellos: ReadonlyMap<NodeId, { readonly featureLevel: number }> };
   readonly joins: Pick<JoinHandler, 'arriving'>;
@@ -97,6 +98,8 @@ export class PlacementController {
       }),
     );
     const liveness = this.#liveness.observe(present, alive, nowMs);
+    const seenVersion = this.#parts.view.state?.tableVersion ?? 0;
+    if (seenVersion > state.tableVersion) return overtakeVersion(this.#parts.proposals, state, seenVersion);
     await this.#raiseFeatureLevel(state);
     const situation = this.#situation(state, present, liveness);
     if (this.#atRest !== undefined && isSame(this.#atRest, situation)) return;

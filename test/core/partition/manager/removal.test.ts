@@ -143,6 +143,26 @@ test.each([0, 100])(
   },
 );
 
+test('a second diverged state is kept beside the first, and both are listed after a restart', () =>
+  withTwo(4, async (node, group) => {
+    await diverge(node, group);
+    expect(node.running.listDivergedStates()).toEqual([{ partition: dropped, name: '' }]);
+    await node.running.removeReplica(dropped, first);
+    await node.running.addReplica({ partitionId: dropped, replicaId: second, confState: confState(2) });
+    await diverge(node, group);
+    await node.running.removeReplica(dropped, second);
+    node.crash('power');
+    await node.start();
+    const names = (): string[] => node.running.listDivergedStates().map(({ name }) => name);
+    await node.running.divergedStates.delete('../partitions');
+    expect(await node.disk.mount().exists('/data/partitions')).toBe(true);
+    expect(names()).toEqual(['2', '2-2']);
+    await node.running.divergedStates.delete('2');
+    expect(names()).toEqual(['2-2']);
+    await node.disk.mount().removeTree('/data/diverged/2-2');
+    await group.until(() => names().length === 0);
+  }));
+
 test('the state of a replica that is sound is not kept', () =>
   withTwo(2, async (node) => {
     await node.running.removeReplica(dropped, first);

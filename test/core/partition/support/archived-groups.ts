@@ -129,7 +129,7 @@ export async function changeMembers(
 export async function expectNothingLeft(node: TestNode): Promise<void> {
   const disk = node.disk.mount();
   const names = await disk.list('/data/partitions');
-  expect(names.filter((name) => name.includes('.'))).toEqual([]);
+  expect(names.filter((name) => name.includes('.') && name !== 'terms.json')).toEqual([]);
   expect(await disk.list('/data/partitions/1')).toEqual(['index', 'records']);
 }
 

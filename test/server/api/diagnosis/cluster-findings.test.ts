@@ -23,6 +23,7 @@ const node = (id: number, problem?: Cause): NodeInfo =>
     certificateProblems: [],
     unfitCauses: [],
     disconnectedPeers: [],
+    divergedStates: [],
     advertisedAddresses: [`127.0.0.1:${7400 + id}`],
     walBytes: 64 << 20,
     diskFreeBytes: 50 * 2 ** 30,

@@ -54,6 +54,7 @@ beforeEach(() => {
       propose: async (command: { readonly type: string }) => void proposed.push(command),
     } as unknown as MetadataProposals,
     view: {
+      state: undefined,
       get leaderState() {
         return state;
       },

@@ -379,6 +379,7 @@ export interface Node {
    * STOPPING. Empty for a fit node.
    */
   readonly unfitCauses: readonly Cause[];
+  readonly divergedStates: readonly DivergedState[];
 }
 
 /** The trend of a disk's free space. */
@@ -564,6 +565,53 @@ export interface MissingSegment {
   /** The append times of its first and its last record. A server before 0.4.0 sends 0. */
   readonly firstAppendUnixMs: number;
   readonly lastAppendUnixMs: number;
+}
+
+/** The data of a replica that has diverged from its group. Its node keeps it until an operator deletes it. */
+export interface DivergedState {
+  readonly partition: number;
+  /** Its folder in diverged/ of the data directory. Empty until the replica has left its group. */
+  readonly name: string;
+}
+
+export interface CompareDivergedStateRequest {
+  readonly node: number;
+  readonly name: string;
+}
+
+export interface CompareDivergedStateResponse {
+  /** At most one for each stream. Records that the cluster has deleted may be among them, because they cannot be compared. */
+  readonly ranges: readonly DivergedRange[];
+}
+
+export interface DivergedRange {
+  readonly stream: string;
+  readonly fromSeq: number;
+  /** One above the last. */
+  readonly toSeq: number;
+  /** No record of the range was appended earlier. */
+  readonly firstAppendUnixMs: number;
+  readonly streamEpoch: number;
+}
+
+export interface ReadDivergedStateRequest {
+  readonly node: number;
+  readonly name: string;
+  readonly stream: string;
+  readonly fromSeq: number;
+}
+
+export interface ReadDivergedStateResponse {
+  /** An encoded ReadResponse, whose batches may have any codec. */
+  readonly page: Buffer;
+}
+
+export interface DeleteDivergedStateRequest {
+  readonly node: number;
+  readonly name: string;
+}
+
+export interface DeleteDivergedStateResponse {
 }
 
 export interface GiveUpSegmentsRequest {
@@ -4007,6 +4055,7 @@ function createBaseNode(): Node {
     diskForecast: undefined,
     rollback: undefined,
     unfitCauses: [],
+    divergedStates: [],
   };
 }
 
@@ -4090,6 +4139,9 @@ export const Node: MessageFns<Node> = {
     }
     for (const v of message.unfitCauses) {
       Cause.encode(v!, writer.uint32(250).fork()).join();
+    }
+    for (const v of message.divergedStates) {
+      DivergedState.encode(v!, writer.uint32(202).fork()).join();
     }
     return writer;
   },
@@ -4317,6 +4369,14 @@ export const Node: MessageFns<Node> = {
             message.unfitCauses.push(Cause.decode(reader, reader.uint32()));
             continue;
           }
+          case 25: {
+            if (tag !== 202) {
+              break;
+            }
+
+            message.divergedStates.push(DivergedState.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4367,6 +4427,7 @@ export const Node: MessageFns<Node> = {
       ? Cause.fromPartial(object.rollback)
       : undefined;
     message.unfitCauses = object.unfitCauses?.map((e) => Cause.fromPartial(e)) || [];
+    message.divergedStates = object.divergedStates?.map((e) => DivergedState.fromPartial(e)) || [];
     return message;
   },
 };
@@ -5870,6 +5931,554 @@ export const MissingSegment: MessageFns<MissingSegment> = {
   },
 };
 
+function createBaseDivergedState(): DivergedState {
+  return { partition: 0, name: "" };
+}
+
+export const DivergedState: MessageFns<DivergedState> = {
+  encode(message: DivergedState, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.partition !== 0) {
+      writer.uint32(8).uint32(message.partition);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DivergedState {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDivergedState() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.partition = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DivergedState>): DivergedState {
+    return DivergedState.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DivergedState>): DivergedState {
+    const message = createBaseDivergedState() as any;
+    message.partition = object.partition ?? 0;
+    message.name = object.name ?? "";
+    return message;
+  },
+};
+
+function createBaseCompareDivergedStateRequest(): CompareDivergedStateRequest {
+  return { node: 0, name: "" };
+}
+
+export const CompareDivergedStateRequest: MessageFns<CompareDivergedStateRequest> = {
+  encode(message: CompareDivergedStateRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.node !== 0) {
+      writer.uint32(8).uint32(message.node);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CompareDivergedStateRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCompareDivergedStateRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.node = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CompareDivergedStateRequest>): CompareDivergedStateRequest {
+    return CompareDivergedStateRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CompareDivergedStateRequest>): CompareDivergedStateRequest {
+    const message = createBaseCompareDivergedStateRequest() as any;
+    message.node = object.node ?? 0;
+    message.name = object.name ?? "";
+    return message;
+  },
+};
+
+function createBaseCompareDivergedStateResponse(): CompareDivergedStateResponse {
+  return { ranges: [] };
+}
+
+export const CompareDivergedStateResponse: MessageFns<CompareDivergedStateResponse> = {
+  encode(message: CompareDivergedStateResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.ranges) {
+      DivergedRange.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CompareDivergedStateResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCompareDivergedStateResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ranges.push(DivergedRange.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CompareDivergedStateResponse>): CompareDivergedStateResponse {
+    return CompareDivergedStateResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CompareDivergedStateResponse>): CompareDivergedStateResponse {
+    const message = createBaseCompareDivergedStateResponse() as any;
+    message.ranges = object.ranges?.map((e) => DivergedRange.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseDivergedRange(): DivergedRange {
+  return { stream: "", fromSeq: 0, toSeq: 0, firstAppendUnixMs: 0, streamEpoch: 0 };
+}
+
+export const DivergedRange: MessageFns<DivergedRange> = {
+  encode(message: DivergedRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.stream !== "") {
+      writer.uint32(10).string(message.stream);
+    }
+    if (message.fromSeq !== 0) {
+      writer.uint32(16).uint64(message.fromSeq);
+    }
+    if (message.toSeq !== 0) {
+      writer.uint32(24).uint64(message.toSeq);
+    }
+    if (message.firstAppendUnixMs !== 0) {
+      writer.uint32(32).int64(message.firstAppendUnixMs);
+    }
+    if (message.streamEpoch !== 0) {
+      writer.uint32(40).uint64(message.streamEpoch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DivergedRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDivergedRange() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.stream = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.fromSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.toSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.firstAppendUnixMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.streamEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DivergedRange>): DivergedRange {
+    return DivergedRange.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DivergedRange>): DivergedRange {
+    const message = createBaseDivergedRange() as any;
+    message.stream = object.stream ?? "";
+    message.fromSeq = object.fromSeq ?? 0;
+    message.toSeq = object.toSeq ?? 0;
+    message.firstAppendUnixMs = object.firstAppendUnixMs ?? 0;
+    message.streamEpoch = object.streamEpoch ?? 0;
+    return message;
+  },
+};
+
+function createBaseReadDivergedStateRequest(): ReadDivergedStateRequest {
+  return { node: 0, name: "", stream: "", fromSeq: 0 };
+}
+
+export const ReadDivergedStateRequest: MessageFns<ReadDivergedStateRequest> = {
+  encode(message: ReadDivergedStateRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.node !== 0) {
+      writer.uint32(8).uint32(message.node);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.stream !== "") {
+      writer.uint32(26).string(message.stream);
+    }
+    if (message.fromSeq !== 0) {
+      writer.uint32(32).uint64(message.fromSeq);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadDivergedStateRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadDivergedStateRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.node = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.stream = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.fromSeq = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReadDivergedStateRequest>): ReadDivergedStateRequest {
+    return ReadDivergedStateRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadDivergedStateRequest>): ReadDivergedStateRequest {
+    const message = createBaseReadDivergedStateRequest() as any;
+    message.node = object.node ?? 0;
+    message.name = object.name ?? "";
+    message.stream = object.stream ?? "";
+    message.fromSeq = object.fromSeq ?? 0;
+    return message;
+  },
+};
+
+function createBaseReadDivergedStateResponse(): ReadDivergedStateResponse {
+  return { page: Buffer.alloc(0) };
+}
+
+export const ReadDivergedStateResponse: MessageFns<ReadDivergedStateResponse> = {
+  encode(message: ReadDivergedStateResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.page.length !== 0) {
+      writer.uint32(10).bytes(message.page);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadDivergedStateResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadDivergedStateResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.page = Buffer.from(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReadDivergedStateResponse>): ReadDivergedStateResponse {
+    return ReadDivergedStateResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadDivergedStateResponse>): ReadDivergedStateResponse {
+    const message = createBaseReadDivergedStateResponse() as any;
+    message.page = object.page ?? Buffer.alloc(0);
+    return message;
+  },
+};
+
+function createBaseDeleteDivergedStateRequest(): DeleteDivergedStateRequest {
+  return { node: 0, name: "" };
+}
+
+export const DeleteDivergedStateRequest: MessageFns<DeleteDivergedStateRequest> = {
+  encode(message: DeleteDivergedStateRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.node !== 0) {
+      writer.uint32(8).uint32(message.node);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteDivergedStateRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteDivergedStateRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.node = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteDivergedStateRequest>): DeleteDivergedStateRequest {
+    return DeleteDivergedStateRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteDivergedStateRequest>): DeleteDivergedStateRequest {
+    const message = createBaseDeleteDivergedStateRequest() as any;
+    message.node = object.node ?? 0;
+    message.name = object.name ?? "";
+    return message;
+  },
+};
+
+function createBaseDeleteDivergedStateResponse(): DeleteDivergedStateResponse {
+  return {};
+}
+
+export const DeleteDivergedStateResponse: MessageFns<DeleteDivergedStateResponse> = {
+  encode(_: DeleteDivergedStateResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteDivergedStateResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteDivergedStateResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteDivergedStateResponse>): DeleteDivergedStateResponse {
+    return DeleteDivergedStateResponse.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<DeleteDivergedStateResponse>): DeleteDivergedStateResponse {
+    const message = createBaseDeleteDivergedStateResponse() as any;
+    return message;
+  },
+};
+
 function createBaseGiveUpSegmentsRequest(): GiveUpSegmentsRequest {
   return { partition: 0, segments: [], dryRun: false, force: false };
 }
@@ -6953,6 +7562,33 @@ export const ClusterServiceDefinition = {
       requestType: GiveUpSegmentsRequest as typeof GiveUpSegmentsRequest,
       requestStream: false,
       responseType: GiveUpSegmentsResponse as typeof GiveUpSegmentsResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Finds the records of a diverged state that the cluster lacks. This and the next also take the right `read` on the topics. */
+    compareDivergedState: {
+      name: "CompareDivergedState",
+      requestType: CompareDivergedStateRequest as typeof CompareDivergedStateRequest,
+      requestStream: false,
+      responseType: CompareDivergedStateResponse as typeof CompareDivergedStateResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Reads one page of a stream in a diverged state. */
+    readDivergedState: {
+      name: "ReadDivergedState",
+      requestType: ReadDivergedStateRequest as typeof ReadDivergedStateRequest,
+      requestStream: false,
+      responseType: ReadDivergedStateResponse as typeof ReadDivergedStateResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Deletes a diverged state for good. It succeeds if there is none of that name. */
+    deleteDivergedState: {
+      name: "DeleteDivergedState",
+      requestType: DeleteDivergedStateRequest as typeof DeleteDivergedStateRequest,
+      requestStream: false,
+      responseType: DeleteDivergedStateResponse as typeof DeleteDivergedStateResponse,
       responseStream: false,
       options: {},
     },

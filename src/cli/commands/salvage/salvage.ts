@@ -1,0 +1,178 @@
+/** Lists the records that only diverged states have, copies them to a target, and deletes the states. */
+import type { DivergedRange, DivergedStateName, LogboomClient, LogRecord } from '../../../client/index.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { asksBeforeDeleting, confirmDeletion } from '../../common/ask.js';
+import { toJsonLine, type CommandContext, type CommonOptions } from '../../common/context.js';
+import { CommandError } from '../../common/failure.js';
+import { escapeControls, formatTime, plural } from '../../common/format.js';
+import { ProgressBar } from '../../output/progress.js';
+import { saveToFile, saveToTopic, type SalvagedPage } from './targets.js';
+
+export interface SalvageOptions extends CommonOptions {
+  readonly node?: number;
+  readonly topic?: string;
+  readonly file?: string;
+  readonly despiteErasures?: boolean;
+  readonly dismiss?: boolean;
+  readonly yes?: boolean;
+}
+
+interface KeptState extends DivergedStateName {
+  readonly partition: number;
+  readonly ranges: readonly DivergedRange[];
+}
+
+export async function salvage(context: CommandContext, client: LogboomClient, options: SalvageOptions): Promise<void> {
+  const states = await findStates(context, client, options);
+  const target = options.topic ?? options.file;
+  const isDeleting = states.length > 0 && (target !== undefined || options.dismiss === true);
+  let savedRecords = 0;
+  if (context.format === 'text' && options.dismiss !== true) await context.output.write(statesText(states));
+  if (isDeleting) {
+    if (target !== undefined) savedRecords = await save(context, client, states, options);
+    else if (asksBeforeDeleting(context, options))
+      await confirmDeletion(context, plural(states.length, 'diverged state'));
+    for (const state of states) await client.divergedStates.delete(state, { signal: context.signal });
+  }
+  if (context.format === 'json') {
+    await context.output.write(toJsonLine({ states, savedRecords, deleted: isDeleting }));
+  } else if (isDeleting) {
+    const saved = target === undefined ? '' : `saved ${plural(savedRecords, 'record')} to ${target}, and `;
+    await context.output.write(`${saved}deleted ${plural(states.length, 'diverged state')}\n`);
+  } else if (states.length === 0) {
+    await context.output.write('no diverged state was found\n');
+  } else {
+    context.note('nothing was changed: run the command again with --topic, --file or --dismiss');
+  }
+}
+
+async function findStates(
+  context: CommandContext,
+  client: LogboomClient,
+  options: SalvageOptions,
+): Promise<KeptState[]> {
+  const { signal } = context;
+  const nodes = (await client.cluster.describe({ signal })).nodes.filter(({ id }) => id === (options.node ?? id));
+  if (nodes.length === 0) throw new CommandError('NODE_NOT_FOUND', `the cluster has no node ${options.node}`);
+  const states: KeptState[] = [];
+  for (const { id: node, problem, divergedStates } of nodes) {
+    if (problem?.code === 'UNREACHABLE') {
+      const hint = 'Start it, or name another node with --node.';
+      throw new CommandError('REPLICA_NOT_ANSWERING', `node ${node} does not answer`, hint);
+    }
+    for (const { partition, name } of divergedStates) {
+      if (name === '') {
+        const message = `the diverged replica of partition ${partition} on node ${node} has not left its group yet`;
+        throw new CommandError(
+          'PARTITION_STOPPED',
+          message,
+          'Try again in a moment. `logboom status` shows the rebuild.',
+        );
+      }
+      // A state that is too damaged to be compared can still be dismissed.
+      const ranges = options.dismiss === true ? [] : await client.divergedStates.compare({ node, name }, { signal });
+      states.push({ node, name, partition, ranges });
+    }
+  }
+  return states;
+}
+
+function statesText(states: readonly KeptState[]): string {
+  const lines = states.flatMap(({ node, partition, ranges }) => [
+    `node ${node}, partition ${partition}: ${plural(recordsIn(ranges), 'record')} that the cluster lacks`,
+    ...ranges.map(
+      ({ stream, fromSeq, toSeq, firstAppendUnixMs }) =>
+        `  ${stream}: seqs ${fromSeq} to ${toSeq - 1}, appended from ${formatTime(firstAppendUnixMs)}`,
+    ),
+  ]);
+  return lines.map((line) => `${escapeControls(line)}\n`).join('');
+}
+
+const recordsIn = (ranges: readonly DivergedRange[]): number =>
+  ranges.reduce((sum, { fromSeq, toSeq }) => sum + toSeq - fromSeq, 0);
+
+/** Returns the number of records. It throws unless all are saved. */
+async function save(
+  { io, signal }: CommandContext,
+  client: LogboomClient,
+  states: readonly KeptState[],
+  { topic, file, despiteErasures }: SalvageOptions,
+): Promise<number> {
+  const ranges = states.flatMap((state) => state.ranges);
+  if (despiteErasures !== true) await requireNoLaterErasure(client, ranges, signal);
+  const reader = new StateReader(client, signal);
+  const total = Math.max(1, recordsIn(ranges));
+  const { done, gaps } = reader;
+  const bar = new ProgressBar(io.stderr, () => ({ ...done, totalBytes: undefined, share: done.records / total }));
+  bar.start();
+  try {
+    if (topic !== undefined) await saveToTopic(client, topic, reader.pages(states), signal);
+    if (file !== undefined) await saveToFile(file, reader.pages(states));
+  } finally {
+    bar.stop();
+  }
+  if (gaps.length === 0) return done.records;
+  throw new CommandError(
+    'SEGMENT_UNAVAILABLE',
+    `saved ${plural(done.records, 'record')}, but the kept data has no sound file for ${gaps.join(', ')}`,
+    'Nothing was deleted. See "A node keeps a diverged state" in docs/operate/recovery.md.',
+  );
+}
+
+/** An erasure's query is stored nowhere, so only the operator can tell whether it would have matched these records. */
+async function requireNoLaterErasure(
+  client: LogboomClient,
+  ranges: readonly DivergedRange[],
+  signal: AbortSignal,
+): Promise<void> {
+  const erasures = await client.erasures.list({ signal });
+  const later = erasures.filter(({ askedUnixMs }) => ranges.some((range) => range.firstAppendUnixMs <= askedUnixMs));
+  if (later.length === 0) return;
+  throw new CommandError(
+    'NOT_CONFIRMED',
+    `nothing was saved, because erasure ${later.map(({ id }) => id).join(', ')} could not search these records`,
+    'See `logboom erase list`. Save the records into a topic with --despite-erasures, and repeat each erasure there.',
+  );
+}
+
+class StateReader {
+  readonly done = { records: 0, bytes: 0 };
+  /** Describes the records that were skipped because their segments cannot be read. */
+  readonly gaps: string[] = [];
+  readonly #client: LogboomClient;
+  readonly #signal: AbortSignal;
+
+  constructor(client: LogboomClient, signal: AbortSignal) {
+    this.#client = client;
+    this.#signal = signal;
+  }
+
+  async *pages(states: readonly KeptState[]): AsyncGenerator<SalvagedPage> {
+    for (const state of states) for (const range of state.ranges) yield* this.#pagesOf(state, range);
+  }
+
+  async *#pagesOf(state: KeptState, range: DivergedRange): AsyncGenerator<SalvagedPage> {
+    const { stream, streamEpoch, firstAppendUnixMs } = range;
+    let runSeq = range.fromSeq;
+    let firstNumber = 0;
+    for (let seq = runSeq; seq < range.toSeq;) {
+      let all: LogRecord[];
+      try {
+        all = [...(await this.#client.divergedStates.readPage(state, stream, seq, { signal: this.#signal }))];
+      } catch (error) {
+        if (!isLogboomError(error, 'DATA_CORRUPT') || error.facts['to_seq'] === undefined) throw error;
+        runSeq = Number(error.facts['to_seq']);
+        this.gaps.push(`seqs ${seq} to ${runSeq - 1} of ${stream}`);
+        seq = runSeq;
+        firstNumber = 0;
+        continue;
+      }
+      const records = all.filter(({ erased }) => !erased);
+      yield { stream, run: `${streamEpoch}-${firstAppendUnixMs}-${runSeq}`, firstNumber, records };
+      seq += all.length;
+      firstNumber += records.length;
+      this.done.records += records.length;
+      for (const { value } of records) this.done.bytes += value.length;
+    }
+  }
+}

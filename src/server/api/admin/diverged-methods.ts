@@ -1,0 +1,165 @@
+/** Compares, reads and deletes the states that this node has kept of diverged replicas. */
+import {
+  batchHolding,
+  historyReader,
+  isUnreadable,
+  PageReader,
+  readLimits,
+  StreamsStateMachine,
+  type HistoryReader,
+  type StreamView,
+} from '../../../core/streams/index.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import { isSystemStream } from '../../../lib/base/shards.js';
+import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { methods, type ResponseOf } from '../../../lib/proto/methods.js';
+import type { Partitions } from '../../cluster/common/partitions.js';
+import type { NodeManager } from '../../cluster/common/replicas.js';
+import type { CallContext } from '../common/context.js';
+import type { StreamCalls } from '../topic-reads/stream-calls.js';
+import { encodeReadResponse } from '../wire/responses.js';
+
+export interface DivergedParts {
+  readonly environment: Pick<Environment, 'compressor' | 'crc32'>;
+  readonly partitions: Pick<Partitions, 'storage'>;
+  readonly streams: Pick<StreamCalls, 'read'>;
+}
+
+const readRight = { on: 'stream', anyOf: ['read'] } as const;
+const acceptCodecs = Object.values(Codec);
+
+export class DivergedMethods {
+  readonly #parts: DivergedParts;
+
+  constructor(parts: DivergedParts) {
+    this.#parts = parts;
+  }
+
+  async compare(
+    { name }: messages.CompareDivergedStateRequest,
+    context: CallContext,
+  ): Promise<messages.CompareDivergedStateResponse> {
+    const ranges: messages.DivergedRange[] = [];
+    await this.#withStreams(name, context, async (machine, history) => {
+      for (const stream of machine.streams()) {
+        if (isSystemStream(stream.name)) continue;
+        context.caller.require(readRight, stream.name);
+        const fromSeq = await this.#firstLacking(history, stream, context);
+        if (fromSeq === stream.nextSeq) continue;
+        const first = await batchAtOrAfter(history, stream, fromSeq);
+        const firstAppendUnixMs =
+          first !== undefined && first.firstSeq <= fromSeq ? first.appendTimeMs : stream.createdMs;
+        ranges.push({
+          stream: stream.name,
+          streamEpoch: stream.epoch,
+          fromSeq,
+          toSeq: stream.nextSeq,
+          firstAppendUnixMs,
+        });
+      }
+    });
+    return { ranges };
+  }
+
+  async read(
+    { name, stream, fromSeq }: messages.ReadDivergedStateRequest,
+    context: CallContext,
+  ): Promise<messages.ReadDivergedStateResponse> {
+    context.caller.require(readRight, stream);
+    context.onRead?.(stream);
+    const page = await this.#withStreams(name, context, async (machine, history) => {
+      if (isSystemStream(stream)) return undefined;
+      const pages = new PageReader({ ...this.#parts.environment, machine });
+      const start = { type: 'seq', seq: fromSeq } as const;
+      const request = { start, direction: 'forward', limit: readLimits.recordsMax, acceptCodecs } as const;
+      return encodeReadResponse(await pages.readPage(history, stream, request), history.appliedLsn);
+    });
+    if (page !== undefined) return { page };
+    throw new LogboomError('STREAM_NOT_FOUND', `the diverged state has no topic ${stream}`, { facts: { stream } });
+  }
+
+  async delete({ name }: messages.DeleteDivergedStateRequest): Promise<messages.DeleteDivergedStateResponse> {
+    await this.#states.delete(name);
+    return {};
+  }
+
+  get #states(): NodeManager['divergedStates'] {
+    const { storage } = this.#parts.partitions;
+    if (storage === undefined) throw new LogboomError('CLUSTER_NOT_FORMED', 'this node has no partitions yet');
+    return storage.divergedStates;
+  }
+
+  /** Returns undefined for a state of the metadata partition, which has no streams. */
+  #withStreams<Value>(
+    name: string,
+    { signal }: CallContext,
+    use: (machine: StreamsStateMachine, history: HistoryReader) => Promise<Value>,
+  ): Promise<Value | undefined> {
+    return this.#states.read(name, async ({ machine, ...rest }) =>
+      machine instanceof StreamsStateMachine
+        ? use(machine, historyReader({ machine, ...rest }, { signal }))
+        : undefined,
+    );
+  }
+
+  /**
+   * Searches for the end of the records that both histories share. A batch with the same LSN and time in both was appended
+   * before they parted, and so were all earlier ones. An erasure keeps both numbers, so erased records count as shared.
+   */
+  async #firstLacking(history: HistoryReader, stream: StreamView, context: CallContext): Promise<number> {
+    let sharedBelow: number = stream.firstSeq;
+    let low: number = stream.firstSeq;
+    let high: number = stream.nextSeq;
+    // Most streams have lost nothing, so the search begins with the newest record.
+    for (let seq = high - 1; low < high; seq = Math.floor((low + high) / 2)) {
+      context.signal.throwIfAborted();
+      const kept = await batchAtOrAfter(history, stream, seq);
+      const live = kept && (await this.#liveBatch(stream, kept.endSeq - 1, context));
+      if (live === 'deleted') {
+        low = seq + 1;
+      } else if (kept !== undefined && live?.lsn === kept.lsn && live.appendTimeUnixMs === kept.appendTimeMs) {
+        sharedBelow = kept.endSeq;
+        low = kept.endSeq;
+      } else {
+        high = seq;
+      }
+    }
+    return sharedBelow;
+  }
+
+  /** Reads the cluster's batch at a position. Returns undefined if its stream is another one, or ends earlier. */
+  async #liveBatch(
+    { name: stream, epoch: expectedEpoch }: StreamView,
+    fromSeq: number,
+    context: CallContext,
+  ): Promise<ResponseOf<'Read'>['batches'][number] | 'deleted' | undefined> {
+    const request = methods.Read.request.encode({ stream, expectedEpoch, fromSeq, limit: 1 });
+    // The page goes to no client, so it need not hold its share of the read budget until the call ends.
+    const onFinished = (release: () => void): void => release();
+    try {
+      const response = await this.#parts.streams.read(request, { ...context, isForwarded: false, onFinished });
+      return methods.Read.response.decode(response).batches[0];
+    } catch (error) {
+      if (isLogboomError(error, 'RECORD_TRIMMED')) return 'deleted';
+      const absences = ['STREAM_NOT_FOUND', 'STREAM_EPOCH_MISMATCH', 'SEQ_BEYOND_END'] as const;
+      if (absences.some((reason) => isLogboomError(error, reason))) return undefined;
+      throw error;
+    }
+  }
+}
+
+/** If the segment's file had left the disk, this returns its last batch, which the state describes. */
+async function batchAtOrAfter(
+  history: HistoryReader,
+  stream: StreamView,
+  seq: number,
+): ReturnType<typeof batchHolding> {
+  try {
+    return await batchHolding(history, stream, seq);
+  } catch (error) {
+    if (!isUnreadable(error)) throw error;
+    return batchHolding(history, stream, Number(error.facts['to_seq']) - 1);
+  }
+}

@@ -1,0 +1,110 @@
+/** Node 2 is put back from a backup and goes on with node 3. Node 1 then returns with committed entries that they lack. */
+import { expect, test } from 'vitest';
+import { RandomStream } from '../../../../cluster-sim/engine/random.js';
+import { SimulatedStoreProvider } from '../../../../cluster-sim/simulated-ordered-store.js';
+import { appendMany, archived, expectEqualReplicas, three, trimmedTo } from '../support/archived-groups.js';
+import { textsOf } from '../support/list-machine.js';
+import { sharedObjects, type TestGroup, type TestNode } from '../support/nodes.js';
+
+interface History {
+  readonly elections: number;
+  readonly entries: number;
+  readonly trims?: boolean;
+}
+
+/** Returns the function that puts the backup back. */
+function backUp({ clock, disk, stores }: TestNode): () => void {
+  const random = new RandomStream(1, 'backup');
+  const files = disk.copy(clock, random);
+  const databases = new SimulatedStoreProvider({ clock, random });
+  databases.fillFrom(stores);
+  return () => {
+    disk.fillFrom(files);
+    stores.fillFrom(databases);
+  };
+}
+
+async function restart(group: TestGroup, nodes: readonly TestNode[]): Promise<void> {
+  for (const node of nodes) node.crash('process');
+  for (const node of nodes) await node.start();
+  await (await group.leader()).replica.awaitLinearizable();
+}
+
+async function live(group: TestGroup, nodes: readonly TestNode[], text: string, history: History): Promise<void> {
+  for (let count = 0; count < history.elections; count += 1) await restart(group, nodes);
+  const leader = await group.leader();
+  for (let count = 0; count < history.entries; count += 1) await group.propose(leader, text);
+  if (history.trims === true) {
+    await trimmedTo(group, (await leader.replica.snapshot()).archivedLsn);
+    await group.world.sleep(2000);
+    await restart(group, nodes);
+  }
+  await group.world.sleep(200);
+}
+
+async function fork(group: TestGroup, lost: History, kept: History): Promise<void> {
+  const [first, second, third] = group.nodes as [TestNode, TestNode, TestNode];
+  await appendMany(group, 3);
+  await expectEqualReplicas(group);
+  third.crash('process');
+  await (await group.leader()).replica.awaitLinearizable();
+  const putBack = backUp(second);
+  await live(group, [first, second], 'lost', lost);
+  first.crash('process');
+  second.crash('process');
+  putBack();
+  await live(group, [second, third], 'kept', kept);
+}
+
+const fencedIn = (group: TestGroup): number[] =>
+  group.nodes.filter(({ manager }) => manager?.divergedReplicas.length === 1).map(({ id }) => id);
+
+const terms = { higher: 0, equal: 1, lower: 3 };
+const shapes = Object.entries(terms).flatMap(([term, elections]): [string, History, History][] =>
+  [0, 2, 5, 20].map((entries) => [
+    `${term} term, ${entries} entries`,
+    { elections, entries: 5 },
+    { elections: 1, entries },
+  ]),
+);
+shapes.push(
+  ['trimmed', { elections: 0, entries: 5 }, { elections: 1, entries: 20, trims: true }],
+  ['below the trim point of node 1', { elections: 2, entries: 20, trims: true }, { elections: 1, entries: 2 }],
+);
+
+test.each(shapes)('only node 1 is fenced, at once, whatever the log of the majority: %s', (_, lost, kept) =>
+  three(1, archived(sharedObjects()), async (group) => {
+    await fork(group, lost, kept);
+    const leader = await group.leader();
+    const { term } = leader.replica;
+    await group.node(1).start();
+    await group.until(() => fencedIn(group).length > 0, 500);
+    await group.propose(leader, 'later');
+    expect(fencedIn(group)).toEqual([1]);
+    expect(leader.replica.term).toBe(term);
+    expect(await textsOf(leader.replica.reader)).not.toContain('lost');
+  }),
+);
+
+test('node 1 wins no election with its higher term, and nobody is fenced until a majority agrees', () =>
+  three(2, {}, async (group) => {
+    await fork(group, { elections: 3, entries: 20 }, { elections: 1, entries: 2 });
+    group.node(3).crash('process');
+    await group.node(1).start();
+    await group.world.sleep(20_000);
+    expect([1, 2].filter((id) => group.node(id).replica.isLeader)).toEqual([]);
+    expect(fencedIn(group)).toEqual([]);
+    await group.node(3).start();
+    await group.until(() => fencedIn(group).length > 0);
+    await appendMany(group, 1);
+    expect(fencedIn(group)).toEqual([1]);
+  }));
+
+test('replicas whose comparisons get no answer still form a group', () =>
+  three(3, {}, async (group) => {
+    await appendMany(group, 3);
+    group.onAsk = () => 'lose';
+    await restart(group, group.nodes);
+    await appendMany(group, 1);
+    await expectEqualReplicas(group);
+  }));
