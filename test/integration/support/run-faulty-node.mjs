@@ -1,6 +1,8 @@
 // A node whose log cannot be synced any more from the moment it gets SIGUSR2: a disk cannot be broken from outside.
+// With --slow, each sync of its log takes a quarter of a second.
 import { readFileSync } from 'node:fs';
 import { clearInterval, setInterval } from 'node:timers';
+import { setTimeout as pause } from 'node:timers/promises';
 import { DiskError } from '../../../dist/lib/base/ports/disk.js';
 import { nodeDisk } from '../../../dist/lib/platform/node-disk.js';
 import { loadConfiguration, startNode } from '../../../dist/node/index.js';
@@ -21,6 +23,7 @@ const disk = {
     };
     file.datasync = async () => {
       if (broken) throw new DiskError('EIO', path, 'fdatasync: a fault of the test');
+      if (process.argv.includes('--slow')) await pause(250);
       await datasync();
     };
     return file;

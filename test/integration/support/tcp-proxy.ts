@@ -1,6 +1,7 @@
 /** A TCP proxy on loopback with the faults of a network. */
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 
 /**
@@ -12,6 +13,8 @@ export type ProxyMode = 'pass' | 'lose-answer' | 'cut-upload' | 'refuse' | 'stal
 export class TcpProxy {
   mode: ProxyMode = 'pass';
   cutBytes = 100_000;
+  /** The bytes from the server arrive this much later, in their order. */
+  answerDelayMs = 0;
   /** Answers that were lost, uploads that were cut, connections that were refused. */
   faults = 0;
   /** Told of every fault; may set another mode. */
@@ -25,9 +28,9 @@ export class TcpProxy {
     this.#server = createServer((socket) => this.#accept(socket));
   }
 
-  static async start(targetPort: number): Promise<TcpProxy> {
+  static async start(targetPort: number, port = 0): Promise<TcpProxy> {
     const proxy = new TcpProxy(targetPort);
-    proxy.#server.listen(0, '127.0.0.1');
+    proxy.#server.listen(port, '127.0.0.1');
     await once(proxy.#server, 'listening');
     onTestFinished(() => proxy.stop());
     return proxy;
@@ -63,8 +66,9 @@ export class TcpProxy {
     };
     for (const socket of [client, server]) socket.on('error', end);
     client.on('close', end);
+    let answered: Promise<unknown> = Promise.resolve();
     // What is still on its way to the client gets there.
-    server.on('end', () => client.end());
+    server.on('end', () => void answered.then(() => client.end()));
     if (this.mode === 'refuse') return fault();
     let sentBytes = 0;
     client.on('data', (bytes) => {
@@ -77,7 +81,8 @@ export class TcpProxy {
       if (this.mode === 'stall') return;
       // The server's «go on» before a large body is no answer.
       if (this.mode === 'lose-answer' && !bytes.toString('latin1').startsWith('HTTP/1.1 100')) return fault();
-      client.write(bytes);
+      const due = this.answerDelayMs > 0 ? pause(this.answerDelayMs) : undefined;
+      answered = answered.then(() => due).then(() => client.write(bytes));
     });
   }
 }
