@@ -16,7 +16,7 @@ const destructiveSteps = [
   /remove (the |its |this )?(data )?directory/,
   /replace (the|this|that|a) node/,
   /(give|start|form) [^.;:(]*empty (data )?director/,
-  /(run|use) [`"]logboom (\S+ delete|cluster (replace|remove)|snapshot adopt-repository|[^`"]*--(yes|force|dismiss))/,
+  /(run|use) [`"]logboom (\S+ delete|cluster (replace|remove|accept-rollback)|snapshot adopt-repository|[^`"]*--(yes|force|dismiss))/,
   /give --force/,
 ];
 const harmlessVerbs =

@@ -4,6 +4,7 @@ import { worstFirst, type Finding, type FindingCode } from './finding.js';
 
 /** The `nodes` of these findings are at fault. Each code comes before those that it can bring about. */
 const causeCodes: readonly string[] = [
+  'DISK_ROLLED_BACK',
   'NODE_AWAITS_REPLACEMENT',
   'CLOCKS_DIFFER',
   'CERTIFICATE_USAGE_MISSING',

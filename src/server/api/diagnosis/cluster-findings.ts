@@ -30,7 +30,7 @@ export function clusterFindings(
     ...nodes.filter(({ id }) => !explained.has(id)).flatMap((node) => nodeFindings(node, nodes, partitions)),
     ...fitnessFindings(nodes),
     ...diskFindings(nodes),
-    ...rollbackFindings(nodes),
+    ...rollbackFindings(nodes, partitions),
     ...certificateFindings(nodes),
     ...peerFindings(nodes),
     ...quorumFindings(nodes, partitions),

@@ -1,7 +1,8 @@
 /** Reports nodes whose data directory went back in time. */
-import type { Cause, Node } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import type { Cause, Node, Partition } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import type { RollbackStatus } from '../../cluster/rollback/rollback-repair.js';
 import { finding, type Finding } from './finding.js';
+import { leaderNodeOf } from './reports.js';
 
 /** Returns what a node reports of itself. */
 export function rollbackCause({ stage, witness, waitsFor }: RollbackStatus): Cause {
@@ -19,21 +20,23 @@ export function rollbackCause({ stage, witness, waitsFor }: RollbackStatus): Cau
   };
 }
 
-export function rollbackFindings(nodes: readonly Node[]): Finding[] {
+export function rollbackFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
+  // The node may be waiting for peers that serve without it.
+  const areAllLed = partitions.every((partition) => leaderNodeOf(partition) !== undefined);
   return nodes.flatMap(({ id, name, rollback }) => {
     if (rollback === undefined) return [];
     const { code: stage, message, details } = rollback;
     const about = { what: `node ${id} (${name}): ${message}`, nodes: [id], details: { ...details, stage } };
-    return [finding({ ...about, code: 'DISK_ROLLED_BACK', ...adviceOn(stage, id) })];
+    return [finding({ ...about, code: 'DISK_ROLLED_BACK', ...adviceOn(stage, id, areAllLed) })];
   });
 }
 
-function adviceOn(stage: string, nodeId: number): Pick<Finding, 'severity' | 'action'> {
+function adviceOn(stage: string, nodeId: number, areAllLed: boolean): Pick<Finding, 'severity' | 'action'> {
   if (stage === 'WAITING') {
     const action =
       'Start the other nodes with their newest data directories, which may have the only copy of acknowledged records. ' +
       `If those are gone for good, \`logboom cluster accept-rollback ${nodeId}\` goes on without those records.`;
-    return { severity: 'blocked', action };
+    return { severity: areAllLed ? 'degraded' : 'blocked', action };
   }
   const action =
     'If nobody has put back a backup or a virtual machine, check whether the disk loses synced writes. A partition ' +

@@ -25,6 +25,8 @@ const conditions = {
   corrupt: { replica: { corruption: 'a checksum' } },
   diverged: { replica: { stateHash: 'bb' } },
   unmounted: { node: { repositoryProblem: cause('MISMATCH') }, replica: { fault: 'a consequence' } },
+  rolledBack: { node: { rollback: cause('WAITING') } },
+  unfit: { node: { unfitCauses: [cause('SLOW_DISK')] } },
   ahead: { node: { clockUnixMs: 1e9 } },
 } satisfies Record<string, Condition>;
 type Name = keyof typeof conditions;
