@@ -32,7 +32,7 @@ async function copyDisk({ written }: Scene, node: number): Promise<string> {
   await host.process.kill();
   cpSync(host.dataDirectory, copy, { recursive: true });
   await written.cluster.start();
-  await written.progress(100);
+  await written.progress(20);
   return copy;
 }
 

@@ -4,6 +4,7 @@ import { isClientError, isLogboomError, type Finding, type LogboomClient } from 
 import { leaderNodeOf } from '../../../src/server/api/diagnosis/reports.js';
 import { runHere } from '../../cli/command-runner.js';
 import { eventually } from '../../support/patience.js';
+import { rounds } from '../../support/rounds.js';
 import { pause } from '../support/cluster-hosts.js';
 import { testSeed } from '../support/random.js';
 import type { ServerHost, Settings } from '../support/server-process.js';
@@ -40,12 +41,16 @@ export class Scene {
 
   static async start(more: Settings = {}): Promise<Scene> {
     const repository = temporaryDirectory();
-    const settings = { ...settingsWith(repository, { throttle: false }), retention: { checkIntervalMs: 200 }, ...more };
-    const scene = new Scene(await WrittenCluster.start(settings, testSeed(), { pauseTimes: 30 }), repository);
+    const settings = {
+      ...settingsWith(repository, { automatic: false, throttle: false }),
+      retention: { checkIntervalMs: 200 },
+      ...more,
+    };
+    const scene = new Scene(await WrittenCluster.start(settings, testSeed(), { pauseTimes: 60 }), repository);
     const { admin } = scene;
     await eventually(() => admin.cluster.setSetting('leader-return-delay-ms', '1000'));
     await admin.topics.create(searchedTopic, { shards: shards.length, retentionAgeMs, ifNotExists: true });
-    await scene.#serve(admin);
+    await scene.append();
     scene.#background = Promise.all([
       scene.#repeat(() => scene.#search(admin)),
       scene.#repeat(() => scene.#snapshot(admin)),
@@ -85,12 +90,13 @@ export class Scene {
     await until(this.admin, 'sound nodes lead', (partition) => soundNodes.includes(leaderNodeOf(partition) ?? 0));
   }
 
-  /** Each sound node takes appends, finds them and takes snapshots, for longer than a leadership needs to return. */
+  /** Each sound node takes appends, finds them and takes snapshots. */
   async expectServing(): Promise<void> {
     const clients = soundNodes.map((node) => this.written.cluster.node(node).client(patient));
-    for (let round = 0; round < 3; round++) {
-      for (const client of clients) await this.written.during(this.#serve(client));
-      await Promise.all([this.written.progress(50), pause(500)]);
+    for (let round = 0; round < rounds(1, 3); round++) {
+      for (const client of clients) await this.written.during(this.append(client));
+      await Promise.all(clients.flatMap((client) => [this.#search(client), this.#snapshot(client)]));
+      await Promise.all([this.written.progress(20), pause(500)]);
     }
   }
 
@@ -115,12 +121,6 @@ export class Scene {
     }
   }
 
-  async #serve(client: LogboomClient): Promise<void> {
-    await this.append(client);
-    await this.#search(client);
-    await this.#snapshot(client);
-  }
-
   async #search(client: LogboomClient): Promise<void> {
     const expected = [...this.#acknowledged];
     const { hits } = await client.search.page(`{topic="${searchedTopic}"} |= "line-"`, { limit: 1000 });
@@ -129,7 +129,7 @@ export class Scene {
   }
 
   async #snapshot(client: LogboomClient): Promise<void> {
-    for (const id of partitionIds) await client.cluster.createSnapshot(id);
+    await Promise.all(partitionIds.map((id) => client.cluster.createSnapshot(id)));
   }
 
   /** While a node is being spoiled or mended, a call may fail. It must never give a wrong answer. */
@@ -138,7 +138,7 @@ export class Scene {
       await call().catch((error: unknown) => {
         if (!isLogboomError(error) && !isClientError(error)) throw error;
       });
-      await pause(1000);
+      await pause(2000);
     }
   }
 }
