@@ -1,8 +1,9 @@
 /** The ways to spoil the odd node that take more than a restart with another setting. */
 import { spawnSync } from 'node:child_process';
-import { cpSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, type TestContext } from 'vitest';
+import { covers, type DiskMark } from '../../../src/server/cluster/rollback/disk-mark.js';
 import { eventually } from '../../support/patience.js';
 import { rot } from '../../support/sealing/bit-rot.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
@@ -43,6 +44,18 @@ async function putBack({ odd }: Scene, backup: string): Promise<void> {
   odd.spawn();
 }
 
+function marksIn(dataDirectory: string): { own: DiskMark; peers: Record<number, { mark: DiskMark }> } {
+  return JSON.parse(readFileSync(path.join(dataDirectory, 'marks.json'), 'utf8')) as ReturnType<typeof marksIn>;
+}
+
+/** Returns a backup of the odd node, once node 3 has seen that node go beyond it. */
+async function outdatedBackup(scene: Scene): Promise<string> {
+  const backup = await copyDisk(scene, oddNode);
+  const seen = (): DiskMark => marksIn(scene.written.cluster.node(3).dataDirectory).peers[oddNode]!.mark;
+  await expect.poll(() => covers(marksIn(backup).own, seen())).toBe(false);
+  return backup;
+}
+
 /** A rebuilt replica has a new id, and the first three belong to the founders. */
 async function expectRebuilt({ admin }: Scene, partitionIds: readonly number[]): Promise<void> {
   await until(admin, 'the replicas are rebuilt', (partition) => {
@@ -52,14 +65,14 @@ async function expectRebuilt({ admin }: Scene, partitionIds: readonly number[]):
 }
 
 export async function rollBack(scene: Scene): Promise<Mend> {
-  await putBack(scene, await copyDisk(scene, oddNode));
+  await putBack(scene, await outdatedBackup(scene));
   return () => expectRebuilt(scene, [1, 2]);
 }
 
 /** Only node 2 keeps the last records. Node 3 lacks them, but has seen the odd node run since its backup. */
 export async function rollBackBesideWitness(scene: Scene): Promise<Mend> {
   const { cluster } = scene.written;
-  const backup = await copyDisk(scene, oddNode);
+  const backup = await outdatedBackup(scene);
   await cluster.node(3).process.stop();
   await scene.append();
   await cluster.killAll();
