@@ -93,7 +93,7 @@ export class NodeServer {
   readonly #health: Health;
   readonly #stops: StopSequence;
   readonly #drain = new AbortController();
-  readonly #startedUnixMs: number;
+  #startedUnixMs = 0;
   #freeSpace: FreeSpaceMonitor | undefined;
   #peerChecks: PeerChecks | undefined;
   #services: Services | undefined;
@@ -116,7 +116,6 @@ export class NodeServer {
     // Every session and every tail listens to this signal; Node would take more than ten listeners for a leak.
     setMaxListeners(0, this.#drain.signal);
     this.#stops = new StopSequence(environment.logger);
-    this.#startedUnixMs = Math.floor(environment.clock.wallMs());
     this.#health = this.#makeHealth();
     this.#storage = new NodeStorage({
       ...parts,
@@ -193,7 +192,11 @@ export class NodeServer {
    */
   async start(): Promise<string> {
     this.#stops.push(() => this.#storage.stop());
+    const { clock } = this.#parts.environment;
+    const startedMs = clock.monotonicMs();
     await this.#storage.start();
+    // Only now has the node compared its clock with those of its peers.
+    this.#startedUnixMs = Math.floor(clock.wallMs() - (clock.monotonicMs() - startedMs));
     const encodedApi = await this.#startServices(opened(this.#storage.member));
     const otherHandlers = await this.#parts.onApi?.();
     opened(this.#storage.member).onServicesStarted();
