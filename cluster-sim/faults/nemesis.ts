@@ -255,9 +255,7 @@ export class Nemesis {
         node.clock.jumpWall(action.byMs);
         return this.#did(action, node.id, `wall clock jumps by ${action.byMs} ms`);
       case 'clock-leap':
-        node.clock.jumpWall(yearMs);
-        cluster.world.after(action.forMs, () => node.clock.jumpWall(-yearMs));
-        return this.#did(action, node.id, `wall clock is a year ahead for ${action.forMs} ms`);
+        return this.#leapClocks(action, node);
       case 'clock-drift':
         node.clock.setDrift(action.drift);
         return this.#did(action, node.id, `clock drifts by ${(100 * action.drift).toFixed(1)} %`);
@@ -277,6 +275,17 @@ export class Nemesis {
         if (action.where === 'log')
           cluster.world.after(1000 + (action.pick % 10_000), () => node.isUp && node.crash('process', 500));
       }
+    }
+  }
+
+  /** One clock is outvoted, so in `sealing` a leap takes all nodes along: sealed batches must get future times too. */
+  #leapClocks(action: Extract<Action, { readonly kind: 'clock-leap' }>, node: SimulatedNode): void {
+    const { plan, nodes, world } = this.#cluster;
+    const leaping = plan.profile === 'sealing' ? nodes : [node];
+    for (const { id, clock } of leaping) {
+      clock.jumpWall(yearMs);
+      world.after(action.forMs, () => clock.jumpWall(-yearMs));
+      this.#did(action, id, `wall clock is a year ahead for ${action.forMs} ms`);
     }
   }
 
