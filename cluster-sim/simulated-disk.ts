@@ -115,6 +115,8 @@ export class SimulatedDisk {
   intercept: ((operation: DiskOperation) => DiskFault | undefined) | undefined;
   /** Multiplies all durations. */
   slowness = 1;
+  /** Each sync of a file takes this much longer. */
+  extraSyncMs = 0;
   readonly options: SimulatedDiskOptions;
   readonly #clock: Clock;
   readonly #random: Random;
@@ -489,7 +491,8 @@ export class SimulatedDisk {
     const max = kind === 'datasync' || kind === 'syncDirectory' ? syncMsMax : operationMsMax;
     const delayMs = fault?.kind === 'delay' ? fault.delayMs : 0;
     if (max === 0) return delayMs;
-    return delayMs + (this.slowness * max * (1 + nextInteger(this.#random, 1000))) / 1000;
+    const extraMs = kind === 'datasync' ? this.extraSyncMs : 0;
+    return delayMs + extraMs + (this.slowness * max * (1 + nextInteger(this.#random, 1000))) / 1000;
   }
 }
 

@@ -4,8 +4,9 @@ import type { Cluster } from '../nodes/cluster.js';
 import type { BadNodePlan } from '../plan.js';
 import { clockDefects } from './clock-defects.js';
 import type { Defect } from './defect.js';
+import { fitnessDefects } from './fitness-defects.js';
 
-export const defects: readonly Defect[] = [...clockDefects];
+export const defects: readonly Defect[] = [...clockDefects, ...fitnessDefects];
 
 const countOf = (name: string): string => `bad nodes: ${name}`;
 

@@ -145,6 +145,11 @@ export const invariants = {
   'builds-support-the-feature-level': "The cluster's feature level never decreases, and every member supports it.",
   'deleted-replicas-never-return':
     'A deleted replica never restarts under its old id, because it has forgotten its votes and entries.',
+  'unfit-nodes-hand-over':
+    'A node with a defect notices it and stops leading, while the other nodes are well (rule 25).',
+  'fitness-does-not-flap': 'A node that was found unfit does not count as fit while its defect lasts (rule 25).',
+  'sound-nodes-stay-fit':
+    'A node is slow, unreachable or without its repository only after such a fault of its own (rule 25).',
   'one-node-a-replica-id': "A partition's replica id is assigned once and stays with one node.",
   'one-owner-of-an-incarnation': 'No two nodes share an incarnation, and a retired incarnation never returns.',
   'one-replica-of-a-group-moves':

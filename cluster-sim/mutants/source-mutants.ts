@@ -2,6 +2,7 @@
 import { accessMutants } from './access-mutants.js';
 import { alertMutants } from './alert-mutants.js';
 import { clockMutants } from './clock-mutants.js';
+import { fitnessMutants } from './fitness-mutants.js';
 import { after, before, remove, replace, type Patch } from './patches.js';
 import { sealingMutants } from './sealing-mutants.js';
 import { erasureMutants } from './erasure-mutants.js';
@@ -316,6 +317,7 @@ export const sourceMutants = {
   ...accessMutants,
   ...alertMutants,
   ...clockMutants,
+  ...fitnessMutants,
   ...sealingMutants,
   ...tieringMutants,
   ...erasureMutants,

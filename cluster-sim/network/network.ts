@@ -132,6 +132,12 @@ export class Network {
     return this.#link(from, to).cuts > 0;
   }
 
+  /** Whether a fault cuts or slows this direction. */
+  isImpaired(from: number, to: number): boolean {
+    const { cuts, extraLatencyMs } = this.#link(from, to);
+    return cuts > 0 || extraLatencyMs > 0;
+  }
+
   /** All faults end; what is under way still arrives. */
   heal(): void {
     this.weather = fairWeather;

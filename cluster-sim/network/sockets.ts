@@ -59,6 +59,7 @@ class Flow {
     const deliver = (): void => {
       // Nobody answers for a machine that is off.
       if (!sockets.hasPower(peer.machine)) return again();
+      if (sockets.isBlocked(this.#connection.client.machine, this.#connection.server.machine)) return again();
       if (peer.isOver) return this.#connection.tellOver(peer);
       // It has overtaken the answer to the one who connects, whose kernel does not take it yet.
       if (!this.#connection.isEstablished) return again();
@@ -170,11 +171,22 @@ export class Sockets {
   readonly hasPower: (machine: number) => boolean;
   readonly #listeners = new Map<number, Listener>();
   readonly #ends = new Map<number, Set<SocketEnd>>();
+  #firewall: ((from: number, to: number) => boolean) | undefined;
 
   constructor({ world, network, hasPower }: SocketsParts) {
     this.world = world;
     this.network = network;
     this.hasPower = hasPower;
+  }
+
+  /** Drops the packets of the connections that the rule matches, open ones too, until the returned function is called. */
+  block(rule: (from: number, to: number) => boolean): () => void {
+    this.#firewall = rule;
+    return () => (this.#firewall = undefined);
+  }
+
+  isBlocked(from: number, to: number): boolean {
+    return this.#firewall?.(from, to) === true;
   }
 
   /** One listener a machine. */
@@ -203,7 +215,7 @@ export class Sockets {
       if (isAnswered) return;
       const again = retransmission(this.world, againMs, attempt);
       const arrive = (): void => {
-        if (!this.hasPower(to)) return again();
+        if (!this.hasPower(to) || this.isBlocked(from.machine, to)) return again();
         const listener = this.#listeners.get(to);
         if (listener !== undefined && connection === undefined && !isAnswered)
           connection = this.#accept(from, listener);

@@ -100,6 +100,7 @@ export class NodeRepository {
   #mountedCopy: MountedObjectStore | undefined;
   /** Of this process, those that it has left among them. */
   #mountedCopies: MountedObjectStore[] = [];
+  #wasBlindAtStart = false;
   #connection: RepositoryConnection | undefined;
 
   constructor(cluster: Surroundings, plan: SnapshotPlan, nodeId: number) {
@@ -167,6 +168,11 @@ export class NodeRepository {
     return this.#plan.blind.some(({ node, untilMs }) => node === this.#nodeId && this.#cluster.world.nowMs < untilMs);
   }
 
+  /** Whether something is wrong with the repository for this node alone. */
+  get hasFaultOfItsOwn(): boolean {
+    return this.#wasBlindAtStart || this.#copy !== undefined || (this.outage?.untilMs ?? 0) > this.#cluster.world.nowMs;
+  }
+
   get problem(): Cause | undefined {
     return this.#connection && connectionProblem(this.#connection);
   }
@@ -186,6 +192,7 @@ export class NodeRepository {
   ): RepositoryAccess {
     const { mutant } = this.#cluster;
     const { isBlind } = this;
+    this.#wasBlindAtStart = isBlind;
     const inProcess = (callback: () => void): void => nodeClock.inProcess(callback);
     const mounted = (isBlind ? this.#own : this.#shared).mount(inProcess);
     this.#mounted = mounted;

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { accessMutants } from '../../../cluster-sim/mutants/access-mutants.js';
 import { alertMutants } from '../../../cluster-sim/mutants/alert-mutants.js';
 import { clockMutants } from '../../../cluster-sim/mutants/clock-mutants.js';
+import { fitnessMutants } from '../../../cluster-sim/mutants/fitness-mutants.js';
 import { erasureMutants } from '../../../cluster-sim/mutants/erasure-mutants.js';
 import { mergingMutants } from '../../../cluster-sim/mutants/merging-mutants.js';
 import { operatorMutants } from '../../../cluster-sim/mutants/operator-mutants.js';
@@ -54,6 +55,7 @@ type SoupMutant = Exclude<
   | keyof typeof accessMutants
   | keyof typeof alertMutants
   | keyof typeof clockMutants
+  | keyof typeof fitnessMutants
   | keyof typeof erasureMutants
   | keyof typeof sealingMutants
   | keyof typeof tieringMutants
@@ -106,6 +108,7 @@ describe('consensus under random schedules', () => {
           ...accessMutants,
           ...alertMutants,
           ...clockMutants,
+          ...fitnessMutants,
           ...erasureMutants,
           ...mergingMutants,
           ...operatorMutants,

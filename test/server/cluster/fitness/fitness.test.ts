@@ -1,0 +1,76 @@
+import { expect, test } from 'vitest';
+import { asNodeId } from '../../../../src/lib/base/ids.js';
+import {
+  compareWithPeers,
+  type OwnReport,
+  type PeerReport,
+} from '../../../../src/server/cluster/fitness/comparison.js';
+import type { UnfitCode } from '../../../../src/server/cluster/fitness/fitness.js';
+import { Latencies } from '../../../../src/server/cluster/fitness/latencies.js';
+import { Probation } from '../../../../src/server/cluster/fitness/probation.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+
+const sound: OwnReport = {
+  doubtsAddress: false,
+  repositoryProblem: '',
+  isRepositoryPinned: true,
+  syncMs: 2,
+  roundTripMs: 1,
+};
+const peer: PeerReport = { pingFailure: '', usesRepository: true, syncMs: 2, roundTripMs: 1 };
+const refused = { ...peer, pingFailure: 'refused' };
+const without = { ...peer, usesRepository: false };
+
+test.for<[string, Partial<OwnReport>, PeerReport[], UnfitCode[]]>([
+  ['both peers cannot call it', {}, [refused, refused], ['UNREACHABLE']],
+  ['one of two peers cannot call it', { doubtsAddress: true }, [refused, peer], []],
+  ['its only peer cannot call it', {}, [refused], []],
+  ['neither its only peer nor itself can call it', { doubtsAddress: true }, [refused], ['UNREACHABLE']],
+  ['a peer has the repository that it lacks', { repositoryProblem: 'gone' }, [peer, without], ['REPOSITORY']],
+  ['nobody has the repository', { repositoryProblem: 'gone' }, [without, without], []],
+  [
+    'one peer has got the first repository',
+    { repositoryProblem: 'unset', isRepositoryPinned: false },
+    [peer, without],
+    [],
+  ],
+  ['its disk is slow', { syncMs: 150 }, [peer, peer], ['SLOW_DISK']],
+  ['it has the only spinning disk', { syncMs: 40 }, [peer, peer], []],
+  ['most disks are slow', { syncMs: 300 }, [peer, { syncMs: 100 }], []],
+  ['its link is slow', { roundTripMs: 400 }, [peer, peer], ['SLOW_LINK']],
+  ['it is on another continent', { roundTripMs: 150 }, [peer, peer], []],
+  ['the only link is slow', { roundTripMs: 400 }, [{}], []],
+])('the verdict on a node if %s', ([, own, peers, codes]) => {
+  expect(compareWithPeers({ ...sound, ...own }, peers).map(({ code }) => code)).toEqual(codes);
+});
+
+test.for<[string, number[], number, number]>([
+  ['lasting slowness counts', [300, 300, 300, 2, 300, 300, 300, 300], 1, 300],
+  ['a burst does not count', [9, 9, 900, 900, 900, 900, 900, 900], 1, 9],
+  ['a few samples do not count', [900, 900, 900], 1, 0],
+  ['the delays of a busy event loop do not count', Array(8).fill(300), 100, 0],
+])('%s', async ([, samples, loopMs, expectedMs]) => {
+  const clock = new ManualClock();
+  const latencies = new Latencies(clock);
+  for (const latencyMs of samples)
+    await Promise.all([latencies.sample(latencyMs, new Map([[asNodeId(2), latencyMs]])), clock.advance(loopMs)]);
+  expect(latencies.sustained).toEqual({ syncMs: expectedMs, roundTripMs: expectedMs });
+});
+
+test.for<[UnfitCode, number[]]>([
+  ['SLOW_DISK', [2, 10, 60, 360, 360]],
+  ['UNREACHABLE', [0, 0.5, 2, 10, 10]],
+])('each return of %s costs a longer wait, until it is forgotten', ([code, minutes]) => {
+  const probation = new Probation();
+  let nowMs = 0;
+  const minutesAfterRelapse = (): number => {
+    const startMs = nowMs;
+    probation.apply([{ code, message: '' }], nowMs);
+    while (probation.apply([], nowMs).length > 0) nowMs += 30_000;
+    return (nowMs - startMs) / 60_000;
+  };
+  expect(minutes.map(minutesAfterRelapse)).toEqual(minutes);
+  nowMs += 7_200_000;
+  probation.apply([], nowMs);
+  expect(minutesAfterRelapse()).toBe(minutes[0]);
+});

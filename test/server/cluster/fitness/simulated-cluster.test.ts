@@ -1,0 +1,83 @@
+/** Fitness and operators' transfers on three simulated nodes. */
+import { expect, test } from 'vitest';
+import { World } from '../../../../cluster-sim/engine/world.js';
+import { makePlan } from '../../../../cluster-sim/faults/make-plan.js';
+import { Cluster } from '../../../../cluster-sim/nodes/cluster.js';
+import type { SimulatedNode } from '../../../../cluster-sim/nodes/simulated-node.js';
+import { Counts } from '../../../../cluster-sim/report/counts.js';
+import { TimeLine } from '../../../../cluster-sim/report/time-line.js';
+import { settleLater } from '../../../../cluster-sim/simulated-clock.js';
+
+async function simulate(work: (cluster: Cluster, world: World) => Promise<void>): Promise<void> {
+  const world = new World();
+  const plan = { ...makePlan(1, 'calm', 0), tickMs: 100, electionTicks: 10 };
+  const cluster = new Cluster({ world, plan, counts: new Counts(), timeLine: new TimeLine(false), mutant: undefined });
+  const run = async (): Promise<void> => {
+    for (const node of cluster.nodes) node.start();
+    await world.sleep(30_000);
+    await work(cluster, world);
+  };
+  await settleLater(world, run, 30 * 60_000);
+  expect(cluster.verdict.violation).toBeUndefined();
+}
+
+const apiOf = (node: SimulatedNode) => node.memberProgram!.server!.api;
+const besides = (cluster: Cluster, node: SimulatedNode | undefined) => cluster.nodes.find((other) => other !== node)!;
+const transfer = (cluster: Cluster, partition: number, node: number) =>
+  apiOf(cluster.leaderOf(partition)!).call('TransferLeadership', { partition, node }, {});
+
+test("an operator's transfer holds for the stated time, through a restart and a new metadata leader", () =>
+  simulate(async (cluster, world) => {
+    const preferred = cluster.leaderOf(1)!;
+    const chosen = besides(cluster, preferred);
+    const { holdMs } = await transfer(cluster, 1, chosen.id);
+    await transfer(cluster, 0, 0);
+    preferred.restart(1000);
+    await world.sleep(holdMs - 5000);
+    expect(cluster.leaderOf(1)?.id).toBe(chosen.id);
+    await world.sleep(15_000);
+    expect(cluster.leaderOf(1)?.id).toBe(preferred.id);
+  }));
+
+test('a drain ends a hold', () =>
+  simulate(async (cluster, world) => {
+    const { node } = await transfer(cluster, 1, 0);
+    const api = apiOf(cluster.leaderOf(0)!);
+    await api.call('SetClusterSetting', { name: 'moves-max', value: '0' }, {});
+    await api.call('SetClusterSetting', { name: 'replication-factor', value: '2' }, {});
+    await api.call('DrainNode', { node }, {});
+    await world.sleep(10_000);
+    expect(cluster.leaderOf(1)!.id).not.toBe(node);
+  }));
+
+test('an unreachable node gives up what it holds, is named by every node, and is no successor until it is mended', () =>
+  simulate(async (cluster, world) => {
+    const odd = cluster.leaderOf(0)!;
+    await apiOf(odd).call('SetClusterSetting', { name: 'leader-return-delay-ms', value: '3600000' }, {});
+    await transfer(cluster, 1, odd.id);
+    const mend = cluster.sockets.block((from, to) => to === odd.id && from !== to);
+    await world.sleep(30_000);
+    expect(odd.manager!.replicas.filter(({ isLeader }) => isLeader)).toHaveLength(0);
+    for (const node of cluster.nodes) {
+      const { findings } = await apiOf(node).call('Diagnose', {}, {});
+      expect(findings.filter(({ code }) => code === 'NODE_UNFIT')).toMatchObject([
+        { nodes: [odd.id], details: { causes: 'UNREACHABLE' } },
+      ]);
+    }
+    const refusal = await transfer(cluster, 1, odd.id).catch(String);
+    expect(refusal).toMatch(/unfit to lead partition 1: other nodes cannot forward/);
+    for (const partition of [0, 1]) expect((await transfer(cluster, partition, 0)).node).not.toBe(odd.id);
+    mend();
+    await world.sleep(40_000);
+    expect(await transfer(cluster, 1, odd.id)).toMatchObject({ node: odd.id, unfitCause: '' });
+  }));
+
+test('nothing moves while the repository is away for all, although they notice it at different times', () =>
+  simulate(async (cluster, world) => {
+    const terms = (): number[] => cluster.leaderOf(0)!.manager!.replicas.map(({ term }) => term);
+    const before = terms();
+    cluster.objectsOutage = { how: 'denied', untilMs: world.nowMs + 45_000 };
+    expect(await cluster.leaderOf(1)!.memberProgram!.server!.storage.repository!.connection.check()).toBe(false);
+    await world.sleep(90_000);
+    expect(terms()).toEqual(before);
+  }));
