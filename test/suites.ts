@@ -48,6 +48,7 @@ export const onlyInSoak = [
   'integration/third-party/{shippers/*,stores/azure}',
   'services/{protocols/postgres/dialect,query/erasure/against-naive,query/in-repository,sql/limits,sql/segments}',
   'integration/node/full-disk-deletion',
+  'integration/cluster/old-disks.long',
   'console/{owners,pages}',
   'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',
 ];

@@ -409,6 +409,29 @@ wayOut(['DIVERGED_STATE_KEPT'], async (kept) => {
   expect(await statesKept()).toEqual([]);
 });
 
+wayOut(['DISK_ROLLED_BACK'], async (row) => {
+  const { cluster, client, address } = await startCluster(newRepository());
+  await write(client, 'ab');
+  await expect(client.cluster.acceptRollback(2)).rejects.toThrow('nothing to accept');
+  await cluster.killAll();
+  const backups = [2, 3].map((id) => ({ id, backup: copyOf(cluster.node(id).dataDirectory) }));
+  await cluster.start();
+  await eventually(() => client.cluster.transferLeadership(1, { node: 1 }));
+  await write(client, 'cd');
+  for (const { id, backup } of backups) {
+    await cluster.node(id).process.stop();
+    cluster.wipe(id);
+    cpSync(backup, cluster.node(id).dataDirectory, { recursive: true });
+  }
+  await Promise.all(backups.map(({ id }) => cluster.node(id).spawn().started()));
+  const stages = async () => (await client.cluster.describe()).nodes.map(({ rollback }) => rollback?.code);
+  await expect.poll(stages).toEqual([undefined, 'WAITING', 'WAITING']);
+  await row.type({ address, words: { NODE: 2 } });
+  await isWell(client);
+  expect(await stages()).toEqual([undefined, 'KEPT', 'REBUILT']);
+  expect(await lettersOf(client)).toBe('abcd');
+});
+
 wayOut(['HISTORY_DIVERGED', 'most or all nodes'], async (diverged, allLost) => {
   const repository = newRepository();
   const { cluster, client, address } = await startCluster(repository);

@@ -1,0 +1,93 @@
+/** The less common ways in which a data directory goes back in time. bad-node.long.test.ts has the common ones. */
+import { cpSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { expect, test } from 'vitest';
+import { eventually } from '../../support/patience.js';
+import { ClusterHosts } from '../support/cluster-hosts.js';
+import { copyOf } from '../support/local-node.js';
+import { smallSettings } from '../support/small-settings.js';
+
+/** Node 2 is backed up after the record `a`, and killed after `b`. */
+async function backedUp(count: number) {
+  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1 }, count);
+  await cluster.start();
+  const client = cluster.client();
+  const host = cluster.node(2);
+  const leadWith = (node: number) => eventually(() => client.cluster.transferLeadership(1, { node }));
+  const replica = async () => (await client.cluster.partitions())[0]!.replicas.findLast(({ nodeId }) => nodeId === 2)!;
+  await client.streams.create('app');
+  await client.append('app', ['a']);
+  await host.process.stop();
+  const backup = copyOf(host.dataDirectory);
+  await cluster.start();
+  await leadWith(1);
+  const { lsn } = await client.append('app', ['b']);
+  await expect.poll(async () => (await replica()).appliedLsn).toBeGreaterThanOrEqual(lsn);
+  const oldId = (await replica()).replicaId;
+  await host.process.stop();
+
+  const stage = async () =>
+    (await client.cluster.diagnose()).findings.find(({ code }) => code === 'DISK_ROLLED_BACK')?.details['stage'];
+  const putBack = (directory = backup) => {
+    cluster.wipe(2);
+    cpSync(directory, host.dataDirectory, { recursive: true });
+  };
+  const expectWhole = async () => {
+    await cluster.start();
+    await leadWith(2);
+    await client.append('app', ['c']);
+    expect([...(await client.readPage('app'))].map(({ text }) => text)).toEqual(['a', 'b', 'c']);
+  };
+  const isRebuilt = async () => (await replica()).replicaId !== oldId;
+  return { cluster, host, backup, stage, putBack, expectWhole, isRebuilt };
+}
+
+const marksIn = (directory: string) => path.join(directory, 'marks.json');
+
+test('one node of two catches up from the other', async () => {
+  const { putBack, expectWhole, stage } = await backedUp(2);
+  putBack();
+  await expectWhole();
+  await expect.poll(stage).toBe('KEPT');
+});
+
+test('a heartbeat shows a rollback that no mark does', async () => {
+  const { host, backup, putBack, expectWhole, isRebuilt } = await backedUp(3);
+  cpSync(marksIn(host.dataDirectory), marksIn(backup));
+  putBack();
+  await expectWhole();
+  expect(await isRebuilt()).toBe(true);
+});
+
+test('a node with damaged marks is rebuilt', async () => {
+  const { host, expectWhole, isRebuilt } = await backedUp(3);
+  writeFileSync(marksIn(host.dataDirectory), '{"formatVersion":1,');
+  await expectWhole();
+  expect(await isRebuilt()).toBe(true);
+});
+
+test('a waiting node goes on at once when it gets its newest disk back', async () => {
+  const { cluster, host, putBack, expectWhole, stage, isRebuilt } = await backedUp(3);
+  const newest = copyOf(host.dataDirectory);
+  await cluster.node(3).process.stop();
+  putBack();
+  host.spawn();
+  await expect.poll(stage).toBe('WAITING');
+  await host.process.stop();
+  putBack(newest);
+  await host.spawn().started();
+  await cluster.ready([host]);
+  await expectWhole();
+  expect(await isRebuilt()).toBe(false);
+});
+
+test('the same backup is noticed a second time', async () => {
+  const { cluster, host, putBack, expectWhole, stage } = await backedUp(3);
+  putBack();
+  await cluster.start();
+  await expect.poll(stage).toBe('REBUILT');
+  await host.process.stop();
+  putBack();
+  await expectWhole();
+  await expect.poll(stage).toBe('REBUILT');
+});
