@@ -302,8 +302,8 @@ export class ClusterMember {
   /** Closes the peer connections. Call it after the replicas have stopped. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#links.stop();
     await this.rollback.stop();
+    await this.#links.stop();
   }
 
   /** Only the initial members initialize the metadata. A node that joins later finds it initialized. */

@@ -16,6 +16,8 @@ const marksMethod = 'disk-marks';
 const requestBytesMax = 16 * 1024;
 /** Each mark costs two syncs and a call to every peer. An idle node makes none. */
 const markEveryMs = 2000;
+/** A frozen peer delays a stop by no more than this. */
+const lastMarkMs = 500;
 
 const requestSchema = z.object({ mark: markSchema.optional() });
 const answerSchema = z.object({ seen: markSchema, tableVersion: z.int(), isRolledBack: z.boolean() });
@@ -38,6 +40,8 @@ export class MarkExchange {
   readonly #token: number;
   readonly #answers = new Map<NodeId, PeerAnswer>();
   readonly #asking = new Map<NodeId, Promise<void>>();
+  /** Whether a mark was made since the last round, and whether the node has taken part after that. */
+  #hasMarked = false;
   #hasTakenPart = false;
   #isDue = false;
   #rounds: Promise<void> | undefined;
@@ -66,8 +70,8 @@ export class MarkExchange {
 
   /** Call it for each message that may make this node vote or store entries. */
   onTakingPart(): void {
-    this.#hasTakenPart = true;
-    this.#schedule();
+    if (this.#hasMarked || this.#parts.signal.aborted) this.#hasTakenPart = true;
+    else void this.#mark();
   }
 
   /** Resolves when each peer has answered or has failed to. */
@@ -81,10 +85,16 @@ export class MarkExchange {
     return asking;
   }
 
-  /** Call it after the signal has aborted. */
+  /** Tells the peers a last mark. Call it after the signal has aborted and the replicas have stopped. */
   async stop(): Promise<void> {
+    const { environment, file } = this.#parts;
     await this.#rounds;
-    await this.#parts.file.save();
+    if (this.#hasTakenPart) this.#advance();
+    await file.save();
+    if (!this.#hasMarked) return;
+    const told = new AbortController();
+    void Promise.all([...this.#answers.keys()].map((nodeId) => this.#ask(nodeId))).then(() => told.abort());
+    await sleep(environment.clock, lastMarkMs, told.signal);
   }
 
   async #ask(nodeId: NodeId): Promise<void> {
@@ -119,23 +129,35 @@ export class MarkExchange {
     return { seen, tableVersion: view.state?.tableVersion ?? 0, isRolledBack: rollback !== undefined };
   }
 
+  async #mark(): Promise<void> {
+    this.#advance();
+    this.#schedule();
+    await this.#parts.file.save();
+    void this.askAll();
+  }
+
+  #advance(): void {
+    const { file } = this.#parts;
+    this.#hasMarked = true;
+    this.#hasTakenPart = false;
+    file.change({ own: advanced(file.content.own, this.#token) });
+  }
+
   #schedule(): void {
     this.#isDue = true;
     this.#rounds ??= this.#repeat();
   }
 
-  /** The first round begins at once, and the others follow while there is something new. */
+  /** Rounds follow each other only while there is something new. */
   async #repeat(): Promise<void> {
     const { environment, file, signal } = this.#parts;
     const { clock } = environment;
-    while (this.#isDue && !signal.aborted) {
-      const advances = this.#hasTakenPart;
-      this.#isDue = false;
-      this.#hasTakenPart = false;
-      if (advances) file.change({ own: advanced(file.content.own, this.#token) });
-      await file.save();
-      if (advances) void this.askAll();
+    while (this.#isDue) {
       await sleep(clock, untilNextRoundMs(clock, markEveryMs), signal);
+      if (signal.aborted) return;
+      this.#isDue = false;
+      this.#hasMarked = false;
+      await (this.#hasTakenPart ? this.#mark() : file.save());
     }
     this.#rounds = undefined;
   }

@@ -51,7 +51,7 @@ export class RollbackGuard implements MessageGate {
     this.repair.resume();
   }
 
-  /** Call it after the signal has aborted. */
+  /** Call it after the signal has aborted, and before the peer connections are closed. */
   async stop(): Promise<void> {
     await this.repair.ended();
     await this.#exchange.stop();
