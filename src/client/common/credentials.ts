@@ -95,7 +95,7 @@ export class Credentials {
   hasChangedSince(sent: Metadata): boolean {
     if (this.#tokenFile === undefined) return false;
     this.#readAgain();
-    return this.#metadata !== sent;
+    return this.#metadata.get('authorization')[0] !== sent.get('authorization')[0];
   }
 
   #readAgain(): void {

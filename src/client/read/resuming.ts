@@ -33,6 +33,7 @@ export async function* resuming<Message>(
   let reached = false;
   let interruptedAtMs: number | undefined;
   for (;;) {
+    if (failures > 0) await connection.identifyHome(stream, { signal });
     const route = connection.route(stream);
     let lost: Error;
     try {

@@ -22,6 +22,11 @@ export class ClusterMap {
   #slotPartitions: readonly number[] = [];
   readonly #leaders = new Map<number, Leader>();
 
+  /** The id is empty before the first description. */
+  get clusterId(): string {
+    return this.#clusterId;
+  }
+
   /** One address of each node, by node id. */
   get addresses(): readonly string[] {
     return [...this.#addresses.values()];

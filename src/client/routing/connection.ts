@@ -1,4 +1,5 @@
 import type { ClientDuplexStream, ClientReadableStream, Metadata, ServiceError } from '@grpc/grpc-js';
+import { orAborted } from '../../lib/async/abort.js';
 import { grpcDeadline } from '../../lib/async/deadlines.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
@@ -18,6 +19,7 @@ import type { CallFailure } from '../wire/status.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type { DescribeClusterResponse as ClusterDescription } from '../../lib/proto/generated/logboom/v1/cluster.js';
 import { methods, type Method } from '../../lib/proto/methods.js';
+import { isMisdirected, nameReceiver, receiverMismatch } from '../../lib/proto/receiver-headers.js';
 
 /** Bounds of one call; every method of the client takes them. */
 export interface CallOptions {
@@ -137,6 +139,8 @@ export class Connection {
   /** Returns where a request goes now: to the leader of the stream's partition, or to any node. */
   route(stream?: string): Route {
     const route = this.#routes.route(stream);
+    const { unidentifiedHome } = this.#routes;
+    if (unidentifiedHome !== undefined) void this.#ask(unidentifiedHome);
     if (stream === undefined) return route;
     const unproven = this.#routes.unprovenLeader(route);
     if (unproven !== undefined) void this.#ask(unproven);
@@ -180,6 +184,17 @@ export class Connection {
     if (!this.#refresh.isFresh) await this.#refresh.refresh();
     const unproven = this.#routes.unprovenLeader(this.#routes.route(stream));
     if (unproven !== undefined) await this.#ask(unproven);
+  }
+
+  /** Waits until a new home has said which cluster it belongs to. A retry would otherwise go to the node that failed. */
+  async identifyHome(stream: string | undefined, { deadlineAtMs = Infinity, signal }: RetryBounds): Promise<void> {
+    for (let asked = 0; asked < this.addressCount; asked += 1) {
+      const home = this.#routes.unidentifiedHome;
+      const isOver = this.#closed || signal?.aborted === true || deadlineAtMs - this.clock.wallMs() < describeMs;
+      if (home === undefined || isOver || this.isDirect(this.#routes.route(stream))) return;
+      // The attempt that follows reports the abort.
+      await orAborted(this.#ask(home), signal).catch(() => {});
+    }
   }
 
   /**
@@ -234,6 +249,7 @@ export class Connection {
     let previous: Error | undefined;
     const startedMs = this.clock.monotonicMs();
     for (let failures = 1; ; failures += 1) {
+      if (failures > 1) await this.identifyHome(call.stream, bounds);
       const route = call.idempotent ? this.route(call.stream) : await this.#provenRoute(call.stream, bounds);
       try {
         const result = await attempt(route);
@@ -262,7 +278,7 @@ export class Connection {
 
   /** Opens a bidirectional stream of encoded messages. */
   duplex({ path }: Method, { address }: Route): Duplex {
-    const metadata = this.options.credentials.metadata(address);
+    const metadata = this.#metadataFor(address);
     const call = this.#open.lasting(address, (channel) =>
       channel.makeBidiStreamRequest(path, passThrough, passThrough, metadata, {}),
     );
@@ -279,7 +295,7 @@ export class Connection {
   ): ClientReadableStream<Buffer> {
     const nowMs = this.clock.wallMs();
     const options = deadlineMs === undefined ? {} : { deadline: grpcDeadline(nowMs + deadlineMs, nowMs) };
-    const metadata = this.options.credentials.metadata(address);
+    const metadata = this.#metadataFor(address);
     const call = this.#open.lasting(address, (channel) =>
       channel.makeServerStreamRequest(path, passThrough, passThrough, request, metadata, options),
     );
@@ -323,7 +339,7 @@ export class Connection {
       const isOver = this.#closed || signal?.aborted === true || deadlineAtMs - this.clock.wallMs() < 2 * describeMs;
       const isLast = this.#routes.isSingle || asked >= this.addressCount;
       if (isOver || isLast || this.#routes.isProven(route.address)) return route;
-      await this.#ask(route.address);
+      await this.#ask(this.#routes.unidentifiedHome ?? route.address);
     }
   }
 
@@ -349,7 +365,24 @@ export class Connection {
    * clients find it before it removes the old one.
    */
   #errorOf(failure: CallFailure, address: string, sent: Metadata | undefined): Error {
-    return this.#unlessReplaced(withAddress(errorOfCall(failure), address), address, sent);
+    const error = errorOfCall(failure);
+    if (isLogboomError(error) && isMisdirected(error)) return this.#strangerAt(address, error);
+    return this.#unlessReplaced(withAddress(error, address), address, sent);
+  }
+
+  #strangerAt(address: string, mismatch: LogboomError): ClientError {
+    this.#routes.foundStranger(address);
+    return new ClientError('UNREACHABLE', `${mismatch.message} (${address})`, { cause: mismatch });
+  }
+
+  /** A call to an advertised address names its cluster, so that another one refuses it. */
+  #metadataFor(address: string): Metadata {
+    const shared = this.options.credentials.metadata(address);
+    const clusterId = this.#routes.clusterAt(address);
+    if (clusterId === undefined) return shared;
+    const metadata = shared.clone();
+    nameReceiver(metadata, { clusterId });
+    return metadata;
   }
 
   #unlessReplaced(error: Error, address: string, sent: Metadata | undefined): Error {
@@ -381,7 +414,11 @@ export class Connection {
     const deadlineAtMs = this.clock.wallMs() + describeMs;
     try {
       const bytes = await this.#unaryOnce(method.path, request, { address, deadlineAtMs });
-      return this.#usable(decodeResponse(method.response, bytes));
+      const description = decodeResponse(method.response, bytes);
+      // A server of 0.4.0 or earlier answers whichever cluster the call names.
+      const mismatch = receiverMismatch({ clusterId: this.#routes.clusterAt(address) }, description);
+      if (mismatch !== undefined) throw this.#strangerAt(address, mismatch);
+      return this.#usable(description);
     } catch (error) {
       if (!isLogboomError(error, 'DEADLINE_EXCEEDED')) throw error;
       throw new ClientError('CONNECTION_LOST', `the node does not answer (${address})`, { cause: error });
@@ -407,7 +444,7 @@ export class Connection {
         else if (this.#closed) reject(new ClientError('CLOSED', 'the client was closed', { cause: error }));
         else reject(abandoned ?? this.#errorOf(error, address, metadata));
       };
-      const metadata = this.options.credentials.metadata(address);
+      const metadata = this.#metadataFor(address);
       const deadline = grpcDeadline(deadlineAtMs, this.clock.wallMs());
       const call = this.#open
         .to(address)

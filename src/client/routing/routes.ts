@@ -16,7 +16,8 @@ export interface Route {
  * forwards the request. All requests without a known leader go to the same node, the home, until that node fails.
  *
  * An advertised address may be unreachable from here, and a failed connection attempt may use up a call's deadline. So
- * a leader's address gets requests only after it has responded once.
+ * a leader's address gets requests only after it has responded once. It may also lead to another cluster, so
+ * it gets none at all before it has described this one. The configured addresses say which cluster is meant.
  */
 export class Routes {
   readonly #given: readonly string[];
@@ -24,6 +25,8 @@ export class Routes {
   readonly #suspects: Suspects;
   /** The addresses that have responded, and have not failed since. */
   readonly #proven = new Set<string>();
+  /** The addresses at which this cluster has responded, and no other since. */
+  readonly #identified = new Set<string>();
   #home: string;
   /**
    * The last home that the round-robin chose. Hints do not change it, so that stale hints cannot keep a node from being
@@ -50,7 +53,30 @@ export class Routes {
   route(stream?: string): Route {
     const partition = stream === undefined ? undefined : this.#map.partitionOf(stream);
     const leader = this.#map.leaderOf(partition);
-    return { address: leader !== undefined && this.#proven.has(leader) ? leader : this.#home, partition };
+    return { address: leader !== undefined && this.#proven.has(leader) ? leader : this.#trustedHome, partition };
+  }
+
+  /** The home, if it must describe its cluster before requests go to it. */
+  get unidentifiedHome(): string | undefined {
+    return this.#isTrusted(this.#home) ? undefined : this.#home;
+  }
+
+  /** Returns the cluster that must answer at an address. Any may at a configured one, because a restore changes the id. */
+  clusterAt(address: string): string | undefined {
+    return this.#given.includes(address) ? undefined : this.#map.clusterId;
+  }
+
+  foundStranger(address: string): void {
+    this.#identified.delete(address);
+  }
+
+  #isTrusted(address: string): boolean {
+    return this.#given.includes(address) || this.#identified.has(address);
+  }
+
+  get #trustedHome(): string {
+    if (this.#isTrusted(this.#home)) return this.#home;
+    return this.candidates().find((address) => this.#isTrusted(address)) as string;
   }
 
   /** Returns the leader's address if it must be probed before requests go to it. */
@@ -101,6 +127,7 @@ export class Routes {
   answered(address: string): void {
     this.#suspects.answered(address);
     this.#proven.add(address);
+    this.#identified.add(address);
   }
 
   /**
@@ -109,7 +136,9 @@ export class Routes {
    * @returns whether the cluster map may be out of date
    */
   failed(route: Route, error: unknown): boolean {
-    if (isClientError(error, 'UNREACHABLE') || isClientError(error, 'CONNECTION_LOST')) {
+    // A server that refuses to describe itself may be anybody.
+    const isStranger = !this.#isTrusted(route.address);
+    if (isClientError(error, 'UNREACHABLE') || isClientError(error, 'CONNECTION_LOST') || isStranger) {
       this.#leave(route.address);
       return true;
     }
@@ -141,7 +170,8 @@ export class Routes {
     if (address !== this.#home) return;
     // Without a table of partitions the hint still says where to go. Only one hint is followed per step of the
     // round-robin.
-    if (isKnown && address === this.#roundRobinHome && this.addresses.includes(hint)) this.#home = hint;
+    if (isKnown && address === this.#roundRobinHome && this.addresses.includes(hint) && !this.#suspects.has(hint))
+      this.#home = hint;
     else this.#moveHome();
   }
 
