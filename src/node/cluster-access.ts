@@ -40,6 +40,7 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
     nodeId,
     remote,
     state: () => member.view.state,
+    addressesOf: (id) => member.view.addressesOf(id),
     isLinked,
     termOf: (partitionId) => member.leadership.gossip.termOf(partitionId),
   });

@@ -21,6 +21,7 @@ import { keepRepositoryVerified } from './membership/repository-verification.js'
 import { ScaleOut } from './membership/scale-out.js';
 import { TableFollower } from './membership/table-follower.js';
 import { ClusterLinks } from './peers/cluster-links.js';
+import { Installation } from './peers/installation.js';
 import { ListenerAddresses } from './peers/listener-addresses.js';
 import { GroupReconciler } from './placement/group-reconciler.js';
 import { PlacementController } from './placement/placement-controller.js';
@@ -104,8 +105,22 @@ export class ClusterMember {
     const nodeId = self.id;
 
     const formationState = (): Enrollment['formationState'] => this.enrollment.formationState;
-    const links = new ClusterLinks({ environment, configuration, security, makeLinks, self, formationState });
-    const enrollment = new Enrollment({ environment, configuration, directory, self, links, signal });
+    const installation = new Installation({
+      environment,
+      directory: directory.path,
+      self,
+      cluster: configuration.cluster,
+    });
+    const links = new ClusterLinks({
+      environment,
+      installation,
+      configuration,
+      security,
+      makeLinks,
+      self,
+      formationState,
+    });
+    const enrollment = new Enrollment({ environment, configuration, directory, self, links, installation, signal });
     const waitReason = (partitionId: PartitionId): string => this.#groupReconciler.waitReason(partitionId);
     const clocks = new ClockComparison({ environment, links, onChange: () => this.leadership.fitness.review() });
     const leadership = new NodeLeadership({
@@ -117,7 +132,7 @@ export class ClusterMember {
       waitReason,
       view: () => this.view,
     });
-    const view = new ClusterView({ nodeId, replicas, links, leadership });
+    const view = new ClusterView({ nodeId, replicas, links, installation, leadership });
     const proposals = new MetadataProposals({ clock, nodeId, view, replicas, links });
     this.#links = links;
     this.#clocks = clocks;
@@ -317,7 +332,7 @@ export class ClusterMember {
       isKnown: () => this.view.state !== undefined,
       isEmpty: () => this.leadership.leads(metadataPartition) && appliedState(replica) === undefined,
       others: record.members.filter(({ id }) => id !== this.enrollment.self.id),
-      ask: ({ id, linkAddress }) => this.#links.askFormation({ id, linkAddress }),
+      ask: (node) => this.#links.askFormation(node),
       signal: this.#stopping.signal,
     });
   }

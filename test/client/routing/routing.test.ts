@@ -299,6 +299,45 @@ const description = (leaders: ClusterDescription['leaders'], clusterId = 'c', ta
     ...table,
   }) as unknown as ClusterDescription;
 
+describe('an advertised address at which another cluster answers', () => {
+  function belongsTo(clusterId: string, index: number): void {
+    const node = cluster.nodes[index]!;
+    const described = node.cluster();
+    node.cluster = () => ({ ...described, clusterId });
+  }
+
+  test('gets no append, although it is that of the leader, and the next in turn when the configured node stops', async () => {
+    cluster.leader = 1;
+    belongsTo('other', 1);
+    await known();
+    await client.append('s', ['a']);
+    await cluster.nodes[0]!.stop();
+    await client.streams.get('s');
+    await client.append('s', ['b']);
+    expect(cluster.counts('Append')).toEqual([1, 0, 1]);
+    expect(cluster.nodes[1]!.requests.filter(({ method }) => method !== 'DescribeCluster')).toEqual([]);
+  });
+
+  test('costs no error when it refuses an append', async () => {
+    cluster.leader = 1;
+    await known();
+    cluster.nodes[1]!.before = () => {
+      throw new Refusal('CLUSTER_MISMATCH', { outcome: 'not-sent' });
+    };
+    await client.append('s', ['a']);
+    expect(cluster.counts('Append')).toEqual([1, 1, 0]);
+  });
+
+  test('is used once that cluster answers at the configured address too, as after a restore', async () => {
+    await known();
+    cluster.leader = 1;
+    for (const index of [0, 1, 2]) belongsTo('restored', index);
+    await known();
+    await client.append('s', ['a']);
+    expect(cluster.counts('Append')).toEqual([0, 1, 0]);
+  });
+});
+
 describe('what is known of the cluster', () => {
   test('an older answer does not replace a newer one', () => {
     const map = new ClusterMap();

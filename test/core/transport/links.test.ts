@@ -143,6 +143,12 @@ describe('two processes with one data directory', () => {
       message: expect.stringContaining('stop the one that was started with the copy') as string,
     });
     expect([one.warnings, copy.warnings]).toEqual([['peer stream rejected'], ['peer connection rejected']]);
+    one.links.handle('echo', { kind: 'unary', access: 'members', requestBytesMax: 1, handle: async (bytes) => bytes });
+    const echoOf = ({ links }: typeof copy) => links.callAt(one.address, 'echo', new Uint8Array(1));
+    // These are more calls than a session allows pings.
+    const refused = () => expect(echoOf(copy)).rejects.toMatchObject({ reason: 'NODE_RUNS_TWICE' });
+    await Promise.all(Array.from({ length: 12 }, refused));
+    expect(await echoOf(original)).toHaveLength(1);
     copy.links.send(one.id, p1, [heartbeat(1)]);
     original.links.send(one.id, p1, [heartbeat(2)]);
     await until(() => one.delivered.length > 0, 'a message');

@@ -8,7 +8,8 @@
  * logboom-feature-level  decimal
  * logboom-cluster-id     absent while the node belongs to no cluster
  * logboom-presence       1: takes frames of kind presence; absent in builds that do not know them
- * logboom-process        random id of the sending process; on message streams only, absent in older builds
+ * logboom-process        random id of the sending process; in requests only, absent in older builds
+ * logboom-link-address   the sender's own peer address, percent-encoded; absent in older builds
  * logboom-to-node-id     the node id that the sender expects of the receiver; absent when it only knows an address
  * ```
  */
@@ -25,6 +26,8 @@ export interface LinkIdentity {
   readonly clusterId: string | undefined;
   /** The highest feature level that the node's build supports. */
   readonly featureLevel: number;
+  /** The peer address that the node advertises. It is empty or undefined if it is not known. */
+  readonly linkAddress?: string | undefined;
 }
 
 export interface Hello extends LinkIdentity {
@@ -43,13 +46,14 @@ export interface MemberHello extends Hello {
 
 export const linkVersion = 1;
 export const processHeader = 'logboom-process';
+const addressHeader = 'logboom-link-address';
 
 type Headers = Readonly<Record<string, string | string[] | number | undefined>>;
 
 const valueBytesMax = 128;
 
 export function helloHeaders(identity: LinkIdentity, toNodeId: NodeId | undefined): Record<string, string> {
-  const { nodeId, incarnation, clusterId, featureLevel } = identity;
+  const { nodeId, incarnation, clusterId, featureLevel, linkAddress } = identity;
   return {
     'logboom-link-version': String(linkVersion),
     'logboom-incarnation': incarnation,
@@ -57,6 +61,7 @@ export function helloHeaders(identity: LinkIdentity, toNodeId: NodeId | undefine
     'logboom-presence': '1',
     ...(nodeId === undefined ? {} : { 'logboom-node-id': String(nodeId) }),
     ...(clusterId === undefined ? {} : { 'logboom-cluster-id': clusterId }),
+    ...(linkAddress ? { [addressHeader]: encodeURI(linkAddress) } : {}),
     ...(toNodeId === undefined ? {} : { 'logboom-to-node-id': String(toNodeId) }),
   };
 }
@@ -83,6 +88,7 @@ export function readHello(headers: Headers): Hello {
     featureLevel: readNumber(headers, 'logboom-feature-level') ?? missing('logboom-feature-level'),
     clusterId: readText(headers, 'logboom-cluster-id'),
     processId: readText(headers, processHeader),
+    linkAddress: readAddress(headers),
   };
 }
 
@@ -133,6 +139,16 @@ function readText(headers: Headers, name: string): string | undefined {
     throw new LogboomError('LINK_CORRUPT', `the header ${name} is malformed`);
   }
   return value;
+}
+
+/** A host name may be longer than the other values, and need not be ASCII. */
+function readAddress(headers: Headers): string | undefined {
+  const value = headers[addressHeader];
+  try {
+    return value === undefined ? undefined : decodeURI(String(value));
+  } catch (error) {
+    throw new LogboomError('LINK_CORRUPT', `the header ${addressHeader} is malformed`, { cause: error });
+  }
 }
 
 function readNumber(headers: Headers, name: string): number | undefined {

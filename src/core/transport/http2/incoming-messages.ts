@@ -29,6 +29,8 @@ export class IncomingMessages {
   #isDelivering = false;
   /** After a malformed frame, the rest of the stream cannot be parsed. */
   #isBroken = false;
+  /** Callers of `isAlive` share a ping, because a session fails pings when too many are outstanding. */
+  #ping: Promise<boolean> | undefined;
 
   constructor(
     parts: LinkParts,
@@ -70,8 +72,12 @@ export class IncomingMessages {
   async isAlive(): Promise<boolean> {
     const { environment, options } = this.#parts;
     const { session } = this.#stream;
+    if (session === undefined) return false;
     // The ping gets half the connect timeout, so that the new connection gets its response before it times out.
-    return session !== undefined && answersPing(session, environment.clock, options.connectTimeoutMs / 2);
+    this.#ping ??= answersPing(session, environment.clock, options.connectTimeoutMs / 2).finally(
+      () => (this.#ping = undefined),
+    );
+    return this.#ping;
   }
 
   /** Ends the stream; a newer one of the same peer has taken its place, or the node stops. */

@@ -212,29 +212,36 @@ export class LinkServer {
     return hello;
   }
 
-  /**
-   * A restarted peer replaces its previous process, whose connection may still look open. That process must have exited
-   * before the new one could open the data directory. So if it answers a ping sent now, two copies of the directory are
-   * running, and the new stream is rejected.
-   */
   #offerMessages(stream: ServerHttp2Stream, state: IncomingSession, headers: IncomingHttpHeaders): void {
     const hello = this.#admit(headers, state, 'members');
     if (!isMember(hello)) return stream.close();
+    if (!this.#holdIfTwin(stream, headers, hello)) this.#acceptMessages(stream, state, hello);
+  }
+
+  /**
+   * A restarted peer replaces its previous process, whose connection may still look open. That process must have exited
+   * before the new one could open the data directory. So if it answers a ping sent now, two copies of the directory are
+   * running, and the new stream is rejected, whether it carries messages or a call.
+   *
+   * @returns whether the stream waits for that ping
+   */
+  #holdIfTwin(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, hello: MemberHello): boolean {
     const { nodeId } = hello;
     const before = this.#streams.get(nodeId);
-    if (before?.isOfTwin(hello) !== true) return this.#acceptMessages(stream, state, hello);
+    if (before?.isOfTwin(hello) !== true) return false;
     const decide = (isAlive: boolean): void => {
       if (stream.closed || stream.destroyed) return;
       if (isAlive) throw runsTwice(hello);
       before.close();
       if (this.#streams.get(nodeId) === before) this.#streams.delete(nodeId);
       // Check again: another stream may have arrived meanwhile, or the node may have been removed.
-      this.#offerMessages(stream, state, headers);
+      this.#onStream(stream, headers);
     };
     before
       .isAlive()
       .then(decide)
       .catch((error: unknown) => this.#refuse(stream, linkFailure(error, 'not-sent')));
+    return true;
   }
 
   #acceptMessages(stream: ServerHttp2Stream, state: IncomingSession, hello: MemberHello): void {
@@ -265,6 +272,7 @@ export class LinkServer {
     const method = this.#methods.get(name);
     const hello = this.#admit(headers, state, method?.access ?? 'members');
     if (method === undefined) throw missingMethod(name, this.#parts.host.isStarting);
+    if (method.access === 'members' && isMember(hello) && this.#holdIfTwin(stream, headers, hello)) return;
     if (this.#isDraining) throw shuttingDown();
     const { callsMax } = this.#parts.options;
     if (state.calls >= callsMax) {

@@ -4,7 +4,7 @@ import type { NodeId } from '../../../lib/base/ids.js';
 import { decodeError } from '../common/error-codec.js';
 import { linkFailure, tooLarge, type CallOutcome } from '../common/failures.js';
 import { encodeFrame, FrameAssembler, linkFrameHeaderBytes, FrameKind, LinkFormatError } from '../common/frame.js';
-import { helloHeaders } from '../common/identity.js';
+import { helloHeaders, processHeader } from '../common/identity.js';
 import type { PeerCallOptions, LinkParts } from '../common/types.js';
 import { LinkFrameReader, writeFrames } from './frame-stream.js';
 import { callPathPrefix, destroySoon, NGHTTP2_REFUSED_STREAM, timeoutHeader } from './sessions.js';
@@ -90,6 +90,7 @@ function openCall(parts: LinkParts, session: ClientHttp2Session, call: OutgoingC
     ':method': 'POST',
     ':path': callPathPrefix + method,
     ...helloHeaders(parts.host.identity(), toNodeId),
+    [processHeader]: parts.processId,
     ...(options.timeoutMs === undefined ? {} : { [timeoutHeader]: String(Math.max(1, Math.round(options.timeoutMs))) }),
   };
   try {

@@ -15,6 +15,7 @@ export interface ClusterNodesParts {
   readonly remote: RemoteCalls;
   /** Returns the newest table, or undefined before there is one. */
   readonly state: () => ClusterState | undefined;
+  readonly addressesOf: (nodeId: NodeId) => readonly string[];
   /** The term in which a partition without a replica here was last heard to have a leader. */
   readonly termOf: (partitionId: PartitionId) => number;
   /** Whether the peer connection to a node is up. */
@@ -71,10 +72,12 @@ export class ClusterNodes {
     return this.#parts.isLinked(nodeId);
   }
 
-  /** The nodes of the cluster except this one. */
+  /** The nodes of the cluster except this one, with the addresses that this node may use and give to clients. */
   get known(): readonly NodeView[] {
     const nodes = [...(this.#parts.state()?.nodes.values() ?? [])];
-    return nodes.filter(({ id, state }) => id !== this.#parts.nodeId && state !== 'removed');
+    return nodes
+      .filter(({ id, state }) => id !== this.#parts.nodeId && state !== 'removed')
+      .map((node) => ({ ...node, advertisedAddresses: this.#parts.addressesOf(node.id) }));
   }
 
   /** Calls the method on every other node, with the caller's token. Each node reports only on itself. */
@@ -88,7 +91,7 @@ export class ClusterNodes {
     context: CallContext,
   ): Promise<NodeResponse<Answer>> {
     const [address] = node.advertisedAddresses;
-    if (address === undefined) return { node, failure: 'it has no address' };
+    if (address === undefined) return { node, failure: 'it has announced no address in this installation' };
     const call = { path: method.path, authorization: context.authorization, timeoutMs };
     const probed = await this.#parts.remote.probe({ nodeId: node.id, address }, call);
     if ('failure' in probed) {

@@ -34,6 +34,9 @@ function unreachableAction(node: Node, { details }: Cause, runs: boolean): strin
     const check = `Check that its certificate is valid for ${address} and allows serverAuth, and that tls.nodeCaFile on every other node has the CA that signed it.`;
     return runs ? `${check} Until then, the node that you asked cannot forward requests to it.` : check;
   }
+  if (details['failure'] === 'CLUSTER_MISMATCH' || details['failure'] === 'NODE_MISMATCH') {
+    return `Set advertisedAddresses of ${node.name} to an address that leads to it, and start it again. The other nodes forward nothing to ${address} meanwhile.`;
+  }
   if (runs) {
     return (
       `Ask again, since it may be busy or starting. If this persists, check that ${address} is its gRPC address ` +

@@ -23,6 +23,7 @@ export interface ClusterViewParts {
     readonly directory: ReplicaDirectory | undefined;
     readonly connected: readonly NodeId[];
   };
+  readonly installation: { isLeftBehind(linkAddress: string): boolean };
   readonly leadership: {
     /** Whether this node leads the partition and has applied all that earlier leaders acknowledged. */
     leads(partitionId: PartitionId): boolean;
@@ -132,6 +133,14 @@ export class ClusterView {
     const connected = new Set([this.#parts.nodeId, ...this.#parts.links.connected]);
     const silent = (this.presentNodes ?? []).map(({ id }) => id).filter((id) => !connected.has(id));
     return silent.toSorted((one, other) => one - other);
+  }
+
+  /** Returns a node's gRPC addresses. A clone has none for a node whose entry still describes the original. */
+  addressesOf(nodeId: NodeId): readonly string[] {
+    const node = this.#state?.nodes.get(nodeId);
+    return node === undefined || this.#parts.installation.isLeftBehind(node.linkAddress)
+      ? []
+      : node.advertisedAddresses;
   }
 
   nodeOf(partitionId: PartitionId, replicaId: ReplicaId): NodeId | undefined {

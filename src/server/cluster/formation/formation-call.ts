@@ -20,6 +20,7 @@ const stateSchema: z.ZodType<FormationState> = z.object({
   replicationFactor: z.int(),
   record: formationRecordSchema.optional().transform((record) => record),
   promisedTo: z.int().transform(asNodeId).optional(),
+  connectedAt: z.array(z.string()).optional(),
 });
 const promiseSchema = z.object({ listed: listSchema });
 const promiseResponseSchema = z.object({ because: z.string().optional() });

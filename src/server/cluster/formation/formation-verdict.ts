@@ -19,6 +19,8 @@ export interface FormationState {
   readonly record: FormationRecord | undefined;
   /** The founder that holds this node's promise. Undefined if there is none, or if the build predates promises. */
   readonly promisedTo?: NodeId | undefined;
+  /** The peer addresses of the members that the node is connected to. 0.4.0 does not send them. */
+  readonly connectedAt?: readonly string[] | undefined;
 }
 
 /** The response of a listed node, or the reason why there is none. */

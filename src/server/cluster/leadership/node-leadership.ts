@@ -177,7 +177,7 @@ export class NodeLeadership {
       nodeOf: (partitionId, replicaId) => view.nodeOf(partitionId, replicaId),
       leaderOf: (partitionId) => this.gossip.leaderOf(partitionId),
       watchLeaders: (onChange) => this.gossip.watch(onChange),
-      addressOf: (nodeId) => view.state?.nodes.get(nodeId)?.advertisedAddresses[0],
+      addressOf: (nodeId) => view.addressesOf(nodeId)[0],
     };
   }
 }

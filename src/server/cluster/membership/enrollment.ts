@@ -14,6 +14,7 @@ import type { DataDirectory } from '../common/data-directory.js';
 import type { FormationRecord, MetadataSeat } from '../common/formation-record.js';
 import type { FormationState } from '../formation/formation-verdict.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
+import type { Installation } from '../peers/installation.js';
 
 export interface EnrollmentParts {
   readonly environment: Environment;
@@ -22,6 +23,7 @@ export interface EnrollmentParts {
   /** This node's description, as far as it is known before the listeners start. */
   readonly self: NodeDescription;
   readonly links: ClusterLinks;
+  readonly installation: Installation;
   readonly signal: AbortSignal;
 }
 
@@ -75,6 +77,7 @@ export class Enrollment {
     const { environment, directory, configuration, links } = this.#parts;
     await adoptSingleNode(environment, directory, this.#self, replicationFactorOf(configuration));
     const stored = await readFormationRecord(environment, directory.path);
+    if (stored) await this.#parts.installation.open(stored);
     // Load the record before listening. Otherwise the node could report that it is empty, and a second cluster could be
     // formed with it.
     if (stored) this.#joined(stored);

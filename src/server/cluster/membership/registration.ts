@@ -46,7 +46,8 @@ export async function registerSelf(parts: RegistrationParts): Promise<void> {
       if (known !== undefined) await register({ ...parts, self: described });
     } catch (error) {
       if (!isLogboomError(error)) throw error;
-      if (!error.retryable) {
+      // A refusal because of a copy of this node ends when the copy stops.
+      if (!error.retryable && error.reason !== 'NODE_RUNS_TWICE') {
         environment.logger.error('node registration rejected by the metadata leader', { error });
         return;
       }

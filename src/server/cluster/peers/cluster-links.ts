@@ -1,5 +1,5 @@
 /** A member's peer connections: admits peers, routes Raft messages to nodes, and checks their senders. */
-import { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { linkListenAddress } from '../../config/index.js';
 import { decodeFormationState, formationHandler, formationMethod, nodeAddress } from '../formation/formation-call.js';
 import { memberOf, recordedNodes } from '../common/formation-record.js';
@@ -28,6 +28,7 @@ import type { NodeManager } from '../common/replicas.js';
 import type { NodeSecurity } from '../../auth/node-security.js';
 import type { FormationRecord } from '../common/formation-record.js';
 import type { FormationState } from '../formation/formation-verdict.js';
+import type { Installation } from './installation.js';
 
 const askTimeoutMs = 2000;
 
@@ -45,7 +46,8 @@ export interface MessageGate {
 export interface ClusterLinksParts {
   readonly environment: Environment;
   readonly configuration: Configuration;
-  readonly self: Pick<NodeDescription, 'id' | 'incarnation' | 'featureLevel'>;
+  readonly self: Pick<NodeDescription, 'id' | 'incarnation' | 'featureLevel' | 'linkAddress'>;
+  readonly installation: Installation;
   readonly security: LinkSecurity;
   readonly makeLinks: MakeLinks;
   /** This node's state while it belongs to no cluster. */
@@ -62,11 +64,13 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   #directory: ReplicaDirectory | undefined;
   #manager: NodeManager | undefined;
   #gate: MessageGate | undefined;
+  #nodes: readonly NodeDescription[] = [];
   readonly #addresses: PeerAddresses;
 
   constructor(parts: ClusterLinksParts) {
     this.#parts = parts;
-    this.#addresses = new PeerAddresses(parts.self.id, parts.configuration.cluster.nodes);
+    const isUsable = (address: string): boolean => !parts.installation.isLeftBehind(address);
+    this.#addresses = new PeerAddresses(parts.self.id, parts.configuration.cluster.nodes, isUsable);
     const tls = parts.security.linkTls;
     const listen = linkListenAddress(parts.configuration);
     this.#listens = listen !== undefined;
@@ -78,7 +82,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     parts.security.onLinkRenewal(() => this.#links.renewTls());
     this.#links.handle(
       formationMethod,
-      formationHandler(() => ({ ...parts.formationState(), record: this.#record })),
+      formationHandler(() => ({ ...parts.formationState(), record: this.#record, connectedAt: this.#connectedAt })),
     );
     this.#links.handle(
       peerSnapshotMethod,
@@ -95,8 +99,9 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     return this.#listens ? this.#links.run() : undefined;
   }
 
-  stop(): Promise<void> {
-    return this.#links.stop();
+  async stop(): Promise<void> {
+    await this.#links.stop();
+    await this.#parts.installation.settled;
   }
 
   /** The node is a member from here on: the record is durable. */
@@ -116,7 +121,9 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   follow(state: ClusterState): void {
     this.#state = state;
     if (this.#record) this.#directory = new ReplicaDirectory(this.#record, state);
-    this.#setPeers([...state.nodes.values()].filter((node) => this.#isPresent(node)));
+    const nodes = [...state.nodes.values()].filter((node) => this.#isPresent(node));
+    this.#parts.installation.follow(nodes);
+    this.#setPeers(nodes);
   }
 
   /** A removed node stays a peer until its replicas have left their groups, because it may still lead them. */
@@ -127,9 +134,11 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
 
   #setPeers(nodes: readonly NodeDescription[]): void {
     this.#parts.security.followNodes(nodes);
-    const peers = nodes.filter(({ id, linkAddress }) => id !== this.#parts.self.id && linkAddress !== '');
+    this.#nodes = nodes;
+    const others = nodes.filter(({ id, linkAddress }) => id !== this.#parts.self.id && linkAddress !== '');
+    const peers = this.#addresses.known(others);
     for (const nodeId of this.peers) if (!peers.some(({ id }) => id === nodeId)) this.#links.removePeer(nodeId);
-    for (const { id, address } of this.#addresses.known(peers)) this.#links.setPeer(id, nodeAddress(address));
+    for (const { id, address } of peers) this.#links.setPeer(id, nodeAddress(address));
   }
 
   /** Switches unreachable nodes to their other known address. Call it every few seconds. */
@@ -138,6 +147,24 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
       const other = state === 'connected' ? undefined : this.#addresses.other(nodeId);
       if (other !== undefined) this.#links.setPeer(nodeId, nodeAddress(other));
     }
+    const { installation } = this.#parts;
+    if (!this.#nodes.some(({ linkAddress }) => installation.isLeftBehind(linkAddress))) return;
+    for (const address of installation.configuredPeers) void this.#askForMembers(address);
+  }
+
+  /** A new address in the configuration may lead to the old installation, as a second name of a member does. */
+  async #askForMembers(linkAddress: string): Promise<void> {
+    const state = await this.askFormation({ linkAddress }).catch(() => undefined);
+    if (state === undefined || state.record?.clusterId !== this.#record?.clusterId) return;
+    for (const address of [state.self.linkAddress, ...(state.connectedAt ?? [])]) this.#met(address);
+  }
+
+  #met(address: string | undefined): void {
+    if (address !== undefined && this.#parts.installation.met(address)) this.#setPeers(this.#nodes);
+  }
+
+  get #connectedAt(): string[] {
+    return [...this.hellos.values()].flatMap(({ linkAddress }) => linkAddress ?? []);
   }
 
   get peers(): readonly NodeId[] {
@@ -177,11 +204,8 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   }
 
   /** The node need not be a member yet. @throws LogboomError see `Links.callAt` */
-  async askFormation({ linkAddress }: ListedNode): Promise<FormationState> {
-    const options = { timeoutMs: askTimeoutMs };
-    return decodeFormationState(
-      await this.#links.callAt(nodeAddress(linkAddress), formationMethod, new Uint8Array(0), options),
-    );
+  async askFormation({ linkAddress }: Pick<ListedNode, 'linkAddress'>): Promise<FormationState> {
+    return decodeFormationState(await this.callAt(linkAddress, formationMethod, new Uint8Array(0)));
   }
 
   /** Registers the handler of a peer call. */
@@ -190,8 +214,20 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   }
 
   /** Calls whichever node listens at a peer address. @throws LogboomError see `Links.callAt` */
-  callAt(address: string, method: string, request: Uint8Array): Promise<Uint8Array> {
-    return this.#links.callAt(nodeAddress(address), method, request, { timeoutMs: askTimeoutMs });
+  async callAt(address: string, method: string, request: Uint8Array): Promise<Uint8Array> {
+    const { installation } = this.#parts;
+    if (installation.isLeftBehind(address)) {
+      throw new LogboomError('NODE_UNREACHABLE', `${address} belongs to another installation`, {
+        facts: { outcome: 'not-sent' },
+      });
+    }
+    try {
+      return await this.#links.callAt(nodeAddress(address), method, request, { timeoutMs: askTimeoutMs });
+    } catch (error) {
+      // Every node asks for the table this way, so a copy soon learns what it is.
+      if (isLogboomError(error, 'NODE_RUNS_TWICE') && installation.foundTwin()) this.#setPeers(this.#nodes);
+      throw error;
+    }
   }
 
   /** @throws LogboomError see `Links.call` */
@@ -233,11 +269,17 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   }
 
   identity(): LinkIdentity {
-    const { id: nodeId, incarnation, featureLevel } = this.#parts.self;
-    return { nodeId, incarnation, clusterId: this.#record?.clusterId, featureLevel };
+    const { id: nodeId, incarnation, featureLevel, linkAddress } = this.#parts.self;
+    return { nodeId, incarnation, clusterId: this.#record?.clusterId, featureLevel, linkAddress };
   }
 
-  admit({ nodeId, incarnation, clusterId, featureLevel }: MemberHello): LogboomError | undefined {
+  admit(hello: MemberHello): LogboomError | undefined {
+    const refusal = this.#refusalOf(hello);
+    if (refusal === undefined) this.#met(hello.linkAddress);
+    return refusal;
+  }
+
+  #refusalOf({ nodeId, incarnation, clusterId, featureLevel }: MemberHello): LogboomError | undefined {
     const node = this.#state?.nodes.get(nodeId);
     const isRetired = node?.retiredIncarnations.includes(incarnation) === true;
     // Check this before the feature level: a removed node exits only when it gets NODE_REMOVED, whatever its build.

@@ -7,6 +7,7 @@ import { loadConfiguration } from '../../../../src/server/config/index.js';
 import type { Environment } from '../../../../src/lib/base/ports/environment.js';
 import type { ClusterState, NodeView } from '../../../../src/core/metadata/index.js';
 import type { MemberHello, NodeLinks } from '../../../../src/core/transport/index.js';
+import type { Installation } from '../../../../src/server/cluster/peers/installation.js';
 
 const clusterId = 'c'.repeat(14);
 const hello = (id: number, featureLevel: number): MemberHello =>
@@ -17,8 +18,9 @@ function linksOfOne(): ClusterLinks {
   const noLinks = { handle: () => {}, setPeer: () => {}, removePeer: () => {}, status: [] } as unknown as NodeLinks;
   const links = new ClusterLinks({
     environment: nodeEnvironmentParts as unknown as Environment,
+    installation: { follow: () => {}, isLeftBehind: () => false } as unknown as Installation,
     configuration: loadConfiguration().configuration,
-    self: { id: asNodeId(1), incarnation: '1'.repeat(14), featureLevel: 2 },
+    self: { id: asNodeId(1), incarnation: '1'.repeat(14), featureLevel: 2, linkAddress: 'node-1:1' },
     security: { linkTls: undefined, onLinkRenewal: () => {}, followNodes: () => {} },
     makeLinks: () => noLinks,
     formationState: () => {

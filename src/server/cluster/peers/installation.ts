@@ -1,0 +1,159 @@
+/**
+ * Keeps a clone away from its original. A clone has the original's ids, and its metadata has the original's addresses,
+ * so the original cannot always refuse it. See safety rule "Calls name their receiver".
+ */
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { recordedNodes } from '../common/formation-record.js';
+import {
+  isAnotherInstallation,
+  knownAddresses,
+  readAddressRecord,
+  recordAtStart,
+  writeAddressRecord,
+} from './address-record.js';
+import type { NodeId } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { NodeDescription } from '../../../core/metadata/index.js';
+import type { Configuration } from '../../config/index.js';
+import type { FormationRecord } from '../common/formation-record.js';
+import type { AddressRecord } from './address-record.js';
+
+type NodeAt = Pick<NodeDescription, 'id' | 'linkAddress'>;
+
+export interface InstallationParts {
+  readonly environment: Pick<Environment, 'disk' | 'crc32' | 'logger'>;
+  readonly directory: string;
+  readonly self: NodeAt;
+  readonly cluster: Pick<Configuration['cluster'], 'nodes' | 'join'>;
+}
+
+export class Installation {
+  /** The addresses of other nodes in the configuration. */
+  readonly configuredPeers: readonly string[];
+  readonly #parts: InstallationParts;
+  #record: AddressRecord;
+  /** A node at a new address keeps the addresses that it knew before, until a node at one of them has accepted it. */
+  #beforeMove: readonly string[] = [];
+  /** A clone of a directory without an address record learns of later members only from its metadata. */
+  #inheritedNodes: Set<NodeId> | undefined;
+  #storedJson = '';
+  #writing = Promise.resolve();
+
+  constructor(parts: InstallationParts) {
+    this.#parts = parts;
+    const own = parts.self.linkAddress;
+    const listed = parts.cluster.nodes.map(({ linkAddress }) => linkAddress);
+    this.configuredPeers = [...listed, ...parts.cluster.join].filter((address) => address !== own);
+    this.#record = { own, registered: [], configured: [own, ...this.configuredPeers], leftBehind: [] };
+  }
+
+  /** A node that is already a member calls this before it connects to any other. */
+  async open(formation: FormationRecord): Promise<void> {
+    const { self, cluster, environment } = this.#parts;
+    const stored = await this.#read();
+    const nodes = recordedNodes(formation);
+    const before = stored ?? { ...this.#addressesOf(nodes), configured: [], leftBehind: [] };
+    const disownsFounders = cluster.nodes.length === 1 && formation.members.length > 1;
+    const now = { own: self.linkAddress, others: this.configuredPeers, disownsFounders };
+    if (now.own !== before.own) this.#beforeMove = knownAddresses(before);
+    this.#update(recordAtStart(before, now));
+    if (isAnotherInstallation(before, now)) {
+      if (stored === undefined) this.#inheritedNodes = new Set(nodes.map(({ id }) => id));
+      environment.logger.warn(
+        'all configured peer addresses are new, so this node no longer connects to the old ones',
+        {
+          addresses: this.#record.leftBehind.join(','),
+        },
+      );
+    }
+    await this.#writing;
+  }
+
+  /** Resolves when no write is in progress. */
+  get settled(): Promise<void> {
+    return this.#writing;
+  }
+
+  isLeftBehind(address: string): boolean {
+    return address !== '' && this.#record.leftBehind.includes(address);
+  }
+
+  /** Takes the nodes of each new table. */
+  follow(nodes: readonly NodeAt[]): void {
+    const addresses = this.#addressesOf(nodes);
+    if (addresses.own === this.#parts.self.linkAddress) this.#inheritedNodes = undefined;
+    const leftBehind = [...this.#record.leftBehind];
+    for (const { id, linkAddress } of nodes) {
+      if (this.#inheritedNodes === undefined || this.#inheritedNodes.has(id)) continue;
+      this.#inheritedNodes.add(id);
+      if (!this.#record.configured.includes(linkAddress)) leftBehind.push(linkAddress);
+    }
+    this.#update({ ...addresses, configured: this.#record.configured, leftBehind });
+  }
+
+  /**
+   * Takes the address of a member that is in touch with this node, or with one that its configuration names. An
+   * original does not know its clone's addresses, so a member at an old address proves that there is one installation.
+   *
+   * @returns whether the old addresses have become usable again
+   */
+  met(address: string): boolean {
+    if (this.#beforeMove.includes(address)) this.#beforeMove = [];
+    if (!this.isLeftBehind(address)) return false;
+    this.#parts.environment.logger.info('a member is still at its old address, so old addresses are used again', {
+      address,
+    });
+    this.#inheritedNodes = undefined;
+    this.#update({ ...this.#record, leftBehind: [] });
+    return true;
+  }
+
+  /**
+   * A peer has said that another process runs as this node. If this one has just arrived at a new address, it is the
+   * copy, and must not take the original's place when that restarts.
+   *
+   * @returns whether addresses were left behind
+   */
+  foundTwin(): boolean {
+    const { self, environment } = this.#parts;
+    const left = this.#beforeMove.filter((address) => address !== self.linkAddress && !this.isLeftBehind(address));
+    if (left.length === 0) return false;
+    environment.logger.error('this node is a copy of one that still runs, so it no longer connects to that cluster');
+    this.#update({ ...this.#record, leftBehind: [...this.#record.leftBehind, ...new Set(left)] });
+    return true;
+  }
+
+  #addressesOf(nodes: readonly NodeAt[]): Pick<AddressRecord, 'own' | 'registered'> {
+    const own = nodes.find(({ id }) => id === this.#parts.self.id)?.linkAddress ?? this.#record.own;
+    return { own, registered: nodes.map(({ linkAddress }) => linkAddress) };
+  }
+
+  async #read(): Promise<AddressRecord | undefined> {
+    const { environment, directory } = this.#parts;
+    try {
+      const stored = await readAddressRecord(environment, directory);
+      if (stored !== undefined) this.#storedJson = JSON.stringify(stored);
+      return stored;
+    } catch (error) {
+      if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
+      environment.logger.warn('the record of peer addresses is damaged', { error });
+      return undefined;
+    }
+  }
+
+  /** A full disk must not stop the node. After a failed write, the next start decides alike from the older record. */
+  #update(record: AddressRecord): void {
+    const { environment, directory } = this.#parts;
+    const json = JSON.stringify(record);
+    const hasPeers = record.registered.length > 1;
+    this.#record = record;
+    if (!hasPeers || json === this.#storedJson) return;
+    this.#storedJson = json;
+    this.#writing = this.#writing
+      .then(() => writeAddressRecord(environment, directory, record))
+      .catch((error: unknown) => {
+        this.#storedJson = '';
+        environment.logger.warn('the peer addresses could not be stored', { error });
+      });
+  }
+}
