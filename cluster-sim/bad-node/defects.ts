@@ -2,11 +2,12 @@
 import type { Nemesis } from '../faults/nemesis.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { BadNodePlan } from '../plan.js';
+import { addressDefects } from './address-defects.js';
 import { clockDefects } from './clock-defects.js';
 import type { Defect } from './defect.js';
 import { fitnessDefects } from './fitness-defects.js';
 
-export const defects: readonly Defect[] = [...clockDefects, ...fitnessDefects];
+export const defects: readonly Defect[] = [...clockDefects, ...fitnessDefects, ...addressDefects];
 
 const countOf = (name: string): string => `bad nodes: ${name}`;
 

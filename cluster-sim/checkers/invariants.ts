@@ -150,6 +150,9 @@ export const invariants = {
   'fitness-does-not-flap': 'A node that was found unfit does not count as fit while its defect lasts (rule 25).',
   'sound-nodes-stay-fit':
     'A node is slow, unreachable or without its repository only after such a fault of its own (rule 25).',
+  'only-the-receiver-answers': 'A call between nodes is answered only by the node that it is meant for (rule 24).',
+  'clones-leave-the-original-alone':
+    'A clone with addresses of its own connects to no address of its original, on any port (rule 24).',
   'one-node-a-replica-id': "A partition's replica id is assigned once and stays with one node.",
   'one-owner-of-an-incarnation': 'No two nodes share an incarnation, and a retired incarnation never returns.',
   'one-replica-of-a-group-moves':

@@ -8,7 +8,7 @@ import { Connection } from '../../src/client/routing/connection.js';
 import { isOfFaults } from './applications.js';
 import { processOn, type ClientProcess } from './client-machine.js';
 import type { RandomStream } from '../engine/random.js';
-import { clientAddressOf } from '../network/grpc.js';
+import { clientAddressOf } from '../network/addresses.js';
 import type { CallWatcher } from '../network/grpc.js';
 import type { Cluster } from '../nodes/cluster.js';
 

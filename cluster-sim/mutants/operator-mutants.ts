@@ -29,6 +29,13 @@ export const operatorMutants = {
     provenBy: 'no-votes-from-the-past',
     patches: [replace('src/server/cluster/rollback/rollback-guard.ts', 'if (covers(own, seen)) return;', 'return;')],
   },
+  'clone-keeps-the-old-addresses': {
+    description: 'a clone falls back on the addresses in its metadata, which are those of its original',
+    provenBy: 'clones-leave-the-original-alone',
+    patches: [
+      replace('src/server/cluster/peers/installation.ts', 'this.#record.leftBehind.includes(address)', 'false'),
+    ],
+  },
   'restore-takes-any-history': {
     description: 'a restore takes the first of several histories without asking',
     provenBy: 'one-history-a-prefix',

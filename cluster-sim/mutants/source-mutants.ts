@@ -310,6 +310,10 @@ export const sourceMutants = {
       ),
     ],
   },
+  'any-receiver-answers': {
+    description: 'a node answers a gRPC call that names another node',
+    patches: [replace('src/lib/proto/receiver-headers.ts', 'named[part] !== actual[part]', 'false')],
+  },
   'export-holds-nothing': {
     description: 'retention does not wait for exports',
     patches: [remove('src/services/groups/holds.ts', ', ...entries.exportGroups')],

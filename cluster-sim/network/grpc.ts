@@ -4,9 +4,6 @@ import type { MakeGrpcClient } from '../../src/client/common/channels.js';
 import { SimulatedChannel } from './grpc-channel.js';
 import type { GrpcMachine } from './grpc-server.js';
 
-/** Where a node listens for clients. */
-export const clientAddressOf = (machine: number): string => `node-${machine}:7400`;
-
 /** Is told of each attempt at a call as its request leaves. What it answers is called with the response, if one comes. */
 export type CallWatcher = (path: string, request: Buffer) => ((response: Buffer) => void) | undefined;
 

@@ -38,7 +38,6 @@ import type { Network } from './network.js';
 const headerBytes = 100;
 const queuedMax = 1024;
 
-export const linkAddressOf = (machine: number): string => `node-${machine}:7402`;
 const bytesOf = (frames: readonly Uint8Array[]): number => frames.reduce((sum, frame) => sum + frame.length, 0);
 const machineAt = ({ host }: NodeAddress): number => Number(host.slice('node-'.length));
 
@@ -79,6 +78,8 @@ export interface SimulatedLinksParts {
   readonly environment: Pick<Environment, 'random'>;
   readonly clock: NodeClock;
   readonly host: LinkHost;
+  /** This is told each address that the node is about to connect to. */
+  readonly onAddress?: (address: NodeAddress) => void;
   readonly onSent: (partitionId: PartitionId, message: WireMessage) => void;
   /** Whether what the replica of a partition sends gets lost. */
   readonly isUnheard: (partitionId: PartitionId) => boolean;
@@ -141,6 +142,7 @@ export class SimulatedLinks implements NodeLinks {
   renewTls(): void {}
 
   setPeer(nodeId: NodeId, address: NodeAddress): void {
+    this.parts.onAddress?.(address);
     const known = this.#peers.get(nodeId);
     if (known !== undefined) return known.changeAddress(machineAt(address));
     const peer = new Peer(this, nodeId, machineAt(address));
@@ -185,6 +187,7 @@ export class SimulatedLinks implements NodeLinks {
     request: Uint8Array,
     { timeoutMs = options.callDeadlineMs }: PeerCallOptions = {},
   ): Promise<Uint8Array> {
+    this.parts.onAddress?.(address);
     return this.#callOn(machineAt(address), undefined, { method, request, timeoutMs });
   }
 

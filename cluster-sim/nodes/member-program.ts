@@ -20,9 +20,10 @@ import { inProcessSegmentCodec } from './in-process-codec.js';
 import { cutOffMs } from '../access/access-book.js';
 import { simulatedSearch } from '../erasure/simulated-search.js';
 import { exportsLocation } from '../exports/export-world.js';
-import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
+import { clientAddressOf, clientPortOf, linkAddressOf } from '../network/addresses.js';
+import { ReceiverChecker } from '../network/receiver-checker.js';
 import { SimulatedGrpcServer } from '../network/grpc-server.js';
-import { linkAddressOf, SimulatedLinks } from '../network/simulated-links.js';
+import { SimulatedLinks } from '../network/simulated-links.js';
 import type { MembershipPlan, SealingPlan } from '../plan.js';
 import { forgettingRemovals, ObservedMetadata } from './member-mutants.js';
 import { mutatedObserver } from './mutant-adapters.js';
@@ -55,6 +56,11 @@ const defaults = loadConfiguration().configuration;
 
 export class MemberProgram implements ServerProgram {
   zone: string;
+  /** A clone is configured with addresses of its own. See network/addresses.ts. */
+  installation = 0;
+  /** From its next start, the node advertises this address in place of its own. */
+  advertisedAddress: string | undefined;
+  readonly receivers: ReceiverChecker;
   /** How the node is told to find the others: the founders' list, or addresses of members. */
   #finds: 'list' | 'members';
   readonly #cluster: Surroundings;
@@ -72,6 +78,7 @@ export class MemberProgram implements ServerProgram {
     this.#cluster = cluster;
     this.#machine = machine;
     this.#plan = plan;
+    this.receivers = new ReceiverChecker(cluster, machine.id);
     this.#finds = cluster.plan.initialVoters.includes(machine.id) ? 'list' : 'members';
     this.zone = plan.zones[machine.id - 1] ?? '';
   }
@@ -123,6 +130,7 @@ export class MemberProgram implements ServerProgram {
           environment,
           clock,
           host,
+          onAddress: (address) => this.receivers.connects(`${address.host}:${address.port}`),
           onSent: (partitionId, message) => {
             this.#cluster.checkSent(partitionId, message);
             checkWord(this.#cluster, this.#machine, partitionId, message);
@@ -138,7 +146,7 @@ export class MemberProgram implements ServerProgram {
           onBug: (error) => verdict.broken('assertion', `node ${id}, links: ${textOf(error)}`),
         }),
       makeGrpcServer: (parts) => new SimulatedGrpcServer(parts, grpcMachine),
-      makeGrpcClient: grpcClientsOf(grpcMachine),
+      makeGrpcClient: this.receivers.grpcClients(grpcMachine),
       checkPipelines: (given) => Promise.resolve(given).then(checkPipelines),
       ...(this.#cluster.access && { checkRuleSets: (given) => Promise.resolve(given).then(checkRuleSets) }),
       exportPorts: this.#cluster.exports?.portsOf(environment.clock, grpcMachine.endpoint.inProcess),
@@ -208,6 +216,7 @@ export class MemberProgram implements ServerProgram {
 
   wiped(): void {
     this.#held.clear();
+    this.receivers.original = undefined;
   }
 
   replicaIdIn(partitionId: number): number {
@@ -259,14 +268,18 @@ export class MemberProgram implements ServerProgram {
   #configuration(): Configuration {
     const { plan } = this.#cluster;
     const { id, settings } = this.#machine;
-    const founders = plan.initialVoters.map((founder) => ({ id: founder, linkAddress: linkAddressOf(founder) }));
+    const founders = plan.initialVoters.map((founder) => ({
+      id: founder,
+      linkAddress: linkAddressOf(founder, this.installation),
+    }));
     const others = Array.from({ length: plan.nodes }, (_, index) => index + 1).filter((other) => other !== id);
     return {
       ...defaults,
       nodeId: id,
       zone: this.zone,
       host: `node-${id}`,
-      advertisedAddresses: [clientAddressOf(id)],
+      port: clientPortOf(this.installation),
+      advertisedAddresses: [this.advertisedAddress ?? clientAddressOf(id, this.installation)],
       partitions: plan.partitions,
       security: { ...defaults.security, cutOffMs },
       cluster: {
@@ -275,7 +288,7 @@ export class MemberProgram implements ServerProgram {
         linkHost: `node-${id}`,
         // A node without a list is a cluster of its own.
         nodes: this.#finds === 'list' && founders.length > 1 ? founders : [],
-        join: this.#finds === 'members' ? others.map(linkAddressOf) : [],
+        join: this.#finds === 'members' ? others.map((other) => linkAddressOf(other, this.installation)) : [],
         replicationFactor: this.#finds === 'list' && founders.length > 1 ? this.#plan.replicationFactor : undefined,
         heartbeatMs: 2 * plan.tickMs,
         electionTimeoutMs: settings.electionTicks * plan.tickMs,

@@ -28,6 +28,8 @@ export interface LaterClusterParts {
   readonly bucket: Map<string, StoredObject>;
   /** The cluster whose disks were copied, and where its logs ended then. */
   readonly origin: { readonly cluster: LaterCluster; readonly lsns: Lsns } | undefined;
+  /** A clone gets addresses of its own, and a backup that is put back has those of its origin. */
+  readonly isClone: boolean;
 }
 
 export interface StreamSegment extends KnownSegment {
@@ -44,6 +46,7 @@ export class LaterCluster extends Cluster {
   readonly lastLsns = new Map<number, number>();
   onTrim: (partitionId: number, trimPoint: number) => void = () => {};
   onSent: (partitionId: number, message: WireMessage) => void = () => {};
+  readonly #installation: number;
   readonly #origin: LaterClusterParts['origin'];
   readonly #nemesis = new Nemesis(this);
   /** By partition and LSN. */
@@ -51,7 +54,7 @@ export class LaterCluster extends Cluster {
   #prefixes: readonly string[] = [];
   #periods = 0;
 
-  constructor({ earlier, number, nodes, bucket, origin }: LaterClusterParts) {
+  constructor({ earlier, number, nodes, bucket, origin, isClone }: LaterClusterParts) {
     const { plan, verdict } = earlier;
     super({
       ...earlier.parts,
@@ -68,6 +71,12 @@ export class LaterCluster extends Cluster {
     this.name = `cluster ${number}`;
     this.madeAtMs = this.world.nowMs;
     this.#origin = origin;
+    const inherited = origin === undefined ? 0 : origin.cluster.#installation;
+    this.#installation = isClone ? number : inherited;
+    for (const program of this.nodes.flatMap(({ memberProgram }) => memberProgram ?? [])) {
+      program.installation = this.#installation;
+      if (isClone) program.receivers.original = inherited;
+    }
     for (const node of this.nodes) node.keptDown = stopped;
   }
 

@@ -164,7 +164,7 @@ export class Mistakes {
     await this.#pass(3000);
     const image = this.#image();
     if (this.#random.chance(0.5)) await this.#pass(4000);
-    const clone = this.#start(image);
+    const clone = this.#start(image, { isClone: true });
     const both = this.#random.shuffled([original, clone]) as [Site, Site];
     for (const { cluster, operator } of both) {
       operator.hasRival = true;
@@ -186,12 +186,12 @@ export class Mistakes {
     await this.#switchOff(both[1]);
   }
 
-  /** A clone of one node of several reaches the bucket, but no other node. */
+  /** A clone of one node of several reaches the bucket. It finds no peer at its configured addresses, and knows the original's. */
   async #cloneOne(): Promise<void> {
     const { cluster } = this.#site;
     if (cluster.nodes.length === 1) return this.#clone({ kind: 'clone', erases: false });
     const image = this.#image();
-    const clone = this.#start({ ...image, backups: [this.#random.pick(image.backups)] });
+    const clone = this.#start({ ...image, backups: [this.#random.pick(image.backups)] }, { isClone: true });
     clone.operator.writer.abandon();
     cluster.beginFaults();
     await this.#pass(10_000);
@@ -347,8 +347,8 @@ export class Mistakes {
     };
   }
 
-  #start({ backups, book, origin }: Image): Site {
-    const site = this.#siteOf((origin?.cluster ?? this.#first).nodes.length, book, origin);
+  #start({ backups, book, origin }: Image, { isClone = false } = {}): Site {
+    const site = this.#siteOf((origin?.cluster ?? this.#first).nodes.length, book, origin, isClone);
     for (const backup of backups) {
       const node = site.cluster.node(backup.nodeId) as SimulatedNode;
       backup.putOn(node);
@@ -358,13 +358,14 @@ export class Mistakes {
     return site;
   }
 
-  #siteOf(nodes: number, book: RecordBook, origin: Image['origin']): Site {
+  #siteOf(nodes: number, book: RecordBook, origin: Image['origin'], isClone = false): Site {
     const cluster = new LaterCluster({
       earlier: this.#first,
       number: ++this.#clusters,
       nodes,
       bucket: this.#bucket,
       origin,
+      isClone,
     });
     return {
       cluster,

@@ -4,7 +4,8 @@ import type { Client, handleServerStreamingCall, handleUnaryCall, ServiceError }
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { RandomStream } from '../../cluster-sim/engine/random.js';
 import { World } from '../../cluster-sim/engine/world.js';
-import { clientAddressOf, grpcClientsOf } from '../../cluster-sim/network/grpc.js';
+import { clientAddressOf } from '../../cluster-sim/network/addresses.js';
+import { grpcClientsOf } from '../../cluster-sim/network/grpc.js';
 import { SimulatedGrpcServer } from '../../cluster-sim/network/grpc-server.js';
 import { fairWeather, Network } from '../../cluster-sim/network/network.js';
 import { Sockets } from '../../cluster-sim/network/sockets.js';

@@ -46,6 +46,7 @@ const uncaught = [
   'export-forgets-its-intent',
   'export-step-is-not-compared',
   'export-holds-nothing',
+  'any-receiver-answers',
   'campaign-without-pre-vote',
   'joint-election-by-all-voters',
 ] as const;

@@ -55,7 +55,7 @@ test.each([false, true])('a node refuses every kind of call that names another (
   const tokensFile = `${await temporaryDirectory()}/tokens.json`;
   await writeFile(tokensFile, tokensFileOf({ owner: { token: 'owner', cluster: ['admin'] } }));
   const { node } = await startTestNode({
-    flags: ['--cluster-link-port=0', ...(hasTokens ? [`--security-tokens-file=${tokensFile}`] : [])],
+    flags: ['--cluster-link-host=127.0.0.1', ...(hasTokens ? [`--security-tokens-file=${tokensFile}`] : [])],
   });
   const { clusterId } = await node.api.call('DescribeCluster', {}, { authorization: 'Bearer owner' });
   for (const [wrong, code, who] of [
