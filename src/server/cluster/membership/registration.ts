@@ -95,8 +95,16 @@ async function register({ self, proposals, clusterId, view, call }: Registration
     await proposals.propose({ type: 'register-node', clusterId, node: self });
     return;
   }
+  const request = new TextEncoder().encode(JSON.stringify(self));
   const nodeId = view.metadataLeader;
-  if (nodeId !== undefined) await call(nodeId, new TextEncoder().encode(JSON.stringify(self)));
+  if (nodeId !== undefined) {
+    await call(nodeId, request);
+    return;
+  }
+  // A node that has moved hears of no leader while the others send to its old address, so it asks them all.
+  const nodes = view.state?.nodes;
+  if (nodes === undefined || self.linkAddress === '' || nodes.get(self.id)?.linkAddress === self.linkAddress) return;
+  await Promise.allSettled([...nodes.keys()].filter((id) => id !== self.id).map((id) => call(id, request)));
 }
 
 /**

@@ -21,8 +21,6 @@ export interface ConfiguredAddresses {
   readonly own: string;
   /** The other nodes in `cluster.nodes` and `cluster.join`. */
   readonly others: readonly string[];
-  /** Whether `cluster.nodes` has only this node, although several have formed the cluster. */
-  readonly disownsFounders: boolean;
 }
 
 export const knownAddresses = ({ registered, configured }: AddressRecord): string[] => [...registered, ...configured];
@@ -31,12 +29,10 @@ export const knownAddresses = ({ registered, configured }: AddressRecord): strin
  * A node that has moved alone still names a peer that it knows, however outdated its list is. A cluster that moves as
  * a whole counts as another installation, which does no harm, because nobody is left at its old addresses.
  */
-export function isAnotherInstallation(
-  before: AddressRecord,
-  { own, others, disownsFounders }: ConfiguredAddresses,
-): boolean {
+export function isAnotherInstallation(before: AddressRecord, { own, others }: ConfiguredAddresses): boolean {
   if (own === before.own) return false;
-  if (others.length === 0) return disownsFounders && !before.configured.includes(own);
+  // The first node of a cluster that has grown may never have named a peer.
+  if (others.length === 0) return before.configured.length > 1;
   const known = knownAddresses(before);
   return !others.some((address) => known.includes(address));
 }

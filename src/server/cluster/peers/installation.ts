@@ -49,18 +49,18 @@ export class Installation {
 
   /** A node that is already a member calls this before it connects to any other. */
   async open(formation: FormationRecord): Promise<void> {
-    const { self, cluster, environment } = this.#parts;
+    const { self, environment } = this.#parts;
     const stored = await this.#read();
     const nodes = recordedNodes(formation);
-    const before = stored ?? { ...this.#addressesOf(nodes), configured: [], leftBehind: [] };
-    const disownsFounders = cluster.nodes.length === 1 && formation.members.length > 1;
-    const now = { own: self.linkAddress, others: this.configuredPeers, disownsFounders };
+    const founders = formation.members.map(({ linkAddress }) => linkAddress);
+    const before = stored ?? { ...this.#addressesOf(nodes), configured: founders, leftBehind: [] };
+    const now = { own: self.linkAddress, others: this.configuredPeers };
     if (now.own !== before.own) this.#beforeMove = knownAddresses(before);
     this.#update(recordAtStart(before, now));
     if (isAnotherInstallation(before, now)) {
       if (stored === undefined) this.#inheritedNodes = new Set(nodes.map(({ id }) => id));
       environment.logger.warn(
-        'all configured peer addresses are new, so this node no longer connects to the old ones',
+        'this node has a new peer address and names no known peer, so it stays away from their addresses',
         {
           addresses: this.#record.leftBehind.join(','),
         },

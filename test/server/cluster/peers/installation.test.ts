@@ -44,13 +44,18 @@ test.each([
   ['a node that has moved', 'b1 a2 a3', 'nodes', ''],
   ['a node that has moved with another', 'b1 b2 a3', 'nodes', ''],
   ['a node that has moved, and names a later member', 'b1 a4', 'join', ''],
-  ['a node that has moved, and names nobody', 'b1', 'join', ''],
+  ['a copy that no longer names anybody', 'b1', 'join', original],
   ['a node that has stayed, with a wrong list', 'a1 b2 b3', 'nodes', ''],
   ['a clone with a list of its own', 'b1 b2 b3', 'nodes', original],
   ['a clone that joins another clone', 'b1 b2', 'join', original],
   ['a clone that lists only itself', 'b1', 'nodes', original],
 ])('%s', async (_name, addresses, setting, left) => {
   expect(leftBy(await start(addresses, original, setting))).toBe(left);
+});
+
+test('a node that has named no peer before may move without naming one', async () => {
+  await start('a1', original, 'join');
+  expect(leftBy(await start('b1', original, 'join'))).toBe('');
 });
 
 test('the last node to move finds the others, although its whole list is outdated', async () => {

@@ -46,7 +46,7 @@ test('clones of two nodes work among themselves, and neither ask nor advertise t
   await start(1, [1, 2, 3]);
   await start(2, [1, 2, 3]);
   await sees(nodes[2]!, [1, 2, 3]);
-}, 120_000);
+});
 
 test.runIf(isSoak)(
   'nodes move one by one with outdated lists, then all at once, and then get other names',
@@ -66,5 +66,4 @@ test.runIf(isSoak)(
     await sees(await start(1, [7, 8, 9], { host: 'localhost' }), [7, 8, 9]);
     await sees(moved[1]!, [7, 8, 9]);
   },
-  240_000,
 );
