@@ -69,8 +69,9 @@ export function verdictWithoutMajority(vote: ClockVote, before: ClockVerdict): C
   const lastMajority = [before, ...readings].find((each) => each.majorityOffsetMs !== undefined);
   // After a downgrade of most nodes, no later majority could ever replace that time.
   const majorityOffsetMs = isMajority(vote, vote.members - abstentions) ? lastMajority?.majorityOffsetMs : undefined;
-  const isCorrected =
-    majorityOffsetMs !== undefined && Math.abs(majorityOffsetMs - systemOffsetMs) > toleranceMsAfter(before);
+  // A peer's majority time is its own clock, which may itself be off by the tolerance.
+  const toleranceMs = before.isCorrected ? toleranceMsAfter(before) : 2 * clockToleranceMs;
+  const isCorrected = majorityOffsetMs !== undefined && Math.abs(majorityOffsetMs - systemOffsetMs) > toleranceMs;
   // Silence is no reason to doubt a confirmed clock, and retention must go on beside older peers.
   const hasSupport = before.isTrusted || isMajority(vote, 1 + readings.length + abstentions);
   return {

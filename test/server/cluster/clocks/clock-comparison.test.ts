@@ -188,6 +188,14 @@ test('a wrong clock that is upgraded first does not pass for the majority', asyn
   expect(outvoted()).toEqual([false, false]);
 });
 
+test('a peer at the edge of the tolerance does not outvote a sound node by itself', async () => {
+  await start(28_000, 0, 0);
+  members[1] = new Member(-4000);
+  members[2] = 'down';
+  await settleLater(world, () => node(2).comparison.run());
+  expect(outvoted()).toEqual([false, false]);
+});
+
 test('a frozen peer delays neither a start nor a new leader, and silence takes no trust away', async () => {
   await start(0, 0, 'frozen');
   await settleLater(world, () => node(1).comparison.awaitCompared());
