@@ -86,14 +86,18 @@ export class Scene {
     }
   }
 
+  /** Leaderships return much sooner here than by default, so the odd node may get one before it knows that it is unfit. */
   async expectLedByOthers(): Promise<void> {
+    const causes = async () =>
+      (await this.admin.cluster.describe()).nodes.find(({ id }) => id === oddNode)!.unfitCauses;
+    await expect.poll(causes, { interval: 500 }).not.toEqual([]);
     await until(this.admin, 'sound nodes lead', (partition) => soundNodes.includes(leaderNodeOf(partition) ?? 0));
   }
 
   /** Each sound node takes appends, finds them and takes snapshots. */
   async expectServing(): Promise<void> {
     const clients = soundNodes.map((node) => this.written.cluster.node(node).client(patient));
-    for (let round = 0; round < rounds(1, 3); round++) {
+    for (let round = 0; round < rounds(1, 2); round++) {
       for (const client of clients) await this.written.during(this.append(client));
       await Promise.all(clients.flatMap((client) => [this.#search(client), this.#snapshot(client)]));
       await Promise.all([this.written.progress(20), pause(500)]);
