@@ -408,6 +408,7 @@ export type Harm = 'damaged' | 'cut short' | 'gone missing';
 export type Mistake =
   | { readonly kind: 'old-disks'; readonly isHot: boolean; readonly erases: boolean }
   | { readonly kind: 'old-disk' }
+  | { readonly kind: 'lost-entries' }
   | { readonly kind: 'clone'; readonly erases: boolean }
   | { readonly kind: 'cloned-node' }
   | {

@@ -19,6 +19,8 @@ interface Incarnation {
 }
 
 export class TableChecker {
+  /** A node from another history may show other tables up to this version. */
+  forkedUpTo = 0;
   readonly #verdict: Verdict;
   readonly #onFeatureLevel: (level: number) => void;
   /** CRC-32 of the table of each version. */
@@ -52,7 +54,7 @@ export class TableChecker {
     const digest = crc32(encodePartitionTable(state));
     const known = this.#digests.get(tableVersion);
     this.#verdict.require(
-      known === undefined || known === digest,
+      known === undefined || known === digest || tableVersion <= this.forkedUpTo,
       'one-table-a-version',
       () => `node ${nodeId} shows another table of version ${tableVersion} than a node before`,
     );

@@ -36,6 +36,17 @@ export const operatorMutants = {
       replace('src/server/cluster/peers/installation.ts', 'this.#record.leftBehind.includes(address)', 'false'),
     ],
   },
+  'discards-lost-entries': {
+    description: 'a replica with committed entries that its leader lacks is rebuilt, and its data is deleted',
+    provenBy: 'committed-entries-are-kept',
+    patches: [
+      replace(
+        'src/core/partition/manager/replica-storage.ts',
+        'this.fenced.hasDiverged(partitionId, replicaId)',
+        'false',
+      ),
+    ],
+  },
   'restore-takes-any-history': {
     description: 'a restore takes the first of several histories without asking',
     provenBy: 'one-history-a-prefix',

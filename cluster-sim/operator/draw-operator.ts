@@ -37,6 +37,7 @@ export function withOperator(drawn: Plan): Plan {
   const faultShare = random.pick([0, 0.3, 1]);
   const mistakes = Array.from({ length: 2 }, () => drawMistake(random, plan.nodes));
   const restore = drawRestore(random);
+  const losesEntries = plan.nodes === 3 && new RandomStream(drawn.seed, 'lost entries').chance(0.5);
   return {
     ...plan,
     ...(membership && { membership: { ...membership, applicationStreams: 0, disturbances: [] } }),
@@ -55,7 +56,12 @@ export function withOperator(drawn: Plan): Plan {
     clients: { ...plan.clients, conditionalAppenders: 0, readers: 0, walkers: 0, lullEveryMs: 0 },
     actions: someOf(random, drawn.actions, faultShare),
     operator: {
-      mistakes: random.chance(0.15) ? [drawRestore(random), ...mistakes, restore] : [...mistakes, restore],
+      mistakes: [
+        ...(losesEntries ? [{ kind: 'lost-entries' } as const] : []),
+        ...(random.chance(0.15) ? [drawRestore(random)] : []),
+        ...mistakes,
+        restore,
+      ],
       faultShare,
     },
   };

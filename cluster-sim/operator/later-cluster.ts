@@ -44,6 +44,8 @@ export class LaterCluster extends Cluster {
   readonly madeAtMs: number;
   /** By partition: the highest LSN that any log has had. */
   readonly lastLsns = new Map<number, number>();
+  /** By partition: the replica that comes from another history. Only it may differ from the others, and be fenced. */
+  forkedReplicas: ReadonlyMap<number, number | undefined> = new Map();
   onTrim: (partitionId: number, trimPoint: number) => void = () => {};
   onSent: (partitionId: number, message: WireMessage) => void = () => {};
   readonly #installation: number;
@@ -171,11 +173,16 @@ export class LaterCluster extends Cluster {
     super.remark(nodeId, `${this.name}: ${text}`);
   }
 
-  override observe(nodeId: number, { partitionId, durableLsn, appliedLsn, stateHash }: ReplicaStart): ReplicaObserver {
+  override observe(
+    nodeId: number,
+    { partitionId, replicaId, durableLsn, appliedLsn, stateHash }: ReplicaStart,
+  ): ReplicaObserver {
     const where = `${this.name}, node ${nodeId}, partition ${partitionId}`;
+    const isForked = this.forkedReplicas.get(partitionId) === replicaId;
     const reaches = (lsn = 0): void =>
       void this.lastLsns.set(partitionId, Math.max(lsn, this.lastLsns.get(partitionId) ?? 0));
     const compare = (lsn: number, { high, low }: ReplicaStart['stateHash']): void => {
+      if (isForked) return;
       const [key, hash] = [`${partitionId} ${lsn}`, `${high}:${low}`];
       const other = this.#stateHashes.get(key) ?? hash;
       this.#stateHashes.set(key, other);
@@ -193,7 +200,9 @@ export class LaterCluster extends Cluster {
       onApplied: compare,
       onInstalled: ({ lsn }, hash) => compare(lsn, hash),
       onArchive: ({ trimPoint }) => this.onTrim(partitionId, trimPoint),
-      onFault: (error) => this.#onFault(nodeId, where, error),
+      onFault: (error) => {
+        if (!isForked || !isLogboomError(error, 'STATE_DIVERGED')) this.#onFault(nodeId, where, error);
+      },
       onTrimPoint: ignore,
       onDurable: ignore,
       onConfChange: ignore,

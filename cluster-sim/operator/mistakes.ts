@@ -10,6 +10,7 @@ import { Backup } from './backup.js';
 import { identityObject, objectsOf, type Bucket } from './bucket.js';
 import { isTiered, keptStreams, lateMsMax } from './draw-operator.js';
 import { LaterCluster, type LaterClusterParts } from './later-cluster.js';
+import { loseEntries } from './lost-entries.js';
 import { putBackOneDisk } from './old-disk.js';
 import { Operator, Stuck } from './operator.js';
 import { RecordBook } from './record-book.js';
@@ -112,6 +113,8 @@ export class Mistakes {
         return this.#putBackAll(mistake);
       case 'old-disk':
         return this.#putBackOne();
+      case 'lost-entries':
+        return this.#loseEntries();
       case 'clone':
         return this.#clone(mistake);
       case 'cloned-node':
@@ -156,6 +159,16 @@ export class Mistakes {
     const { cluster, operator } = this.#site;
     if (cluster.nodes.length === 1) return this.#putBackAll({ kind: 'old-disks', isHot: true, erases: false });
     return putBackOneDisk(operator, this.#random);
+  }
+
+  #loseEntries(): Promise<void> {
+    return loseEntries(this.#site.operator, this.#random, () => {
+      const image = this.#image();
+      return (withoutNodeId) => {
+        this.#site = this.#start({ ...image, backups: image.backups.filter(({ nodeId }) => nodeId !== withoutNodeId) });
+        return this.#site.operator;
+      };
+    });
   }
 
   /** A clone of all nodes runs beside them, and may erase records. Both must keep what they have, and then one is switched off. */

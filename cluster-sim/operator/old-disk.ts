@@ -9,7 +9,7 @@ import type { Operator } from './operator.js';
 /** docs/internals/safety.md promises that the peers know after this much writing. */
 const witnessedWithinMs = 8000;
 
-type Three = [SimulatedNode, SimulatedNode, SimulatedNode];
+export type Three = [SimulatedNode, SimulatedNode, SimulatedNode];
 
 export async function putBackOneDisk(operator: Operator, random: RandomStream): Promise<void> {
   const { cluster } = operator;
@@ -66,11 +66,11 @@ export async function putBackOneDisk(operator: Operator, random: RandomStream): 
 const isPromise = ({ type }: WireMessage): boolean =>
   ['vote', 'vote-response', 'append', 'append-response'].includes(type);
 
-function replicaIdsOn({ cluster }: Operator, node: SimulatedNode): Map<number, number | undefined> {
+export function replicaIdsOn({ cluster }: Operator, node: SimulatedNode): Map<number, number | undefined> {
   return new Map([0, ...cluster.partitionIds].map((id) => [id, replicaOn(node, id)?.replicaId]));
 }
 
-function isSettled({ cluster }: Operator): boolean {
+export function isSettled({ cluster }: Operator): boolean {
   const partitions = [...(cluster.tables.newest?.partitions.values() ?? [])];
   return partitions.every(
     ({ id, replicas }) =>
