@@ -280,7 +280,7 @@ function pathOf(entry) {
  * @type {Readonly<Record<string, readonly string[]>>}
  */
 const rooms = {
-  base: ['reasons', 'ports', 'caching'],
+  base: ['reasons', 'ports', 'caching', 'search'],
   parsers: ['common', 'time', 'event-time', 'syslog'],
   streams: ['common', 'format', 'state', 'commands', 'read', 'retention'],
   metadata: ['common', 'commands', 'placement'],

@@ -154,6 +154,8 @@ export class RepositoryChecker {
     const live = isPart === undefined ? replicaOn(node, partitionId)?.machine.segments.byId(Number(id)) : undefined;
     if (live === undefined || live.isLost === true) return;
     const cluster = this.#cluster;
+    // Until a replica of another history is fenced, it rightly relies on the snapshots of that history.
+    if (cluster.forkedReplicas.get(partitionId) === replicaOn(node, partitionId)?.replicaId) return;
     const require = (holds: boolean, but: string): void =>
       cluster.verdict.require(
         holds,

@@ -11,9 +11,9 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn, type ReplicaId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { RaftMessage, RaftStatus } from '../../raft/types.js';
+import { EntryKind, type RaftEntry, type RaftMessage, type RaftStatus } from '../../raft/types.js';
 import type { PartitionLog } from '../../wal/types.js';
-import { isMachineCommand } from '../common/partition-command.js';
+import { decodePartitionCommand, isPartitionCommand } from '../common/partition-command.js';
 import type { ReplicaHost } from '../common/replica-host.js';
 import { lostByLeader } from '../common/state-errors.js';
 import {
@@ -55,7 +55,7 @@ const retryMs = 50;
 const compareAgainMs = 250;
 const readMsMax = 500;
 const heldMax = 8;
-/** How far a sample looks back for a command. Other entries have no time in them, and can be equal in both logs. */
+/** How far a sample looks back for a distinctive entry. */
 const sampledEntriesMax = 16;
 const answerBytesMax = 2 ** 16;
 
@@ -200,10 +200,19 @@ export class LogComparison {
     for (let lsn: number = lastLsn; lsn >= log.oldestLsn && lsn > lastLsn - sampledEntriesMax; lsn -= 1) {
       const [entry] = await log.read(asLsn(lsn), asLsn(lsn + 1), 1);
       if (entry === undefined) return undefined;
-      if (isMachineCommand(entry)) return environment.crc32(entry.data);
+      if (isDistinctive(entry)) return environment.crc32(entry.data);
     }
     return undefined;
   }
+}
+
+/**
+ * Whether the entry has a time, a token or a snapshot's name in it, so that no other history has the same. Even a fully
+ * trimmed log has one: the entry that has trimmed it.
+ */
+function isDistinctive(entry: RaftEntry): boolean {
+  if (entry.kind !== EntryKind.normal || entry.data.length === 0) return false;
+  return !isPartitionCommand(entry.data) || decodePartitionCommand(entry.data).type !== 'checkpoint';
 }
 
 /** Makes the peer's next message cause a comparison. */

@@ -22,7 +22,7 @@ export interface LogSample {
   /** The bounds of the entry's term. They are equal unless the entry is trimmed. */
   readonly termMin: number;
   readonly termMax: number;
-  /** The CRC-32 of the last state machine command up to the LSN, or 0 if it is unknown. */
+  /** The CRC-32 of the last command up to the LSN that is no checkpoint, or 0 if it is unknown. */
   readonly checksum: number;
 }
 

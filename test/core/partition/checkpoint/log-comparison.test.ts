@@ -10,6 +10,7 @@ interface History {
   readonly elections: number;
   readonly entries: number;
   readonly trims?: boolean;
+  readonly restarts?: boolean;
 }
 
 /** Returns the function that puts the backup back. */
@@ -37,8 +38,8 @@ async function live(group: TestGroup, nodes: readonly TestNode[], text: string, 
   if (history.trims === true) {
     await trimmedTo(group, (await leader.replica.snapshot()).archivedLsn);
     await group.world.sleep(2000);
-    await restart(group, nodes);
   }
+  if (history.restarts === true) await restart(group, nodes);
   await group.world.sleep(200);
 }
 
@@ -68,7 +69,8 @@ const shapes = Object.entries(terms).flatMap(([term, elections]): [string, Histo
   ]),
 );
 shapes.push(
-  ['trimmed', { elections: 0, entries: 5 }, { elections: 1, entries: 20, trims: true }],
+  ['equal term, and node 1 has trimmed', { elections: 1, entries: 5, trims: true }, { elections: 1, entries: 20 }],
+  ['trimmed', { elections: 0, entries: 5 }, { elections: 1, entries: 20, trims: true, restarts: true }],
   ['below the trim point of node 1', { elections: 2, entries: 20, trims: true }, { elections: 1, entries: 2 }],
 );
 
