@@ -15,6 +15,7 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import { isSystemStream } from '../../../lib/base/shards.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { methods, type ResponseOf } from '../../../lib/proto/methods.js';
+import { isErasedRecord } from '../../../lib/records/erased.js';
 import type { Partitions } from '../../cluster/common/partitions.js';
 import type { NodeManager } from '../../cluster/common/replicas.js';
 import type { CallContext } from '../common/context.js';
@@ -46,7 +47,7 @@ export class DivergedMethods {
       for (const stream of machine.streams()) {
         if (isSystemStream(stream.name)) continue;
         context.caller.require(readRight, stream.name);
-        const fromSeq = await this.#firstLacking(history, stream, context);
+        const fromSeq = await this.#firstLacking(machine, history, stream, context);
         if (fromSeq === stream.nextSeq) continue;
         const first = await batchAtOrAfter(history, stream, fromSeq);
         const firstAppendUnixMs =
@@ -105,10 +106,15 @@ export class DivergedMethods {
   }
 
   /**
-   * Searches for the end of the records that both histories share. A batch with the same LSN and time in both was appended
-   * before they parted, and so were all earlier ones. An erasure keeps both numbers, so erased records count as shared.
+   * Searches for the end of the records that both histories share. A record with the same LSN, time and content in both was
+   * appended before they parted, and so were all earlier ones. Times alone can be equal after a clock was ahead.
    */
-  async #firstLacking(history: HistoryReader, stream: StreamView, context: CallContext): Promise<number> {
+  async #firstLacking(
+    machine: StreamsStateMachine,
+    history: HistoryReader,
+    stream: StreamView,
+    context: CallContext,
+  ): Promise<number> {
     let sharedBelow: number = stream.firstSeq;
     let low: number = stream.firstSeq;
     let high: number = stream.nextSeq;
@@ -119,7 +125,12 @@ export class DivergedMethods {
       const live = kept && (await this.#liveBatch(stream, kept.endSeq - 1, context));
       if (live === 'deleted') {
         low = seq + 1;
-      } else if (kept !== undefined && live?.lsn === kept.lsn && live.appendTimeUnixMs === kept.appendTimeMs) {
+      } else if (
+        kept !== undefined &&
+        live?.lsn === kept.lsn &&
+        live.appendTimeUnixMs === kept.appendTimeMs &&
+        mayBeEqual(live.batch?.records, await this.#keptRecord(machine, history, stream, kept.endSeq - 1))
+      ) {
         sharedBelow = kept.endSeq;
         low = kept.endSeq;
       } else {
@@ -127,6 +138,27 @@ export class DivergedMethods {
       }
     }
     return sharedBelow;
+  }
+
+  /** Returns a RecordSet of one record; undefined if its segment cannot be read. */
+  async #keptRecord(
+    machine: StreamsStateMachine,
+    history: HistoryReader,
+    { name }: StreamView,
+    seq: number,
+  ): Promise<Uint8Array | undefined> {
+    const pages = new PageReader({ ...this.#parts.environment, machine });
+    try {
+      const { slices } = await pages.readPage(history, name, {
+        start: { type: 'seq', seq },
+        direction: 'forward',
+        limit: 1,
+      });
+      return slices[0]?.payload;
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      return undefined;
+    }
   }
 
   /** Reads the cluster's batch at a position. Returns undefined if its stream is another one, or ends earlier. */
@@ -148,6 +180,13 @@ export class DivergedMethods {
       throw error;
     }
   }
+}
+
+/** An erased record counts as equal, so that it is not brought back. */
+function mayBeEqual(one: Uint8Array | undefined, other: Uint8Array | undefined): boolean {
+  if (one === undefined || other === undefined) return true;
+  // The fields of such a short record follow one byte of tag and one of length.
+  return [one, other].some((set) => isErasedRecord(set, 2, set.length)) || Buffer.compare(one, other) === 0;
 }
 
 /** If the segment's file had left the disk, this returns its last batch, which the state describes. */
