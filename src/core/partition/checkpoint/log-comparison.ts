@@ -13,6 +13,7 @@ import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { EntryKind, type RaftEntry, type RaftMessage, type RaftStatus } from '../../raft/types.js';
 import type { PartitionLog } from '../../wal/types.js';
+import { shuttingDown } from '../common/errors.js';
 import { decodePartitionCommand, isPartitionCommand } from '../common/partition-command.js';
 import type { ReplicaHost } from '../common/replica-host.js';
 import { lostByLeader } from '../common/state-errors.js';
@@ -107,7 +108,7 @@ export class LogComparison {
   }
 
   stop(): void {
-    this.#stopping.abort();
+    this.#stopping.abort(shuttingDown());
   }
 
   #peerOf(id: ReplicaId): Peer {
