@@ -302,7 +302,7 @@ const description = (leaders: ClusterDescription['leaders'], clusterId = 'c', ta
 describe('an advertised address at which another cluster answers', () => {
   function belongsTo(clusterId: string, index: number): void {
     const node = cluster.nodes[index]!;
-    const described = node.cluster();
+    const described = node.cluster() as object;
     node.cluster = () => ({ ...described, clusterId });
   }
 
