@@ -69,9 +69,7 @@ export function verdictWithoutMajority(vote: ClockVote, before: ClockVerdict): C
   const lastMajority = [before, ...readings].find((each) => each.majorityOffsetMs !== undefined);
   // After a downgrade of most nodes, no later majority could ever replace that time.
   const majorityOffsetMs = isMajority(vote, vote.members - abstentions) ? lastMajority?.majorityOffsetMs : undefined;
-  // A peer's majority time is its own clock, which may itself be off by the tolerance.
-  const toleranceMs = before.isCorrected ? toleranceMsAfter(before) : 2 * clockToleranceMs;
-  const isCorrected = majorityOffsetMs !== undefined && Math.abs(majorityOffsetMs - systemOffsetMs) > toleranceMs;
+  const isCorrected = majorityOffsetMs !== undefined && hasLeft(majorityOffsetMs, vote, before);
   // Silence is no reason to doubt a confirmed clock, and retention must go on beside older peers.
   const hasSupport = before.isTrusted || isMajority(vote, 1 + readings.length + abstentions);
   return {
@@ -80,6 +78,15 @@ export function verdictWithoutMajority(vote: ClockVote, before: ClockVerdict): C
     isOutvoted: isCorrected && (isDisputed || before.isOutvoted),
     isTrusted: hasSupport && !isDisputed && !isCorrected,
   };
+}
+
+/** Whether the system clock is too far from the last majority's time to be used. */
+function hasLeft(majorityOffsetMs: number, vote: ClockVote, before: ClockVerdict): boolean {
+  const distanceMs = Math.abs(majorityOffsetMs - vote.systemOffsetMs);
+  // That time was one node's clock, and may itself be off by the tolerance.
+  if (!before.isCorrected) return distanceMs > 2 * clockToleranceMs;
+  const isWitnessed = dissentOf(vote, before).some((reading) => agrees(reading, majorityOffsetMs, clockToleranceMs));
+  return isWitnessed || distanceMs > toleranceMsAfter(before);
 }
 
 /** Returns the readings that disagree with this node's system clock. */

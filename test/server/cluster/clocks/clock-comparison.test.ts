@@ -196,6 +196,13 @@ test('a peer at the edge of the tolerance does not outvote a sound node by itsel
   expect(outvoted()).toEqual([false, false]);
 });
 
+test('a clock that steps out of the tolerance of its only peer is not followed', async () => {
+  await start(28_000, 0, 'down');
+  node(1).system.wallOffsetMs += 20_000;
+  await pass(5000);
+  expect(errorsMs()).toEqual([28_000, 0]);
+});
+
 test('a frozen peer delays neither a start nor a new leader, and silence takes no trust away', async () => {
   await start(0, 0, 'frozen');
   await settleLater(world, () => node(1).comparison.awaitCompared());
