@@ -64,7 +64,7 @@ export function majorityVerdict(vote: ClockVote, before: ClockVerdict): ClockVer
  * majority. If it has started since, it takes that time from a peer.
  */
 export function verdictWithoutMajority(vote: ClockVote, before: ClockVerdict): ClockVerdict {
-  const { readings, abstentions, systemOffsetMs } = vote;
+  const { readings, abstentions } = vote;
   const isDisputed = dissentOf(vote, before).length > 0;
   const lastMajority = [before, ...readings].find((each) => each.majorityOffsetMs !== undefined);
   // After a downgrade of most nodes, no later majority could ever replace that time.
