@@ -78,17 +78,21 @@ const rows: readonly Row[] = [
 ];
 
 const allNodes = [...soundNodes, oddNode];
-const allIsWell = { headline: expect.stringMatching(/all is well$/) };
+const allIsWell = { headline: expect.stringMatching(/all is well$/) as string };
 
 async function expectNamed(scene: Scene, { code, heals }: Row): Promise<void> {
   if (code === undefined) return scene.expectStatus(allNodes, allIsWell);
   const finding = {
-    code: expect.stringMatching(code),
-    nodes: expect.toSatisfy((ids: number[]) => ids.length > 0 && ids.every((id) => id === oddNode)),
+    code: expect.stringMatching(code) as string,
+    nodes: expect.toSatisfy((ids: number[]) => ids.length > 0 && ids.every((id) => id === oddNode)) as unknown,
   };
-  if (heals) return scene.expectStatus([2], { findings: expect.arrayContaining([expect.objectContaining(finding)]) });
+  if (heals) {
+    await scene.expectStatus([2], { findings: expect.arrayContaining([expect.objectContaining(finding)]) as unknown });
+    // A damaged leader hands over only when another replica has verified its data.
+    return scene.expectStatus([2], { headline: expect.stringMatching(/serving|all is well/) as string });
+  }
   await scene.expectLedByOthers();
-  const headline = expect.stringMatching(/; node 1 \(node-1\) needs attention; the cluster is serving$/);
+  const headline = expect.stringMatching(/; node 1 \(node-1\) needs attention; the cluster is serving$/) as string;
   await scene.expectStatus(allNodes, { headline, first: finding });
 }
 

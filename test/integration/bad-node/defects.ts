@@ -7,6 +7,7 @@ import { covers, type DiskMark } from '../../../src/server/cluster/rollback/disk
 import { eventually } from '../../support/patience.js';
 import { rot } from '../../support/sealing/bit-rot.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
+import { readStream } from '../support/contents.js';
 import { freePorts } from '../support/free-ports.js';
 import { ServerHost, type Settings } from '../support/server-process.js';
 import { ShiftedClock } from '../support/shifted-clock.js';
@@ -79,7 +80,7 @@ export async function rollBackBesideWitness(scene: Scene): Promise<Mend> {
   await putBack(scene, backup);
   cluster.node(3).spawn();
   await scene.expectStatus([3], {
-    headline: expect.stringMatching(/; node 1 .*something is blocked/),
+    headline: expect.stringMatching(/; node 1 .*something is blocked/) as string,
     first: { code: 'DISK_ROLLED_BACK', nodes: [oddNode], details: { waits_for: '2' } },
   });
   await cluster.node(2).start();
@@ -161,11 +162,10 @@ export async function damage(scene: Scene): Promise<Mend> {
   await client.append(name, [value], { producer: { id: 'p', firstRecordNumber: 0 } });
   await lead(scene);
   await eventually(() => rot(scene.odd.dataDirectory, value));
-  const read = async (): Promise<string | undefined> => (await client.read(name).next()).value?.text;
   await expect.poll(async () => (await client.cluster.verifyPartition(1, { node: oddNode })).damaged).toHaveLength(1);
   return async () => {
     await expectRebuilt(scene, [1]);
-    expect(await read()).toBe(value);
+    expect((await readStream(client, name)).values.map(String)).toEqual([value]);
   };
 }
 

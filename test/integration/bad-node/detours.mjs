@@ -3,7 +3,7 @@ import { Socket } from 'node:net';
 import { URL } from 'node:url';
 
 const detours = new URL(import.meta.url).searchParams;
-Socket.prototype.connect = new Proxy(Socket.prototype.connect, {
+Socket.prototype.connect = new Proxy(Reflect.get(Socket.prototype, 'connect'), {
   apply(connect, socket, args) {
     // `net.connect` passes its arguments as one array.
     const [options] = args.flat();
