@@ -1,7 +1,7 @@
 /** Today's commands against a server like the first release: it has no Diagnose, and its reports have no codes. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { FakeServer } from '../client/fake-server.js';
-import { runHere, type CommandResult } from './command-runner.js';
+import { FakeServer } from '../../client/fake-server.js';
+import { runHere, type CommandResult } from '../command-runner.js';
 
 const trimHeldBecause = 'no complete snapshot exists yet';
 let server: FakeServer;

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { FakeServer } from '../client/fake-server.js';
-import { runHere } from './command-runner.js';
+import { FakeServer } from '../../client/fake-server.js';
+import { runHere } from '../command-runner.js';
 
 /** Returns the address of a node of three that gets reports only from the `reached` ones. Node 2 leads. */
 async function nodeThatReaches(reached: readonly number[], clusterId = 'ours'): Promise<string> {
