@@ -1,5 +1,5 @@
 /** Implements TransferLeadership. It runs on the partition's leader, and responds once another node leads. */
-import { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asNodeId, asPartitionId } from '../../../lib/base/ids.js';
 import { otherVoters, unfitError, unfitnessOf } from '../../../core/partition/index.js';
 import { causesFor, describeCauses, handicapOf, type UnfitCause } from '../../cluster/fitness/fitness.js';
@@ -71,7 +71,9 @@ export class TransferMethod {
     try {
       await replica.handOver(to, { timeoutMs, successorName: `node ${successor}` });
     } catch (error) {
-      void hold.then(() => leadership.holds.set(successor, partitionId, 0));
+      // After an overlapping transfer the successor may lead all the same, and must keep that one's hold.
+      const hasStayed = replica.isLeader && !isLogboomError(error, 'TRANSFER_IN_PROGRESS');
+      if (hasStayed) void hold.then(() => leadership.holds.set(successor, partitionId, 0));
       throw error;
     }
     await leadership.holds.set(formerNode, partitionId, 0);

@@ -61,8 +61,9 @@ function slowLink({ roundTripMs }: OwnReport, peers: readonly PeerReport[]): Unf
   return { code: 'SLOW_LINK', message: `its network is slow (a round trip takes ${contrast(roundTripMs, others)})` };
 }
 
+/** One peer that is about as slow acquits the node, because the two may share a busy partition. */
 function isOutlier(ownMs: number, others: readonly number[]): boolean {
-  return 2 * others.filter((otherMs) => ownMs >= slowRatio * otherMs).length > others.length;
+  return others.length > 0 && others.every((otherMs) => ownMs >= slowRatio * otherMs);
 }
 
 function contrast(ownMs: number, others: readonly number[]): string {

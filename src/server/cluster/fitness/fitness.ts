@@ -6,15 +6,16 @@ import type { PartitionId } from '../../../lib/base/ids.js';
  * cannot circle, and it stays where it is if all nodes have the same trouble.
  */
 const handicaps = {
+  // A node that was slow is no better than one that is, because the slowness may come with a leader's load.
   RECOVERING: 1,
-  SLOW_DISK: 2,
-  SLOW_LINK: 2,
-  REPOSITORY: 3,
-  DAMAGE: 4,
-  CLOCK: 4,
-  DISK_FULL: 5,
-  UNREACHABLE: 5,
-  STOPPING: 6,
+  SLOW_DISK: 1,
+  SLOW_LINK: 1,
+  REPOSITORY: 2,
+  DAMAGE: 3,
+  CLOCK: 3,
+  DISK_FULL: 4,
+  UNREACHABLE: 4,
+  STOPPING: 5,
 };
 
 export type UnfitCode = keyof typeof handicaps;

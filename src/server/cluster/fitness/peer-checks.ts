@@ -23,6 +23,8 @@ const peersMax = 4;
 const probeMs = 3000;
 /** A cause counts once every check has found it for this long, which takes at least two checks. */
 const confirmMs = 3000;
+/** A check of the repository that does not end may only be backing off from a common outage, so it gets longer. */
+const confirmHangMs = 30_000;
 
 const requestSchema = z.object({ address: z.string(), checksRepository: z.boolean() });
 type ReportRequest = z.infer<typeof requestSchema>;
@@ -110,13 +112,13 @@ export class PeerChecks {
     const doubtsAddress =
       this.#isConfirmed('UNREACHABLE') ||
       (pingFailures === 1 && this.#asksSeveral && (await ping({ nodeId, address }, probeMs)) !== undefined);
-    if (lacksRepository) await this.#checkRepository();
+    const isHanging = lacksRepository && !(await this.#checkRepository());
     signal.throwIfAborted();
     const repositoryProblem = lacksRepository ? (repository.problem() ?? '') : '';
     const isRepositoryPinned = view.repository.repositoryId !== '';
     const own = { ...this.#latencies.sustained, doubtsAddress, repositoryProblem, isRepositoryPinned };
     const found = reports.length === 0 ? this.#confirmed : compareWithPeers(own, reports);
-    this.#conclude(found, startedMs);
+    this.#conclude(found, startedMs, isHanging);
 
     const isOdd =
       found.length > 0 || pingFailures > 0 || (lacksRepository && reports.some((one) => one.usesRepository));
@@ -128,11 +130,7 @@ export class PeerChecks {
 
   /** A peer that does not answer, such as one of release 0.4.0, has no say. */
   async #collect(request: ReportRequest): Promise<PeerReport[]> {
-    const { connected } = this.#parts.links;
-    this.#turn += 1;
-    const first = this.#turn % connected.length;
-    const peers = [...connected.slice(first), ...connected.slice(0, first)].slice(0, this.#asksSeveral ? peersMax : 1);
-    const reports = peers.map((peer) =>
+    const reports = this.#nextPeers().map((peer) =>
       this.#askPeer(peer, request).catch((error: unknown) => {
         if (!isLogboomError(error)) throw error;
         return [];
@@ -141,10 +139,31 @@ export class PeerChecks {
     return (await Promise.all(reports)).flat();
   }
 
-  #conclude(found: readonly UnfitCause[], startedMs: number): void {
+  #nextPeers(): NodeId[] {
+    const { connected } = this.#parts.links;
+    // A slow disk is compared with all that get the same appends, so that the verdict does not depend on the turn.
+    const isDiskSlow = this.#latencies.sustained.syncMs >= slowDiskMs;
+    const sharing = isDiskSlow ? connected.filter((peer) => this.#sharesPartitionWith(peer)) : [];
+    if (sharing.length > 1) return sharing;
+    this.#turn += 1;
+    const first = this.#turn % connected.length;
+    return [...connected.slice(first), ...connected.slice(0, first)].slice(0, this.#asksSeveral ? peersMax : 1);
+  }
+
+  #sharesPartitionWith(peer: NodeId): boolean {
+    const { nodeId, view } = this.#parts;
+    return [...(view.state?.partitions.values() ?? [])].some(({ replicas }) =>
+      [nodeId, peer].every((id) => replicas.some((replica) => replica.nodeId === id)),
+    );
+  }
+
+  #conclude(found: readonly UnfitCause[], startedMs: number, isHanging = false): void {
     const nowMs = this.#parts.clock.monotonicMs();
     const before = this.#foundSinceMs;
-    this.#confirmed = found.filter(({ code }) => nowMs - (before.get(code) ?? nowMs) >= confirmMs);
+    this.#confirmed = found.filter(({ code }) => {
+      const neededMs = code === 'REPOSITORY' && isHanging ? confirmHangMs : confirmMs;
+      return this.#isConfirmed(code) || nowMs - (before.get(code) ?? nowMs) >= neededMs;
+    });
     this.#foundSinceMs = new Map(found.map(({ code }) => [code, before.get(code) ?? startedMs]));
     this.#parts.onCauses(this.#confirmed);
   }

@@ -32,7 +32,10 @@ export class Probation {
 
   #begin({ code, message }: UnfitCause, nowMs: number): void {
     const steps = code === 'SLOW_DISK' || code === 'SLOW_LINK' ? afterSlownessMs : afterFaultMs;
-    const step = Math.min(steps.length - 1, (this.#waits.get(code)?.step ?? -1) + 1);
+    const last = this.#waits.get(code);
+    // A cause that comes and goes within the wait has cost no leadership, so the same wait only begins again.
+    const isWaiting = last !== undefined && nowMs < last.untilMs;
+    const step = isWaiting ? last.step : Math.min(steps.length - 1, (last?.step ?? -1) + 1);
     const waitMs = steps[step] as number;
     this.#waits.set(code, {
       step,

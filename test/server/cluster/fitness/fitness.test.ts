@@ -5,7 +5,7 @@ import {
   type OwnReport,
   type PeerReport,
 } from '../../../../src/server/cluster/fitness/comparison.js';
-import type { UnfitCode } from '../../../../src/server/cluster/fitness/fitness.js';
+import { handicapOf, type UnfitCode } from '../../../../src/server/cluster/fitness/fitness.js';
 import { Latencies } from '../../../../src/server/cluster/fitness/latencies.js';
 import { Probation } from '../../../../src/server/cluster/fitness/probation.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -36,7 +36,7 @@ test.for<[string, Partial<OwnReport>, PeerReport[], UnfitCode[]]>([
   ],
   ['its disk is slow', { syncMs: 150 }, [peer, peer], ['SLOW_DISK']],
   ['it has the only spinning disk', { syncMs: 40 }, [peer, peer], []],
-  ['most disks are slow', { syncMs: 300 }, [peer, { syncMs: 100 }], []],
+  ['another disk is about as slow', { syncMs: 300 }, [peer, peer, { syncMs: 100 }], []],
   ['its link is slow', { roundTripMs: 400 }, [peer, peer], ['SLOW_LINK']],
   ['it is on another continent', { roundTripMs: 150 }, [peer, peer], []],
   ['the only link is slow', { roundTripMs: 400 }, [{}], []],
@@ -55,6 +55,16 @@ test.for<[string, number[], number, number]>([
   for (const latencyMs of samples)
     await Promise.all([latencies.sample(latencyMs, new Map([[asNodeId(2), latencyMs]])), clock.advance(loopMs)]);
   expect(latencies.sustained).toEqual({ syncMs: expectedMs, roundTripMs: expectedMs });
+});
+
+test('slowness that flickers does not lengthen the wait, and a node that waits is no fitter than a slow one', () => {
+  const probation = new Probation();
+  const slow = [{ code: 'SLOW_DISK', message: '' } as const];
+  for (const nowMs of [0, 20_000, 40_000]) {
+    probation.apply(slow, nowMs);
+    expect(handicapOf(probation.apply([], nowMs + 10_000))).toBe(handicapOf(slow));
+  }
+  expect(probation.apply([], 170_000)).toEqual([]);
 });
 
 test.for<[UnfitCode, number[]]>([
