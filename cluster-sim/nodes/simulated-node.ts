@@ -279,6 +279,8 @@ export class SimulatedNode implements Machine {
         this.#cluster.note(this.id, `${level}: ${message}`);
         if (message.includes('went back in time') && !this.wasPutBack && !this.damaged)
           this.#cluster.verdict.broken('sound-disks-are-trusted', `node ${this.id}: ${message}`);
+        if (message.includes('older than a snapshot') && this.#cluster.plan.operator === undefined && !this.damaged)
+          this.#cluster.verdict.broken('sound-disks-are-trusted', `node ${this.id}: ${message}`);
         if (loggedBug.test(message)) this.#cluster.verdict.broken('assertion', `node ${this.id}: ${message}`);
       }),
       metrics: quietMetrics(this.#cluster),

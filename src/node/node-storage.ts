@@ -133,7 +133,7 @@ export class NodeStorage {
     const record = await member.enrollment.join();
     const manager = await this.#openPartitions(directory, member.partitionOptions(record));
     this.#stops.push(() => member.detach());
-    await member.attach(manager, record);
+    await member.attach(manager, record, this.#repository?.connection);
   }
 
   stop(): Promise<void> {

@@ -251,7 +251,7 @@ export class ClusterMember {
   }
 
   /** Resolves when the metadata is known here and this node's assigned replicas exist. */
-  async attach(manager: NodeManager, record: FormationRecord): Promise<void> {
+  async attach(manager: NodeManager, record: FormationRecord, repository: RepositoryAccess | undefined): Promise<void> {
     const { environment, onFatal } = this.#parts;
     const { enrollment, leadership } = this;
     this.#replicas.attach(manager);
@@ -269,9 +269,12 @@ export class ClusterMember {
     for (const replica of manager.replicas.toSorted((one, other) => other.partitionId - one.partitionId)) {
       this.#added(replica);
     }
-    this.rollback.run();
     this.#tables.run();
-    this.#loops = [this.#initializeMetadata(record), this.#tryOtherAddresses()].map((loop) => loop.catch(onFatal));
+    this.#loops = [
+      this.rollback.run(repository, this.#tables.known),
+      this.#initializeMetadata(record),
+      this.#tryOtherAddresses(),
+    ].map((loop) => loop.catch(onFatal));
     await this.#tables.known;
     await this.#clocks.run();
     await this.#replicaReconciler.settled;

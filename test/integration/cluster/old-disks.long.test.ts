@@ -6,6 +6,7 @@ import { eventually } from '../../support/patience.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { copyOf } from '../support/local-node.js';
 import { smallSettings } from '../support/small-settings.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
 
 /** Node 2 is backed up after the record `a`, and killed after `b`. */
 async function backedUp(count: number) {
@@ -90,4 +91,28 @@ test('the same backup is noticed a second time', async () => {
   putBack();
   await expectWhole();
   await expect.poll(stage).toBe('REBUILT');
+});
+
+test('the repository stands in for a witness that is down', async () => {
+  const snapshots = { repository: path.join(temporaryDirectory(), 'repository') };
+  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1, snapshots });
+  await cluster.start();
+  const client = cluster.client();
+  await client.streams.create('app');
+  await cluster.node(3).process.stop();
+  await cluster.node(2).process.stop();
+  const backup = copyOf(cluster.node(2).dataDirectory);
+  await cluster.node(2).start();
+  await cluster.ready([cluster.node(2)]);
+  await client.append('app', ['a']);
+  await eventually(() => client.cluster.createSnapshot(1));
+  await cluster.killAll();
+  cluster.wipe(2);
+  cpSync(backup, cluster.node(2).dataDirectory, { recursive: true });
+  await Promise.all([2, 3].map((id) => cluster.node(id).spawn().started()));
+  const rollbacks = async () => (await client.cluster.describe()).nodes.map(({ rollback }) => rollback?.details);
+  await expect.poll(rollbacks).toContainEqual({ witness: 'repository', waits_for: '1' });
+  await cluster.start();
+  await expect.poll(rollbacks).toEqual([undefined, { witness: '1', waits_for: '' }, undefined]);
+  expect([...(await client.readPage('app'))].map(({ text }) => text)).toEqual(['a']);
 });

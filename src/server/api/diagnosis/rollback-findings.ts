@@ -7,6 +7,10 @@ import { leaderNodeOf } from './reports.js';
 /** Returns what a node reports of itself. */
 export function rollbackCause({ stage, witness, waitsFor }: RollbackStatus): Cause {
   const missing = waitsFor.map((id) => `node ${id}`).join(' or ') || 'a majority';
+  const proof =
+    witness === 'repository'
+      ? 'its data directory, or that of another running node, went back in time: the repository has a newer snapshot'
+      : `its data directory went back in time: node ${witness} has seen a newer one`;
   const consequences = {
     WAITING: `It does not vote, and waits for ${missing}`,
     REBUILDING: 'It does not vote, and its replicas are being replaced',
@@ -15,7 +19,7 @@ export function rollbackCause({ stage, witness, waitsFor }: RollbackStatus): Cau
   };
   return {
     code: stage,
-    message: `its data directory went back in time: node ${witness} has seen a newer one. ${consequences[stage]}`,
+    message: `${proof}. ${consequences[stage]}`,
     details: { witness: `${witness}`, waits_for: waitsFor.join(',') },
   };
 }

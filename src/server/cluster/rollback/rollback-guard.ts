@@ -2,18 +2,24 @@
  * Keeps Raft messages from the replicas of a disk that went back in time (safety rule "No votes from the past"). A
  * replica that hears nothing can neither vote, nor acknowledge, nor win an election.
  */
+import { orAborted } from '../../../lib/async/abort.js';
 import { covers, hasForked } from './disk-mark.js';
 import { MarkExchange, type MarkExchangeParts, type PeerAnswer } from './mark-exchange.js';
 import { MarksFile } from './marks-file.js';
+import { RepositoryWitness, type RepositoryWitnessParts } from './repository-witness.js';
 import { RollbackRepair, type RollbackRepairParts } from './rollback-repair.js';
 import type { NodeId, PartitionId, Term } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { RepositoryAccess } from '../../../core/partition/index.js';
 import type { WireMessage } from '../../../core/raft/types.js';
 import type { DataDirectory } from '../common/data-directory.js';
 import type { NodeReplica } from '../common/replicas.js';
 import type { MessageGate } from '../peers/cluster-links.js';
 
-export type RollbackGuardParts = Omit<RollbackRepairParts & MarkExchangeParts, 'file' | 'exchange' | 'onAnswer'> & {
+export type RollbackGuardParts = Omit<
+  RollbackRepairParts & MarkExchangeParts & RepositoryWitnessParts,
+  'witness' | 'file' | 'exchange' | 'onAnswer'
+> & {
   readonly environment: Environment;
   readonly directory: Pick<DataDirectory, 'path' | 'isNew'>;
 };
@@ -27,6 +33,7 @@ export class RollbackGuard implements MessageGate {
   readonly #parts: RollbackGuardParts;
   readonly #file: MarksFile;
   readonly #exchange: MarkExchange;
+  readonly #witness: RepositoryWitness;
   /** The term of a leader that counts on entries which the replica no longer has. */
   readonly #forgottenTerms = new WeakMap<NodeReplica, Term>();
   #hasAskedAll: boolean;
@@ -37,7 +44,8 @@ export class RollbackGuard implements MessageGate {
     const file = new MarksFile(parts.environment, parts.directory.path);
     this.#file = file;
     this.#exchange = new MarkExchange({ ...parts, file, onAnswer: (nodeId, answer) => this.#judge(nodeId, answer) });
-    this.repair = new RollbackRepair({ ...parts, file, exchange: this.#exchange });
+    this.#witness = new RepositoryWitness({ ...parts, exchange: this.#exchange });
+    this.repair = new RollbackRepair({ ...parts, file, witness: this.#witness, exchange: this.#exchange });
   }
 
   /** Call it before the node listens for peers, who rely on its answers. */
@@ -46,9 +54,16 @@ export class RollbackGuard implements MessageGate {
   }
 
   /** Every peer is asked before any is heard, because the first to answer may have been away and know nothing. */
-  run(): void {
-    void this.#exchange.askAll().then(() => (this.#hasAskedAll = true));
+  async run(repository: RepositoryAccess | undefined, tableKnown: Promise<void>): Promise<void> {
+    const { directory, signal } = this.#parts;
     this.repair.resume();
+    try {
+      await orAborted(this.#exchange.askAll(), signal);
+      this.#hasAskedAll = true;
+      if (repository !== undefined && !directory.isNew) await this.#witness.run(repository, tableKnown);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
   }
 
   /** Call it after the signal has aborted, and before the peer connections are closed. */
@@ -62,7 +77,7 @@ export class RollbackGuard implements MessageGate {
       void this.#exchange.ask(from);
       return false;
     }
-    if (!this.#hasAskedAll || this.repair.holds(partitionId, message.to)) return false;
+    if (!this.#hasAskedAll || !this.#witness.admits(from) || this.repair.holds(partitionId, message.to)) return false;
     if (this.#countsOnForgottenEntries(from, partitionId, message)) return false;
     if (takesPart(message)) this.#exchange.onTakingPart();
     return true;

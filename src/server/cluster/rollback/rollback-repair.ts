@@ -17,6 +17,7 @@ import type { MetadataProposals } from '../common/metadata-proposals.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
 import type { MarkExchange } from './mark-exchange.js';
 import type { MarksFile, Rollback } from './marks-file.js';
+import type { RepositoryWitness } from './repository-witness.js';
 
 const currentTableMethod = 'current-table';
 const acceptMethod = 'accept-rollback';
@@ -29,6 +30,7 @@ export interface RollbackRepairParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   readonly nodeId: NodeId;
   readonly file: MarksFile;
+  readonly witness: Pick<RepositoryWitness, 'waitsFor' | 'overrule'>;
   readonly exchange: Pick<MarkExchange, 'askAll' | 'answerOf'>;
   readonly view: Pick<ClusterView, 'state'>;
   readonly replicas: Pick<LocalReplicas, 'all' | 'find' | 'metadata'>;
@@ -40,7 +42,7 @@ export interface RollbackRepairParts {
 export interface RollbackStatus {
   /** `KEPT` means that the node goes on with the old disk. */
   readonly stage: 'WAITING' | 'REBUILDING' | 'REBUILT' | 'KEPT';
-  readonly witness: number;
+  readonly witness: number | 'repository';
   /** The nodes that are missing from a majority, because they are away or went back too. */
   readonly waitsFor: readonly NodeId[];
 }
@@ -66,6 +68,8 @@ export class RollbackRepair {
     const { environment, file, view, nodeId } = this.#parts;
     const { rollback } = file.content;
     if (rollback === undefined) {
+      const { waitsFor } = this.#parts.witness;
+      if (waitsFor.length > 0) return { stage: 'WAITING', witness: 'repository', waitsFor };
       const last = this.#last;
       return last && environment.clock.monotonicMs() - last.endedMs < notedForMs ? last.status : undefined;
     }
@@ -119,11 +123,12 @@ export class RollbackRepair {
       throw new LogboomError('NODE_NOT_FOUND', `the cluster has no node ${nodeId}`, { facts });
     if (nodeId !== this.#parts.nodeId) return void (await links.call(nodeId, acceptMethod, nothing));
     const { rollback } = file.content;
-    if (rollback === undefined || this.status?.stage !== 'WAITING') {
+    if (this.status?.stage !== 'WAITING') {
       const problem = `node ${nodeId} is not waiting after a rollback, so there is nothing to accept; see \`logboom status\``;
       throw new LogboomError('INVALID_ARGUMENT', problem, { facts: { ...facts, field: 'node' } });
     }
-    this.goOn(rollback);
+    this.#parts.witness.overrule();
+    if (rollback !== undefined) this.goOn(rollback);
     await file.save();
   }
 
