@@ -4,10 +4,10 @@
  */
 import * as z from 'zod';
 
-/** A peer that was away for more of this node's restarts can no longer be a witness. */
+/** A peer that was away for more of this node's runs can no longer be a witness. */
 const runsKept = 32;
 
-/** A run is a process that has taken part in an election or in replication. */
+/** A run begins when the node first votes or replicates after a start, or after it has lost a connection. */
 const runSchema = z.object({
   number: z.int(),
   /** The random token tells apart two runs that began on copies of one disk. */

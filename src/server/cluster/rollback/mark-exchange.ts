@@ -16,7 +16,7 @@ const marksMethod = 'disk-marks';
 const requestBytesMax = 16 * 1024;
 /** Each mark costs two syncs and a call to every peer. An idle node makes none. */
 const markEveryMs = 2000;
-/** A frozen peer delays a stop by no more than this. */
+/** A node that stops waits this long for its peers to take its last mark. */
 const lastMarkMs = 500;
 
 const requestSchema = z.object({ mark: markSchema.optional() });
@@ -37,18 +37,18 @@ export interface MarkExchangeParts {
 
 export class MarkExchange {
   readonly #parts: MarkExchangeParts;
-  readonly #token: number;
   readonly #answers = new Map<NodeId, PeerAnswer>();
   readonly #asking = new Map<NodeId, Promise<void>>();
   /** Whether a mark was made since the last round, and whether the node has taken part after that. */
   #hasMarked = false;
   #hasTakenPart = false;
+  #token = 0;
+  #needsNewRun = true;
   #isDue = false;
   #rounds: Promise<void> | undefined;
 
   constructor(parts: MarkExchangeParts) {
     this.#parts = parts;
-    this.#token = nextIdentity(parts.environment.random);
     parts.links.handle(marksMethod, {
       kind: 'unary',
       access: 'members',
@@ -65,11 +65,13 @@ export class MarkExchange {
 
   /** A virtual machine that is put back with its memory has no restart. It only finds its connections broken. */
   onDisconnected(nodeId: NodeId): void {
-    this.#answers.delete(nodeId);
+    if (this.#answers.delete(nodeId)) this.#needsNewRun = true;
   }
 
   /** Call it for each message that may make this node vote or store entries. */
   onTakingPart(): void {
+    if (this.#needsNewRun) this.#token = nextIdentity(this.#parts.environment.random);
+    this.#needsNewRun = false;
     if (this.#hasMarked || this.#parts.signal.aborted) this.#hasTakenPart = true;
     else void this.#mark();
   }

@@ -10,6 +10,7 @@ import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { isCounted } from '../../../core/metadata/index.js';
+import { metadataPartition } from '../common/replicas.js';
 import { serveJsonCall, type JsonCall } from '../peers/json-call.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -81,7 +82,7 @@ export class RepositoryWitness {
     if (!links.peers.some((id) => this.#isAbsent(id))) return;
     this.#cleared = [];
     const snapshots = await this.#readSnapshots(repository, tableKnown);
-    while (!signal.aborted && !this.#isOverruled && repository.problem === '') {
+    while (!signal.aborted && !this.#isOverruled && !isDisowned(repository)) {
       const lacking = snapshots.filter((snapshot) => this.#isInDoubt(snapshot));
       if (lacking.length === 0) break;
       await this.#compare(lacking);
@@ -157,5 +158,15 @@ export class RepositoryWitness {
 
   #isAbsent(nodeId: NodeId): boolean {
     return nodeId !== this.#parts.nodeId && this.#parts.exchange.answerOf(nodeId) === undefined;
+  }
+}
+
+/** The metadata may show only later that the snapshots are not this cluster's. An outage takes nothing back. */
+function isDisowned(repository: RepositoryAccess): boolean {
+  try {
+    repository.archive(metadataPartition);
+    return false;
+  } catch (error) {
+    return !isLogboomError(error, 'REPOSITORY_UNAVAILABLE');
   }
 }

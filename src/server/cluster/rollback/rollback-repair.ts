@@ -8,6 +8,7 @@ import { decodePartitionTable, encodePartitionTable, isCounted, losesQuorum } fr
 import { appliedState } from '../common/local-replicas.js';
 import { notMetadataLeader } from '../common/metadata-proposals.js';
 import { ownReplica } from '../common/own-replicas.js';
+import { tableMethod } from '../membership/table-exchange.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { ClusterState, PartitionView } from '../../../core/metadata/index.js';
@@ -24,6 +25,8 @@ const acceptMethod = 'accept-rollback';
 const checkEveryMs = 500;
 /** The status goes on naming a rollback for this long, so that the operator learns of one that was repaired at once. */
 const notedForMs = 3_600_000;
+/** Peers that are a majority, and have no leader after this long, may never elect one. */
+const stalledAfterMs = 20_000;
 const nothing = new Uint8Array(0);
 
 export interface RollbackRepairParts {
@@ -55,6 +58,8 @@ interface HeldReplica {
 export class RollbackRepair {
   readonly #parts: RollbackRepairParts;
   #rounds: Promise<void> | undefined;
+  /** When the repair began, or last lacked a majority. */
+  #blockedMs = 0;
   #last: { readonly status: RollbackStatus; readonly endedMs: number } | undefined;
 
   constructor(parts: RollbackRepairParts) {
@@ -76,7 +81,9 @@ export class RollbackRepair {
     const blocked = this.#heldIn(view.state).filter(({ partition }) => !this.#hasMajority(partition));
     const voters = blocked.flatMap(({ partition }) => partition.replicas.filter(isCounted).map((each) => each.nodeId));
     const waitsFor = [...new Set(voters)].filter((id) => id !== nodeId && !this.#isSound(id));
-    return { stage: blocked.length > 0 ? 'WAITING' : 'REBUILDING', witness: rollback.witness, waitsFor };
+    const isStalled =
+      environment.clock.monotonicMs() - this.#blockedMs > stalledAfterMs && rollback.oldReplicas === undefined;
+    return { stage: blocked.length > 0 || isStalled ? 'WAITING' : 'REBUILDING', witness: rollback.witness, waitsFor };
   }
 
   /** Whether this node's replica may have forgotten votes or entries, and so must hear nothing. */
@@ -104,6 +111,7 @@ export class RollbackRepair {
 
   /** Goes on with a repair that an earlier process has begun, if there is one. */
   resume(): void {
+    this.#blockedMs = this.#parts.environment.clock.monotonicMs();
     if (this.#parts.file.content.rollback !== undefined) this.#rounds ??= this.#repeat();
   }
 
@@ -142,6 +150,7 @@ export class RollbackRepair {
     while (file.content.rollback !== undefined && !signal.aborted) {
       await file.save();
       await exchange.askAll();
+      if (signal.aborted) return;
       await this.#step().catch((error: unknown) => this.#logFailure(error));
       await sleep(environment.clock, checkEveryMs, signal);
     }
@@ -153,6 +162,7 @@ export class RollbackRepair {
     const { rollback } = file.content;
     if (rollback === undefined || view.state === undefined || view.state.tableVersion < rollback.tableVersion) return;
     const held = this.#heldIn(view.state);
+    if (held.some(({ partition }) => !this.#hasMajority(partition))) this.#blockedMs = environment.clock.monotonicMs();
     if (rollback.oldReplicas === undefined)
       return held.length === 0 ? this.goOn(rollback) : this.#findOldReplicas(rollback);
     const reports = held
@@ -169,11 +179,9 @@ export class RollbackRepair {
   async #findOldReplicas(rollback: Rollback): Promise<void> {
     const { file, links, signal } = this.#parts;
     for (const peer of links.peers.filter((id) => this.#parts.exchange.answerOf(id) !== undefined)) {
-      const answer = await links
-        .call(peer, currentTableMethod, nothing)
-        .catch((error: unknown) => this.#logFailure(error));
+      const answer = await this.#tableOf(peer).catch((error: unknown) => this.#logFailure(error));
       if (signal.aborted || file.content.rollback !== rollback) return;
-      if (answer === undefined) continue;
+      if (answer === undefined || answer.length === 0) continue;
       const state = decodePartitionTable(answer);
       const oldReplicas: Record<number, number> = {};
       for (const partition of state.partitions.values()) {
@@ -184,6 +192,15 @@ export class RollbackRepair {
       file.change({ rollback: { ...rollback, tableVersion: state.tableVersion, oldReplicas } });
       return this.#voidEarlierMarks(rollback);
     }
+  }
+
+  /** A peer of 0.4.0 can only give its newest table. A heartbeat gives away a replica that this one leaves out. */
+  #tableOf(peer: NodeId): Promise<Uint8Array> {
+    const { links } = this.#parts;
+    return links.call(peer, currentTableMethod, nothing).catch((error: unknown) => {
+      if (!isLogboomError(error, 'UNIMPLEMENTED')) throw error;
+      return links.call(peer, tableMethod, nothing);
+    });
   }
 
   async #currentTable(signal: AbortSignal): Promise<Uint8Array> {

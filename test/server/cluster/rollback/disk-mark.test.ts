@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { advanced, covers, emptyMark, hasForked } from '../../../../src/server/cluster/rollback/disk-mark.js';
 
-/** Each token stands for one mark of the process with that token. */
+/** Each token stands for one mark of the run with that token. */
 const after = (tokens: number[], from = emptyMark) => tokens.reduce(advanced, from);
 const manyRuns = Array.from({ length: 100 }, (_, index) => 1000 + index);
 
