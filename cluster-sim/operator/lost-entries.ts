@@ -57,16 +57,26 @@ async function writeOn(operator: Operator, random: RandomStream, restarted: Simu
   const { cluster, book } = operator;
   for (let restarts = random.integer(0, 2); ; restarts -= 1) {
     const before = book.copy();
-    await operator.until('new records', () =>
-      [...before.streams].every(
+    await operator.until('new records', async () => {
+      if (restarted.wasPutBack) await acceptIfWaiting(operator);
+      return [...before.streams].every(
         ([name, { records, unanswered }]) => book.of(name).records.length > records.length + unanswered.length,
-      ),
-    );
+      );
+    });
     await cluster.world.sleep(random.between(0, 2000));
     if (restarts === 0) return;
     cluster.stop([restarted]);
     cluster.start([restarted]);
   }
+}
+
+/** A snapshot that was taken after the backup makes the nodes wait, and this operator has no patience. */
+async function acceptIfWaiting({ cluster, client }: Operator): Promise<void> {
+  const { nodes } = await client.cluster.describe();
+  const waiting = nodes.find(({ rollback }) => rollback?.details['witness'] === 'repository');
+  if (waiting === undefined) return;
+  await client.cluster.acceptRollback(waiting.id);
+  cluster.count('rollbacks that the repository witnessed');
 }
 
 /** Resolves when the node is rebuilt, and the status names it. */

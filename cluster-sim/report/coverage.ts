@@ -348,6 +348,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
   ],
   operator: [
     'old disks put back',
+    'rollbacks that the repository witnessed',
     'nodes that returned with lost records',
     'old disks that waited for a majority',
     'clones that ran beside their original',
