@@ -42,8 +42,8 @@ export const operatorMutants = {
     patches: [
       replace(
         'src/core/partition/manager/replica-storage.ts',
-        'this.fenced.hasDiverged(partitionId, replicaId)',
-        'false',
+        'this.fenced.hasDiverged(partitionId, replicaId);',
+        'false;',
       ),
     ],
   },

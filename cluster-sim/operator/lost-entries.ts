@@ -109,7 +109,8 @@ async function checkRecords(
 ): Promise<void> {
   const found = new Map<string, DivergedRange & DivergedStateName>();
   for (const state of states)
-    for (const range of await client.divergedStates.compare(state)) found.set(range.stream, { ...range, ...state });
+    for (const range of (await client.divergedStates.compare(state)).ranges)
+      found.set(range.stream, { ...range, ...state });
   for (const [stream, { records }] of lost.streams) {
     const range = found.get(stream);
     const require = (holds: boolean, what: string): void =>

@@ -21,8 +21,11 @@ export class DivergedStates {
   }
 
   /** Returns the positions of the state's records that the cluster lacks. */
-  async compare({ node, name }: DivergedStateName, options: CallOptions = {}): Promise<readonly DivergedRange[]> {
-    return (await this.#setup.connection.unary(methods.CompareDivergedState, { node, name }, bounds(options))).ranges;
+  async compare(
+    { node, name }: DivergedStateName,
+    options: CallOptions = {},
+  ): Promise<messages.CompareDivergedStateResponse> {
+    return this.#setup.connection.unary(methods.CompareDivergedState, { node, name }, bounds(options));
   }
 
   /** @throws LogboomError DATA_CORRUPT, with the fact `to_seq` if a segment that ends there cannot be read */

@@ -405,6 +405,10 @@ wayOut(['DIVERGED_STATE_KEPT'], async (kept) => {
 
   await keepAgain();
   expect((await run('partition', 'salvage', '--file', file, '--despite-erasures')).errors).toContain('exists already');
+  writeFileSync(path.join(folder, '1', 'incomplete'), '');
+  expect((await run('partition', 'salvage', '--topic', 'saved', '--despite-erasures')).errors).toContain(
+    'the end of the log',
+  );
   expect((await run('partition', 'salvage', '--dismiss')).text).toContain('deleted 2 diverged states');
   expect(await statesKept()).toEqual([]);
 });

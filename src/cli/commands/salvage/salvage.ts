@@ -20,6 +20,7 @@ export interface SalvageOptions extends CommonOptions {
 interface KeptState extends DivergedStateName {
   readonly partition: number;
   readonly ranges: readonly DivergedRange[];
+  readonly incomplete: boolean;
 }
 
 export async function salvage(context: CommandContext, client: LogboomClient, options: SalvageOptions): Promise<void> {
@@ -70,16 +71,20 @@ async function findStates(
         );
       }
       // A state that is too damaged to be compared can still be dismissed.
-      const ranges = options.dismiss === true ? [] : await client.divergedStates.compare({ node, name }, { signal });
-      states.push({ node, name, partition, ranges });
+      const found =
+        options.dismiss === true
+          ? { ranges: [], incomplete: false }
+          : await client.divergedStates.compare({ node, name }, { signal });
+      states.push({ node, name, partition, ...found });
     }
   }
   return states;
 }
 
 function statesText(states: readonly KeptState[]): string {
-  const lines = states.flatMap(({ node, partition, ranges }) => [
+  const lines = states.flatMap(({ node, partition, ranges, incomplete }) => [
     `node ${node}, partition ${partition}: ${plural(recordsIn(ranges), 'record')} that the cluster lacks`,
+    ...(incomplete ? ['  the end of its log could not be read, and may have had more'] : []),
     ...ranges.map(
       ({ stream, fromSeq, toSeq, firstAppendUnixMs }) =>
         `  ${stream}: seqs ${fromSeq} to ${toSeq - 1}, appended from ${formatTime(firstAppendUnixMs)}`,
@@ -111,10 +116,12 @@ async function save(
   } finally {
     bar.stop();
   }
+  for (const { node, partition, incomplete } of states)
+    if (incomplete) gaps.push(`the end of the log of partition ${partition} on node ${node}`);
   if (gaps.length === 0) return done.records;
   throw new CommandError(
     'SEGMENT_UNAVAILABLE',
-    `saved ${plural(done.records, 'record')}, but the kept data has no sound file for ${gaps.join(', ')}`,
+    `saved ${plural(done.records, 'record')}, but the kept data lacks ${gaps.join(', ')}`,
     'Nothing was deleted. See "A node keeps a diverged state" in docs/operate/recovery.md.',
   );
 }

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
 import path from 'node:path';
 import type { LogboomClient, LogRecord, RecordAttribute } from '../../../client/index.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import { toJsonLine } from '../../common/context.js';
 import { CommandError } from '../../common/failure.js';
@@ -28,13 +29,18 @@ export async function saveToTopic(
     const appender = await client.appender(topic, { producer: { id: `salvage-${run}` }, signal });
     for (const record of records.slice(appender.nextRecordNumber - firstNumber)) {
       while (appender.full) await appender.ready();
-      appender.enqueue({
-        value: record.value,
-        // A record without a time of its own is searched by its append time, which would now be another.
-        timestampNanos: record.timestampNanos ?? BigInt(record.appendTimeMs) * 1_000_000n,
-        labels: { ...objectOf(record.labels), salvaged_from: topicOfStream(stream) },
-        attributes: objectOf(record.ownAttributes),
-      });
+      try {
+        appender.enqueue({
+          value: record.value,
+          // A record without a time of its own is searched by its append time, which would now be another.
+          timestampNanos: record.timestampNanos ?? BigInt(record.appendTimeMs) * 1_000_000n,
+          labels: { ...objectOf(record.labels), salvaged_from: topicOfStream(stream) },
+          attributes: objectOf(record.ownAttributes),
+        });
+      } catch (error) {
+        const isTooLarge = isLogboomError(error, 'RECORD_TOO_LARGE') || isLogboomError(error, 'ATTRIBUTES_TOO_LARGE');
+        throw isTooLarge ? unfitForTopic(error.message) : error;
+      }
     }
     await appender.close();
   }
@@ -62,5 +68,11 @@ export async function saveToFile(file: string, pages: AsyncIterable<SalvagedPage
   await folder.sync().finally(() => folder.close());
 }
 
-const objectOf = (fields: readonly RecordAttribute[]): Record<string, string> =>
-  Object.fromEntries(fields.map(({ key, value }) => [key, value]));
+function objectOf(fields: readonly RecordAttribute[]): Record<string, string> {
+  const object = Object.fromEntries(fields.map(({ key, value }) => [key, value]));
+  if (Object.keys(object).length < fields.length) throw unfitForTopic('it repeats the key of a label or an attribute');
+  return object;
+}
+
+const unfitForTopic = (why: string): CommandError =>
+  new CommandError('INVALID_ARGUMENT', `a record cannot be appended whole: ${why}`, 'Save the records with --file.');

@@ -6,7 +6,7 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, asPartitionId, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
-import { isDiskError } from '../../../lib/base/ports/disk.js';
+import { isDiskError, replaceFile } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { noMetrics } from '../../../lib/base/ports/metrics.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
@@ -24,6 +24,8 @@ export type DivergedStatesOptions = Pick<
 >;
 
 export interface OpenState {
+  /** The end of the replica's log could not be applied, so its newest records may be missing. */
+  readonly isIncomplete: boolean;
   readonly machine: StateMachine<unknown>;
   readonly reader: StateReader;
   readonly segments: Pick<ReplicaSegments, 'reads' | 'batchTools'>;
@@ -31,6 +33,7 @@ export interface OpenState {
 
 /** A name is the partition's id. The replica's id follows if an earlier state has that name. */
 const namePattern = /^\d+(-\d+)?$/;
+const incompleteFile = 'incomplete';
 const replayBytes = 4 << 20;
 
 export const partitionOfState = (name: string): PartitionId => asPartitionId(Number.parseInt(name, 10));
@@ -72,13 +75,17 @@ export class DivergedStates {
    * @throws LogboomError DISK_FULL, STATE_STORE_FAILED; DiskError
    */
   async absorbLog(log: PartitionLog, directory: string): Promise<void> {
+    const { disk, logger } = this.#environment;
+    // All that needs space happens while the log exists, because until then the removal can be put off.
+    await this.#makeFolder();
     try {
       await this.#withStore(log.partitionId, directory, (store, machine) => this.#replay(log, store, machine));
     } catch (error) {
       if (isDiskError(error) || (isLogboomError(error) && error.retryable)) throw error;
       // The fault that has made the replica diverge may also keep it from applying. Waiting would not help.
       const facts = { partition: log.partitionId, error: String(error) };
-      this.#environment.logger.error('a diverged state is kept without the end of its log', facts);
+      logger.error('a diverged state is kept without the end of its log', facts);
+      await replaceFile(disk, `${directory}/${incompleteFile}`, new Uint8Array(0));
     }
   }
 
@@ -86,8 +93,7 @@ export class DivergedStates {
   keep(partitionId: PartitionId, replicaId: ReplicaId, directory: string): Promise<void> {
     const { disk, logger } = this.#environment;
     return this.#access.run(async () => {
-      if (!(await disk.exists(this.#folder))) await disk.makeDirectory(this.#folder);
-      await disk.syncDirectory(this.#dataDirectory);
+      await this.#makeFolder();
       if (await disk.exists(directory)) {
         const first = `${this.#folder}/${partitionId}`;
         const target = (await disk.exists(first)) ? `${first}-${replicaId}` : first;
@@ -118,9 +124,10 @@ export class DivergedStates {
       const directory = `${this.#folder}/${name}`;
       const files = await SegmentFiles.open(this.#environment, segmentsDirectory(directory));
       const reads = new SegmentReads(files, new SegmentCache(segmentCodec), () => false);
+      const isIncomplete = await this.#environment.disk.exists(`${directory}/${incompleteFile}`);
       const segments = { reads, batchTools: this.#environment };
       return this.#withStore(partitionOfState(name), directory, (reader, machine) =>
-        use({ machine, reader, segments }),
+        use({ machine, reader, segments, isIncomplete }),
       );
     });
   }
@@ -143,6 +150,12 @@ export class DivergedStates {
   /** Resolves when no state is open. */
   settled(): Promise<void> {
     return this.#access.drained();
+  }
+
+  async #makeFolder(): Promise<void> {
+    const { disk } = this.#environment;
+    if (!(await disk.exists(this.#folder))) await disk.makeDirectory(this.#folder);
+    await disk.syncDirectory(this.#dataDirectory);
   }
 
   async #list(): Promise<void> {

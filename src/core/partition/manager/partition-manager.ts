@@ -101,7 +101,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     const storage = await ReplicaStorage.load(environment, options, wal, directory);
     const manager = new PartitionManager(environment, options, wal, flushScheduler, storage);
     try {
-      await storage.finishRemovals(options.replicas);
+      await storage.finishRemovals(options.replicas, { isStarting: true });
       for (const placement of storage.toOpen(options.replicas)) await manager.#openReplica(placement);
       flushScheduler.run();
       manager.#scheduler.run();

@@ -31,6 +31,8 @@ export class ReplicaStorage {
   readonly #removed: RemovedReplicas;
   readonly #environment: Environment;
   readonly #wal: WriteAheadLog;
+  /** The diverged replicas that a start could not remove. They are open and fenced until they are removed again. */
+  readonly #postponed = new Set<PartitionId>();
 
   private constructor(
     environment: Environment,
@@ -114,15 +116,22 @@ export class ReplicaStorage {
   }
 
   /** Finishes interrupted removals, and removes replicas that `placements` supersedes with a higher id. */
-  async finishRemovals(placements: readonly ReplicaPlacement[]): Promise<void> {
+  async finishRemovals(placements: readonly ReplicaPlacement[], { isStarting = false } = {}): Promise<void> {
     for (const { partitionId, replicaId } of placements) {
       const found = this.#wal.partition(partitionId)?.recovered.replicaId;
       if (found !== undefined && found < replicaId) await this.#removed.begin(partitionId, found);
     }
     for (const { partitionId, replicaId } of this.#removed.unfinished) {
+      if (this.#postponed.has(partitionId)) continue;
       const log = this.#wal.partition(partitionId);
       if (log === undefined || this.#removed.has(partitionId, log.recovered.replicaId)) {
-        await this.delete(partitionId, replicaId);
+        await this.delete(partitionId, replicaId).catch((error: unknown) => {
+          // Keeping a diverged state takes space, and a full disk must not keep the node from starting.
+          const isWhole =
+            this.fenced.hasDiverged(partitionId, replicaId) && this.#wal.partition(partitionId) !== undefined;
+          if (!isStarting || !isWhole) throw error;
+          this.#postponed.add(partitionId);
+        });
       } else {
         await this.fenced.lift(partitionId, replicaId);
         await this.#removed.finish(partitionId);
@@ -137,6 +146,7 @@ export class ReplicaStorage {
   async delete(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
     const directory = this.directoryOf(partitionId);
     const log = this.#wal.partition(partitionId);
+    this.#postponed.delete(partitionId);
     const hasDiverged = this.fenced.hasDiverged(partitionId, replicaId);
     if (hasDiverged && log !== undefined) await this.diverged.absorbLog(log, directory);
     await this.#wal.removePartition(partitionId);

@@ -43,7 +43,7 @@ export class DivergedMethods {
     context: CallContext,
   ): Promise<messages.CompareDivergedStateResponse> {
     const ranges: messages.DivergedRange[] = [];
-    await this.#withStreams(name, context, async (machine, history) => {
+    const incomplete = await this.#withStreams(name, context, async (machine, history, isIncomplete) => {
       for (const stream of machine.streams()) {
         if (isSystemStream(stream.name)) continue;
         context.caller.require(readRight, stream.name);
@@ -60,8 +60,9 @@ export class DivergedMethods {
           firstAppendUnixMs,
         });
       }
+      return isIncomplete;
     });
-    return { ranges };
+    return { ranges, incomplete: incomplete ?? false };
   }
 
   async read(
@@ -96,11 +97,11 @@ export class DivergedMethods {
   #withStreams<Value>(
     name: string,
     { signal }: CallContext,
-    use: (machine: StreamsStateMachine, history: HistoryReader) => Promise<Value>,
+    use: (machine: StreamsStateMachine, history: HistoryReader, isIncomplete: boolean) => Promise<Value>,
   ): Promise<Value | undefined> {
     return this.#states.read(name, async ({ machine, ...rest }) =>
       machine instanceof StreamsStateMachine
-        ? use(machine, historyReader({ machine, ...rest }, { signal }))
+        ? use(machine, historyReader({ machine, ...rest }, { signal }), rest.isIncomplete)
         : undefined,
     );
   }

@@ -38,6 +38,8 @@ export interface ClusterRepository extends RepositoryPin {
 }
 
 export class ClusterView {
+  /** The highest version of another node's table that the metadata's own log does not have. */
+  lostVersion = 0;
   readonly #parts: ClusterViewParts;
   #state: ClusterState | undefined;
   #slotPartitions: readonly PartitionId[] = [];

@@ -1,7 +1,7 @@
 /**
  * Fetches the cluster metadata from other nodes when this node's own replica cannot supply the newest version: there is
  * no replica, it has stopped, or the group has moved to nodes that this one does not know. Each known node responds
- * with the version that it has. Every version is committed state, so a response can be outdated but never wrong.
+ * with the version that it has. Every version was committed, so a response is wrong only if the metadata has lost entries.
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
@@ -39,7 +39,7 @@ export interface TableExchangeParts {
   /** The peer addresses of other nodes, as `HOST:PORT`. They may be outdated. */
   readonly addresses: () => readonly string[];
   readonly ask: (address: string, request: Uint8Array) => Promise<Uint8Array>;
-  readonly onTable: (state: ClusterState) => void;
+  readonly onTable: (state: ClusterState) => Promise<void> | void;
   /** This is called when a peer reports that this node was removed. */
   readonly onRemoved: (error: LogboomError) => void;
 }
@@ -85,7 +85,7 @@ export class TableExchange {
     viewOf(request).setBigUint64(0, BigInt(view.state?.tableVersion ?? 0));
     try {
       const response = await ask(address, request);
-      if (response.length > 0 && !signal.aborted) onTable(decodePartitionTable(response));
+      if (response.length > 0 && !signal.aborted) await onTable(decodePartitionTable(response));
       this.#wasAnswered = true;
     } catch (error) {
       if (!isLogboomError(error)) throw error;

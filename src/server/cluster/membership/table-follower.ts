@@ -2,6 +2,7 @@
  * Keeps the `ClusterView` at the newest table, from this node's metadata replica or from other nodes. Shuts the node
  * down if it was removed or replaced.
  */
+import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { tableTopic } from '../../../core/metadata/index.js';
@@ -17,6 +18,7 @@ import type { Enrollment } from './enrollment.js';
 
 /** A removed node keeps running for this long, so that others can take over its leaderships. */
 const removedGraceMs = 5000;
+const confirmMs = 1000;
 
 export interface TableFollowerParts {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
@@ -39,6 +41,7 @@ export class TableFollower {
   readonly #exchange: TableExchange;
   #onKnown: () => void = () => {};
   #unwatch: (() => void) | undefined;
+  #metadata: MetadataReplica | undefined;
   #isRemoved = false;
 
   constructor(parts: TableFollowerParts) {
@@ -50,7 +53,7 @@ export class TableFollower {
       view,
       addresses: () => [...links.addresses, ...joinAddresses],
       ask: (address, request) => links.callAt(address, tableMethod, request),
-      onTable: (state) => this.#take(state),
+      onTable: (state) => this.#takeFetched(state),
       onRemoved: (error) => this.#onRemoved(error),
     });
     links.handle(tableMethod, tableHandler(view));
@@ -84,12 +87,27 @@ export class TableFollower {
       const state = appliedState(metadata);
       if (state !== undefined) this.#take(state);
     };
+    this.#metadata = metadata;
     this.#unwatch = metadata.watch(tableTopic, onTable);
     onTable();
   }
 
   unwatch(): void {
     this.#unwatch?.();
+    this.#metadata = undefined;
+  }
+
+  /** A table that is ahead of a linearizable read comes from lost entries. Following it could delete live replicas. */
+  async #takeFetched(state: ClusterState): Promise<void> {
+    const { environment, view, signal } = this.#parts;
+    const metadata = this.#metadata;
+    if (metadata?.hearsLeader !== true) return this.#take(state);
+    const current = await ifInTime(environment.clock, { ms: confirmMs, signal }, async (limited) => {
+      await metadata.awaitLinearizable(limited);
+      return appliedState(metadata);
+    }).catch(() => undefined);
+    if (current?.clusterId !== state.clusterId || state.tableVersion <= current.tableVersion) this.#take(state);
+    else view.lostVersion = Math.max(view.lostVersion, state.tableVersion);
   }
 
   #take(state: ClusterState): void {

@@ -38,7 +38,7 @@ export interface PlacementControllerParts {
   readonly proposals: MetadataProposals;
   /** The highest feature level that this node's build supports. */
   readonly featureLevel: number;
-  readonly view: Pick<ClusterView, 'leaderState' | 'state'>;
+  readonly view: Pick<ClusterView, 'leaderState' | 'state' | 'lostVersion'>;
   /** The other nodes that are connected now, and the feature level that each supports. */
   readonly links: { readonly hellos: ReadonlyMap<NodeId, { readonly featureLevel: number }> };
   readonly joins: Pick<JoinHandler, 'arriving'>;
@@ -98,7 +98,8 @@ export class PlacementController {
       }),
     );
     const liveness = this.#liveness.observe(present, alive, nowMs);
-    const seenVersion = this.#parts.view.state?.tableVersion ?? 0;
+    const { view } = this.#parts;
+    const seenVersion = Math.max(view.state?.tableVersion ?? 0, view.lostVersion);
     if (seenVersion > state.tableVersion) return overtakeVersion(this.#parts.proposals, state, seenVersion);
     await this.#raiseFeatureLevel(state);
     const situation = this.#situation(state, present, liveness);

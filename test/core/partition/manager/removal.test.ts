@@ -163,6 +163,25 @@ test('a second diverged state is kept beside the first, and both are listed afte
     await group.until(() => names().length === 0);
   }));
 
+test('a node starts although it cannot set a diverged state aside yet, and marks one that lacks its log', () =>
+  withTwo(5, async (node, group) => {
+    await diverge(node, group);
+    const full = new LogboomError('DISK_FULL', 'no space');
+    const failures: Error[] = [full, full];
+    const onLoad = (): void => {
+      const failure = failures.shift();
+      if (failure !== undefined) throw failure;
+    };
+    Object.assign(node.options, { prepareMachine: (machine: object) => Object.assign(machine, { onLoad }) });
+    await expect(node.running.removeReplica(dropped, first)).rejects.toBe(full);
+    node.crash('process');
+    await node.start();
+    expect(node.running.divergedReplicas).toHaveLength(1);
+    failures.push(new Error('the state is damaged'));
+    await node.running.removeReplica(dropped, first);
+    expect(await node.disk.mount().list('/data/diverged/2')).toEqual(['incomplete', 'index', 'records']);
+  }));
+
 test('the state of a replica that is sound is not kept', () =>
   withTwo(2, async (node) => {
     await node.running.removeReplica(dropped, first);

@@ -55,6 +55,7 @@ beforeEach(() => {
     } as unknown as MetadataProposals,
     view: {
       state: undefined,
+      lostVersion: 0,
       get leaderState() {
         return state;
       },

@@ -582,6 +582,8 @@ export interface CompareDivergedStateRequest {
 export interface CompareDivergedStateResponse {
   /** At most one for each stream. Records that the cluster has deleted may be among them, because they cannot be compared. */
   readonly ranges: readonly DivergedRange[];
+  /** The end of the replica's log could not be applied, so it may have had further records. */
+  readonly incomplete: boolean;
 }
 
 export interface DivergedRange {
@@ -6066,13 +6068,16 @@ export const CompareDivergedStateRequest: MessageFns<CompareDivergedStateRequest
 };
 
 function createBaseCompareDivergedStateResponse(): CompareDivergedStateResponse {
-  return { ranges: [] };
+  return { ranges: [], incomplete: false };
 }
 
 export const CompareDivergedStateResponse: MessageFns<CompareDivergedStateResponse> = {
   encode(message: CompareDivergedStateResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.ranges) {
       DivergedRange.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.incomplete !== false) {
+      writer.uint32(16).bool(message.incomplete);
     }
     return writer;
   },
@@ -6098,6 +6103,14 @@ export const CompareDivergedStateResponse: MessageFns<CompareDivergedStateRespon
             message.ranges.push(DivergedRange.decode(reader, reader.uint32()));
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.incomplete = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6116,6 +6129,7 @@ export const CompareDivergedStateResponse: MessageFns<CompareDivergedStateRespon
   fromPartial(object: DeepPartial<CompareDivergedStateResponse>): CompareDivergedStateResponse {
     const message = createBaseCompareDivergedStateResponse() as any;
     message.ranges = object.ranges?.map((e) => DivergedRange.fromPartial(e)) || [];
+    message.incomplete = object.incomplete ?? false;
     return message;
   },
 };
