@@ -206,6 +206,7 @@ const areas = {
       ...basics,
       ...nodeChannels,
       ...storage,
+      'proto/receiver-headers.ts',
       'zstd',
       'transport',
       'config',

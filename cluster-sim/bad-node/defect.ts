@@ -1,12 +1,10 @@
 import type { RandomStream } from '../engine/random.js';
-import type { Nemesis } from '../faults/nemesis.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { Plan } from '../plan.js';
 
 export interface DefectParts {
   readonly cluster: Cluster;
-  readonly nemesis: Nemesis;
   /** The node to spoil. Another fault may have stopped or paused it. */
   readonly node: SimulatedNode;
   readonly random: RandomStream;

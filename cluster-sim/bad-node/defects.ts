@@ -1,5 +1,4 @@
 /** The table of the profile `bad-node`. A seed takes the row at its remainder by the table's length. */
-import type { Nemesis } from '../faults/nemesis.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { BadNodePlan } from '../plan.js';
 import { addressDefects } from './address-defects.js';
@@ -14,7 +13,7 @@ const countOf = (name: string): string => `bad nodes: ${name}`;
 export const defectCounts = defects.flatMap(({ name, required = [] }) => [countOf(name), ...required]);
 
 /** Returns the function that mends the node. */
-export function spoilNode(cluster: Cluster, nemesis: Nemesis, plan: BadNodePlan): (() => void) | undefined {
+export function spoilNode(cluster: Cluster, plan: BadNodePlan): (() => void) | undefined {
   const defect = defects.find(({ name }) => name === plan.defect);
   if (defect === undefined) throw new Error(`there is no defect "${plan.defect}"`);
   const node = cluster.node(plan.node);
@@ -22,5 +21,5 @@ export function spoilNode(cluster: Cluster, nemesis: Nemesis, plan: BadNodePlan)
   if (node === undefined) return undefined;
   cluster.count(countOf(defect.name));
   cluster.note(node.id, `goes bad: ${defect.name}`);
-  return defect.spoil({ cluster, nemesis, node, random: cluster.random('bad node') });
+  return defect.spoil({ cluster, node, random: cluster.random('bad node') });
 }

@@ -1,15 +1,34 @@
 /** Holds the nodes to the world's time, for as long as most of their clocks have always shown it. */
 import { decodeCommand } from '../../src/core/streams/commands/codec.js';
 import type { StreamsResult } from '../../src/core/streams/index.js';
-import type { Cluster } from '../nodes/cluster.js';
-import { epochMs } from '../nodes/node-clock.js';
+import type { MajorityClock } from '../../src/server/cluster/clocks/majority-clock.js';
+import type { ClusterMember } from '../../src/server/cluster/cluster-member.js';
+import type { World } from '../engine/world.js';
+import { epochMs, type NodeClock } from '../nodes/node-clock.js';
+import type { Plan } from '../plan.js';
+import type { Verdict } from './verdict.js';
 
 const soundMsMax = 5000;
 /** The server tolerates 30 s, and a clock can move on between two comparisons. */
 const errorMsMax = 45_000;
 
+interface WatchedNode {
+  readonly id: number;
+  readonly clock: NodeClock;
+  readonly memberProgram:
+    { readonly clock: MajorityClock | undefined; readonly member: ClusterMember | undefined } | undefined;
+}
+
+interface WatchedCluster {
+  readonly plan: Plan;
+  readonly world: World;
+  readonly verdict: Verdict;
+  readonly nodes: readonly WatchedNode[];
+  count(what: string): void;
+}
+
 export class ClockChecker {
-  readonly #cluster: Cluster;
+  readonly #cluster: WatchedCluster;
   /** The nodes whose clock has ever been wrong. */
   readonly #unsound = new Set<number>();
   /** The retention of the streams that are limited by age alone, by partition and stream id. */
@@ -19,7 +38,7 @@ export class ClockChecker {
   #wasTimeUnknown = false;
   #hasBackdatedRecords = false;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: WatchedCluster) {
     this.#cluster = cluster;
     this.#membersMin = cluster.plan.initialVoters.length;
   }

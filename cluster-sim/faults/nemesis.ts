@@ -80,7 +80,7 @@ export class Nemesis {
     const { badNode } = this.#cluster.plan;
     if (badNode === undefined) return;
     this.#cluster.world.at(badNode.atMs, () => {
-      if (!this.#ended) this.#mendBadNode = spoilNode(this.#cluster, this, badNode);
+      if (!this.#ended) this.#mendBadNode = spoilNode(this.#cluster, badNode);
     });
   }
 
