@@ -1,11 +1,10 @@
 /** Gives the services of a node access to the cluster's members, and to gRPC calls to them. */
 import { makeNodeChannels, makeStreamChannels } from '../server/api/forwarding/node-channels.js';
-import { RemoteCalls } from '../server/api/forwarding/remote-calls.js';
+import { RemoteCalls, type RemoteCallsParts } from '../server/api/forwarding/remote-calls.js';
 import { ClusterNodes } from '../server/api/admin/cluster-nodes.js';
 import { requireQuorumWithSpace } from '../server/cluster/leadership/quorum-space.js';
 import type { NodeId, PartitionId } from '../lib/base/ids.js';
 import type { Clock } from '../lib/base/ports/clock.js';
-import type { Receiver } from '../lib/proto/receiver-headers.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
 import type { ClusterMember } from '../server/cluster/cluster-member.js';
 import type { NodeSecurity } from '../server/auth/node-security.js';
@@ -29,7 +28,7 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
   const all = [channels, streamChannels];
   security.onGrpcRenewal(() => all.forEach((each) => each.renew()));
   const { leaders, membership } = member;
-  const receiverOf = (id: NodeId): Receiver => ({
+  const receiverOf: RemoteCallsParts['receiverOf'] = (id) => ({
     clusterId: member.enrollment.record?.clusterId,
     nodeId: id,
     linkAddress: member.view.state?.nodes.get(id)?.linkAddress,

@@ -20,7 +20,7 @@ const silentRoundsMax = 3;
 
 export interface ClockComparisonParts {
   readonly environment: Pick<MemberEnvironment, 'clock' | 'logger'>;
-  readonly links: Pick<ClusterLinks, 'peers' | 'hellos' | 'call' | 'handle'>;
+  readonly links: Pick<ClusterLinks, 'peers' | 'memberCount' | 'hellos' | 'call' | 'handle'>;
   /** This is called when the clock has been outvoted, and when it no longer is. */
   readonly onChange: () => void;
 }
@@ -116,9 +116,9 @@ export class ClockComparison {
   }
 
   #beginRound(): void {
-    const { peers } = this.#parts.links;
+    const { peers, memberCount } = this.#parts.links;
     const round: Round = {
-      members: peers.length + 1,
+      members: memberCount,
       readings: [],
       connections: [],
       abstentions: 0,

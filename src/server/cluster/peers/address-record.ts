@@ -21,6 +21,8 @@ export interface ConfiguredAddresses {
   readonly own: string;
   /** The other nodes in `cluster.nodes` and `cluster.join`. */
   readonly others: readonly string[];
+  /** Those of `cluster.join` that are no member's own. The name of a service may lead elsewhere from a new place. */
+  readonly aliases: readonly string[];
 }
 
 export const knownAddresses = ({ registered, configured }: AddressRecord): string[] => [...registered, ...configured];
@@ -29,12 +31,12 @@ export const knownAddresses = ({ registered, configured }: AddressRecord): strin
  * A node that has moved alone still names a peer that it knows, however outdated its list is. A cluster that moves as
  * a whole counts as another installation, which does no harm, because nobody is left at its old addresses.
  */
-export function isAnotherInstallation(before: AddressRecord, { own, others }: ConfiguredAddresses): boolean {
+export function isAnotherInstallation(before: AddressRecord, { own, others, aliases }: ConfiguredAddresses): boolean {
   if (own === before.own) return false;
-  // The first node of a cluster that has grown may never have named a peer.
-  if (others.length === 0) return before.configured.length > 1;
+  // A node that began alone, and takes any free port, has no address to compare.
+  if (own === '' && others.length === 0) return before.configured.length > 1;
   const known = knownAddresses(before);
-  return !others.some((address) => known.includes(address));
+  return !others.some((address) => known.includes(address) && !aliases.includes(address));
 }
 
 export function recordAtStart(before: AddressRecord, now: ConfiguredAddresses): AddressRecord {
@@ -44,7 +46,10 @@ export function recordAtStart(before: AddressRecord, now: ConfiguredAddresses): 
     (address) => before.leftBehind.includes(address) && !before.configured.includes(address),
   );
   const left = isAnotherInstallation(before, now) ? knownAddresses(before) : [];
-  const leftBehind = new Set([...(isBack ? [] : before.leftBehind), ...left.filter((address) => address !== now.own)]);
+  const leftBehind = new Set([
+    ...(isBack ? [] : before.leftBehind),
+    ...left.filter((address) => !configured.includes(address)),
+  ]);
   return { ...before, configured, leftBehind: [...leftBehind] };
 }
 

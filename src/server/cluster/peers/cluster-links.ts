@@ -171,6 +171,11 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     return this.#links.status.map(({ nodeId }) => nodeId);
   }
 
+  /** The number of members with this one, including those that a clone has no address for. */
+  get memberCount(): number {
+    return 1 + this.#nodes.filter(({ id }) => id !== this.#parts.self.id).length;
+  }
+
   /** The peers to which this node has an open connection. */
   get connected(): readonly NodeId[] {
     return [...this.hellos.keys()];

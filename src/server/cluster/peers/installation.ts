@@ -34,8 +34,9 @@ export class Installation {
   #record: AddressRecord;
   /** A node at a new address keeps the addresses that it knew before, until a node at one of them has accepted it. */
   #beforeMove: readonly string[] = [];
-  /** A clone of a directory without an address record learns of later members only from its metadata. */
+  /** A clone of a directory without an address record takes each node's first address in its metadata for the original's. */
   #inheritedNodes: Set<NodeId> | undefined;
+  #hasWarned = false;
   #storedJson = '';
   #writing = Promise.resolve();
 
@@ -49,23 +50,17 @@ export class Installation {
 
   /** A node that is already a member calls this before it connects to any other. */
   async open(formation: FormationRecord): Promise<void> {
-    const { self, environment } = this.#parts;
+    const { self, cluster } = this.#parts;
     const stored = await this.#read();
     const nodes = recordedNodes(formation);
     const founders = formation.members.map(({ linkAddress }) => linkAddress);
     const before = stored ?? { ...this.#addressesOf(nodes), configured: founders, leftBehind: [] };
-    const now = { own: self.linkAddress, others: this.configuredPeers };
+    const ofMembers = [...founders, ...nodes.map(({ linkAddress }) => linkAddress), ...before.registered];
+    const aliases = cluster.join.filter((address) => !ofMembers.includes(address));
+    const now = { own: self.linkAddress, others: this.configuredPeers, aliases };
     if (now.own !== before.own) this.#beforeMove = knownAddresses(before);
     this.#update(recordAtStart(before, now));
-    if (isAnotherInstallation(before, now)) {
-      if (stored === undefined) this.#inheritedNodes = new Set(nodes.map(({ id }) => id));
-      environment.logger.warn(
-        'this node has a new peer address and names no known peer, so it stays away from their addresses',
-        {
-          addresses: this.#record.leftBehind.join(','),
-        },
-      );
-    }
+    if (stored === undefined && isAnotherInstallation(before, now)) this.#inheritedNodes = new Set();
     await this.#writing;
   }
 
@@ -89,6 +84,16 @@ export class Installation {
       if (!this.#record.configured.includes(linkAddress)) leftBehind.push(linkAddress);
     }
     this.#update({ ...addresses, configured: this.#record.configured, leftBehind });
+    this.#warnOnce(nodes.filter(({ id, linkAddress }) => id !== this.#parts.self.id && this.isLeftBehind(linkAddress)));
+  }
+
+  #warnOnce(avoided: readonly NodeAt[]): void {
+    if (this.#hasWarned || avoided.length === 0) return;
+    this.#hasWarned = true;
+    this.#parts.environment.logger.warn('this node takes itself for a clone, and stays away from its former peers', {
+      addresses: avoided.map(({ linkAddress }) => linkAddress).join(','),
+      advice: 'If it has only moved, name its new address in cluster.nodes or cluster.join of one of them',
+    });
   }
 
   /**

@@ -50,6 +50,10 @@ class Member {
     return this.clock.wallMs() - epochMs - world.nowMs;
   }
 
+  get memberCount(): number {
+    return this.peers.length + 1;
+  }
+
   get peers(): NodeId[] {
     return members.flatMap((member, index) => (member === this ? [] : [asNodeId(index + 1)]));
   }

@@ -53,9 +53,18 @@ test.each([
   expect(leftBy(await start(addresses, original, setting))).toBe(left);
 });
 
-test('a node that has named no peer before may move without naming one', async () => {
-  await start('a1', original, 'join');
-  expect(leftBy(await start('b1', original, 'join'))).toBe('');
+test.each([
+  ['has never named a peer', 'a1', 'b1'],
+  ['joins through the same name of a service', 'a1 service', 'b1 service'],
+])('a clone is recognized although it %s', async (_name, before, after) => {
+  await start(before, original, 'join');
+  const clone = await start(after, original, 'join');
+  expect([leftBy(clone), clone.isLeftBehind('service')]).toEqual([original, false]);
+});
+
+test('a clone without an address record stays away from a cluster that has moved since it was formed', async () => {
+  await rm(`${directory}/addresses.json`);
+  expect((await start('c1 c2 c3', 'b1 b2 b3')).isLeftBehind('b3')).toBe(true);
 });
 
 test('the last node to move finds the others, although its whole list is outdated', async () => {
