@@ -271,6 +271,8 @@ export class Archiver {
       await this.#parts.agreement.confirmState(lsn, signal);
       // Confirm before committing the archived LSN, so that a confirmed snapshot covers every trimmed entry.
       await archive.confirm(manifest, name, { signal });
+      // A mount that has vanished since the last check has not got the confirmation.
+      await archive.requireSameRepository({ signal });
       signal.throwIfAborted();
       await committed.propose({ archivedLsn: lsn, manifest: name, trimPoint: committed.state.trimPoint });
       this.#parts.schedule.onArchived(hasDeadRecords);
