@@ -165,7 +165,17 @@ export class ClusterMember {
     this.#joins = joins;
 
     this.#groupReconciler = new GroupReconciler({ environment, electionTimeoutMs, view, replicas, proposals });
-    this.rollback = new RollbackGuard({ environment, nodeId, directory, view, replicas, links, proposals, signal });
+    this.rollback = new RollbackGuard({
+      environment,
+      nodeId,
+      directory,
+      view,
+      replicas,
+      links,
+      gossip: leadership.gossip,
+      proposals,
+      signal,
+    });
     this.#rebuilder = new Rebuilder({ environment, replicas, proposals });
     this.#controller = new PlacementController({
       environment,

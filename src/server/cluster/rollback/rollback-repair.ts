@@ -1,6 +1,6 @@
 /**
  * Treats a disk that went back in time as a lost one. Its replicas are held, and each is rebuilt under a new id as soon
- * as the other voters of its group are a majority. Nothing is deleted before that.
+ * as the other voters of its group have a leader. Nothing is deleted before that.
  */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
@@ -15,6 +15,7 @@ import type { ClusterState, PartitionView } from '../../../core/metadata/index.j
 import type { ClusterView } from '../common/cluster-view.js';
 import type { LocalReplicas } from '../common/local-replicas.js';
 import type { MetadataProposals } from '../common/metadata-proposals.js';
+import type { LeaderGossip } from '../leadership/leader-gossip.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
 import type { MarkExchange } from './mark-exchange.js';
 import type { MarksFile, Rollback } from './marks-file.js';
@@ -38,6 +39,7 @@ export interface RollbackRepairParts {
   readonly view: Pick<ClusterView, 'state'>;
   readonly replicas: Pick<LocalReplicas, 'all' | 'find' | 'metadata'>;
   readonly links: Pick<ClusterLinks, 'peers' | 'call' | 'handle'>;
+  readonly gossip: Pick<LeaderGossip, 'leaderOf'>;
   readonly proposals: Pick<MetadataProposals, 'report'>;
   readonly signal: AbortSignal;
 }
@@ -78,11 +80,13 @@ export class RollbackRepair {
       const last = this.#last;
       return last && environment.clock.monotonicMs() - last.endedMs < notedForMs ? last.status : undefined;
     }
-    const blocked = this.#heldIn(view.state).filter(({ partition }) => !this.#hasMajority(partition));
+    const held = this.#heldIn(view.state);
+    const blocked = held.filter(({ partition }) => !this.#hasMajority(partition));
     const voters = blocked.flatMap(({ partition }) => partition.replicas.filter(isCounted).map((each) => each.nodeId));
     const waitsFor = [...new Set(voters)].filter((id) => id !== nodeId && !this.#isSound(id));
     const isStalled =
-      environment.clock.monotonicMs() - this.#blockedMs > stalledAfterMs && rollback.oldReplicas === undefined;
+      environment.clock.monotonicMs() - this.#blockedMs > stalledAfterMs &&
+      (rollback.oldReplicas === undefined || held.some(({ partition }) => !this.#isLed(partition)));
     return { stage: blocked.length > 0 || isStalled ? 'WAITING' : 'REBUILDING', witness: rollback.witness, waitsFor };
   }
 
@@ -166,7 +170,7 @@ export class RollbackRepair {
     if (rollback.oldReplicas === undefined)
       return held.length === 0 ? this.goOn(rollback) : this.#findOldReplicas(rollback);
     const reports = held
-      .filter(({ partition }) => this.#hasMajority(partition))
+      .filter(({ partition }) => this.#hasMajority(partition) && this.#isLed(partition))
       .map(({ partition, replicaId }) => ({ type: 'replace-replica' as const, partitionId: partition.id, replicaId }));
     if (reports.length > 0) return proposals.report(reports);
     if (held.length > 0 || replicas.all.some(({ partitionId, replicaId }) => this.holds(partitionId, replicaId)))
@@ -222,6 +226,12 @@ export class RollbackRepair {
 
   #hasMajority(partition: PartitionView): boolean {
     return !losesQuorum(partition, ({ nodeId }) => !this.#isSound(nodeId));
+  }
+
+  /** The other voters may be a majority and still elect nobody, because their logs differ. The old replica is then needed. */
+  #isLed({ id }: PartitionView): boolean {
+    const leader = this.#parts.gossip.leaderOf(id);
+    return leader !== undefined && this.#isSound(leader);
   }
 
   #isSound(nodeId: NodeId): boolean {
