@@ -1,7 +1,7 @@
 /** One run: a cluster, clients, what is done to them, and what was found out. */
 import { AccessWorkload } from './access/access-workload.js';
 import { AlertWorkload } from './alerts/alert-workload.js';
-import { checkSoundNodesStayFit } from './checkers/fitness-checker.js';
+import { checkSoundNodesStayFit } from './bad-node/fitness-checker.js';
 import { FenceBook } from './checkers/fence-book.js';
 import { StreamBooks } from './checkers/stream-books.js';
 import type { Violation } from './checkers/verdict.js';

@@ -1,5 +1,5 @@
 /** The defects with which a node can store and vote, but should not lead. */
-import { UnfitNodeChecker } from '../checkers/fitness-checker.js';
+import { UnfitNodeChecker } from './fitness-checker.js';
 import { MemoryObjectStore } from '../memory-object-store.js';
 import type { Plan } from '../plan.js';
 import type { Defect, DefectParts } from './defect.js';

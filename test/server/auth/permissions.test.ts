@@ -261,7 +261,7 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   DrainNode: () => ({ node: 1 }),
   RemoveNode: () => ({ node: 1 }),
   ReplaceNode: () => ({ node: 1 }),
-  AcceptRollback: () => ({ node: 1 }),
+  AcceptRollback: () => ({ node: 2 }),
   MovePartition: () => ({ partition: 1, fromNode: 1, toNode: 2 }),
   AdoptRepository: () => ({}),
   ForkHistory: () => ({}),
