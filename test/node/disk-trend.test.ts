@@ -65,7 +65,7 @@ test('a disk that will be full soon is a finding, if the trend has lasted long e
     {
       code: 'DISK_FILLING',
       what: 'node 2 (b): its disk fills by 1.0 MiB/s, and will be full in about 30m 00s',
-      action: expect.stringMatching(/topic delete.*--retention-bytes/) as string,
+      action: expect.stringMatching(/Enlarge the disk.*--retention-bytes.*topic delete/) as string,
     },
   ]);
   expect(found(20, 128)).toHaveLength(1);
