@@ -256,6 +256,7 @@ export class ClusterMember {
       transport: this.#links,
       nodeHeartbeats: this.#links.nodeHeartbeats,
       nodesKnown: () => this.#scaleOut.nodesKnown,
+      hasSeenFork: () => this.rollback.hasSeenFork,
       recordedRepository: (partitionId, replicaId) => this.view.repositoryOf(partitionId, replicaId),
     };
   }

@@ -1,7 +1,8 @@
 /** The less common ways in which a data directory goes back in time. bad-node.long.test.ts has the common ones. */
-import { cpSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { covers } from '../../../src/server/cluster/rollback/disk-mark.js';
 import { eventually } from '../../support/patience.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { copyOf } from '../support/local-node.js';
@@ -115,4 +116,32 @@ test('the repository stands in for a witness that is down', async () => {
   await cluster.start();
   await expect.poll(rollbacks).toEqual([undefined, { witness: '1', waits_for: '' }, undefined]);
   expect([...(await client.readPage('app'))].map(({ text }) => text)).toEqual(['a']);
+});
+
+test('a record that was acknowledged just before a kill is kept, although nobody has stored its commit', async () => {
+  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 2 });
+  await cluster.start();
+  const client = cluster.client();
+  await client.streams.create('app');
+  for (const partition of [0, 1, 2]) await eventually(() => client.cluster.transferLeadership(partition, { node: 2 }));
+  await cluster.node(3).process.stop();
+  process.kill(cluster.node(2).process.pid, 'SIGSTOP');
+  const backup = copyOf(cluster.node(2).dataDirectory);
+  process.kill(cluster.node(2).process.pid, 'SIGCONT');
+  // Changes of the metadata advance the mark, and leave the record as the only loss of its partition.
+  const marks = (directory: string) => JSON.parse(readFileSync(marksIn(directory), 'utf8'));
+  await eventually(async () => {
+    await client.cluster.setSetting('moves-max', '3');
+    expect(covers(marks(backup).own, marks(cluster.node(1).dataDirectory).peers[2].mark)).toBe(false);
+  });
+  await client.append('app', ['last']);
+  await cluster.killAll();
+  cluster.wipe(2);
+  cpSync(backup, cluster.node(2).dataDirectory, { recursive: true });
+  await Promise.all([2, 3].map((id) => cluster.node(id).spawn().started()));
+  await cluster.ready([cluster.node(2), cluster.node(3)]);
+  await cluster.start();
+  const name = `${(await client.streams.get('app')).partition}`;
+  const lost = await eventually(() => client.divergedStates.compare({ node: 1, name }));
+  expect(lost).toMatchObject([{ stream: 'app', fromSeq: 0, toSeq: 1 }]);
 });

@@ -28,7 +28,7 @@ import {
 
 export interface LogComparisonParts {
   readonly environment: Pick<Environment, 'clock' | 'crc32' | 'logger'>;
-  readonly host: Pick<ReplicaHost, 'ask' | 'trimmedTerms'>;
+  readonly host: Pick<ReplicaHost, 'ask' | 'hasSeenFork' | 'trimmedTerms'>;
   readonly log: PartitionLog;
   readonly replica: {
     readonly replicaId: ReplicaId;
@@ -63,12 +63,14 @@ const answerBytesMax = 2 ** 16;
 export class LogComparison {
   readonly #parts: LogComparisonParts;
   readonly #peers = new Map<ReplicaId, Peer>();
+  readonly #lastLsnAtStart: Lsn;
   readonly #stopping = new AbortController();
   /** A replica that starts empty gets all its entries from its peers, so it accepts them. */
   #firstVerdict: Peer['verdict'];
 
   constructor(parts: LogComparisonParts) {
     this.#parts = parts;
+    this.#lastLsnAtStart = parts.log.lastLsn;
     this.#firstVerdict = parts.log.lastLsn === 0 ? 'accepted' : 'unknown';
   }
 
@@ -125,6 +127,15 @@ export class LogComparison {
     return asLsn(Math.min(commit, durableLsn));
   }
 
+  /**
+   * A killed process may have acknowledged entries without having stored that they are committed. Raft keeps those only
+   * if no voter forgets, so after a fork they count as committed.
+   */
+  get #guardedLsn(): Lsn {
+    const { host, log } = this.#parts;
+    return log.lastLsn === this.#lastLsnAtStart && host.hasSeenFork() ? log.lastLsn : this.#committedLsn;
+  }
+
   /** Whether the Raft core would take it on trust that the sender has this replica's committed entries. */
   #skipsCommitted(message: RaftMessage): boolean {
     const { commit } = this.#parts.replica.lsns;
@@ -134,7 +145,7 @@ export class LogComparison {
   async #compare(id: ReplicaId, peer: Peer): Promise<void> {
     const { environment, replica, log } = this.#parts;
     const { signal } = this.#stopping;
-    const lsn = this.#committedLsn;
+    const lsn = this.#guardedLsn;
     let outcome = await this.#ask(id, lsn, false);
     if (outcome?.differs === true) {
       if (peer.verdict !== 'differs') this.#onDifference(id, peer, lsn);

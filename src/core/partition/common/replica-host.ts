@@ -14,6 +14,8 @@ export interface ReplicaHost {
   /** Backpressure: returns a promise to await while unflushed state exceeds the node's memory budget. */
   awaitCapacity(): Promise<void> | undefined;
   nodesKnown(): number;
+  /** Whether another node is known to have gone on with a disk that went back in time. */
+  hasSeenFork(): boolean;
   /** See manager/trimmed-terms.ts. */
   readonly trimmedTerms: {
     beforeTrim(log: PartitionLog, trimPoint: Lsn): void;

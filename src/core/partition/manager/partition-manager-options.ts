@@ -29,6 +29,8 @@ export interface PartitionManagerOptions<Result, Machine extends StateMachine<Re
   readonly nodeHeartbeats?: NodeHeartbeatTransport;
   /** Nodes of the cluster that are known, this one included. */
   readonly nodesKnown: () => number;
+  /** See `ReplicaHost`. */
+  readonly hasSeenFork?: () => boolean;
   readonly storeProvider: OrderedStoreProvider;
   readonly createMachine: (partitionId: PartitionId) => Machine;
   /** A codec is required if a state machine has sealed segments. */

@@ -327,6 +327,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       awaitCapacity: () => this.#flushScheduler.awaitCapacity(id),
       atEndOfTurn: (work) => this.#turnQueue.add(work),
       nodesKnown,
+      hasSeenFork: () => this.#options.hasSeenFork?.() ?? false,
       trimmedTerms: this.#storage.trimmedTerms,
       appendsRefused: () => walHealth.appendsRefused(),
       storageFault: () => walHealth.fault,

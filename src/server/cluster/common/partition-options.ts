@@ -45,7 +45,7 @@ export type ManagerOptions = PartitionManagerOptions<
 /** The options that depend on cluster membership. */
 export type MemberOptions = Pick<
   ManagerOptions,
-  'replicas' | 'transport' | 'nodeHeartbeats' | 'nodesKnown' | 'clusterId' | 'recordedRepository'
+  'replicas' | 'transport' | 'nodeHeartbeats' | 'nodesKnown' | 'hasSeenFork' | 'clusterId' | 'recordedRepository'
 >;
 
 function archivingOptions({ snapshots, stateStore, trim }: Configuration): ArchivingOptions {

@@ -4,7 +4,7 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { encodeJson, parseObject } from '../../../lib/base/json-file.js';
 import { sleep, untilNextRoundMs } from '../../../lib/base/ports/clock.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
-import { advanced, covers, emptyMark, markSchema, type DiskMark } from './disk-mark.js';
+import { advanced, covers, emptyMark, hasForked, markSchema, type DiskMark } from './disk-mark.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { PeerCallContext } from '../../../core/transport/index.js';
@@ -19,9 +19,10 @@ const markEveryMs = 2000;
 /** A node that stops waits this long for its peers to take its last mark. */
 const lastMarkMs = 500;
 
-const requestSchema = z.object({ mark: markSchema.optional() });
-const answerSchema = z.object({ seen: markSchema, tableVersion: z.int(), isRolledBack: z.boolean() });
+const requestSchema = z.object({ mark: markSchema.optional(), isRolledBack: z.boolean() });
+const answerSchema = requestSchema.extend({ seen: markSchema, tableVersion: z.int() });
 
+type PeerRequest = z.infer<typeof requestSchema>;
 export type PeerAnswer = z.infer<typeof answerSchema>;
 
 const olderRelease: PeerAnswer = { seen: emptyMark, tableVersion: 0, isRolledBack: false };
@@ -30,7 +31,7 @@ export interface MarkExchangeParts {
   readonly environment: Pick<Environment, 'clock' | 'random'>;
   readonly file: MarksFile;
   readonly view: Pick<ClusterView, 'state'>;
-  readonly links: Pick<ClusterLinks, 'peers' | 'call' | 'handle'>;
+  readonly links: Pick<ClusterLinks, 'peers' | 'hellos' | 'call' | 'handle'>;
   readonly onAnswer: (nodeId: NodeId, answer: PeerAnswer) => void;
   readonly signal: AbortSignal;
 }
@@ -42,6 +43,7 @@ export class MarkExchange {
   /** Whether a mark was made since the last round, and whether the node has taken part after that. */
   #hasMarked = false;
   #hasTakenPart = false;
+  #hasSeenFork = false;
   #token = 0;
   #needsNewRun = true;
   #isDue = false;
@@ -53,9 +55,13 @@ export class MarkExchange {
       kind: 'unary',
       access: 'members',
       requestBytesMax,
-      handle: async (request, { hello }) =>
-        encodeJson(this.#answer(hello, requestSchema.parse(parseObject(request)).mark)),
+      handle: async (request, { hello }) => encodeJson(this.#answer(hello, requestSchema.parse(parseObject(request)))),
     });
+  }
+
+  /** Whether a peer has gone on from an older state than this node had seen of it. */
+  get hasSeenFork(): boolean {
+    return this.#hasSeenFork;
   }
 
   /** Returns undefined if the peer has not answered on its current connection. */
@@ -102,25 +108,30 @@ export class MarkExchange {
   async #ask(nodeId: NodeId): Promise<void> {
     const { file, links, onAnswer, signal } = this.#parts;
     const mark = file.synced;
+    const isRolledBack = file.content.rollback !== undefined;
     let answer = olderRelease;
     try {
-      answer = answerSchema.parse(parseObject(await links.call(nodeId, marksMethod, encodeJson({ mark }))));
+      answer = answerSchema.parse(
+        parseObject(await links.call(nodeId, marksMethod, encodeJson({ mark, isRolledBack }))),
+      );
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       if (error.reason !== 'UNIMPLEMENTED') return;
     }
     if (signal.aborted) return;
+    this.#lookForFork(answer, this.#seenOf(nodeId, links.hellos.get(nodeId)?.incarnation));
     onAnswer(nodeId, answer);
     this.#answers.set(nodeId, answer);
     if (file.synced !== mark) await this.#ask(nodeId);
   }
 
   /** The answer waits for no write, so that a peer with a hung disk holds nobody up. */
-  #answer({ nodeId, incarnation }: PeerCallContext['hello'], mark: DiskMark | undefined): PeerAnswer {
+  #answer({ nodeId, incarnation }: PeerCallContext['hello'], request: PeerRequest): PeerAnswer {
+    const { mark } = request;
     const { file, view, signal } = this.#parts;
     const { peers, rollback } = file.content;
-    const known = peers[`${nodeId}`];
-    const seen = known?.incarnation === incarnation ? known.mark : emptyMark;
+    const seen = this.#seenOf(nodeId, incarnation);
+    this.#lookForFork(request, seen);
     if (mark !== undefined && covers(mark, seen) && !covers(seen, mark) && !signal.aborted) {
       file.change({ peers: { ...peers, [`${nodeId}`]: { incarnation, mark } } });
       this.#schedule();
@@ -128,7 +139,24 @@ export class MarkExchange {
       if (mark.runs.at(-1)?.token !== seen.runs.at(-1)?.token) void file.save();
     }
     if (nodeId !== undefined && !this.#answers.has(nodeId)) void this.ask(nodeId);
-    return { seen, tableVersion: view.state?.tableVersion ?? 0, isRolledBack: rollback !== undefined };
+    return {
+      mark: file.content.own,
+      seen,
+      tableVersion: view.state?.tableVersion ?? 0,
+      isRolledBack: rollback !== undefined,
+    };
+  }
+
+  #seenOf(nodeId: NodeId | undefined, incarnation: string | undefined): DiskMark {
+    const known = this.#parts.file.content.peers[`${nodeId}`];
+    return known !== undefined && known.incarnation === incarnation ? known.mark : emptyMark;
+  }
+
+  #lookForFork({ mark, isRolledBack }: PeerRequest, seen: DiskMark): void {
+    if (mark === undefined || isRolledBack || mark.epoch < seen.epoch) return;
+    // A peer that has accepted its rollback has a higher epoch, and has forgotten just as much.
+    const comparable = { ...mark, epoch: seen.epoch };
+    if (!covers(comparable, seen) && hasForked(comparable, seen)) this.#hasSeenFork = true;
   }
 
   async #mark(): Promise<void> {

@@ -48,6 +48,10 @@ export class RollbackGuard implements MessageGate {
     this.repair = new RollbackRepair({ ...parts, file, witness: this.#witness, exchange: this.#exchange });
   }
 
+  get hasSeenFork(): boolean {
+    return this.#exchange.hasSeenFork;
+  }
+
   /** Call it before the node listens for peers, who rely on its answers. */
   load(): Promise<void> {
     return this.#file.load();

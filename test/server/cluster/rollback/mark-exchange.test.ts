@@ -15,6 +15,7 @@ function twoNodes() {
     const stopping = new AbortController();
     const links = {
       peers: [peer],
+      hellos: new Map([[peer, { incarnation: 'a' }]]),
       handle: (_, method) => handlers.set(nodeId, method),
       call: async (to, _, request) => {
         await Promise.resolve();
