@@ -12,7 +12,7 @@ import { unaryCall } from './unary-call.js';
 import type { Client, Metadata, ServiceError } from '@grpc/grpc-js';
 import type { Channels } from '../../../client/common/channels.js';
 import type { NodeId } from '../../../lib/base/ids.js';
-import { toSystemMs, type Clock } from '../../../lib/base/ports/clock.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Receiver } from '../../../lib/proto/receiver-headers.js';
 import type { RemoteNode } from '../../cluster/leadership/leaders.js';
 
@@ -64,11 +64,12 @@ export class ReceiverCheck {
   }
 
   async #ping(node: RemoteNode, timeoutMs: number): Promise<ServiceError | undefined> {
-    const { channels, clock, headers } = this.#parts;
+    const { channels, headers } = this.#parts;
     const client = channels.to(node.address);
-    const deadline = toSystemMs(clock, clock.wallMs() + timeoutMs);
     try {
-      await unaryCall(client, pingPath, Buffer.alloc(0), headers(node, undefined), { deadline });
+      await this.#within(timeoutMs, (signal) =>
+        unaryCall(client, pingPath, Buffer.alloc(0), headers(node, undefined), { signal }),
+      );
       this.#confirmed.set(client, node.nodeId);
       return undefined;
     } catch (error) {
@@ -77,18 +78,32 @@ export class ReceiverCheck {
     }
   }
 
+  /** A timer, unlike a deadline of gRPC, does not depend on the wall clock. */
+  async #within(timeoutMs: number, call: (signal: AbortSignal) => Promise<Buffer>): Promise<Buffer> {
+    const timeout = new AbortController();
+    const timer = this.#parts.clock.setTimer(timeoutMs, () => timeout.abort());
+    try {
+      return await call(timeout.signal);
+    } catch (error) {
+      throw timeout.signal.aborted ? Object.assign(error as Error, { code: status.DEADLINE_EXCEEDED }) : error;
+    } finally {
+      timer.cancel();
+    }
+  }
+
   async #confirmOlder(
     node: RemoteNode,
     authorization: string | undefined,
     timeoutMs: number,
   ): Promise<NoAnswer | undefined> {
-    const { channels, clock, headers, receiverOf } = this.#parts;
+    const { channels, headers, receiverOf } = this.#parts;
     const { path, request, response } = methods.DescribeCluster;
     const client = channels.to(node.address);
-    const deadline = toSystemMs(clock, clock.wallMs() + timeoutMs);
     try {
       const question = request.encode({ ownView: true });
-      const answer = await unaryCall(client, path, question, headers(node, authorization), { deadline });
+      const answer = await this.#within(timeoutMs, (signal) =>
+        unaryCall(client, path, question, headers(node, authorization), { signal }),
+      );
       const { clusterId, answeredBy } = response.decode(answer);
       const mismatch = receiverMismatch(receiverOf(node.nodeId), { clusterId, nodeId: answeredBy });
       if (mismatch !== undefined) return { failure: `${mismatch.message} at ${node.address}`, code: mismatch.reason };
