@@ -70,6 +70,8 @@ test('a hold keeps what is not processed, up to its size, also while the coordin
   simulate(async ({ call, world, cluster }) => {
     // One in each partition, so that some are led by other nodes than the coordinator.
     await call('UpdateTopic', { name: 't', shards: 3 });
+    // Leader balancing must be over, because a node that begins to lead during the outage deletes nothing.
+    await world.sleep(20_000);
     const shards = [0, 1, 2];
     const appendToEach = (count: number): Promise<unknown> =>
       Promise.all(shards.map((shard) => append(call, shardName('t', shard), count)));

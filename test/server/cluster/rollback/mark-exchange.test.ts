@@ -7,11 +7,11 @@ import { ManualClock } from '../../../support/manual-clock.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 
 /** Two nodes whose clock stands still, so that no round comes unless the test asks for it. */
-function twoNodes() {
+async function twoNodes() {
   const environment = { ...nodeEnvironmentParts, clock: new ManualClock(), logger: noLogger };
   const handlers = new Map();
-  const start = (nodeId: number, peer: number) => {
-    const file = new MarksFile(environment, temporaryDirectory());
+  const start = async (nodeId: number, peer: number) => {
+    const file = new MarksFile(environment, await temporaryDirectory());
     const stopping = new AbortController();
     const links = {
       peers: [peer],
@@ -37,11 +37,11 @@ function twoNodes() {
     onTestFinished(stop);
     return { exchange, stop, countsOfPeer: () => file.content.peers[peer]?.mark.runs.map(({ count }) => count) };
   };
-  return { clock: environment.clock, first: start(1, 2), second: start(2, 1) };
+  return { clock: environment.clock, first: await start(1, 2), second: await start(2, 1) };
 }
 
 test('a node tells its first mark at once, also just after it has stored one of a peer', async () => {
-  const { first, second } = twoNodes();
+  const { first, second } = await twoNodes();
   first.exchange.onTakingPart();
   await expect.poll(second.countsOfPeer).toEqual([1]);
   second.exchange.onTakingPart();
@@ -49,7 +49,7 @@ test('a node tells its first mark at once, also just after it has stored one of 
 });
 
 test('many messages make one mark a round, a lost connection begins a run, and a stop tells the last mark', async () => {
-  const { clock, first, second } = twoNodes();
+  const { clock, first, second } = await twoNodes();
   for (let message = 0; message < 100; message += 1) first.exchange.onTakingPart();
   await expect.poll(second.countsOfPeer).toEqual([1]);
   await clock.advance(3000);
