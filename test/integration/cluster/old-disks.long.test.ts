@@ -1,5 +1,5 @@
 /** The less common ways in which a data directory goes back in time. bad-node.long.test.ts has the common ones. */
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { covers } from '../../../src/server/cluster/rollback/disk-mark.js';
@@ -143,5 +143,28 @@ test('a record that was acknowledged just before a kill is kept, although nobody
   await cluster.start();
   const name = `${(await client.streams.get('app')).partition}`;
   const lost = await eventually(() => client.divergedStates.compare({ node: 1, name }));
-  expect(lost).toMatchObject([{ stream: 'app', fromSeq: 0, toSeq: 1 }]);
+  expect(lost.ranges).toMatchObject([{ stream: 'app', fromSeq: 0, toSeq: 1 }]);
+});
+
+test('a node whose state is deleted while it runs goes on forwarding, and its status names it', async () => {
+  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1, stateStore: { flushAgeMs: 200 } });
+  await cluster.start();
+  const client = cluster.client();
+  await client.streams.create('app');
+  await eventually(() => client.cluster.transferLeadership(1, { node: 3 }));
+  await client.append('app', ['a']);
+  const replicaOnThird = async () => (await client.cluster.partitions())[0]!.replicas[2]!;
+  await expect.poll(async () => (await replicaOnThird()).persistedLsn).toBeGreaterThan(0);
+  rmSync(path.join(cluster.node(3).dataDirectory, 'partitions', '1'), { recursive: true, maxRetries: 5 });
+  await eventually(async () => {
+    await client.append('app', ['b'.repeat(20_000)]);
+    const { role, fault } = await replicaOnThird();
+    expect(role, fault).toBe('stopped');
+  });
+  const throughThird = cluster.client({ addresses: [cluster.node(3).address] });
+  await eventually(async () => {
+    const { cluster: seen, findings } = await throughThird.cluster.diagnose();
+    expect(seen).toMatchObject({ answeredBy: 3, leaders: [{ partition: 1 }] });
+    expect(findings[0]).toMatchObject({ code: 'REPLICA_FAULT', nodes: [3] });
+  });
 });

@@ -320,7 +320,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return processor.appliedBytes + snapshots.servedBytes;
   }
 
-  storeBytes(): Promise<number> {
+  async storeBytes(): Promise<number> {
     return this.#components.processor.store.sizeBytes();
   }
 

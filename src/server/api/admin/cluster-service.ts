@@ -285,10 +285,10 @@ export class ClusterMethods {
 
   async #withSealing(replica: StreamsReplica): Promise<ReplicaMessage> {
     const message = await replicaMessage(replica);
-    const status = this.#parts.sealing.statusOf(replica.partitionId);
+    const status = ifReadable(() => this.#parts.sealing.statusOf(replica.partitionId));
     if (status === undefined) return message;
     const storeBytes = (message.storeBytes ?? 0) + status.localBytes;
-    return { ...message, storeBytes, sealing: sealingMessage(status, replica) };
+    return { ...message, storeBytes, sealing: ifReadable(() => sealingMessage(status, replica)) };
   }
 
   async verifyPartition(
@@ -380,13 +380,15 @@ const streamsAheadOf = (replica: StreamsReplica, nowMs: number): number =>
       ).length,
   );
 
+const countOrZero = (count: () => number): number => ifReadable(count) ?? 0;
+
 /** A stopped replica must not fail the listing, which operators need most in just that case. */
-function countOrZero(count: () => number): number {
+function ifReadable<Value>(read: () => Value): Value | undefined {
   try {
-    return count();
+    return read();
   } catch (error) {
     if (!isLogboomError(error)) throw error;
-    return 0;
+    return undefined;
   }
 }
 

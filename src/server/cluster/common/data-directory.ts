@@ -259,7 +259,7 @@ function checkIdentity(identity: NodeIdentity, options: DataDirectoryOptions): v
     throw new LogboomError(
       'DATA_DIRECTORY_MISMATCH',
       `${path} belongs to node ${identity.nodeId}, and nodeId is ${nodeId}: set nodeId to ${identity.nodeId}, or choose ` +
-        'another directory (dataDir)',
+        'another directory (dataDir). In a cluster, the node must also have the address that cluster.nodes gives that id',
       { facts: { directory: path, stored_node_id: identity.nodeId, node_id: nodeId } },
     );
   }

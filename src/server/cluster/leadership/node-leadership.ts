@@ -173,7 +173,11 @@ export class NodeLeadership {
     return {
       nodeId: this.#parts.nodeId,
       hasPartition: (partitionId) => view.state?.partitions.has(partitionId) ?? true,
-      replicaOf: (partitionId) => this.led.get(partitionId),
+      replicaOf: (partitionId) => {
+        // A stopped replica hears of no election, so the node forwards as if it had none.
+        const isStopped = this.#parts.replicas.find(partitionId)?.stopped !== undefined;
+        return isStopped && this.gossip.leaderOf(partitionId) !== undefined ? undefined : this.led.get(partitionId);
+      },
       nodeOf: (partitionId, replicaId) => view.nodeOf(partitionId, replicaId),
       leaderOf: (partitionId) => this.gossip.leaderOf(partitionId),
       watchLeaders: (onChange) => this.gossip.watch(onChange),
