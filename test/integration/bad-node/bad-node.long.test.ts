@@ -23,13 +23,18 @@ interface Row {
   readonly runsInCi?: boolean;
 }
 
-const rolledBack = { code: /DISK_ROLLED_BACK/, heals: true, runsInCi: true };
+const rolledBack = { code: /DISK_ROLLED_BACK/, heals: true };
 /** The node itself learns from its peers that they cannot call it. */
 const unreachable = /NODE_UNREACHABLE|NODE_UNFIT/;
 
 const rows: readonly Row[] = [
   { name: 'a disk that is put back while the others run', spoil: defects.rollBack, ...rolledBack },
-  { name: 'a disk that is put back beside a witness', spoil: defects.rollBackBesideWitness, ...rolledBack },
+  {
+    name: 'a disk that is put back beside a witness',
+    spoil: defects.rollBackBesideWitness,
+    ...rolledBack,
+    runsInCi: true,
+  },
   {
     name: 'a clock that is ahead',
     spoil: (scene) => defects.startWithClock(scene, new ShiftedClock(9)),
