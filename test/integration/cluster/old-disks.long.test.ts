@@ -2,7 +2,7 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import { covers } from '../../../src/server/cluster/rollback/disk-mark.js';
+import { covers, type DiskMark } from '../../../src/server/cluster/rollback/disk-mark.js';
 import { eventually } from '../../support/patience.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { copyOf } from '../support/local-node.js';
@@ -129,7 +129,8 @@ test('a record that was acknowledged just before a kill is kept, although nobody
   const backup = copyOf(cluster.node(2).dataDirectory);
   process.kill(cluster.node(2).process.pid, 'SIGCONT');
   // Changes of the metadata advance the mark, and leave the record as the only loss of its partition.
-  const marks = (directory: string) => JSON.parse(readFileSync(marksIn(directory), 'utf8'));
+  const marks = (directory: string) =>
+    JSON.parse(readFileSync(marksIn(directory), 'utf8')) as { own: DiskMark; peers: { 2: { mark: DiskMark } } };
   await eventually(async () => {
     await client.cluster.setSetting('moves-max', '3');
     expect(covers(marks(backup).own, marks(cluster.node(1).dataDirectory).peers[2].mark)).toBe(false);

@@ -9,17 +9,17 @@ import { temporaryDirectory } from '../../../support/temporary-directory.js';
 /** Two nodes whose clock stands still, so that no round comes unless the test asks for it. */
 async function twoNodes() {
   const environment = { ...nodeEnvironmentParts, clock: new ManualClock(), logger: noLogger };
-  const handlers = new Map();
+  const handlers = new Map<unknown, { handle(request: unknown, context: unknown): Promise<Uint8Array> }>();
   const start = async (nodeId: number, peer: number) => {
     const file = new MarksFile(environment, await temporaryDirectory());
     const stopping = new AbortController();
     const links = {
       peers: [peer],
       hellos: new Map([[peer, { incarnation: 'a' }]]),
-      handle: (_, method) => handlers.set(nodeId, method),
+      handle: (_, method: never) => handlers.set(nodeId, method),
       call: async (to, _, request) => {
         await Promise.resolve();
-        return handlers.get(to).handle(request, { hello: { nodeId, incarnation: 'a' } });
+        return handlers.get(to)!.handle(request, { hello: { nodeId, incarnation: 'a' } });
       },
     };
     const exchange = new MarkExchange({
