@@ -41,7 +41,7 @@ export function causesFor(causes: readonly UnfitCause[], partitionId: PartitionI
   return causes.filter((cause) => cause.partitionId === undefined || cause.partitionId === partitionId);
 }
 
-/** The other causes move no data, because such a node stores and votes as well as any. */
+/** Only a stopping or full node gets no new replicas. A node that is unfit for another cause still stores and votes. */
 export function takesReplicas(causes: readonly UnfitCause[]): boolean {
   return !causes.some(({ code }) => code === 'STOPPING' || code === 'DISK_FULL');
 }

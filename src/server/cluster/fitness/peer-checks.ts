@@ -52,7 +52,7 @@ export class PeerChecks {
   readonly #latencies: Latencies;
   readonly #askPeer: JsonCall<ReportRequest, PeerReport>;
   #rounds: PeriodicTask | undefined;
-  /** For each cause that the last check found, the time since which every check has. */
+  /** The map holds the time at which each present cause was first found. A check that misses a cause removes it. */
   #foundSinceMs = new Map<UnfitCode, number>();
   #confirmed: readonly UnfitCause[] = [];
   #asksSeveral = true;

@@ -17,7 +17,7 @@ const rollbackSchema = z.object({
   tableVersion: z.int(),
   /** The highest epoch that a witness has seen. */
   epoch: z.int(),
-  /** For each partition, the highest replica id that this node may have used before. It is absent until that is known. */
+  /** A partition's replicas up to this id must be rebuilt. The field is absent until a peer has sent a current table. */
   oldReplicas: z.record(z.string(), z.int()).optional(),
 });
 
