@@ -148,6 +148,7 @@ export class ClusterMember {
       enrollment,
       view,
       links,
+      replicas,
       joinAddresses: configuration.cluster.join,
       onTable: (state) => {
         this.#scaleOut.onTable();

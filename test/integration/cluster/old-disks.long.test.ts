@@ -118,7 +118,8 @@ test('the repository stands in for a witness that is down', async () => {
   expect([...(await client.readPage('app'))].map(({ text }) => text)).toEqual(['a']);
 });
 
-test('a record that was acknowledged just before a kill is kept, although nobody has stored its commit', async () => {
+/** Nodes 2 and 3 go on without one change of the metadata and these records. Resolves when node 1 is back and ready. */
+async function loseUnnoticed(records: string[]) {
   const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 2 });
   await cluster.start();
   const client = cluster.client();
@@ -135,13 +136,24 @@ test('a record that was acknowledged just before a kill is kept, although nobody
     await client.cluster.setSetting('moves-max', '3');
     expect(covers(marks(backup).own, marks(cluster.node(1).dataDirectory).peers[2].mark)).toBe(false);
   });
-  await client.append('app', ['last']);
+  for (const record of records) await client.append('app', [record]);
   await cluster.killAll();
   cluster.wipe(2);
   cpSync(backup, cluster.node(2).dataDirectory, { recursive: true });
   await Promise.all([2, 3].map((id) => cluster.node(id).spawn().started()));
   await cluster.ready([cluster.node(2), cluster.node(3)]);
   await cluster.start();
+  return client;
+}
+
+test('a node is rebuilt if its lost table has the very version of the table that orders the rebuild', async () => {
+  const client = await loseUnnoticed([]);
+  const kept = async () => (await client.cluster.describe()).nodes[0]!.divergedStates;
+  await expect.poll(kept).toContainEqual({ partition: 0, name: '0' });
+});
+
+test('a record that was acknowledged just before a kill is kept, although nobody has stored its commit', async () => {
+  const client = await loseUnnoticed(['last']);
   const name = `${(await client.streams.get('app')).partition}`;
   const lost = await eventually(() => client.divergedStates.compare({ node: 1, name }));
   expect(lost.ranges).toMatchObject([{ stream: 'app', fromSeq: 0, toSeq: 1 }]);

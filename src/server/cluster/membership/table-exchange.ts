@@ -35,7 +35,9 @@ export function tableHandler(view: Pick<ClusterView, 'state'>): CallMethod {
 
 export interface TableExchangeParts {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
-  readonly view: Pick<ClusterView, 'state' | 'isStale'>;
+  readonly view: Pick<ClusterView, 'isStale'>;
+  /** Only a table with a higher version is fetched. */
+  readonly knownVersion: () => number;
   /** The peer addresses of other nodes, as `HOST:PORT`. They may be outdated. */
   readonly addresses: () => readonly string[];
   readonly ask: (address: string, request: Uint8Array) => Promise<Uint8Array>;
@@ -80,9 +82,9 @@ export class TableExchange {
   }
 
   async #askAt(address: string, signal: AbortSignal): Promise<void> {
-    const { ask, view, onTable, onRemoved, environment } = this.#parts;
+    const { ask, knownVersion, onTable, onRemoved, environment } = this.#parts;
     const request = new Uint8Array(versionBytes);
-    viewOf(request).setBigUint64(0, BigInt(view.state?.tableVersion ?? 0));
+    viewOf(request).setBigUint64(0, BigInt(knownVersion()));
     try {
       const response = await ask(address, request);
       if (response.length > 0 && !signal.aborted) await onTable(decodePartitionTable(response));

@@ -6,7 +6,8 @@ import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { tableTopic } from '../../../core/metadata/index.js';
-import { appliedState } from '../common/local-replicas.js';
+import { appliedState, type LocalReplicas } from '../common/local-replicas.js';
+import { isMetadata } from '../common/own-replicas.js';
 import { TableExchange, tableHandler, tableMethod } from './table-exchange.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -24,6 +25,7 @@ export interface TableFollowerParts {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
   readonly enrollment: Pick<Enrollment, 'self' | 'record'>;
   readonly view: ClusterView;
+  readonly replicas: Pick<LocalReplicas, 'diverged'>;
   readonly links: Pick<ClusterLinks, 'addresses' | 'callAt' | 'follow' | 'handle'>;
   /** The setting `cluster.join`. */
   readonly joinAddresses: readonly string[];
@@ -51,6 +53,7 @@ export class TableFollower {
     this.#exchange = new TableExchange({
       environment,
       view,
+      knownVersion: () => this.#knownVersion,
       addresses: () => [...links.addresses, ...joinAddresses],
       ask: (address, request) => links.callAt(address, tableMethod, request),
       onTable: (state) => this.#takeFetched(state),
@@ -110,9 +113,16 @@ export class TableFollower {
     else view.lostVersion = Math.max(view.lostVersion, state.tableVersion);
   }
 
+  /** The table of a diverged replica may differ from the majority's table of the same version, which must replace it. */
+  get #knownVersion(): number {
+    const { view, replicas } = this.#parts;
+    if (view.state === undefined) return 0;
+    return view.state.tableVersion - (replicas.diverged.some(isMetadata) ? 1 : 0);
+  }
+
   #take(state: ClusterState): void {
     const { enrollment, view, links, signal } = this.#parts;
-    if (signal.aborted || state.tableVersion <= (view.state?.tableVersion ?? 0)) return;
+    if (signal.aborted || state.tableVersion <= this.#knownVersion) return;
     if (state.clusterId !== enrollment.record?.clusterId) return;
     const { id, incarnation, featureLevel: supported } = enrollment.self;
     if (state.featureLevel > supported) return this.#parts.onFatal(tooOldBuild(state.featureLevel, supported));
