@@ -18,6 +18,9 @@ export const thirdFeatureLevel = 3;
 /** The level of the features that release 0.4.0 added. */
 export const fourthFeatureLevel = 4;
 
+/** The level of the features that the release after 0.4.0 added. */
+export const fifthFeatureLevel = 5;
+
 /**
  * Must be called before writing `what`, which nodes can read from level `needed` on.
  *
