@@ -116,22 +116,38 @@ test('snapshot list: text and JSON, and which partitions have none', async () =>
         ? []
         : [
             { manifest: 'newer.json', lsn: 50, term: 3 },
-            { manifest: 'older.json', lsn: 40, term: 3, archived: true },
+            { manifest: 'older.json', lsn: 40, term: 3, archived: true, createdUnixMs: 86_400_000 },
           ],
   });
   expect((await run(['snapshot', 'list'])).text).toBe(
     [
       'repository abc',
-      'PARTITION  LSN  TERM  ARCHIVED  MANIFEST',
-      '        1   50     3  -         newer.json',
-      '        1   40     3  yes       older.json',
+      'PARTITION  LSN  TERM  ARCHIVED  MANIFEST    TAKEN',
+      '        1   50     3  -         newer.json  -',
+      '        1   40     3  yes       older.json  1970-01-02T00:00:00.000Z',
       'no snapshot of partition 2: see `logboom snapshot create`',
       '',
     ].join('\n'),
   );
   expect(jsonLines((await run(['snapshot', 'list', '1', '--output', 'json'])).text)).toEqual([
-    { partition: 1, lsn: 50, term: 3, archived: false, manifest: 'newer.json', repository_id: 'abc' },
-    { partition: 1, lsn: 40, term: 3, archived: true, manifest: 'older.json', repository_id: 'abc' },
+    {
+      partition: 1,
+      lsn: 50,
+      term: 3,
+      archived: false,
+      manifest: 'newer.json',
+      repository_id: 'abc',
+      created_unix_ms: 0,
+    },
+    {
+      partition: 1,
+      lsn: 40,
+      term: 3,
+      archived: true,
+      manifest: 'older.json',
+      repository_id: 'abc',
+      created_unix_ms: 86_400_000,
+    },
   ]);
   expect((await run(['snapshot', 'list', '1', '--all'])).code).toBe(2);
 });

@@ -5,7 +5,7 @@ import type { CreatedSnapshot, LogboomClient } from '../../client/index.js';
 import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, describeFailure, failureJson, UsageError } from '../common/failure.js';
-import { formatCount, formatDuration, formatTable, plural } from '../common/format.js';
+import { formatCount, formatDuration, formatTable, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { ProgressBar } from '../output/progress.js';
 import { addRestoreCommand, addVerifyCommand } from './snapshot-repository.js';
@@ -276,8 +276,8 @@ function addList(snapshot: Command, io: CommandIo): void {
       `
 Lists the newest first. "archived" marks the snapshot that the partition relies
 on: it was read back and confirmed by a quorum. Newer ones may have been left
-unconfirmed by a failed leader. Older ones are kept in case the archived one is
-corrupt. With --output json, each snapshot is one line.
+unconfirmed by a failed leader. Older ones are kept for a day, so that a deletion
+can be undone. With --output json, each snapshot is one line.
 
 Examples:
   logboom snapshot list
@@ -299,20 +299,29 @@ async function list(io: CommandIo, id: number | undefined, options: SelectOption
     const without: number[] = [];
     let repository = '';
     for (const partition of ids) {
-      const { snapshots, repositoryId } = await client.cluster.listSnapshots(partition, { signal });
+      const { snapshots, repositoryId } = await client.cluster.listSnapshots(partition, { signal, withTimes: true });
       repository = repositoryId;
       if (snapshots.length === 0) without.push(partition);
-      for (const { manifest, lsn, term, archived } of snapshots) {
+      for (const { manifest, lsn, term, archived, createdUnixMs } of snapshots) {
         if (context.format === 'json')
-          await context.output.write(toJsonLine({ partition, lsn, term, archived, manifest, repositoryId }));
-        rows.push([partition, lsn, term, archived ? 'yes' : '-', manifest]);
+          await context.output.write(
+            toJsonLine({ partition, lsn, term, archived, manifest, repositoryId, createdUnixMs }),
+          );
+        rows.push([
+          partition,
+          lsn,
+          term,
+          archived ? 'yes' : '-',
+          manifest,
+          createdUnixMs === 0 ? '-' : formatTime(createdUnixMs),
+        ]);
       }
     }
     if (context.format === 'json') return;
     await context.output.write(`${palette.bold('repository')} ${repository}\n`);
     if (rows.length > 0)
       await context.output.write(
-        formatTable(['PARTITION', 'LSN', 'TERM', 'ARCHIVED', 'MANIFEST'], rows, context.columns, 2),
+        formatTable(['PARTITION', 'LSN', 'TERM', 'ARCHIVED', 'MANIFEST', 'TAKEN'], rows, context.columns, 2),
       );
     if (without.length > 0)
       await context.output.write(`no snapshot of partition ${without.join(', ')}: see \`logboom snapshot create\`\n`);

@@ -170,11 +170,14 @@ export class Cluster {
     });
   }
 
-  /** Returns a partition's snapshots as the repository lists them, the newest first. */
-  async listSnapshots(partition: number, options: CallOptions = {}): Promise<SnapshotList> {
+  /** Returns a partition's snapshots as the repository lists them, the newest first. Without `withTimes`, only the archived one has its time. */
+  async listSnapshots(
+    partition: number,
+    options: CallOptions & { readonly withTimes?: boolean } = {},
+  ): Promise<SnapshotList> {
     return this.#connection.unary(
       methods.ListSnapshots,
-      { partition },
+      { partition, withTimes: options.withTimes ?? false },
       {
         ...options,
         idempotent: true,

@@ -25,7 +25,7 @@ import { GrowthMethod } from './admin/growth-method.js';
 import { MembershipMethods } from './admin/membership-methods.js';
 import { RepositoryMethods } from './admin/repository-methods.js';
 import { RepositoryMove } from './admin/repository-move.js';
-import { SnapshotMethods, type SnapshotParts } from './admin/snapshot-methods.js';
+import { recoverableMsAt, SnapshotMethods, type SnapshotParts } from './admin/snapshot-methods.js';
 import { StreamGrowth } from './admin/stream-growth.js';
 import { TransferMethod, type TransferParts, type TransferredReplica } from './admin/transfer-method.js';
 import { VerifyMethod } from './admin/verify-method.js';
@@ -361,7 +361,10 @@ function adminServices(
       queries: () => parts.methodsOf('QueryService'),
     }),
     diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding, serviceFindings }),
-    snapshots: new SnapshotMethods(parts),
+    snapshots: new SnapshotMethods({
+      ...parts,
+      recoverableMs: () => recoverableMsAt(parts.cluster.featureLevel(), parts.configuration),
+    }),
     losses: new GiveUpMethod(parts),
     diverged: new DivergedMethods({ environment, partitions, streams: streamCalls(forwarding, local) }),
     toNode: routeToNode(nodeId, nodes, remote),

@@ -2,6 +2,7 @@
 export {
   advertisedLinkAddress,
   hoursKeptOf,
+  recoverableMsOf,
   isListed,
   linkListenAddress,
   nodesMax,

@@ -122,6 +122,13 @@ export function durationMs(options: Common<number> & { min: number; max: number 
   return quantity('duration', (raw) => parseDurationMs(raw, 'ms'), formatDurationMs, options);
 }
 
+export function optionalDurationMs(
+  options: Common<number | undefined> & { min: number; max: number; defaultText: string },
+): Setting<number | undefined> {
+  const schema = numeric((raw) => parseDurationMs(raw, 'ms'), options.min, options.max, formatDurationMs);
+  return make<number | undefined>('duration', schema, options, options.defaultText);
+}
+
 export function flag(options: Common<boolean>): Setting<boolean> {
   return make('true or false', parsed(parseBoolean, 'true or false'), options, String(options.default), true);
 }

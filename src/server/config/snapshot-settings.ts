@@ -1,5 +1,5 @@
 /** The settings of snapshots, and of trimming the Raft log. */
-import { bytes, durationMs, flag, integer, oneOf, optionalInteger, text } from './setting-kinds.js';
+import { bytes, durationMs, flag, integer, oneOf, optionalDurationMs, optionalInteger, text } from './setting-kinds.js';
 import { dayMs, kib, mib, minuteMs, secondMs, tib } from './setting-units.js';
 
 export const snapshotSettings = {
@@ -63,6 +63,14 @@ export const snapshotSettings = {
       max: 1000,
       defaultText: 'as snapshots.keep; 0 if snapshots.maxAgeMs is changed',
       description: 'Also keeps the first snapshot of each hour, for this many hours in which the partition took one.',
+    }),
+    recoverableMs: optionalDurationMs({
+      default: undefined,
+      min: 0,
+      max: 30 * dayMs,
+      defaultText: '1d; at most 4 times snapshots.collectGraceMs',
+      description:
+        'Keeps all snapshots of this time, so that `logboom topic recover` can undo a deletion. Use the same value on every node.',
     }),
     concurrent: integer({
       default: 1,

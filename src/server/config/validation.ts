@@ -8,6 +8,7 @@ import { parseObjectStoreLocation } from '../../core/object-store/index.js';
 import { filesInTotalMin } from '../../lib/own-logs/limits.js';
 import { listenerViolations } from './listener-validation.js';
 import type { Violation } from './listener-validation.js';
+import { dayMs } from './setting-units.js';
 import { settings, type Configuration } from './settings.js';
 
 /**
@@ -231,6 +232,11 @@ function diskViolations({ disk, stateStore }: Configuration): Violation[] {
  */
 export function hoursKeptOf({ snapshots }: Pick<Configuration, 'snapshots'>): number {
   return snapshots.keepHourly ?? (snapshots.maxAgeMs === settings.snapshots.maxAgeMs.default ? snapshots.keep : 0);
+}
+
+/** Returns the value of `snapshots.recoverableMs`. Whoever has shortened the grace period wants the space back soon. */
+export function recoverableMsOf({ snapshots }: Pick<Configuration, 'snapshots'>): number {
+  return snapshots.recoverableMs ?? Math.min(dayMs, 4 * snapshots.collectGraceMs);
 }
 
 /** Returns `trim.mode`, with `auto` resolved. */

@@ -47,4 +47,5 @@ export const collectingAfter = (graceMs: number): readonly Edit[] => [
     to: `graceMs: ${graceMs},`,
   },
   { file: 'server/cluster/common/partition-options.js', from: 'snapshots.collectGraceMs / 4', to: `${graceMs / 4}` },
+  { file: 'server/cluster/common/partition-options.js', from: 'recoverableMsOf({ snapshots })', to: `${graceMs}` },
 ];

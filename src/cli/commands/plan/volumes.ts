@@ -1,6 +1,6 @@
 /** Calculates how large the volumes of a cluster must be. docs/operate/plan.md explains the main terms. */
 import { floorsOf } from '../../../core/disk-space/rule.js';
-import { hoursKeptOf, type Configuration } from '../../../server/config/index.js';
+import { hoursKeptOf, recoverableMsOf, type Configuration } from '../../../server/config/index.js';
 import { segmentWeightOf } from '../../../services/query/common/segments.js';
 
 export interface Workload {
@@ -104,7 +104,9 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
   // Manifests wait for the grace period, and then their chunks do. Each wait begins and ends at a collection.
   const collectEveryMs = Math.min(10 * minuteMs, snapshots.collectGraceMs / 4);
   const historyMs = Math.max(snapshots.keep * snapshotEveryMs, hoursKeptOf(configuration) * 60 * minuteMs);
-  const obsoleteMs = historyMs + 2 * (snapshots.collectGraceMs + 2 * collectEveryMs);
+  const waitMs = snapshots.collectGraceMs + 2 * collectEveryMs;
+  const recoverableMs = snapshotEveryMs + recoverableMsOf(configuration) + collectEveryMs;
+  const obsoleteMs = Math.max(historyMs + waitMs, recoverableMs) + waitMs;
   const archivedShare = isSealed ? searchIndexShare : 1;
 
   return {

@@ -88,9 +88,9 @@ export class GarbageCollection {
     const place = `${archive.tools.repositoryId}/${archive.clusterId}`;
     if (place !== this.#observedPlace) this.#memory = new CollectionMemory();
     this.#observedPlace = place;
-    const { manifestsKept: keep, hoursKept: keepHourly, graceMs } = options;
+    const { manifestsKept: keep, hoursKept: keepHourly, recoverableMs, graceMs } = options;
     const isPinned = (manifest: ManifestEntry): boolean => this.#isPinned(manifest);
-    const rule = { keep, keepHourly, graceMs, isPinned, archived: committed.state.manifest };
+    const rule = { keep, keepHourly, recoverableMs, graceMs, isPinned, archived: committed.state.manifest };
     const report = await archive.collect(this.#memory, { ...rule, isScanOnly, signal });
     for (const id of report.damagedSegments) this.#parts.onDamagedSegment(id);
     this.#keepsDeletedHistory = report.keepsDeletedHistory;

@@ -26,6 +26,8 @@ export interface ArchivingOptions {
   readonly manifestsKept: number;
   /** In addition, the first snapshot of each hour is kept, for this many hours that have one. */
   readonly hoursKept: number;
+  /** Every snapshot stays for this long after the next one was taken, so that a deletion can be undone. */
+  readonly recoverableMs: number;
   /** Minimum interval between garbage collections. */
   readonly collectEveryMs: number;
   readonly graceMs: number;
@@ -58,6 +60,7 @@ export const defaultArchivingOptions: ArchivingOptions = {
   busyShare: 1 / 8,
   manifestsKept: 3,
   hoursKept: 0,
+  recoverableMs: 0,
   collectEveryMs: 10 * minuteMs,
   graceMs: 360 * minuteMs,
   scrubIntervalMs: 30 * 24 * 60 * minuteMs,

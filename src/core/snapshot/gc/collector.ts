@@ -60,12 +60,13 @@
  * is deleted.
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
+import { trustedWallMs } from '../../../lib/base/ports/clock.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import { unlessUnusable, type ArchivedObjects } from '../read/archived-objects.js';
 import { onObject } from '../common/failures.js';
 import { hashOfChunkName, newestLsn } from '../format/names.js';
 import { NamedChunks, referencesOf, segmentOf, segmentsFolder } from './named-chunks.js';
-import { type FoundManifest, superseded, unreferenced, UselessSince } from './retention.js';
+import { type FoundManifest, recoverable, superseded, unreferenced, UselessSince } from './retention.js';
 import { SegmentWindow } from './segment-window.js';
 import { SpareObjects } from './spare-objects.js';
 import type { ManifestEntry, SegmentPage } from '../common/types.js';
@@ -85,6 +86,8 @@ export interface CollectionOptions extends ObjectOptions {
   readonly keep: number;
   /** The number of hours of which the first intact snapshot is kept too. */
   readonly keepHourly?: number;
+  /** A confirmed snapshot stays for this long after the next one was taken. Its grace period runs meanwhile. */
+  readonly recoverableMs?: number;
   /** The repository's grace period is used instead if it is longer. */
   readonly graceMs: number;
   /** Manifests to keep regardless of age: the archived one, and those that a replica may be fetching. */
@@ -121,7 +124,7 @@ export async function collectGarbage(
   options: CollectionOptions,
 ): Promise<CollectionReport> {
   const graceMs = Math.max(options.graceMs, archive.tools.graceMs);
-  const { isScanOnly = false } = options;
+  const { isScanOnly = false, recoverableMs = 0 } = options;
   const { clock } = archive.tools;
   const run = new CollectionRun(archive, memory, options.signal);
   /** Records an observation, and returns the names that may be deleted. */
@@ -138,6 +141,8 @@ export async function collectGarbage(
   const found = await run.findManifests(chunks);
   const old = new Set(superseded(found, options).map(({ name }) => name));
   const expired = new Set(observe(memory.manifests, old, beganMs));
+  if (recoverableMs > 0)
+    for (const name of recoverable(found, (trustedWallMs(clock) ?? 0) - recoverableMs)) expired.delete(name);
   let deletedManifests = [...old].filter((name) => expired.has(name));
   if (deletedManifests.length > 0) {
     // Reread the manifests that supersede these, because they may have become corrupt since they were read.

@@ -41,6 +41,22 @@ export function superseded(manifests: readonly FoundManifest[], rule: RetentionR
   return old.toReversed();
 }
 
+/**
+ * The names of the snapshots that may have a record which was deleted after `sinceUnixMs`: those taken since then, and the last
+ * intact one before. A damaged one counts, because most of its records can still be read.
+ *
+ * @param manifests newest first
+ */
+export function recoverable(manifests: readonly FoundManifest[], sinceUnixMs: number): Set<string> {
+  const names = new Set<string>();
+  for (const { name, state, createdUnixMs } of manifests) {
+    if (state === 'unconfirmed' || createdUnixMs === undefined) continue;
+    names.add(name);
+    if (state === 'whole' && createdUnixMs < sinceUnixMs) break;
+  }
+  return names;
+}
+
 const hourMs = 3_600_000;
 
 /** The first of an hour is chosen, and not the last, because later snapshots do not change that choice. */

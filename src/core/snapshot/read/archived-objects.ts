@@ -1,4 +1,5 @@
 import { inSlices } from '../../../lib/async/steps.js';
+import { LruCache } from '../../../lib/base/caching/lru-cache.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId } from '../../../lib/base/ids.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
@@ -75,6 +76,8 @@ export class ArchivedObjects implements ChunkSource {
    * reuses them unchecked.
    */
   readonly doubted: Set<string> = new Set();
+  /** The times of about 5,000 manifests. The collector's scans fill this cache, so a listing has few left to read. */
+  readonly #times = new LruCache<number>(256 * 1024);
 
   constructor(tools: SnapshotTools, clusterId: string, partitionId: PartitionId) {
     this.tools = tools;
@@ -226,6 +229,11 @@ export class ArchivedObjects implements ChunkSource {
     return entries;
   }
 
+  /** Returns when a snapshot was completed, or undefined if its manifest is gone or cannot be parsed. */
+  async createdUnixMs(name: string, options: ObjectOptions = {}): Promise<number | undefined> {
+    return this.#times.get(name) ?? (await this.read(name, options).catch(unlessUnusable))?.createdUnixMs;
+  }
+
   /**
    * Whether a replica could install a snapshot of that LSN: a confirmed manifest exists, and passes
    * `requireObjects`. The manifest alone is not enough: while a repository is being copied, a manifest may arrive before its
@@ -315,6 +323,7 @@ export class ArchivedObjects implements ChunkSource {
     if (manifest.lsn !== entry.lsn || manifest.term !== entry.term) {
       throw corrupt(object, `has LSN ${manifest.lsn} and term ${manifest.term}, which is not what its name says`);
     }
+    this.#times.set(name, manifest.createdUnixMs, 8);
     return manifest;
   }
 

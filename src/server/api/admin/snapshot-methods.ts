@@ -4,6 +4,9 @@ import { noRepository } from '../../../core/partition/index.js';
 import type { PartitionReplica, RepositoryAccess } from '../../../core/partition/index.js';
 import type { CallContext } from '../common/context.js';
 import { orAborted } from '../../../lib/async/abort.js';
+import { inParallel } from '../../../lib/async/in-parallel.js';
+import { fifthFeatureLevel } from '../../../lib/base/feature-level.js';
+import { recoverableMsOf, type Configuration } from '../../config/index.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import type { Init } from '../../../lib/proto/codec.js';
 
@@ -16,6 +19,13 @@ export interface SnapshotParts {
   readonly replicaOf: (id: PartitionId) => SnapshotHost;
   /** The repository is undefined if none is configured. */
   readonly repository: RepositoryAccess | undefined;
+  readonly recoverableMs?: () => number;
+}
+
+/** Returns for how long deleted records stay in the repository. A leader that runs 0.4.0 waits only for the grace period. */
+export function recoverableMsAt(featureLevel: number, configuration: Configuration): number {
+  const { collectGraceMs } = configuration.snapshots;
+  return featureLevel < fifthFeatureLevel ? collectGraceMs : Math.max(collectGraceMs, recoverableMsOf(configuration));
 }
 
 /**
@@ -40,23 +50,21 @@ export class SnapshotMethods {
 
   /** Any node with access to the repository can list the snapshots. */
   async list(
-    { partition }: messages.ListSnapshotsRequest,
+    { partition, withTimes }: messages.ListSnapshotsRequest,
     { signal }: CallEnd,
   ): Promise<messages.ListSnapshotsResponse> {
-    const { repository, replicaOf } = this.#parts;
+    const { repository, replicaOf, recoverableMs } = this.#parts;
     const id = asPartitionId(partition);
     const { archivedManifest } = replicaOf(id).status;
     if (repository === undefined) throw noRepository(id);
-    const manifests = await orAborted(repository.readable(id).manifests(), signal);
-    return {
-      repositoryId: repository.seenId,
-      snapshots: manifests.map(({ name, lsn, term }) => ({
-        manifest: name,
-        lsn,
-        term,
-        archived: name === archivedManifest,
-      })),
-    };
+    const archive = repository.readable(id);
+    const manifests = await orAborted(archive.manifests({ signal }), signal);
+    const snapshots = await inParallel(manifests, { width: 16, signal }, async ({ name, lsn, term }, ended) => {
+      const archived = name === archivedManifest;
+      const createdUnixMs = withTimes || archived ? await archive.createdUnixMs(name, { signal: ended }) : undefined;
+      return { manifest: name, lsn, term, archived, createdUnixMs: createdUnixMs ?? 0 };
+    });
+    return { repositoryId: repository.seenId, snapshots, recoverableMs: recoverableMs?.() ?? 0 };
   }
 
   async trim({ partition, dryRun }: messages.TrimRequest, { signal }: CallEnd): Promise<Init<messages.TrimResponse>> {

@@ -4,7 +4,7 @@ import { defaultArchivingOptions } from '../../../core/partition/index.js';
 import { defaultStateStoreSizes } from '../../../core/state-store/index.js';
 import { defaultStreamsLimits } from '../../../core/streams/index.js';
 import { defaultWalOptions } from '../../../core/wal/index.js';
-import { entryOverheadBytes, hoursKeptOf, trimModeOf } from '../../config/validation.js';
+import { entryOverheadBytes, hoursKeptOf, recoverableMsOf, trimModeOf } from '../../config/validation.js';
 import { createMachine } from './replicas.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { MetadataMachine, MetadataResult } from '../../../core/metadata/index.js';
@@ -59,6 +59,7 @@ function archivingOptions({ snapshots, stateStore, trim }: Configuration): Archi
     busyShare: snapshots.throttle ? defaultArchivingOptions.busyShare : 1,
     manifestsKept: snapshots.keep,
     hoursKept: hoursKeptOf({ snapshots }),
+    recoverableMs: recoverableMsOf({ snapshots }),
     graceMs: snapshots.collectGraceMs,
     // If two runs are more than half the grace period apart, the grace period of unused objects starts over.
     collectEveryMs: Math.min(defaultArchivingOptions.collectEveryMs, snapshots.collectGraceMs / 4),

@@ -472,6 +472,23 @@ describe('a snapshot of a group of three', () => {
     });
   });
 
+  it('stays recoverable after the next one was taken, however old it is itself, and is then collected', async () => {
+    const objects = sharedObjects();
+    const over = { manifestsKept: 1, recoverableMs: 40_000, collectEveryMs: 1000, graceMs: 10_000 };
+    await three(16, archived(objects, over), async (group, leader) => {
+      await group.propose(leader, 'before');
+      const { manifest } = await leader.replica.snapshot();
+      const isKept = () => [...objects.objects.keys()].some((name) => name.endsWith(`/manifests/${manifest}`));
+      await group.world.sleep(60_000);
+      await group.propose(leader, 'after');
+      await leader.replica.snapshot();
+      await group.world.sleep(39_000);
+      expect(isKept()).toBe(true);
+      await group.world.sleep(6000);
+      expect(isKept()).toBe(false);
+    });
+  });
+
   it('is collected also where no leadership lasts as long as the grace period', async () => {
     const objects = sharedObjects();
     const over = { manifestsKept: 1, collectEveryMs: 1000, graceMs: 10_000 };

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { superseded, type FoundManifest } from '../../../../src/core/snapshot/gc/retention.js';
+import { recoverable, superseded, type FoundManifest } from '../../../../src/core/snapshot/gc/retention.js';
 import { asLsn, asTerm } from '../../../../src/lib/base/ids.js';
-import { hoursKeptOf, loadConfiguration } from '../../../../src/server/config/index.js';
+import { hoursKeptOf, loadConfiguration, recoverableMsOf } from '../../../../src/server/config/index.js';
 
 const at = (minute: number, state: FoundManifest['state'] = 'whole'): FoundManifest => ({
   name: String(minute),
@@ -43,4 +43,22 @@ test.each([
   [['--snapshots-keep-hourly=48', '--snapshots-max-age-ms=1m'], 48],
 ])('the flags %j keep %i hours', (flags, hours) => {
   expect(hoursKeptOf(loadConfiguration({ flags }).configuration)).toBe(hours);
+});
+
+test('the last intact snapshot before a time and all confirmed ones since are recoverable', () => {
+  const manifests = [at(50), at(40, 'unconfirmed'), at(30), at(20, 'damaged'), at(10), at(5)];
+  expect([...recoverable(manifests, 25 * 60_000)]).toEqual(['50', '30', '20', '10']);
+  expect([...recoverable(manifests, 45 * 60_000)]).toEqual(['50', '30']);
+  // A snapshot from a clock that was far ahead holds no older one.
+  expect([...recoverable([at(60), at(1e6), ...manifests], 70 * 60_000)]).toEqual(['60']);
+});
+
+test.each([
+  [[], 24],
+  [['--snapshots-max-age-ms=30s', '--snapshots-keep=1'], 24],
+  [['--snapshots-collect-grace-ms=12h'], 24],
+  [['--snapshots-collect-grace-ms=1h'], 4],
+  [['--snapshots-collect-grace-ms=1h', '--snapshots-recoverable-ms=3d'], 72],
+])('with the flags %j, a deletion can be undone for %i hours', (flags, hours) => {
+  expect(recoverableMsOf(loadConfiguration({ flags }).configuration)).toBe(hours * 3_600_000);
 });

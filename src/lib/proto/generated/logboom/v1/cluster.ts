@@ -238,11 +238,18 @@ export interface CreateSnapshotResponse {
 
 export interface ListSnapshotsRequest {
   readonly partition: number;
+  /** Reports the time of each snapshot, for which the node may have to read each manifest. Otherwise only the archived one has it. */
+  readonly withTimes: boolean;
 }
 
 export interface ListSnapshotsResponse {
   readonly snapshots: readonly Snapshot[];
   readonly repositoryId: string;
+  /**
+   * Records that a snapshot has stay in the repository for at least this long after their deletion, unless an erasure or a purge
+   * deletes the snapshot. It is 0 up to release 0.4.0.
+   */
+  readonly recoverableMs: number;
 }
 
 export interface AdoptRepositoryRequest {
@@ -271,6 +278,8 @@ export interface Snapshot {
   readonly term: number;
   /** Whether it is the newest that a quorum has confirmed and the group has committed. */
   readonly archived: boolean;
+  /** When it was completed; 0 if that is unknown. It has the records that were acknowledged before it began. */
+  readonly createdUnixMs: number;
 }
 
 export interface TrimRequest {
@@ -3131,13 +3140,16 @@ export const CreateSnapshotResponse: MessageFns<CreateSnapshotResponse> = {
 };
 
 function createBaseListSnapshotsRequest(): ListSnapshotsRequest {
-  return { partition: 0 };
+  return { partition: 0, withTimes: false };
 }
 
 export const ListSnapshotsRequest: MessageFns<ListSnapshotsRequest> = {
   encode(message: ListSnapshotsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.partition !== 0) {
       writer.uint32(8).uint32(message.partition);
+    }
+    if (message.withTimes !== false) {
+      writer.uint32(16).bool(message.withTimes);
     }
     return writer;
   },
@@ -3163,6 +3175,14 @@ export const ListSnapshotsRequest: MessageFns<ListSnapshotsRequest> = {
             message.partition = reader.uint32();
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.withTimes = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3181,12 +3201,13 @@ export const ListSnapshotsRequest: MessageFns<ListSnapshotsRequest> = {
   fromPartial(object: DeepPartial<ListSnapshotsRequest>): ListSnapshotsRequest {
     const message = createBaseListSnapshotsRequest() as any;
     message.partition = object.partition ?? 0;
+    message.withTimes = object.withTimes ?? false;
     return message;
   },
 };
 
 function createBaseListSnapshotsResponse(): ListSnapshotsResponse {
-  return { snapshots: [], repositoryId: "" };
+  return { snapshots: [], repositoryId: "", recoverableMs: 0 };
 }
 
 export const ListSnapshotsResponse: MessageFns<ListSnapshotsResponse> = {
@@ -3196,6 +3217,9 @@ export const ListSnapshotsResponse: MessageFns<ListSnapshotsResponse> = {
     }
     if (message.repositoryId !== "") {
       writer.uint32(18).string(message.repositoryId);
+    }
+    if (message.recoverableMs !== 0) {
+      writer.uint32(24).uint64(message.recoverableMs);
     }
     return writer;
   },
@@ -3229,6 +3253,14 @@ export const ListSnapshotsResponse: MessageFns<ListSnapshotsResponse> = {
             message.repositoryId = reader.string();
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.recoverableMs = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3248,6 +3280,7 @@ export const ListSnapshotsResponse: MessageFns<ListSnapshotsResponse> = {
     const message = createBaseListSnapshotsResponse() as any;
     message.snapshots = object.snapshots?.map((e) => Snapshot.fromPartial(e)) || [];
     message.repositoryId = object.repositoryId ?? "";
+    message.recoverableMs = object.recoverableMs ?? 0;
     return message;
   },
 };
@@ -3485,7 +3518,7 @@ export const ForkHistoryResponse: MessageFns<ForkHistoryResponse> = {
 };
 
 function createBaseSnapshot(): Snapshot {
-  return { manifest: "", lsn: 0, term: 0, archived: false };
+  return { manifest: "", lsn: 0, term: 0, archived: false, createdUnixMs: 0 };
 }
 
 export const Snapshot: MessageFns<Snapshot> = {
@@ -3501,6 +3534,9 @@ export const Snapshot: MessageFns<Snapshot> = {
     }
     if (message.archived !== false) {
       writer.uint32(32).bool(message.archived);
+    }
+    if (message.createdUnixMs !== 0) {
+      writer.uint32(40).uint64(message.createdUnixMs);
     }
     return writer;
   },
@@ -3550,6 +3586,14 @@ export const Snapshot: MessageFns<Snapshot> = {
             message.archived = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.createdUnixMs = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3571,6 +3615,7 @@ export const Snapshot: MessageFns<Snapshot> = {
     message.lsn = object.lsn ?? 0;
     message.term = object.term ?? 0;
     message.archived = object.archived ?? false;
+    message.createdUnixMs = object.createdUnixMs ?? 0;
     return message;
   },
 };
