@@ -609,6 +609,7 @@ paths:
                 local_age_ms: { $ref: '#/components/schemas/LocalAge' }
                 local_bytes: { $ref: '#/components/schemas/LocalBytes' }
                 rate_limit: { $ref: '#/components/schemas/RateLimit' }
+                protected: { type: boolean, description: Refuse deletion and shorter retention. }
                 if_not_exists:
                   { type: boolean, description: Return an existing topic even if its configuration differs. }
       responses:
@@ -646,6 +647,7 @@ paths:
                 local_age_ms: { $ref: '#/components/schemas/LocalAge' }
                 local_bytes: { $ref: '#/components/schemas/LocalBytes' }
                 rate_limit: { $ref: '#/components/schemas/RateLimit' }
+                protected: { type: boolean, description: Refuse deletion and shorter retention. }
       responses:
         '200': { $ref: '#/components/responses/Topic' }
         '503': { $ref: '#/components/responses/Retry' }
@@ -1942,6 +1944,7 @@ components:
         local_age_ms: { $ref: '#/components/schemas/LocalAge' }
         local_bytes: { $ref: '#/components/schemas/LocalBytes' }
         rate_limit: { $ref: '#/components/schemas/RateLimit' }
+        protected: { type: boolean, description: Refuse deletion and shorter retention. }
     LocalAge:
       type: integer
       minimum: 0

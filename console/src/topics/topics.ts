@@ -22,6 +22,7 @@ export interface Topic {
     readonly local_age_ms?: number;
     readonly local_bytes?: number;
     readonly rate_limit?: number;
+    readonly protected?: boolean;
   };
   readonly shard_count: number;
   readonly shards: readonly Shard[];
@@ -47,7 +48,7 @@ function limitsText(ageMs = 0, bytes = 0): string {
 }
 
 export const retentionOf = ({ config }: Topic): string =>
-  limitsText(config.retention_age_ms, config.retention_bytes) || 'Forever';
+  (limitsText(config.retention_age_ms, config.retention_bytes) || 'Forever') + (config.protected ? ', protected' : '');
 
 /** Empty without limits. */
 export const localLimitsOf = ({ config }: Topic): string => limitsText(config.local_age_ms, config.local_bytes);

@@ -36,6 +36,8 @@ export interface StreamInfo {
   readonly localBytes?: number;
   /** The topic's limit in bytes per second; `client.topics.update` changes it. */
   readonly rateLimit?: number;
+  /** Whether the topic refuses deletion and shorter retention; `client.topics.update` changes that. */
+  readonly protected?: boolean;
   /** The position of the oldest record; equal to `nextSeq` when there is none. */
   readonly firstSeq: number;
   /** The position that the next record will have. */

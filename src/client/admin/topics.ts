@@ -34,6 +34,8 @@ export interface TopicInfo {
   readonly localBytes?: number;
   /** The bytes per second that senders may append to all shards together, before compression. Undefined sets no limit. */
   readonly rateLimit?: number;
+  /** Deleting the topic or its records, and shortening its retention, fail with TOPIC_PROTECTED. */
+  readonly protected?: boolean;
   /** Whether the topic's deletion has begun; `delete` finishes it. Only `list` shows such a topic. */
   readonly deleting: boolean;
   /** The shards, in order of their index. A shard can be missing only in the result of `list`. */
@@ -54,6 +56,8 @@ export interface UpdateTopicOptions extends CallOptions, LocalLimits {
   readonly timeZone?: string | undefined;
   /** See TopicInfo. A rate limit needs feature level 3, and 0 removes it. */
   readonly rateLimit?: number | undefined;
+  /** See TopicInfo. Protection needs feature level 5. The call that lifts it cannot also shorten the retention. */
+  readonly protected?: boolean | undefined;
 }
 
 /** By default, a topic has one shard, keeps its records and is indexed. */

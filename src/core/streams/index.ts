@@ -30,6 +30,7 @@ export type { VerifiedBatch } from './format/record-batch.js';
 export { encodeCommand, requireCheckpointsLevel } from './commands/codec.js';
 export type { AppendCommand, ConfigChange, StreamsCommand, UpdateProducerCommand } from './commands/commands.js';
 export { isEmptySince } from './commands/empty-topic-commands.js';
+export { protectionError } from './commands/protection.js';
 export { isSameConfig } from './commands/stream-config.js';
 export { replayAppend, replayRange } from './stream-replay.js';
 export { expectResult, StreamsStateMachine } from './streams-state-machine.js';

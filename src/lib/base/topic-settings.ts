@@ -4,7 +4,7 @@
  *
  * Every command loads this file, so it imports no library.
  */
-import { requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from './feature-level.js';
+import { fifthFeatureLevel, requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from './feature-level.js';
 
 /** The value of each kind that means "not set". A change removes a setting by giving this value. */
 const unsetValues = { duration: 0, size: 0, rate: 0, boolean: false, text: '' };
@@ -44,6 +44,7 @@ const features = {
   eventTime: { level: thirdFeatureLevel, subject: "a topic's time setting", noun: 'time setting' },
   localLimits: { level: thirdFeatureLevel, subject: 'a limit of local history', noun: 'limit of local history' },
   rateLimit: { level: thirdFeatureLevel, subject: "a topic's rate limit", noun: 'rate limit' },
+  protection: { level: fifthFeatureLevel, subject: "a topic's protection", noun: 'protection' },
 } satisfies Record<string, Feature>;
 
 /** The keys are the names in the client and in the generated proto types. JSON output has the settings in this order. */
@@ -140,6 +141,18 @@ export const topicSettings = {
     kafkaConfig: undefined,
     operatorKey: undefined,
   },
+  protected: {
+    kind: 'boolean',
+    description:
+      'The topic is [protected](../overview/topics.md#protect-a-topic) against deletion and shorter retention. `--protected on` sets it.',
+    feature: features.protection,
+    isOptional: true,
+    isForStreams: false,
+    flag: '--protected <state>',
+    flagHelp: 'refuse deletion and shorter retention',
+    kafkaConfig: undefined,
+    operatorKey: undefined,
+  },
 } as const satisfies Record<string, TopicSetting>;
 
 type Table = typeof topicSettings;
@@ -188,6 +201,18 @@ export type LocalLimitSettings = TopicSettings<(typeof localLimitNames)[number]>
 /** Returns whether a local limit is set, which allows the repository to hold the only copy of the history. */
 export const isTiered = ({ localAgeMs = 0, localBytes = 0 }: LocalLimitSettings): boolean =>
   localAgeMs > 0 || localBytes > 0;
+
+export const retentionNames = ['retentionAgeMs', 'retentionBytes'] as const;
+
+/** Returns whether `change` lowers one of the named limits, or sets one where there was none. */
+export const lowersLimit = (
+  before: TopicSettings,
+  change: TopicSettings,
+  names: readonly TopicSettingsWith<{ kind: 'duration' | 'size' }>[],
+): boolean => names.some((name) => (change[name] || Infinity) < (before[name] || Infinity));
+
+export const shortensRetention = (before: TopicSettings, change: TopicSettings): boolean =>
+  lowersLimit(before, change, retentionNames);
 
 /** Returns the snake_case name that a field has in proto/ and in the HTTP API. */
 export const protoFieldOf = (name: string): string => name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);

@@ -206,7 +206,7 @@ function description(info: StreamInfo): string {
     ['created', formatTime(info.createdMs)],
     ['last append', info.lastAppendMs === undefined ? '-' : formatTime(info.lastAppendMs)],
     ['producers', formatCount(info.producerCount)],
-    ...settingRows(info, streamSettingNames),
+    ...settingRows(info, [...streamSettingNames, 'protected']),
     ['fencing token', info.fencingToken === '' ? 'none' : info.fencingToken],
   ]).join('\n');
 }

@@ -60,6 +60,11 @@ const presentations: { readonly [Name in TopicSettingName]: Presentation<TopicSe
     // The row "event time" includes the zone.
     rows: () => [],
   },
+  protected: {
+    choices: ['on', 'off'],
+    fromText: (state) => state === 'on',
+    rows: (info) => (info.protected ? [['protected', 'against deletion and shorter retention']] : []),
+  },
 };
 
 /** All settings, in the order in which the command line shows them. */

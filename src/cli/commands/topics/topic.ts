@@ -161,7 +161,8 @@ function rowOf(info: TopicInfo, columns: number | undefined): string[] {
   const state = deleting ? ' (deleting)' : missing > 0 ? ` (${missing} missing)` : '';
   const times = shards.flatMap(({ lastAppendMs }) => lastAppendMs ?? []);
   const lastAppend = lastAppendText(times.length === 0 ? undefined : Math.max(...times), columns);
-  return [name, `${shardCount}${state}`, formatCount(recordsOf(info)), formatBytes(storedOf(info)), lastAppend];
+  const shardsText = `${shardCount}${state}${info.protected ? ' (protected)' : ''}`;
+  return [name, shardsText, formatCount(recordsOf(info)), formatBytes(storedOf(info)), lastAppend];
 }
 
 const sum = ({ shards }: TopicInfo, of: (shard: StreamInfo) => number): number =>
@@ -208,6 +209,7 @@ Examples:
   logboom topic update web --local-age 2d --local-bytes 50GiB
   logboom topic update web --rate-limit 5MB/s
   logboom topic update web --index off
+  logboom topic update web --protected on
   logboom topic update web --time auto --time-zone Europe/Berlin
 `;
 

@@ -5,6 +5,7 @@ import { Packr } from 'msgpackr';
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import { encodeEntry, splitEntry } from '../../../lib/base/command-entry.js';
 import {
+  fifthFeatureLevel,
   firstFeatureLevel,
   fourthFeatureLevel,
   requireFeatureLevel,
@@ -70,6 +71,8 @@ export function encodeCommand(
   }
   if (isAboutSealed(command))
     requireFeatureLevel('sealed history', thirdFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
+  if (command.type === 'set-first-seq' && command.unlessProtected)
+    requireFeatureLevel("a topic's protection", fifthFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
   const optionalConfig = encodeOptionalConfig(command, stamp.featureLevel ?? firstFeatureLevel);
   const { type, version, fields } = headerOf(command);
   const header = packr.pack([version, Math.max(0, Math.floor(stamp.timeMs)), ...fields, ...optionalConfig]);

@@ -144,6 +144,8 @@ export interface SetFirstSeqCommand {
    * needs feature level 3.
    */
   readonly bytesBefore?: number | undefined;
+  /** Every deletion but that of the stream's own retention sets this field, which needs feature level 5. */
+  readonly unlessProtected?: boolean;
 }
 
 /** Expiry: drops the state of each named producer that has no retained record and has been idle long enough. */

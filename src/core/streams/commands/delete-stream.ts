@@ -3,6 +3,7 @@ import { epochMismatch, isShard, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { DeleteStreamCommand } from './commands.js';
 import { removeErasures } from './erasure-commands.js';
+import { topicProtected } from './protection.js';
 import { retireSegments } from './segment-commands.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { encodeNumberValue } from '../format/index-values.js';
@@ -27,6 +28,7 @@ export function applyDeleteStream(command: DeleteStreamCommand, context: ApplyCo
   if (command.expectedEpoch !== undefined && command.expectedEpoch !== stream.epoch) {
     return epochMismatch(stream, command.expectedEpoch);
   }
+  if (stream.config.protected) return topicProtected(stream.name, 'delete');
   return stream.sharding === undefined ? removeStream(stream, context) : isShard(stream, 'delete');
 }
 

@@ -5,6 +5,7 @@ import type { SetFirstSeqCommand } from './commands.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { decodeBatchValue } from '../format/index-values.js';
 import { batchKey } from '../format/keys.js';
+import { topicProtected } from './protection.js';
 import { retireSegments } from './segment-commands.js';
 import type { StreamState } from '../state/stream-table.js';
 import type { StreamsResult } from '../common/types.js';
@@ -14,12 +15,15 @@ export const setFirstSeqVersion = 1;
 
 export function encodeSetFirstSeq(command: SetFirstSeqCommand): readonly HeaderField[] {
   const { streamId, firstSeq, bytesBefore } = command;
+  if (command.unlessProtected) return [streamId, firstSeq, bytesBefore ?? null, true];
   return bytesBefore === undefined ? [streamId, firstSeq] : [streamId, firstSeq, bytesBefore];
 }
 
 export function decodeSetFirstSeq(header: HeaderReader): SetFirstSeqCommand {
   const command = { type: 'set-first-seq', streamId: header.integer(), firstSeq: header.integer() } as const;
-  return header.isAtEnd ? command : { ...command, bytesBefore: header.integer() };
+  if (header.isAtEnd) return command;
+  const bytesBefore = header.optionalInteger();
+  return { ...command, bytesBefore, ...(!header.isAtEnd && { unlessProtected: header.boolean() }) };
 }
 
 /** The first seq never decreases: a value at or below the current one changes nothing and returns the current one. */
@@ -27,6 +31,7 @@ export function applySetFirstSeq(command: SetFirstSeqCommand, context: ApplyCont
   const { streams, transaction } = context;
   const stream = streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
+  if (command.unlessProtected && stream.config.protected) return topicProtected(stream.name, 'delete-records');
   if (command.firstSeq > stream.firstSeq) {
     const segment = context.segments.applying(stream.id).above(command.firstSeq);
     const isInside = segment !== undefined && segment.fromSeq < command.firstSeq;

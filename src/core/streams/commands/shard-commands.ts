@@ -9,6 +9,7 @@ import type { ApplyContext } from './apply-context.js';
 import type { CreateShardCommand, DeleteShardCommand, UpdateShardCommand } from './commands.js';
 import { addStream, decodeCreateStream, encodeCreateStream, keepExisting } from './create-stream.js';
 import { removeStream } from './delete-stream.js';
+import { refusedByProtection } from './protection.js';
 import { changedConfig } from './stream-config.js';
 import { viewOf } from '../state/stream-table.js';
 import type { Sharding, StreamsResult } from '../common/types.js';
@@ -83,6 +84,8 @@ export function applyUpdateShard(command: UpdateShardCommand, context: ApplyCont
       `${JSON.stringify(stream.name)} was changed concurrently by another request.`,
     );
   }
+  const refusal = refusedByProtection(stream, command);
+  if (refusal !== undefined) return refusal;
   const { revision, plannedShards } = command.sharding;
   // Counting the shards of a new topic, and calling off its deletion, are nobody's choice.
   if (hasAnySetting(command) || plannedShards !== stream.sharding?.plannedShards) stream.isAutomatic = undefined;
@@ -101,6 +104,7 @@ export function decodeDeleteShard(header: HeaderReader): DeleteShardCommand {
   return { type: 'delete-shard', streamId: header.integer() };
 }
 
+/** The protection does not count here: the topic's deletion was accepted, or the shard belongs to no topic that could lift it. */
 export function applyDeleteShard(command: DeleteShardCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
   return stream === undefined ? streamGone(command.streamId) : removeStream(stream, context);

@@ -25,11 +25,13 @@ export function isSameConfig(left: StreamConfig, right: StreamConfig): boolean {
   return names.every((name) => (left[name] || undefined) === (right[name] || undefined));
 }
 
+type GroupedField = Exclude<keyof LaterConfigFields, 'protected'>;
+
 /**
  * The optional fields of a header, in their stored order, each with the first setting of its group. A group is written whole, and
- * needs the feature level of that setting. The mark of an automatic creation follows them, and a new field goes behind that.
+ * needs the feature level of that setting. The mark of an automatic creation follows them, and then the protection.
  */
-const groupOfField: Readonly<Record<keyof LaterConfigFields, TopicSettingName>> = {
+const groupOfField: Readonly<Record<GroupedField, TopicSettingName>> = {
   indexDisabled: 'indexDisabled',
   time: 'time',
   timeZone: 'time',
@@ -38,7 +40,7 @@ const groupOfField: Readonly<Record<keyof LaterConfigFields, TopicSettingName>> 
   rateLimit: 'rateLimit',
   rateShares: 'rateLimit',
 };
-const optionalFields = Object.keys(groupOfField) as readonly (keyof LaterConfigFields)[];
+const optionalFields = Object.keys(groupOfField) as readonly GroupedField[];
 
 /**
  * Encodes the optional fields of a header. A command ends after the last group that it uses, so that it has the encoding of the
@@ -49,9 +51,15 @@ const optionalFields = Object.keys(groupOfField) as readonly (keyof LaterConfigF
 export function encodeOptionalConfig(command: StreamsCommand, level: number): readonly HeaderField[] {
   if (!('config' in command) && command.type !== 'update-stream' && command.type !== 'update-shard') return [];
   const change = 'config' in command ? changedConfig(command.config, {}) : command;
-  if ('config' in command && command.isAutomatic) {
+  const grouped = optionalFields.map((field) => change[field] ?? null);
+  const isAutomatic = 'config' in command && command.isAutomatic === true;
+  if (change.protected !== undefined) {
+    requireSettingLevel('protected', level);
+    return [...grouped, isAutomatic, change.protected];
+  }
+  if (isAutomatic) {
     requireFeatureLevel('the mark of an automatic creation', fourthFeatureLevel, level);
-    return [...optionalFields.map((field) => change[field] ?? null), true];
+    return [...grouped, true];
   }
   // The shares are written only together with a rate limit.
   const lastUsed = optionalFields.findLast((field) => field !== 'rateShares' && change[field] !== undefined);
@@ -59,7 +67,7 @@ export function encodeOptionalConfig(command: StreamsCommand, level: number): re
   const group = groupOfField[lastUsed];
   requireSettingLevel(group, level);
   const count = optionalFields.findLastIndex((field) => groupOfField[field] === group) + 1;
-  return optionalFields.slice(0, count).map((field) => change[field] ?? null);
+  return grouped.slice(0, count);
 }
 
 /** @param command as decoded from the fields before the optional ones */
@@ -70,8 +78,9 @@ export function withOptionalConfig(command: StreamsCommand, header: HeaderReader
   const [time, timeZone] = header.isAtEnd ? [] : [header.optionalText(), header.optionalText()];
   const [localAgeMs, localBytes] = header.isAtEnd ? [] : [header.optionalInteger(), header.optionalInteger()];
   const [rateLimit, rateShares] = header.isAtEnd ? [] : [header.optionalInteger(), header.optionalInteger()];
-  const change: LaterConfigFields = { indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit, rateShares };
-  if (!('config' in command)) return { ...command, ...change };
+  const grouped = { indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit, rateShares };
   const isAutomatic = !header.isAtEnd && header.boolean();
+  const change: LaterConfigFields = { ...grouped, protected: header.isAtEnd ? undefined : header.boolean() };
+  if (!('config' in command)) return { ...command, ...change };
   return { ...command, config: changedConfig(command.config, change), ...(isAutomatic && { isAutomatic }) };
 }

@@ -3,6 +3,7 @@ import { hasAnySetting } from '../../../lib/base/topic-settings.js';
 import { fencingMismatch, isShard, shardClosed, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { UpdateStreamCommand } from './commands.js';
+import { refusedByProtection } from './protection.js';
 import { changedConfig } from './stream-config.js';
 import { viewOf } from '../state/stream-table.js';
 import type { StreamsResult } from '../common/types.js';
@@ -37,6 +38,8 @@ export function applyUpdateStream(command: UpdateStreamCommand, context: ApplyCo
   if (command.expectedFencingToken !== undefined && command.expectedFencingToken !== stream.fencingToken) {
     return fencingMismatch(stream);
   }
+  const refusal = refusedByProtection(stream, command);
+  if (refusal !== undefined) return refusal;
   if (hasAnySetting(command) && stream.sharding !== undefined) return isShard(stream, 'update');
   if (stream.isClosed) return shardClosed(stream);
   stream.isAutomatic = undefined;

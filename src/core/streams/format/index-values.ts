@@ -24,6 +24,8 @@ const tieredVersion = 6;
 const limitedVersion = 7;
 /** The layout for a stream that is automatic or closed; since feature level 4. It is version 7, then these two flags. */
 const flaggedVersion = 8;
+/** The layout for a protected stream; since feature level 5. It is version 8, then a flag for the protection. */
+const protectedVersion = 9;
 /** The layout for a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
 const checkpointedVersion = 2;
 const withProducer = 1;
@@ -219,12 +221,13 @@ const versionOfSetting: Readonly<Record<TopicSettingName, number>> = {
   localAgeMs: tieredVersion,
   localBytes: tieredVersion,
   rateLimit: limitedVersion,
+  protected: protectedVersion,
 };
 
 /** Returns the oldest version that can hold the value. */
 function layoutOf({ config, sharding, forks, isAutomatic, isClosed }: StreamValue): number {
-  if (isAutomatic || isClosed) return flaggedVersion;
   let layout = sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
+  if (isAutomatic || isClosed) layout = flaggedVersion;
   for (const name of topicSettingNames) if (config[name]) layout = Math.max(layout, versionOfSetting[name]);
   return layout;
 }
@@ -241,7 +244,8 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   const timeBytes = layout >= timedVersion ? 1 + textBytes(time) + textBytes(timeZone) : 0;
   const limits = limitsOf(value.config, layout);
   const length = 77 + textBytes(name) + textBytes(token) + forkBytes + shardingBytes + timeBytes + 8 * limits.length;
-  const flags = layout >= flaggedVersion ? [value.isAutomatic, value.isClosed] : [];
+  const flags: (boolean | undefined)[] = layout >= flaggedVersion ? [value.isAutomatic, value.isClosed] : [];
+  if (layout >= protectedVersion) flags.push(value.config.protected);
   const writer = new LayoutWriter(layout, length + flags.length)
     .uint64(value.epoch)
     .uint64(value.createdMs)
@@ -276,10 +280,8 @@ function limitsOf(config: StreamConfig, layout: number): number[] {
 }
 
 export function decodeStreamValue(bytes: Uint8Array): StreamValue {
-  const layout =
-    [forkedVersion, shardedVersion, unindexedVersion, timedVersion, tieredVersion, limitedVersion, flaggedVersion].find(
-      (known) => known === bytes[0],
-    ) ?? version;
+  const stored = bytes[0] ?? version;
+  const layout = stored > version && stored <= protectedVersion ? stored : version;
   const reader = new LayoutReader('stream', bytes, layout);
   const value = {
     epoch: reader.uint64(),
@@ -304,11 +306,12 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const sharded = isSharded ? { sharding: decodeSharding(reader) } : {};
   const config = layout >= timedVersion ? { ...value.config, ...decodeOptionalConfig(reader, layout) } : value.config;
   const flags = layout >= flaggedVersion && {
-    isAutomatic: decodeFlag(reader) || undefined,
-    isClosed: decodeFlag(reader) || undefined,
+    ...(decodeFlag(reader) && { isAutomatic: true as const }),
+    ...(decodeFlag(reader) && { isClosed: true as const }),
   };
+  const protection = layout >= protectedVersion && decodeFlag(reader) && { protected: true };
   reader.end();
-  return { ...value, config, forks, ...sharded, ...flags };
+  return { ...value, config: { ...config, ...protection }, forks, ...sharded, ...flags };
 }
 
 function decodeOptionalConfig(reader: LayoutReader, layout: number): Partial<LaterConfigFields> {
@@ -317,7 +320,7 @@ function decodeOptionalConfig(reader: LayoutReader, layout: number): Partial<Lat
   const timeZone = reader.text();
   const [localAgeMs, localBytes] = layout >= tieredVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
   const [rateLimit, rateShares] = layout >= limitedVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
-  return withoutUnset<LaterConfigFields>({
+  return withoutUnset<Omit<LaterConfigFields, 'protected'>>({
     indexDisabled,
     time,
     timeZone,

@@ -65,6 +65,11 @@ export const logReasons = {
     explanation:
       'The stream is one of several shards of a topic: change its retention, or delete it, through the topic.',
   },
+  TOPIC_PROTECTED: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation: 'The topic is protected against deletion and shorter retention. Lift the protection first.',
+  },
   TOPIC_CHANGE_INTERRUPTED: {
     status: GrpcStatus.unavailable,
     retryable: true,

@@ -1,6 +1,7 @@
 /** The cold methods of StreamService: streams and producers. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import {
+  fifthFeatureLevel,
   fourthFeatureLevel,
   requireFeatureLevel,
   secondFeatureLevel,
@@ -24,6 +25,7 @@ import {
   forkSeqOf,
   getProducer,
   historyReader,
+  protectionError,
   requireStream,
   resetTimeCommand,
   restoreTimeMs,
@@ -241,6 +243,8 @@ export class StreamMethods {
     const replica = this.#parts.router.replicaOfStream(name);
     await replica.awaitLinearizable(signal);
     const stream = requireStream(replica.machine, name);
+    // Apply checks this too, but only after the rest of the request has taken effect.
+    if (stream.config.protected) throw protectionError(name, 'delete-records');
     if (seq > stream.nextSeq) {
       throw new LogboomError('SEQ_BEYOND_END', `${name} ends at ${stream.nextSeq}, and has no position ${seq}`, {
         facts: { stream: name, seq, next_seq: stream.nextSeq },
@@ -254,8 +258,9 @@ export class StreamMethods {
     // The batch may be sealed by the time that the command is applied.
     const maySeal = this.#parts.featureLevel() >= thirdFeatureLevel;
     const bytesBefore = batch && maySeal ? batch.bytesThrough - batch.storedBytes : undefined;
+    const unlessProtected = this.#parts.featureLevel() >= fifthFeatureLevel;
     return firstSeq > stream.firstSeq
-      ? { type: 'set-first-seq', streamId: stream.id, firstSeq, bytesBefore }
+      ? { type: 'set-first-seq', streamId: stream.id, firstSeq, bytesBefore, unlessProtected }
       : undefined;
   }
 

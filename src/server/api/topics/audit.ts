@@ -6,7 +6,7 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { auditTopic, isSystemStream, topicOfStream } from '../../../lib/base/shards.js';
-import { protoFieldOf } from '../../../lib/base/topic-settings.js';
+import { protoFieldOf, shortensRetention } from '../../../lib/base/topic-settings.js';
 import type { UpdateStreamRequest } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import type { UpdateTopicRequest } from '../../../lib/proto/generated/logboom/v1/topics.js';
 import { anyone } from '../../auth/authenticator.js';
@@ -77,9 +77,7 @@ export class Audit {
     const changes = changesOf(request, before);
     // A reset of the time is allowed: it never goes back beyond the present.
     const mayShorten = deleteBeforeSeq !== undefined || request.fencingToken !== undefined;
-    const isShorter = (field: 'retentionAgeMs' | 'retentionBytes'): boolean =>
-      (request[field] || Infinity) < (before?.config[field] || Infinity);
-    if (mayShorten || isShorter('retentionAgeMs') || isShorter('retentionBytes'))
+    if (mayShorten || shortensRetention(before?.config ?? {}, request))
       requireUnprotected(name, before, this.#parts.featureLevel(), 'shortened');
     if ((request.shards ?? 1) > 1) requireUnprotected(name, before, this.#parts.featureLevel(), 'given more shards');
     const about = { topics: [topicOfStream(name)], stream: name };

@@ -1,4 +1,5 @@
 /** Serves DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. */
+import { shortensRetention } from '../../../../lib/base/topic-settings.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { alterConfigs, describeConfigs, incrementalAlterConfigs } from './messages.js';
@@ -94,8 +95,11 @@ async function alter(
     requireAdmin(parts, 'UpdateTopic', name, call.context);
     if (counts.get(keyOf(resource)) !== 1)
       throw new KafkaRefusal(ErrorCode.invalidRequest, 'name each topic only once');
-    const change = changeOf(configs, (await findTopic(parts, name, call.context)).config ?? {});
+    const { config } = await findTopic(parts, name, call.context);
+    const change = changeOf(configs, config ?? {});
     requireRepository(parts.configuration, change);
+    if (validateOnly && config?.protected && shortensRetention(config, change))
+      throw new KafkaRefusal(ErrorCode.policyViolation, `topic ${name} is protected against a shorter retention`);
     if (!validateOnly) await parts.api.call('UpdateTopic', { name, ...change }, call.context);
     return {};
   });

@@ -98,6 +98,7 @@ const byReason: Readonly<Record<string, ErrorCode>> = {
   STREAM_NOT_FOUND: ErrorCode.unknownTopicOrPartition,
   TOPIC_SHARD_MISSING: ErrorCode.unknownTopicOrPartition,
   STREAM_ALREADY_EXISTS: ErrorCode.topicAlreadyExists,
+  TOPIC_PROTECTED: ErrorCode.policyViolation,
   STREAM_LIMIT_REACHED: ErrorCode.policyViolation,
   PRODUCER_LIMIT_REACHED: ErrorCode.policyViolation,
   PRODUCER_GAP: ErrorCode.outOfOrderSequenceNumber,

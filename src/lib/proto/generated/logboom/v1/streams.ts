@@ -167,7 +167,11 @@ export interface StreamConfig {
    * The bytes a second that senders may append to the whole topic, counted before compression. Each shard takes an equal share. 0 sets
    * no limit. Needs feature level 3.
    */
-  readonly rateLimit?: number | undefined;
+  readonly rateLimit?:
+    | number
+    | undefined;
+  /** Deleting the topic or its records, and shortening its retention, fail with TOPIC_PROTECTED. Needs feature level 5. */
+  readonly protected?: boolean | undefined;
 }
 
 export interface Stream {
@@ -1161,6 +1165,7 @@ function createBaseStreamConfig(): StreamConfig {
     localAgeMs: undefined,
     localBytes: undefined,
     rateLimit: undefined,
+    protected: undefined,
   };
 }
 
@@ -1189,6 +1194,9 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     }
     if (message.rateLimit !== undefined) {
       writer.uint32(64).uint64(message.rateLimit);
+    }
+    if (message.protected !== undefined) {
+      writer.uint32(72).bool(message.protected);
     }
     return writer;
   },
@@ -1270,6 +1278,14 @@ export const StreamConfig: MessageFns<StreamConfig> = {
             message.rateLimit = longToNumber(reader.uint64());
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.protected = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1295,6 +1311,7 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     message.localAgeMs = object.localAgeMs ?? undefined;
     message.localBytes = object.localBytes ?? undefined;
     message.rateLimit = object.rateLimit ?? undefined;
+    message.protected = object.protected ?? undefined;
     return message;
   },
 };

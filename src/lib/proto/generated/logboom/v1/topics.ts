@@ -88,7 +88,11 @@ export interface UpdateTopicRequest {
     | number
     | undefined;
   /** As in StreamConfig. 0 removes the limit. */
-  readonly rateLimit?: number | undefined;
+  readonly rateLimit?:
+    | number
+    | undefined;
+  /** As in StreamConfig. The request that lifts the protection cannot also shorten the retention. */
+  readonly protected?: boolean | undefined;
 }
 
 export interface UpdateTopicResponse {
@@ -891,6 +895,7 @@ function createBaseUpdateTopicRequest(): UpdateTopicRequest {
     localAgeMs: undefined,
     localBytes: undefined,
     rateLimit: undefined,
+    protected: undefined,
   };
 }
 
@@ -925,6 +930,9 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     }
     if (message.rateLimit !== undefined) {
       writer.uint32(80).uint64(message.rateLimit);
+    }
+    if (message.protected !== undefined) {
+      writer.uint32(88).bool(message.protected);
     }
     return writer;
   },
@@ -1022,6 +1030,14 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
             message.rateLimit = longToNumber(reader.uint64());
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.protected = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1049,6 +1065,7 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     message.localAgeMs = object.localAgeMs ?? undefined;
     message.localBytes = object.localBytes ?? undefined;
     message.rateLimit = object.rateLimit ?? undefined;
+    message.protected = object.protected ?? undefined;
     return message;
   },
 };
