@@ -14,6 +14,7 @@ const benchmarks: readonly Benchmark[] = [
   ['ingest-rules', () => import('./ingest/rules.js'), 'the CPU time that ten ingest rules add'],
   ['sql', () => import('./sql/main.js'), "SQL, beside search and DuckDB's appender"],
   ['tiers', () => import('./tiers/main.js'), 'queries and reads of history that is only in an object store'],
+  ['recovery-point', () => import('./recovery-point.js'), 'what a restore would lose, and the cost of less'],
   ['alerts', () => import('./alerts/main.js'), 'the delay of notifications, and the cost of many rules'],
   ['patterns', () => import('./patterns/main.js'), 'the accuracy and speed of the pattern miner'],
   ['start', () => import('./start.js'), 'the start-up time of commands and of an empty node'],
@@ -22,7 +23,7 @@ const benchmarks: readonly Benchmark[] = [
 
 const usage = `Usage: npm run bench -- NAME [FLAGS]
 
-${benchmarks.map(([name, , summary]) => `  ${name.padEnd(14)}${summary}`).join('\n')}
+${benchmarks.map(([name, , summary]) => `  ${name.padEnd(16)}${summary}`).join('\n')}
 
 NAME --help lists a benchmark's flags. docs/overview/benchmarks.md has the methods and the figures.`;
 

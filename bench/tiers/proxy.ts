@@ -7,14 +7,25 @@ export interface Traffic {
   /** Of GET alone. */
   readonly requests: number;
   readonly bytes: number;
+  readonly uploadedBytes: number;
+  /** Counts all requests, by keys such as `LIST chunks`. */
+  readonly byKind: Record<string, number>;
 }
 
 const [targetPort, delayMs] = process.argv.slice(2).map(Number);
 const agent = new Agent({ keepAlive: true });
-const totals = { requests: 0, bytes: 0 };
+const totals = { requests: 0, bytes: 0, uploadedBytes: 0, byKind: {} as Traffic['byKind'] };
+
+function kindOf(method = '', path = ''): string {
+  const [folder = 'other'] = /chunks|segments|manifests|confirmations/.exec(path) ?? [];
+  return `${path.includes('list-type=') ? 'LIST' : method} ${folder}`;
+}
 
 const server = createServer((incoming, outgoing) => {
   const { method, url: path, headers } = incoming;
+  const kind = kindOf(method, path);
+  totals.byKind[kind] = (totals.byKind[kind] ?? 0) + 1;
+  totals.uploadedBytes += Number(headers['content-length'] ?? 0);
   setTimeout(() => {
     const passed = request({ host: '127.0.0.1', port: targetPort, method, path, headers, agent }, (answer) => {
       if (method === 'GET') {

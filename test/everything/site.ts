@@ -74,7 +74,7 @@ function scaledSettings({ rate, retentionMs }: Plan, repository: string): Settin
       segmentBatches: Math.max(100, rate >> 1),
       scrubIntervalMs: retentionMs,
     },
-    snapshots: { repository, maxAgeMs: '15s', collectGraceMs: '1m', scrubIntervalMs: retentionMs },
+    snapshots: { repository, maxAgeMs: '15s', collectGraceMs: '1m', recoverableMs: '1m', scrubIntervalMs: retentionMs },
     trim: { delayMs: '5s' },
     retention: { checkIntervalMs: '2s' },
     coldReads: { cacheBytes: coldCacheBytes },

@@ -55,7 +55,7 @@ test('every volume stays below its plan, and uses more than half of it', { timeo
     limits: { recordBytes: '256KiB', batchBytes: '384KiB' },
     wal: { segmentBytes: '1MiB', targetBytes: '32MiB' },
     stateStore: { flushAgeMs: '2s' },
-    snapshots: { repository, logBytes: '2MiB', maxAgeMs: '10s', collectGraceMs: '1min' },
+    snapshots: { repository, logBytes: '2MiB', maxAgeMs: '10s', collectGraceMs: '1min', recoverableMs: '1min' },
     trim: { delayMs: '10s' },
     retention: { checkIntervalMs: '1s' },
     disk: { lowWaterMarkBytes: 0 },

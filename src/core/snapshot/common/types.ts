@@ -92,7 +92,7 @@ export interface Manifest extends SnapshotFacts {
    */
   readonly repositoryId?: string;
   readonly partitionId: PartitionId;
-  /** The writing node's wall time. Garbage collection picks the hourly snapshots by it. */
+  /** The writing node's wall time. Garbage collection keeps the recent and the hourly snapshots by it. */
   readonly createdUnixMs: number;
   /**
    * SHA-256, in hex, over the live index entries in key order, each encoded as in an index chunk. It leaves out
