@@ -248,6 +248,7 @@ const areas = {
       'client',
       'tailer',
       'disk-space/rule.ts',
+      'metadata/common/settings.ts',
       'api/diagnosis',
       'alerts/rules',
       'dashboards/written.ts',

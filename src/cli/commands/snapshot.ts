@@ -1,18 +1,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { isLogboomError } from '../../lib/base/errors.js';
-import type { CreatedSnapshot, LogboomClient } from '../../client/index.js';
+import type { LogboomClient } from '../../client/index.js';
 import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, describeFailure, failureJson, UsageError } from '../common/failure.js';
 import { formatCount, formatDuration, formatTable, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
-import { ProgressBar } from '../output/progress.js';
+import { withSnapshotProgress } from '../output/snapshot-progress.js';
 import { addRestoreCommand, addVerifyCommand } from './snapshot-repository.js';
-import type { ProgressBarState } from '../output/progress.js';
 
-/** The interval at which a snapshot's progress is polled. */
-const pollMs = 500;
+/** The other nodes learn of a fork a moment after the metadata leader. */
+const forkSpreadMs = 500;
 
 export function addSnapshotCommands(program: Command, io: CommandIo): void {
   const snapshot = program
@@ -122,21 +121,9 @@ async function allPartitions({ signal }: CommandContext, client: LogboomClient):
 
 async function createOne(context: CommandContext, client: LogboomClient, partition: number): Promise<void> {
   const startedMs = performance.now();
-  const ended = new AbortController();
-  const watch = new SnapshotWatch(client, partition);
-  const progress = new ProgressBar(context.io.stderr, () => watch.state);
-  const isWatched = context.format === 'text' && context.io.stderr.isTTY === true;
-  const polling = isWatched ? watch.run(AbortSignal.any([ended.signal, context.signal])) : undefined;
-  if (isWatched) progress.start();
-  let created: CreatedSnapshot;
-  try {
-    created = await client.cluster.createSnapshot(partition, { signal: context.signal });
-  } finally {
-    ended.abort();
-    await polling;
-    progress.stop();
-  }
-  const { archivedLsn, manifest } = created;
+  const { archivedLsn, manifest } = await withSnapshotProgress(client, context, [partition], () =>
+    client.cluster.createSnapshot(partition, { signal: context.signal }),
+  );
   const tookMs = Math.round(performance.now() - startedMs);
   if (context.format === 'json') {
     await context.output.write(toJsonLine({ partition, archivedLsn, manifest, tookMs }));
@@ -144,41 +131,6 @@ async function createOne(context: CommandContext, client: LogboomClient, partiti
   }
   const what = `archived up to LSN ${formatCount(archivedLsn)} in ${formatDuration(tookMs)}`;
   await context.output.write(`partition ${partition}: ${context.palette.green('ok')}, ${what}, ${manifest}\n`);
-}
-
-/** Polls the progress that the replica reports while it takes a snapshot. */
-class SnapshotWatch {
-  state: ProgressBarState = { bytes: 0, totalBytes: undefined };
-  readonly #client: LogboomClient;
-  readonly #partition: number;
-  #bytesBefore: number | undefined;
-
-  constructor(client: LogboomClient, partition: number) {
-    this.#client = client;
-    this.#partition = partition;
-  }
-
-  /** Polls until `signal` aborts, and ignores failed polls. */
-  async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      await this.#poll(signal).catch(() => {});
-      await sleep(pollMs, undefined, { signal }).catch(() => {});
-    }
-  }
-
-  async #poll(signal: AbortSignal): Promise<void> {
-    const partitions = await this.#client.cluster.partitions({ signal, withMetadata: true });
-    const replicas = partitions.find(({ id }) => id === this.#partition)?.replicas ?? [];
-    const snapshot = replicas.find((replica) => replica.snapshot !== undefined)?.snapshot;
-    if (snapshot === undefined) return;
-    // The snapshot may have been in progress already. Its earlier bytes must not count toward the rate.
-    this.#bytesBefore ??= snapshot.bytesDone;
-    this.state = {
-      bytes: snapshot.bytesDone,
-      bytesBefore: this.#bytesBefore,
-      totalBytes: snapshot.bytesTotal || undefined,
-    };
-  }
 }
 
 function addAdopt(snapshot: Command, io: CommandIo): void {
@@ -246,8 +198,7 @@ async function fork(io: CommandIo, options: CommonOptions): Promise<void> {
     if (format === 'json') await output.write(toJsonLine({ history, previousHistory }));
     else await output.write(`forked from ${previousHistory}; restore this history with --cluster ${history}\n`);
   });
-  // The other nodes learn of the fork a moment after the metadata leader.
-  await sleep(pollMs, undefined, { signal });
+  await sleep(forkSpreadMs, undefined, { signal });
   await create(io, undefined, { ...options, all: true });
   await withClient(options, (client) => recoverLost(makeContext(io, options.output), client));
 }

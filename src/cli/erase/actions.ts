@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError, type Erasure, type ErasurePreview, type LogboomClient } from '../../client/index.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { auditTopics } from '../../lib/base/shards.js';
-import { ask, canAsk } from '../common/ask.js';
+import { ask, asksBeforeDeleting, canAsk } from '../common/ask.js';
 import { toJsonLine, type CommandContext, type CommonOptions } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { escapeControls, formatTime, plural } from '../common/format.js';
@@ -38,6 +38,12 @@ const noMatchHint =
 
 const viewsHint =
   'An erasure does not change dashboards and saved searches. Check their queries with `logboom dashboard export`.';
+
+const erasureWarning =
+  'An erasure deletes the older snapshots of the partitions with matches or alerts. ' +
+  'Afterwards `logboom topic recover` cannot undo earlier deletions there, of any topic.';
+const purgeWarning =
+  'A purge deletes the older snapshots of every partition. Afterwards `logboom topic recover` cannot undo any earlier deletion, of any topic.';
 
 const nanosOf = (ms: number | undefined): bigint | undefined =>
   ms === undefined ? undefined : BigInt(Math.round(ms)) * 1_000_000n;
@@ -91,7 +97,11 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   await report(client, context, erasure, { begun: `hid ${what}`, done, wait: flags.wait, isRemoving: !isMiss });
 };
 
-export const purge: Action = async (client, context, topics, { wait, searchDeadlineMs: deadlineMs }) => {
+export const purge: Action = async (client, context, topics, flags) => {
+  const { wait, searchDeadlineMs: deadlineMs } = flags;
+  context.note(purgeWarning);
+  if (asksBeforeDeleting(context, flags) && !(await ask(context, 'Purge?')))
+    throw new CommandError('NOT_CONFIRMED', 'nothing was purged');
   const erasure = await client.erasures.purge(topics.flatMap(topicNames), { signal: context.signal, deadlineMs });
   await report(client, context, erasure, { begun: 'has begun to purge', done: bytesGone, wait });
 };
@@ -131,10 +141,7 @@ async function topicsOf(client: LogboomClient, context: CommandContext, given: s
 }
 
 async function confirm(context: CommandContext, preview: ErasurePreview): Promise<ErasurePreview> {
-  const question =
-    preview.records === 0
-      ? 'Record an erasure of nothing?'
-      : 'Erase them for good, and delete the older snapshots of their partitions, and those that hold alerts?';
+  const question = preview.records === 0 ? 'Record an erasure of nothing?' : `${erasureWarning}\nErase them for good?`;
   if (await ask(context, `${previewText(preview)}${question}`)) return preview;
   throw new CommandError('NOT_CONFIRMED', 'nothing was erased');
 }

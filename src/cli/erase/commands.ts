@@ -1,4 +1,5 @@
 import { Option, type Command } from 'commander';
+import { yesOption } from '../common/ask.js';
 import {
   describeDefaultDeadline,
   givenDeadline,
@@ -15,7 +16,7 @@ Shows how many records the log query finds, with samples, and asks. It then
 hides them from every reader at once, and removes their bytes from all nodes
 and snapshots in the background. This cannot be undone. It also deletes the
 older snapshots of each partition that has a match or stores alerts, so no
-earlier state of those can be restored.
+earlier state of those can be restored, and no deleted topic recovered.
 
 It covers all history unless you give --since or --until, but no record that
 is appended after it has counted. It needs the right "erase" on the topics.
@@ -31,7 +32,8 @@ Examples:
 const purgeHelp = `
 Deleting a topic and retention free their space later, and leave the records in
 files until then. This erases no further record, and removes those now. It
-covers all deleted topics, and deletes the older snapshots of every partition.
+covers all deleted topics, and deletes the older snapshots of every partition,
+so \`logboom topic recover\` cannot undo any earlier deletion.
 
 Examples:
   logboom topic delete web
@@ -69,6 +71,7 @@ export function addEraseCommands(program: Command, io: CommandIo): void {
     .command('purge')
     .description('remove the bytes of deleted topics and expired records')
     .argument('<topic...>', 'they need not exist any more')
+    .addOption(yesOption())
     .option('--wait', aboutWait);
   describeDefaultDeadline(finish(purging, 'purge', purgeHelp), 'none for the request, else 10s');
 }

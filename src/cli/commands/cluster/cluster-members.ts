@@ -2,12 +2,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { ClusterSetting, LogboomClient, MemberInfo, Membership } from '../../../client/index.js';
+import { asksBeforeDeleting, confirm, yesOption, type AskOptions } from '../../common/ask.js';
 import { positiveArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
 import type { CommandContext, CommonOptions } from '../../common/context.js';
 import { UsageError } from '../../common/failure.js';
 import { formatTable, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { withMetadata } from '../../common/metadata-client.js';
+import { factorSetting, lowerFactorWarning } from './lower-factor.js';
 
 const waitPollMs = 500;
 
@@ -121,6 +123,7 @@ export function addMemberCommands(cluster: Command, io: CommandIo): void {
     .argument('[name]', 'name of the setting; if omitted, all are shown')
     .argument('[value]', 'new value; if omitted, the setting is shown')
     .option('--default', 'reset the setting to its default')
+    .addOption(yesOption())
     .addHelpText('after', setExamples)
     .action((name: string | undefined, value: string | undefined, options: SetOptions) =>
       setOrShow(io, options, name, value),
@@ -186,7 +189,7 @@ async function drain(io: CommandIo, id: number, options: DrainOptions): Promise<
 const memberOf = ({ members }: Membership, id: number): MemberInfo | undefined =>
   members.find((member) => member.id === id);
 
-interface SetOptions extends CommonOptions {
+interface SetOptions extends CommonOptions, AskOptions {
   readonly default?: boolean;
 }
 
@@ -202,8 +205,14 @@ async function setOrShow(
   const context = makeContext(io, options.output);
   const { signal } = context;
   await withMetadata(options, async ({ cluster }) => {
-    if (name !== undefined && (toDefault || value !== undefined))
-      return writeSetting(context, await cluster.setSetting(name, value, { signal }));
+    if (name !== undefined && (toDefault || value !== undefined)) {
+      const warning = name === factorSetting ? await lowerFactorWarning(cluster, value, signal) : undefined;
+      const asks = warning !== undefined && asksBeforeDeleting(context, options);
+      if (asks) await confirm(context, `The ${warning}. Continue?`);
+      await writeSetting(context, await cluster.setSetting(name, value, { signal }));
+      if (warning !== undefined && !asks) context.note(`warning: ${warning}`);
+      return;
+    }
     const { settings } = await cluster.membership({ signal });
     if (name !== undefined) return writeSetting(context, settingOf(settings, name));
     if (context.format === 'json') {

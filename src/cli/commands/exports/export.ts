@@ -1,6 +1,7 @@
 import { Option, type Command } from 'commander';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { CreateExportOptions, LogboomClient } from '../../../client/index.js';
+import { yesOption, type AskOptions } from '../../common/ask.js';
 import {
   hasSentToken,
   durationArgument,
@@ -18,6 +19,7 @@ import { escapeControls, formatBytes, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { NameArgument, NameOption } from '../../common/name-arguments.js';
 import { exportDescription, exportTable } from '../../output/export-view.js';
+import { prepareRelease } from '../deletion/released-holds.js';
 import { printResult } from '../topics/stream.js';
 
 type Defined = 'topic' | 'format' | 'compression' | 'filter' | 'rawCsv' | 'partitionBy' | 'start' | 'adopt';
@@ -75,7 +77,7 @@ export function addExportCommands(program: Command, io: CommandIo): void {
   finish(named('resume', 'resume a paused export'), resume, '\nExamples:\n  logboom export resume lake\n');
   const flushing = named('flush', 'export all pending records now, and wait until they are written');
   describeDefaultDeadline(finish(flushing, flush, flushHelp), 'none');
-  finish(named('delete', 'delete an export, but not its files'), remove, deleteHelp);
+  finish(named('delete', 'delete an export, but not its files').addOption(yesOption()), remove, deleteHelp);
 }
 
 function withDefinitionOptions(command: Command): Command {
@@ -223,7 +225,11 @@ Examples:
   logboom export delete lake
 `;
 
-const remove: Action = async (client, context, name) => {
+const remove: Action = async (client, context, name, command) => {
+  const { topic, holdBytes, shards } = await client.exports.describe(name, { signal: context.signal });
+  const ended = holdBytes === 0 ? [] : [{ topic, from: shards, bytes: 0 }];
+  const notes = await prepareRelease(client, context, command.opts<AskOptions>(), ended);
   await client.exports.delete(name, { signal: context.signal });
   await printResult(context, { name }, `deleted export ${name}; its files are kept`);
+  for (const note of notes) context.note(note);
 };

@@ -1,5 +1,7 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { GroupInfo, LogboomClient, ResetGroupOptions } from '../../../client/index.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { yesOption, type AskOptions } from '../../common/ask.js';
 import {
   hasSentToken,
   countArgument,
@@ -15,10 +17,11 @@ import { escapeControls, formatBytes, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { NameArgument, NameOption } from '../../common/name-arguments.js';
 import { groupDescription, groupTable, resetTable } from '../../output/group-view.js';
+import { prepareRelease, type HoldChange } from '../deletion/released-holds.js';
 import { printResult } from '../topics/stream.js';
 import { withGroupClient } from './hints.js';
 
-interface GroupOptions extends CommonOptions {
+interface GroupOptions extends CommonOptions, AskOptions {
   readonly topic?: string;
   readonly shard?: readonly number[];
   readonly to?: 'oldest' | 'newest';
@@ -82,12 +85,12 @@ export function addGroupCommands(program: Command, io: CommandIo): void {
     .addOption(topicOption('only this topic (default: all of the group)'))
     .option('--shard <n,...>', 'only these shards of --topic', shardsArgument)
     .option('--dry-run', 'only show where the checkpoints would go');
-  finish(resetting, reset, resetHelp);
+  finish(resetting.addOption(yesOption()), reset, resetHelp);
   const holding = named('hold', 'protect records from retention until a group has consumed them')
     .addOption(topicOption('the topic').makeOptionMandatory())
     .requiredOption('--bytes <size>', 'maximum bytes protected per shard; 0 removes the hold', sizeArgument);
-  finish(holding, hold, holdHelp);
-  finish(named('delete', 'delete a group with its checkpoints'), remove, deleteHelp);
+  finish(holding.addOption(yesOption()), hold, holdHelp);
+  finish(named('delete', 'delete a group with its checkpoints').addOption(yesOption()), remove, deleteHelp);
 }
 
 function shardsArgument(text: string, earlier: readonly number[] = []): number[] {
@@ -153,17 +156,29 @@ function targetOf({ to, toSeq, toTime }: GroupOptions): ResetGroupOptions['to'] 
 const reset: Action = async (client, context, group, options) => {
   const { topic, shard: shards, dryRun = false } = options;
   if (shards !== undefined && topic === undefined) throw new UsageError('--shard needs --topic');
-  const resets = await client.groups.reset(group, {
-    to: targetOf(options),
-    topic,
-    shards,
-    dryRun,
-    signal: context.signal,
-  });
+  const request = { to: targetOf(options), topic, shards, dryRun, signal: context.signal };
+  const notes = await prepareRelease(client, context, options, await movedHolds(client, group, request));
+  const resets = await client.groups.reset(group, request);
   const what = `${plural(resets.length, 'checkpoint')} of group ${escapeControls(group)}`;
   const outcome = dryRun ? `nothing was changed; this would reset ${what}` : `reset ${what}`;
   await printResult(context, { name: group, dryRun, resets }, `${resetTable(resets, context.columns)}${outcome}`);
+  for (const note of notes) context.note(note);
 };
+
+/** A hold begins at the checkpoints, so a reset that skips records releases them. */
+async function movedHolds(
+  client: LogboomClient,
+  group: string,
+  request: ResetGroupOptions & { readonly signal: AbortSignal },
+): Promise<HoldChange[]> {
+  const holds = request.dryRun ? [] : await holdsOf(client, group, request.signal);
+  if (holds.length === 0) return [];
+  const resets = await client.groups.reset(group, { ...request, dryRun: true });
+  const moves = resets.map(({ topic, shard, newNextSeq }) => ({ topic, shard, nextSeq: newNextSeq }));
+  return holds
+    .map((held) => ({ ...held, to: moves.filter(({ topic }) => topic === held.topic) }))
+    .filter(({ to }) => to.length > 0);
+}
 
 const holdHelp = `
 Retention does not delete what the group has not processed, as long as that is
@@ -174,20 +189,41 @@ Examples:
   logboom group hold billing --topic web --bytes 0
 `;
 
-const hold: Action = async (client, context, group, { topic = '', bytes = 0 }) => {
+const hold: Action = async (client, context, group, options) => {
+  const { topic = '', bytes = 0 } = options;
+  const lowered = (await holdsOf(client, group, context.signal))
+    .filter((held) => held.topic === topic && held.bytes > bytes)
+    .map((held) => ({ ...held, bytes }));
+  const notes = await prepareRelease(client, context, options, lowered);
   const holds = await client.groups.hold(group, { topic, bytes }, { signal: context.signal });
   const what = bytes === 0 ? 'nothing' : `up to ${formatBytes(bytes)} of each shard`;
   await printResult(context, { name: group, holds }, `group ${escapeControls(group)} holds ${what} of topic ${topic}`);
+  for (const note of notes) context.note(note);
 };
 
 const deleteHelp = `
-The group must have no members. No record is deleted, but its holds end.
+The group must have no members. Its holds end, so retention may delete records.
 
 Examples:
   logboom group delete billing
 `;
 
-const remove: Action = async (client, context, group) => {
+const remove: Action = async (client, context, group, options) => {
+  const ended = (await holdsOf(client, group, context.signal)).map((held) => ({ ...held, bytes: 0 }));
+  const notes = await prepareRelease(client, context, options, ended);
   await client.groups.delete(group, { signal: context.signal });
   await printResult(context, { name: group }, `deleted group ${escapeControls(group)}`);
+  for (const note of notes) context.note(note);
 };
+
+/** Returns the group's holds as they are now. The change itself reports a group that is missing or not the token's. */
+async function holdsOf(client: LogboomClient, group: string, signal: AbortSignal): Promise<HoldChange[]> {
+  try {
+    const { holds, shards } = await client.groups.describe(group, { signal });
+    const checkpoints = shards.flatMap(({ checkpoint }) => checkpoint ?? []);
+    return holds.map((held) => ({ ...held, from: checkpoints.filter(({ topic }) => topic === held.topic) }));
+  } catch (error) {
+    if (isLogboomError(error, 'GROUP_NOT_FOUND') || isLogboomError(error, 'PERMISSION_DENIED')) return [];
+    throw error;
+  }
+}

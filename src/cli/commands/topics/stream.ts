@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
+import { isLogboomError } from '../../../lib/base/errors.js';
 import { hasAnySetting, streamSettingNames } from '../../../lib/base/topic-settings.js';
 import type { LogboomClient, StreamInfo } from '../../../client/index.js';
-import { asksBeforeDeleting, confirmDeletion } from '../../common/ask.js';
+import { yesOption, type AskOptions } from '../../common/ask.js';
 import { hasSentToken, makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
 import type { CommandContext, CommonOptions } from '../../common/context.js';
 import {
@@ -16,8 +17,10 @@ import {
 import type { CommandIo } from '../../common/io.js';
 import { NameArgument } from '../../common/name-arguments.js';
 import { addResetTime } from './stream-reset-time.js';
-import { changesRetention, forecastRetention, orUnknown } from './stream-retention.js';
-import { changeNotes, changesLocalLimits, creationNotes } from './stream-tiers.js';
+import { recordsIn } from '../deletion/forecast.js';
+import { prepareDeletion } from '../deletion/prepare-deletion.js';
+import { changeSettings } from './change-settings.js';
+import { creationNotes } from './stream-tiers.js';
 import {
   nothingToChange,
   settingFlagOf,
@@ -30,7 +33,7 @@ interface StreamOptions extends CommonOptions {
   readonly fencingToken?: string;
 }
 
-interface UpdateOptions extends StreamOptions {
+interface UpdateOptions extends StreamOptions, AskOptions {
   readonly expectedFencingToken?: string;
   readonly dryRun?: boolean;
 }
@@ -218,11 +221,12 @@ function addUpdate(stream: Command, io: CommandIo): void {
     .addArgument(new NameArgument('<name>', 'name of the stream', 'stream'))
     .option('--expected-fencing-token <token>', 'update only if the stream has this token now; empty means none')
     .option('--dry-run', 'only report what retention would delete, and what would return to the disks')
+    .addOption(yesOption())
     .addHelpText(
       'after',
       `
-When you change retention, the command reports how many records it deletes. They
-are deleted permanently within seconds, so try --dry-run first.
+A shorter retention deletes records within seconds. The command counts them,
+asks in a terminal, and takes a snapshot for \`logboom topic recover\` if it can.
 
 Examples:
   logboom stream update web --retention-age 30d --dry-run
@@ -247,50 +251,62 @@ async function update(
   if (!hasAnySetting(settings) && fencingToken === undefined)
     throw nothingToChange([...streamSettingNames.map(settingFlagOf), '--fencing-token']);
   const { signal } = context;
-  const change = { ...settings, fencingToken, expectedFencingToken, signal };
-  const before = changesLocalLimits(change) ? await client.streams.get(name, { signal }) : undefined;
-  const notes = before === undefined ? [] : changeNotes(before, [before], change);
-  if (options.dryRun) {
-    const { stream, deletes, text } = await forecastRetention(client, name, change, signal);
-    const value = { ...stream, dryRun: true, retentionDeletes: deletes };
-    await printResult(context, value, `nothing was changed; retention would delete ${text}`);
-    for (const note of notes) context.note(`with this change, ${note}`);
-    return;
-  }
-  const forecast = changesRetention(change)
-    ? await orUnknown(forecastRetention(client, name, change, signal))
-    : undefined;
-  const info = await client.streams.update(name, change);
-  await printResult(context, { ...info, retentionDeletes: forecast?.deletes }, description(info));
-  if (forecast) context.note(`retention will delete ${forecast.text}`);
-  for (const note of notes) context.note(note);
+  await changeSettings(client, context, options, {
+    settings,
+    get: () => client.streams.get(name, { signal }),
+    update: () => client.streams.update(name, { ...settings, fencingToken, expectedFencingToken, signal }),
+    describe: description,
+    print: (value, text) => printResult(context, value, text),
+  });
 }
 
 function addDelete(stream: Command, io: CommandIo): void {
   const command = stream
     .command('delete')
     .description('delete a stream with all its records')
-    .option('-y, --yes', 'do not ask in a terminal')
+    .addOption(yesOption())
     .addArgument(new NameArgument('<name>', 'name of the stream', 'stream'))
     .addHelpText(
       'after',
       `
-This cannot be undone. Disk space is freed in the background.
+The command first takes a snapshot if it can, and says until when
+\`logboom topic recover\` brings the records back. Without a snapshot repository
+they are lost. Disk space is freed in the background.
 
 Examples:
   logboom stream delete web
 `,
     )
-    .action((name: string, options: CommonOptions & { readonly yes?: boolean }) =>
-      withClient(options, async (client) => {
-        const context = makeContext(io, options.output);
-        if (asksBeforeDeleting(context, options)) await confirmDeletion(context, `stream ${name} with all its records`);
-        const { firstSeq, nextSeq } = await client.streams.delete(name, { signal: context.signal });
-        const text = `deleted stream ${name} with ${plural(nextSeq - firstSeq, 'record')}`;
-        await printResult(context, { name, firstSeq, nextSeq }, text);
-      }),
+    .action((name: string, options: CommonOptions & AskOptions) =>
+      withClient(options, (client) => remove(client, makeContext(io, options.output), name, options)),
     );
   withCommonOptions(command, io, ['text', 'json']);
+}
+
+async function remove(
+  client: LogboomClient,
+  context: CommandContext,
+  name: string,
+  options: AskOptions,
+): Promise<void> {
+  const { signal } = context;
+  const info = await findStream(client, name, signal);
+  // A further shard that a restore has left without its topic can be deleted, even if that topic was protected.
+  const isDeletable = info !== undefined && (info.shardCount === 0 || (info.shardCount === 1 && !info.protected));
+  const shards = isDeletable ? [info] : [];
+  const deletion = { question: `Delete stream ${name} with ${plural(recordsIn(shards), 'record')}?`, shards };
+  const notes = isDeletable ? await prepareDeletion(client, context, options, deletion) : [];
+  const { firstSeq, nextSeq } = await client.streams.delete(name, { signal });
+  const text = `deleted stream ${name} with ${plural(nextSeq - firstSeq, 'record')}`;
+  await printResult(context, { name, firstSeq, nextSeq }, text);
+  for (const note of notes) context.note(note);
+}
+
+export function findStream(client: LogboomClient, name: string, signal: AbortSignal): Promise<StreamInfo | undefined> {
+  return client.streams.get(name, { signal }).catch((error: unknown) => {
+    if (isLogboomError(error, 'STREAM_NOT_FOUND')) return undefined;
+    throw error;
+  });
 }
 
 export async function printResult(context: CommandContext, value: object, text: string): Promise<void> {

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import { isLogboomError, type Reason } from '../../../lib/base/errors.js';
-import { topicShardsMax } from '../../../lib/base/shards.js';
+import { shardName, topicShardsMax } from '../../../lib/base/shards.js';
 import { hasAnySetting } from '../../../lib/base/topic-settings.js';
 import type { LogboomClient, StreamInfo, TopicInfo } from '../../../client/index.js';
-import { asksBeforeDeleting, confirmDeletion } from '../../common/ask.js';
+import { yesOption } from '../../common/ask.js';
 import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
 import type { CommandContext, CommonOptions } from '../../common/context.js';
 import { setHint } from '../../common/failure.js';
@@ -11,9 +11,11 @@ import { formatBytes, formatCount, formatFields, formatTable, plural } from '../
 import type { CommandIo } from '../../common/io.js';
 import { suggestName } from '../../common/stream-names.js';
 import { NameArgument } from '../../common/name-arguments.js';
-import { changesRetention, forecastTopicRetention, orUnknown } from './stream-retention.js';
-import { changeNotes, changesLocalLimits, creationNotes } from './stream-tiers.js';
-import { lastAppendText, noneText, printResult, sealedRows, streamTable } from './stream.js';
+import { recordsIn } from '../deletion/forecast.js';
+import { prepareDeletion } from '../deletion/prepare-deletion.js';
+import { changeSettings } from './change-settings.js';
+import { creationNotes } from './stream-tiers.js';
+import { findStream, lastAppendText, noneText, printResult, sealedRows, streamTable } from './stream.js';
 import {
   nothingToChange,
   settingFlagOf,
@@ -90,10 +92,11 @@ Examples:
     .option('--shards <count>', 'increase to this many, at most 256', positiveArgument)
     .addOption(settingOption('indexDisabled', 'off deletes the search index, on builds it again'))
     .addOption(settingOption('rateLimit'))
-    .option('--dry-run', 'only report what retention would delete, and what would return to the disks');
+    .option('--dry-run', 'only report what retention would delete, and what would return to the disks')
+    .addOption(yesOption());
   finish(withSettingFlags(updating, shownSettingNames), update, updateHelp);
   const deleting = named('delete', 'delete a topic with all its shards and records');
-  finish(deleting.option('-y, --yes', 'do not ask in a terminal'), remove, deleteHelp);
+  finish(deleting.addOption(yesOption()), remove, deleteHelp);
 }
 
 function run<Name>(io: CommandIo, action: Action<Name>, name: Name, options: TopicOptions): Promise<void> {
@@ -162,13 +165,10 @@ function rowOf(info: TopicInfo, columns: number | undefined): string[] {
   const times = shards.flatMap(({ lastAppendMs }) => lastAppendMs ?? []);
   const lastAppend = lastAppendText(times.length === 0 ? undefined : Math.max(...times), columns);
   const shardsText = `${shardCount}${state}${info.protected ? ' (protected)' : ''}`;
-  return [name, shardsText, formatCount(recordsOf(info)), formatBytes(storedOf(info)), lastAppend];
+  return [name, shardsText, formatCount(recordsIn(info.shards)), formatBytes(storedOf(info)), lastAppend];
 }
 
-const sum = ({ shards }: TopicInfo, of: (shard: StreamInfo) => number): number =>
-  shards.reduce((total, shard) => total + of(shard), 0);
-const recordsOf = (info: TopicInfo): number => sum(info, ({ firstSeq, nextSeq }) => nextSeq - firstSeq);
-const storedOf = (info: TopicInfo): number => sum(info, ({ storedBytes }) => storedBytes);
+const storedOf = ({ shards }: TopicInfo): number => shards.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
 
 const describeHelp = `
 Examples:
@@ -185,7 +185,7 @@ function description(info: TopicInfo, columns: number | undefined): string {
   const fields = formatFields([
     ['name', info.name],
     ['shards', String(info.shardCount)],
-    ['records', formatCount(recordsOf(info))],
+    ['records', formatCount(recordsIn(info.shards))],
     ['stored', formatBytes(storedOf(info))],
     ...sealedRows(info.shards),
     ...settingRows(info, shownSettingNames, ' per shard'),
@@ -197,8 +197,8 @@ const updateHelp = `
 The number of shards can only grow. Adding shards maps most keys to a different
 shard. --retention-bytes and --local-bytes apply to each shard.
 
-When you change retention, the command reports how many records it deletes. They
-are deleted permanently within seconds, so try --dry-run first.
+A shorter retention deletes records within seconds. The command counts them,
+asks in a terminal, and takes a snapshot for \`logboom topic recover\` if it can.
 
 History beyond --local-age or --local-bytes leaves the disks, and the snapshot
 repository has its only copy. Setting both to 0 brings it back.
@@ -219,35 +219,19 @@ const update: Action<string> = async (client, context, name, options) => {
   if (shards === undefined && !hasAnySetting(settings))
     throw nothingToChange(['--shards', ...shownSettingNames.map(settingFlagOf)]);
   const { signal } = context;
-  const change = { shards, ...settings, signal };
-  // A topic that lacks a shard cannot be described, and the update mends that.
-  const before = changesLocalLimits(change)
-    ? await client.topics.get(name, { signal }).catch(unlessShardMissing)
-    : undefined;
-  const notes = before === undefined ? [] : changeNotes(before, before.shards, change);
-  if (options.dryRun) {
-    const { topic, deletes, text } = await forecastTopicRetention(client, name, change, signal);
-    const value = { ...topic, dryRun: true, retentionDeletes: deletes };
-    await printResult(context, value, `nothing was changed; retention would delete ${text}`);
-    for (const note of notes) context.note(`with this change, ${note}`);
-    return;
-  }
-  const forecast = changesRetention(change)
-    ? await orUnknown(forecastTopicRetention(client, name, change, signal))
-    : undefined;
-  const info = await client.topics.update(name, change);
-  await printResult(context, { ...info, retentionDeletes: forecast?.deletes }, description(info, context.columns));
-  if (forecast) context.note(`retention will delete ${forecast.text}`);
-  for (const note of notes) context.note(note);
+  await changeSettings(client, context, options, {
+    settings,
+    get: () => client.topics.get(name, { signal }),
+    update: () => client.topics.update(name, { ...settings, shards, signal }),
+    describe: (info) => description(info, context.columns),
+    print: (value, text) => printResult(context, value, text),
+  });
 };
 
-function unlessShardMissing(error: unknown): undefined {
-  if (isLogboomError(error, 'TOPIC_SHARD_MISSING')) return undefined;
-  throw error;
-}
-
 const deleteHelp = `
-This cannot be undone. Disk space is freed in the background.
+The command first takes a snapshot if it can, and says until when
+\`logboom topic recover\` brings the records back. Without a snapshot repository
+they are lost. Disk space is freed in the background.
 
 Examples:
   logboom topic delete web
@@ -255,14 +239,33 @@ Examples:
 
 const remove: Action<string> = async (client, context, name, options) => {
   const { signal } = context;
-  // A topic that is half deleted, or lacks a shard, cannot be described, but can be deleted.
-  const info = await client.topics.get(name, { signal }).catch((error: unknown) => {
-    if (isLogboomError(error, 'STREAM_NOT_FOUND') || isLogboomError(error, 'TOPIC_SHARD_MISSING')) return undefined;
-    throw error;
-  });
-  const records = info && recordsOf(info);
-  const contents = info && ` with ${plural(info.shardCount, 'shard')} and ${plural(recordsOf(info), 'record')}`;
-  if (asksBeforeDeleting(context, options)) await confirmDeletion(context, `topic ${name}${contents ?? ''}`);
+  let info: TopicInfo | undefined;
+  let shards: readonly StreamInfo[] = [];
+  try {
+    info = await client.topics.get(name, { signal });
+    ({ shards } = info);
+  } catch (error) {
+    // A topic that is half deleted, or lacks a shard, cannot be described, but can be deleted.
+    if (isLogboomError(error, 'TOPIC_SHARD_MISSING')) shards = await remainingShards(client, name, signal);
+    else if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+  }
+  const records = recordsIn(shards);
+  const contents = ` with ${plural(shards.length, 'shard')} and ${plural(records, 'record')}`;
+  const isDeletable = shards.length > 0 && !shards[0]?.protected;
+  const deletion = { question: `Delete topic ${name}${contents}?`, shards };
+  const notes = isDeletable ? await prepareDeletion(client, context, options, deletion) : [];
   await client.topics.delete(name, { signal });
-  await printResult(context, { name, shardCount: info?.shardCount, records }, `deleted topic ${name}${contents ?? ''}`);
+  const result = { name, shardCount: info?.shardCount, records: info && records };
+  await printResult(context, result, `deleted topic ${name}${info ? contents : ''}`);
+  for (const note of notes) context.note(note);
 };
+
+async function remainingShards(client: LogboomClient, name: string, signal: AbortSignal): Promise<StreamInfo[]> {
+  const first = await client.streams.get(name, { signal });
+  const shards = [first];
+  for (let index = 1; index < first.shardCount; index++) {
+    const shard = await findStream(client, shardName(name, index), signal);
+    if (shard !== undefined) shards.push(shard);
+  }
+  return shards;
+}

@@ -163,3 +163,46 @@ test('a topic that is being deleted is not found, and a late deletion spares a n
   expect(results.map(reasonOf)).toEqual(['stream-deleted', 'stream-created', 'STREAM_NOT_FOUND']);
   expect(requireStream(partition.machine, 'w').sharding).toEqual(sharding);
 });
+
+const guarded = { retentionAgeMs: 0, retentionBytes: 0, protected: true };
+
+test.each<[StreamsCommand, string]>([
+  [{ type: 'create-stream', ...creation, config: guarded }, 'dc0012 0100 a177 07 00 00 a0 c3 05 c0c0c0c0c0c0c0 c2 c3'],
+  [
+    { type: 'update-stream', streamId: 8, protected: false, ...unfenced },
+    'dc0010 0100 08 c0c0c0c0 c0c0c0c0c0c0c0 c2 c2',
+  ],
+  [{ type: 'set-first-seq', streamId: 8, firstSeq: 3, unlessProtected: true }, '960100 08 03 c0 c3'],
+])('$type ends with the protection, from feature level 5 on', (command, header) => {
+  const entry = encodeCommand(command, { timeMs: 0, featureLevel: 5 });
+  expect(hex(entry.subarray(6))).toBe(header.replaceAll(' ', ''));
+  expect(decodeCommand(entry).command).toEqual(command);
+  expect(() => encodeCommand(command, { timeMs: 0, featureLevel: 4 })).toThrow(/needs feature level 5/);
+});
+
+test('protection refuses what was proposed before it, but not retention, and a further shard still follows its topic', async () => {
+  const partition = new TestPartition();
+  partition.featureLevel = 5;
+  partition.run({ ...createShard, name: 'w#1', config: guarded });
+  const further = partition.view('w#1').id;
+  const { id: streamId } = partition.create('w');
+  const results = partition.group([
+    { type: 'update-stream', streamId, protected: true, ...unfenced },
+    { type: 'delete-stream', streamId, expectedEpoch: undefined },
+    { type: 'set-first-seq', streamId, firstSeq: 0, unlessProtected: true },
+    updateShard(streamId, 0, {}),
+    { type: 'set-first-seq', streamId, firstSeq: 0 },
+    updateShard(further, 1, { revision: 3 }),
+    { type: 'delete-shard', streamId: further },
+  ]);
+  const refusals = ['TOPIC_PROTECTED', 'TOPIC_PROTECTED', 'TOPIC_PROTECTED'];
+  expect(results.map(reasonOf)).toEqual([
+    'stream-updated',
+    ...refusals,
+    'first-seq-set',
+    'stream-updated',
+    'stream-deleted',
+  ]);
+  await partition.restart();
+  expect(partition.view('w').config).toEqual(guarded);
+});

@@ -223,3 +223,20 @@ test('each change takes the permission admin, and sizes are shown only of the to
   expect(await changes(ops)).toEqual([0, 0, 1, 0, 0]);
   expect(await committed(user, 'g')).toEqual([]);
 });
+
+test('a protected topic answers deletions and a shorter retention with POLICY_VIOLATION', async () => {
+  const { node, connect } = await startKafkaNode();
+  await node.api.call('CreateTopic', { name: 'web', shards: 2, config: { protected: true } }, {});
+  const client = await connect();
+  await produce(client, 'web', textBatch(['a']), 1);
+  // AlterConfigs resets what it does not name, but must leave the protection.
+  expect(await alter(client, [['retention.ms', '-1']])).toBe(ErrorCode.none);
+  const codes = [
+    await alter(client, [['retention.ms', '1']]),
+    await alter(client, [['retention.bytes', '1', set]], {}, true),
+    -(await deleteBefore(client, -1, 1)),
+    (await client.call(messages.deleteTopics, { topics: [{ name: 'web' }], timeoutMs: 30_000 })).responses[0]
+      ?.errorCode,
+  ];
+  expect(codes).toEqual(codes.map(() => ErrorCode.policyViolation));
+});

@@ -1,10 +1,14 @@
-/** Forecasts how many records a change of retention will delete, for `logboom stream` and `logboom topic`. */
-import { hasAnySetting, type TopicSettings } from '../../../lib/base/topic-settings.js';
+/** Forecasts how many records a retention will delete. */
+import { messageOf } from '../../../lib/base/problem.js';
+import type { TopicSettings } from '../../../lib/base/topic-settings.js';
 import type { LogboomClient, StreamInfo, TopicInfo } from '../../../client/index.js';
 import { formatBytes, formatCount, formatTime, plural } from '../../common/format.js';
 
-export const changesRetention = (change: TopicSettings): boolean =>
-  hasAnySetting(change, ['retentionAgeMs', 'retentionBytes']);
+export const shardsOf = (info: StreamInfo | TopicInfo): readonly StreamInfo[] =>
+  'shards' in info ? info.shards : [info];
+
+export const recordsIn = (shards: readonly StreamInfo[]): number =>
+  shards.reduce((sum, { firstSeq, nextSeq }) => sum + nextSeq - firstSeq, 0);
 
 export interface RetentionForecast {
   readonly deletes: {
@@ -23,47 +27,31 @@ export interface RetentionForecast {
  * Tolerates a failed forecast, because a user who may change a stream but not read it must still be able to make the
  * change.
  */
-export function orUnknown(forecast: Promise<RetentionForecast>): Promise<Partial<RetentionForecast>> {
-  return forecast.catch((error: unknown) => ({
-    text: `an unknown number of records; they could not be counted: ${error instanceof Error ? error.message : String(error)}`,
-  }));
+export function unknownForecast(error: unknown): Partial<RetentionForecast> {
+  return { text: `an unknown number of records; they could not be counted: ${messageOf(error)}` };
 }
 
-/** Returns the forecast, and the stream as it is before the change. */
 export async function forecastRetention(
   client: LogboomClient,
-  name: string,
+  before: StreamInfo | TopicInfo,
   change: TopicSettings,
   signal: AbortSignal,
-): Promise<RetentionForecast & { readonly stream: StreamInfo }> {
-  const stream = await client.streams.get(name, { signal });
-  return { stream, ...(await forecastOf(client, stream, change, signal)) };
-}
-
-/** Returns the forecast, and the topic as it is before the change. */
-export async function forecastTopicRetention(
-  client: LogboomClient,
-  name: string,
-  change: TopicSettings,
-  signal: AbortSignal,
-): Promise<RetentionForecast & { readonly topic: TopicInfo }> {
-  const topic = await client.topics.get(name, { signal });
-  const { retentionAgeMs = topic.retentionAgeMs, retentionBytes = topic.retentionBytes } = change;
+): Promise<RetentionForecast> {
+  const shards = shardsOf(before);
+  const { retentionAgeMs = before.retentionAgeMs, retentionBytes = before.retentionBytes } = change;
   const forecasts: RetentionForecast[] = [];
-  for (const shard of topic.shards)
-    forecasts.push(await forecastOf(client, shard, { retentionAgeMs, retentionBytes }, signal));
+  for (const shard of shards)
+    forecasts.push(await forecastShard(client, shard, { retentionAgeMs, retentionBytes }, signal));
   const [only] = forecasts;
-  if (only !== undefined && forecasts.length === 1) return { topic, ...only };
+  if (only !== undefined && forecasts.length === 1) return only;
   const deletes = {
     records: forecasts.reduce((sum, each) => sum + each.deletes.records, 0),
     isEstimate: forecasts.some((each) => each.deletes.isEstimate),
   };
-  const total = topic.shards.reduce((sum, { firstSeq, nextSeq }) => sum + nextSeq - firstSeq, 0);
   const affected = forecasts.filter((each) => each.deletes.records > 0).length;
   return {
-    topic,
     deletes,
-    text: forecastText(deletes, total, name, `, in ${affected} of its ${forecasts.length} shards`),
+    text: forecastText(deletes, recordsIn(shards), before.name, `, in ${affected} of its ${forecasts.length} shards`),
   };
 }
 
@@ -77,7 +65,7 @@ function forecastText(
   return `${count} of ${plural(total, 'record')} of ${name}${records === 0 ? ' now' : detail}`;
 }
 
-async function forecastOf(
+export async function forecastShard(
   client: LogboomClient,
   stream: StreamInfo,
   change: TopicSettings,

@@ -1,0 +1,167 @@
+/** What the commands ask, save and say when they delete records or copies. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { Readable } from 'node:stream';
+import { afterAll, afterEach, expect, test, vi } from 'vitest';
+import { Cluster } from '../../../src/client/admin/cluster.js';
+import { LogboomError } from '../../../src/lib/base/errors.js';
+import type { CommandResult } from '../command-runner.js';
+import { ServedCommands } from '../served-commands.js';
+
+const repository = mkdtempSync(path.join(tmpdir(), 'logboom-ask-'));
+afterAll(() => rmSync(repository, { recursive: true, force: true }));
+afterEach(() => void vi.restoreAllMocks());
+
+// Retention never runs here, so the counts do not depend on timing.
+const served = new ServedCommands([
+  '--partitions=2',
+  `--snapshots-repository=${repository}/snapshots`,
+  `--export-allowed-locations=${repository}/exports`,
+  '--retention-check-interval-ms=1h',
+]);
+
+const script = (line: string): Promise<CommandResult> => served.run(line.split(' '));
+
+/** Runs the command in a terminal, and fails unless it asks once for each answer. */
+async function typed(line: string, ...answers: string[]): Promise<CommandResult> {
+  const stdin = Object.assign(new Readable({ read() {} }), { isTTY: true });
+  let asked = 0;
+  const onError = (text: string): void => void (text.includes('[y/N]') && stdin.push(`${answers[asked++]}\n`));
+  const result = await served.run(line.split(' '), { stdin, errorTerminal: true, onError });
+  expect(asked, result.errors).toBe(answers.length);
+  return result;
+}
+
+async function fill(name: string, shards = 1): Promise<void> {
+  for (const shard of (await served.client.topics.create(name, { shards })).shards)
+    for (const line of ['a', 'b', 'c']) await served.client.append(shard.name, [line]);
+}
+
+test.each([
+  ['topic delete NAME', 'with 1 shard and 3 records'],
+  ['stream delete NAME', 'with 3 records'],
+  ['topic update NAME --retention-age 30s', 'delete all 3 records'],
+  ['stream update NAME --retention-bytes 1', 'about 3 of 3 records'],
+  ['topic update NAME --local-bytes 1', 'About 3 records'],
+])('%s counts, and a no changes nothing', async (template, count) => {
+  const name = template.replaceAll(' ', '.');
+  const line = template.replace('NAME', name);
+  await fill(name);
+  const before = await served.client.topics.get(name);
+  const { code, errors } = await typed(line, 'n');
+  expect([code, errors]).toEqual([1, expect.stringContaining(count)]);
+  expect(await served.client.topics.get(name)).toEqual(before);
+  expect((await typed(`${line} --yes`)).code).toBe(0);
+});
+
+test('nothing is asked if no record goes, or if the topic is protected', async () => {
+  await fill('kept');
+  for (const flags of ['--retention-age 3d', '--retention-age 0', '--local-age 1d', '--protected on'])
+    expect((await typed(`topic update kept ${flags}`)).code).toBe(0);
+  for (const line of ['topic list kept', 'topic describe kept', 'stream describe kept'])
+    expect((await script(line)).text).toContain('protected');
+  for (const line of ['topic delete kept', 'stream delete kept', 'topic update kept --retention-age 3s'])
+    expect((await typed(line)).errors).toContain('`logboom topic update kept --protected off`');
+});
+
+test('a script gets a snapshot of every shard, and a time between those and the later ones', async () => {
+  await fill('web', 2);
+  const startedMs = Date.now();
+  const { text, errors } = await script('topic delete web');
+  expect(text).toBe('deleted topic web with 2 shards and 6 records\n');
+  const [, until = '', before = ''] = /until (\S+):\n +logboom topic recover web --before (\S+)\n$/.exec(errors) ?? [];
+  expect(Date.parse(until)).toBeGreaterThanOrEqual(startedMs + 86_400_000);
+  for (const partition of [1, 2]) {
+    await served.client.cluster.createSnapshot(partition);
+    const { snapshots } = await served.client.cluster.listSnapshots(partition, { withTimes: true });
+    const chosen = snapshots.findIndex(({ createdUnixMs }) => createdUnixMs < Date.parse(before));
+    expect(chosen).toBeGreaterThan(0);
+    expect(snapshots[chosen]?.createdUnixMs).toBeGreaterThanOrEqual(startedMs);
+  }
+});
+
+test.each(['PERMISSION_DENIED', 'DISK_FULL'] as const)(
+  'after %s a person is asked again, and a script goes on',
+  async (reason) => {
+    await fill(reason);
+    vi.spyOn(Cluster.prototype, 'createSnapshot').mockRejectedValue(new LogboomError(reason, 'the cause'));
+    expect((await typed(`topic delete ${reason}`, 'y', 'n')).errors).toMatch(
+      /the cause.\n.*lost for good.\nDelete them/,
+    );
+    const { code, errors } = await script(`topic delete ${reason}`);
+    expect([code, errors]).toEqual([0, expect.stringContaining('lost for good')]);
+  },
+);
+
+test('a repository that hangs gets no snapshot, and does not block the deletion', async () => {
+  await fill('hung');
+  const timeout = new AbortController();
+  vi.spyOn(AbortSignal, 'timeout').mockReturnValue(timeout.signal);
+  const create = vi.spyOn(Cluster.prototype, 'createSnapshot');
+  vi.spyOn(Cluster.prototype, 'listSnapshots').mockImplementation(
+    (_partition, options) =>
+      new Promise((_resolve, reject) => {
+        options?.signal?.addEventListener('abort', () => reject(new Error('aborted')));
+        timeout.abort();
+      }),
+  );
+  const { code, errors } = await typed('topic delete hung', 'y');
+  expect([code, errors]).toEqual([0, expect.stringMatching(/took more than.*\n.*lost for good.\nDelete topic/)]);
+  expect(create).not.toHaveBeenCalled();
+});
+
+test('an interrupt during the snapshot deletes nothing', async () => {
+  await fill('spared');
+  const interrupt = new AbortController();
+  const options = { signal: interrupt.signal, onError: () => interrupt.abort() };
+  expect((await served.run(['topic', 'delete', 'spared'], options)).code).not.toBe(0);
+  expect((await served.client.streams.get('spared')).nextSeq).toBe(3);
+});
+
+test('an older server promises no recovery', async () => {
+  await fill('old');
+  const snapshots = [{ manifest: 'm', lsn: 1e9, term: 1, archived: true, createdUnixMs: 0 }];
+  vi.spyOn(Cluster.prototype, 'listSnapshots').mockResolvedValue({ snapshots, repositoryId: 'r', recoverableMs: 0 });
+  expect((await script('topic delete old')).errors).toMatch(/only a restore of the whole cluster.*\n$/);
+});
+
+test('releasing a hold asks only if retention then deletes records', async () => {
+  await served.client.topics.create('held');
+  await script(`export create lake --topic held --to ${repository}/exports/lake`);
+  await script('export pause lake');
+  await fill('held');
+  await script('group reset billing --topic held --to-seq 1');
+  for (const bytes of ['1GiB', '0', '1GiB']) await typed(`group hold billing --topic held --bytes ${bytes}`);
+  await served.client.topics.update('held', { retentionBytes: 1 });
+  await typed('group hold billing --topic held --bytes 1MiB');
+  for (const [line, count] of [
+    ['group hold billing --topic held --bytes 0', '2 records'],
+    ['group reset billing --to-seq 2', '1 record'],
+    ['group delete billing', '2 records'],
+    ['export delete lake', '3 records'],
+  ] as const)
+    expect((await typed(line, 'n')).errors).toContain(`up to ${count} of held`);
+  expect((await typed('group delete billing', 'y')).errors).toContain('logboom topic recover held --before');
+});
+
+test('a lower replication factor asks a person, and warns a script', async () => {
+  const line = 'cluster set replication-factor 1';
+  expect(await typed(line)).toMatchObject({ code: 0, errors: '' });
+  const alone = await served.client.cluster.membership();
+  vi.spyOn(Cluster.prototype, 'membership').mockResolvedValue({
+    ...alone,
+    members: alone.members.flatMap((member) => [member, member, member]),
+    settings: [{ name: 'replication-factor', value: '3', isDefault: false }],
+  });
+  expect((await typed(line, 'n')).code).toBe(1);
+  const { text, errors } = await script(line);
+  expect([text, errors]).toEqual(['replication-factor is 1\n', expect.stringContaining('2 of the 3 copies')]);
+});
+
+test('an erasure and a purge say that they end recovery, before they ask', async () => {
+  await fill('secret');
+  for (const line of ['erase {topic="secret"}', 'erase purge secret'])
+    expect((await typed(line, 'n')).errors).toMatch(/`logboom topic recover` cannot undo.*\n.*\[y\/N\]/);
+  expect(await served.client.erasures.list()).toEqual([]);
+});
