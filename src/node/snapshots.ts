@@ -86,7 +86,7 @@ export function connectRepository(
     problem: () => {
       if (connection.isConnecting && clock.monotonicMs() - startedMs < connectGraceMs) return undefined;
       if (connection.problem !== '') return connectionProblem(connection);
-      if (writes.problem !== '') return { code: 'UNUSABLE', message: writes.problem, details: {} };
+      if (writes.problem !== '') return { code: 'UNUSABLE', message: writes.problem, details: { readable: 'true' } };
       if (pin?.().isPrivate === true) return { code: 'PRIVATE', message: notShared, details: {} };
       if (left.length > 0)
         return { code: 'HISTORIES_LEFT', message: leftBehind, details: { histories: left.join(',') } };

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { ClusterInfo, Diagnosis, Growth, LogboomClient, StreamInfo } from '../../client/index.js';
-import { diagnoseCluster, findingsText, requireNoLoss, verdictText } from '../output/cluster-status.js';
+import { diagnoseCluster, findingsText, oddNodesOf, requireReadable, verdictText } from '../output/cluster-status.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import {
@@ -16,7 +16,7 @@ import type { Palette } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { growthOf, growthSections } from '../output/growth-view.js';
 import { partitionTable } from '../output/partition-view.js';
-import { unarchivedAgeOf } from '../../server/api/diagnosis/reports.js';
+import { recoveryPointText } from '../output/recovery-point.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import { lastAppendText, streamTable } from './topics/stream.js';
 
@@ -24,7 +24,7 @@ const examples = `
 Shows whether all is well, the free disk space, and the recovery point: how much
 a restore from snapshots would lose. Problems are listed with their cause and
 what to do. Then come the topics, what grows fastest, and the nodes. The exit
-code is 1 if some records are damaged or missing in every copy.
+code is 1 while some records cannot be read.
 
 --verbose adds each replica's positions in its Raft log (LSNs), which
 docs/operate/snapshots.md explains. JSON always has them.
@@ -65,7 +65,7 @@ async function status(io: CommandIo, options: StatusOptions): Promise<void> {
       const ofStreams = typeof streams === 'string' ? { streamsProblem: streams } : { streams };
       await context.output.write(toJsonLine({ ...cluster, partitions, findings, ...ofStreams, growth }));
     } else await context.output.write(statusText(context, diagnosis, streams, growth, options));
-    requireNoLoss(diagnosis.findings);
+    requireReadable(diagnosis);
   });
 }
 
@@ -110,12 +110,13 @@ function statusText(
     const more = rest > 0 ? palette.dim(`and ${rest} more with older appends: see \`logboom ${noun} list\`\n`) : '';
     return `${palette.bold(`${noun}s`)}\n${tableOf(shown, columns)}${more}`;
   };
+  const odd = oddNodesOf(findings, cluster.nodes);
   const parts = [
     `${summary.join('\n')}\n`,
     findingsText(findings, cluster.nodes, palette),
     newest('topic', topics, topicTable),
     ...(growth === undefined ? [] : growthSections(growth, palette, columns)),
-    ...cluster.nodes.map((node) => nodeText(node, palette)),
+    ...cluster.nodes.map((node) => nodeText(node, odd.includes(node.id), palette)),
   ];
   if (verbose)
     parts.push(
@@ -174,29 +175,14 @@ function diskText(nodes: ClusterInfo['nodes']): string {
   return fullInMs === Infinity ? free : `${free}; a disk is full in ${formatDuration(fullInMs)} at the present rate`;
 }
 
-function recoveryPointText(nodes: ClusterInfo['nodes'], partitions: Diagnosis['partitions']): string {
-  const ages = partitions.flatMap((partition) => unarchivedAgeOf(partition) ?? []);
-  if (ages.length === 0)
-    return nodes.some((node) => node.lacksRepository)
-      ? 'none: there is no backup until snapshots.repository is set'
-      : 'not known';
-  const oldestMs = Math.max(...ages);
-  const unknown = partitions.length - ages.length;
-  const loss = oldestMs === 0 ? 'nothing' : `the last ${formatDuration(oldestMs)}`;
-  const rest = unknown > 0 ? `; not known for ${plural(unknown, 'partition')}` : '';
-  // On a single node, `snapshot create --all` leaves out the metadata partition.
-  const isOnlyMetadata = oldestMs > 0 && partitions.every((each) => each.id === 0 || unarchivedAgeOf(each) === 0);
-  const scope = isOnlyMetadata ? ' of metadata, which `logboom snapshot create 0` saves' : '';
-  return `a restore from snapshots would lose ${loss}${scope}${rest}`;
-}
-
 function forecastRows({ diskForecast: forecast }: ClusterInfo['nodes'][number]): string[][] {
   if (forecast === undefined || forecast.fullInMs === 0) return [];
   return [['disk full in', `${formatDuration(forecast.fullInMs)}, at ${formatBytes(forecast.fillBytesPerSecond)}/s`]];
 }
 
-function nodeText(node: ClusterInfo['nodes'][number], palette: Palette): string {
-  const state = node.state === 'ok' ? palette.green('ok') : palette.red(node.state);
+function nodeText(node: ClusterInfo['nodes'][number], isOdd: boolean, palette: Palette): string {
+  const serving = isOdd ? palette.yellow('needs attention') : palette.green('ok');
+  const state = node.state === 'ok' ? serving : palette.red(node.state);
   const upMs = Math.max(0, Date.now() - node.startedUnixMs);
   // The other nodes know only the addresses of a node that does not respond.
   const isSilent = node.startedUnixMs === 0;

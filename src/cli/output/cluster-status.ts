@@ -2,6 +2,7 @@
 import { causesFirst, causesOf } from '../../server/api/diagnosis/causes.js';
 import { diagnose } from '../../server/api/diagnosis/diagnose.js';
 import { mayBeCutOff, nodeNameOf } from '../../server/api/diagnosis/reports.js';
+import { findUnreadable } from '../../server/api/diagnosis/unreadable.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { Diagnosis, Finding, LogboomClient, NodeInfo } from '../../client/index.js';
 import { withClient, type CommonOptions } from '../common/context.js';
@@ -62,25 +63,23 @@ export function verdictText(findings: readonly Finding[], nodes: readonly NodeIn
   return palette.yellow(odd === undefined ? 'serving, but needs attention' : `${odd}; the cluster is serving`);
 }
 
+/** Returns the ids of the nodes that the verdict blames. */
+export function oddNodesOf(findings: readonly Finding[], nodes: readonly NodeInfo[]): number[] {
+  return [...new Set(causesOf(findings, nodes.length).flatMap((cause) => cause.nodes))];
+}
+
 function oddNodesText(findings: readonly Finding[], nodes: readonly NodeInfo[]): string | undefined {
-  const ids = [...new Set(causesOf(findings, nodes.length).flatMap((cause) => cause.nodes))];
+  const ids = oddNodesOf(findings, nodes);
   if (ids.length === 0) return undefined;
   if (ids.length > namedNodesMax) return `${ids.length} nodes need attention`;
   const names = ids.map((id) => `node ${id} (${nodeNameOf(nodes, id)})`).join(', ');
   return `${names} ${ids.length === 1 ? 'needs' : 'need'} attention`;
 }
 
-/** Scripts that watch only the exit code must not miss records of which no copy is found. @throws CommandError */
-export function requireNoLoss(findings: readonly Finding[]): void {
-  const loss = findings.find(
-    ({ code, severity }) =>
-      code === 'SEGMENT_LOST' || code === 'SEGMENT_MISSING' || (code === 'REPLICA_CORRUPT' && severity === 'blocked'),
-  );
-  if (loss !== undefined)
-    throw new CommandError(loss.code, 'some records are damaged or missing in every copy; see the findings');
-  const kept = findings.find(({ code }) => code === 'DIVERGED_STATE_KEPT');
-  if (kept !== undefined)
-    throw new CommandError(kept.code, 'the cluster may have lost records that a node still keeps; see the findings');
+/** Scripts that watch only the exit code must not miss records that cannot be read. @throws CommandError */
+export function requireReadable({ cluster, partitions, findings }: Diagnosis): void {
+  const unreadable = findUnreadable(cluster.nodes, partitions, findings);
+  if (unreadable !== undefined) throw new CommandError(unreadable.code, `${unreadable.message}; see the findings`);
 }
 
 export function findingsText(findings: readonly Finding[], nodes: readonly NodeInfo[], palette: Palette): string {

@@ -116,14 +116,14 @@ function start(args: readonly string[], addresses = ''): ChildProcess {
 }
 
 /** Standard output of a command that must succeed. */
-async function run(args: readonly string[], addresses?: string): Promise<Buffer> {
+async function run(args: readonly string[], addresses?: string, expectedCode = 0): Promise<Buffer> {
   const child = start(args, addresses);
   const output: Buffer[] = [];
   let errors = '';
   child.stdout?.on('data', (chunk: Buffer) => output.push(chunk));
   child.stderr?.on('data', (chunk: Buffer) => (errors += chunk.toString()));
   const [code] = (await once(child, 'close')) as [number | null];
-  if (code !== 0) throw new Error(`logboom ${args.join(' ')} ended with ${code}: ${errors}`);
+  if (code !== expectedCode) throw new Error(`logboom ${args.join(' ')} ended with ${code}: ${errors}`);
   return Buffer.concat(output);
 }
 
@@ -133,7 +133,7 @@ const json = (output: Buffer): unknown => JSON.parse(output.toString());
 async function withoutMajority(cluster: RunningCluster, addresses: string): Promise<void> {
   for (const name of ['n1', 'n2']) await cluster.act('kill', name);
   const isLeaderless = async (): Promise<boolean> => {
-    const seen = json(await run(['cluster', 'status', '--output', 'json'], addresses)) as Status;
+    const seen = json(await run(['cluster', 'status', '--output', 'json'], addresses, 1)) as Status;
     return seen.findings.some(({ what }) =>
       /^partition 0 \(metadata\): a majority .* nodes cannot join or leave/.test(what),
     );
@@ -141,7 +141,7 @@ async function withoutMajority(cluster: RunningCluster, addresses: string): Prom
   await expect.poll(isLeaderless).toBe(true);
   const blocked =
     /blocked: all partitions: a majority of the replicas does not answer.*\n {2}Start enough of (n1, n2|node 1, node 2) /;
-  expect((await run(['cluster', 'status'], addresses)).toString()).toMatch(blocked);
+  expect((await run(['cluster', 'status'], addresses, 1)).toString()).toMatch(blocked);
   expect((await run(['partition', 'list'], addresses)).toString()).toMatch(blocked);
   for (const command of ['drain', 'replace']) {
     await expect(run(['cluster', command, '3'], addresses)).rejects.toThrow(
@@ -149,7 +149,7 @@ async function withoutMajority(cluster: RunningCluster, addresses: string): Prom
     );
   }
   const statusOf = async (...format: string[]): Promise<string> =>
-    (await run(['status', ...format], addresses)).toString();
+    (await run(['status', ...format], addresses, 1)).toString();
   // The leader that is left takes a moment to find itself alone.
   const notKnown = /^topics +not known: partition \d has no leader now$/m;
   await expect.poll(statusOf).toMatch(notKnown);

@@ -36,7 +36,7 @@ test('the age of the oldest unarchived record survives a kill, and ends with the
   const [replica] = partitions.find(({ id }) => id === 1)!.replicas;
   expect(replica!.unarchived_age_ms).toBeGreaterThanOrEqual(askedMs - appendedMs);
   expect(replica!.snapshot_max_age_ms).toBe(300_000);
-  expect(await statusOf(host)).toMatch(/^recovery point .* would lose the last [^;\n]+$/m);
+  expect(await statusOf(host)).toMatch(/^recovery point +none yet: [^;\n]+$/m);
   await eventually(async () => expect((await host.metrics()).sum(ageMetric)).toBeGreaterThan(waitedMs / 1000));
   await host.process.stop();
 

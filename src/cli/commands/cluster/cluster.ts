@@ -8,8 +8,14 @@ import {
   nodeProblemOf,
   replicaLag,
 } from '../../../server/api/diagnosis/reports.js';
-import type { Diagnosis, Membership, NodeInfo, PartitionInfo } from '../../../client/index.js';
-import { diagnoseCluster, findingsText, verdictText } from '../../output/cluster-status.js';
+import type { Diagnosis, NodeInfo, PartitionInfo } from '../../../client/index.js';
+import {
+  diagnoseCluster,
+  findingsText,
+  oddNodesOf,
+  requireReadable,
+  verdictText,
+} from '../../output/cluster-status.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
 import type { CommandContext, CommonOptions } from '../../common/context.js';
 import { formatDuration, formatTable, plural } from '../../common/format.js';
@@ -22,7 +28,8 @@ import { addMemberCommands } from './cluster-members.js';
 const statusExamples = `
 Shows each node's state and the partitions that it leads. For each partition,
 shows the leader, the nodes with replicas, and the lag of the slowest replica in
-entries. Problems are listed with their cause and what to do.
+entries. Problems are listed with their cause and what to do. The exit code is 1
+while some records cannot be read.
 
 Examples:
   logboom cluster status
@@ -59,10 +66,12 @@ async function showStatus(io: CommandIo, options: CommonOptions): Promise<void> 
   const context = makeContext(io, options.output);
   await withClient(options, async (client) => {
     const diagnosis = await diagnoseCluster(client, options, context.signal);
-    if (options.output === 'text') return context.output.write(statusText(context, diagnosis));
     const { cluster, ...more } = diagnosis;
     const { limits: _limits, ...shown } = cluster;
-    await context.output.write(toJsonLine({ ...shown, ...more }));
+    await context.output.write(
+      options.output === 'text' ? statusText(context, diagnosis) : toJsonLine({ ...shown, ...more }),
+    );
+    requireReadable(diagnosis);
   });
 }
 
@@ -78,7 +87,7 @@ function statusText(
   const what = `${plural(nodes.length, 'node')}, ${plural(ofStreams.length, 'partition')}`;
   const parts = [
     `${palette.bold(`cluster ${clusterId}`)}: ${what}; ${verdict}\n`,
-    nodeTable(nodes, ofStreams, membership, columns),
+    nodeTable(nodes, ofStreams, { membership, findings }, columns),
     replicaTable(nodes, partitions, columns),
   ];
   if (findings.length > 0) parts.push(findingsText(findings, nodes, palette));
@@ -91,8 +100,9 @@ const stateWords: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Returns only a word or two, because the findings explain the state. */
-function stateText(node: NodeInfo, nodes: readonly NodeInfo[]): string {
-  const code = nodeProblemOf(node)?.code ?? 'OK';
+function stateText(node: NodeInfo, nodes: readonly NodeInfo[], isOdd: boolean): string {
+  const code = nodeProblemOf(node)?.code;
+  if (code === undefined) return isOdd ? 'needs attention' : 'ok';
   if (code === 'UNREACHABLE' && isRunning(nodes, node.id)) return 'no report';
   return stateWords.get(code) ?? code.toLowerCase().replaceAll('_', ' ');
 }
@@ -100,10 +110,11 @@ function stateText(node: NodeInfo, nodes: readonly NodeInfo[]): string {
 function nodeTable(
   nodes: readonly NodeInfo[],
   partitions: readonly PartitionInfo[],
-  membership: Membership | undefined,
+  { membership, findings }: Pick<Diagnosis, 'membership' | 'findings'>,
   columns: number | undefined,
 ): string {
   const draining = membership?.members.filter(({ state }) => state === 'draining').map(({ id }) => id) ?? [];
+  const odd = oddNodesOf(findings, nodes);
   const rows = nodes.map((node) => {
     const held = partitions.filter(({ replicas }) => replicas.some(({ nodeId }) => nodeId === node.id));
     const led = partitions.filter((partition) => leaderNodeOf(partition) === node.id);
@@ -112,7 +123,7 @@ function nodeTable(
       node.id,
       node.name,
       node.zone,
-      `${stateText(node, nodes)}${draining.includes(node.id) ? ', draining' : ''}`,
+      `${stateText(node, nodes, odd.includes(node.id))}${draining.includes(node.id) ? ', draining' : ''}`,
       node.advertisedAddresses.join(' '),
       led.length,
       held.length,

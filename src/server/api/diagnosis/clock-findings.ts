@@ -1,12 +1,14 @@
 /** Reports clocks that differ or have jumped, and the append times that a wrong one has left. */
-import { formatCount, plural } from '../../../lib/base/format.js';
+import { formatDuration, plural } from '../../../lib/base/format.js';
 import type { Node, Partition } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { clockToleranceMs } from '../../cluster/clocks/clock-vote.js';
 import { finding, type Finding } from './finding.js';
 import { idsOf, isSilent, partitionsText } from './reports.js';
 
 const timeText = (unixMs: number): string => new Date(unixMs).toISOString().replace(/\.\d+/, '');
-const secondsText = (ms: number): string => `${formatCount(Math.round(Math.abs(ms) / 1000))} s`;
+/** An offset near the tolerance is shown in seconds, as the tolerance is. */
+const offsetText = (ms: number): string =>
+  Math.abs(ms) < 120_000 ? `${Math.round(Math.abs(ms) / 1000)} s` : formatDuration(Math.abs(ms));
 
 export function clockFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
   return [...differenceFindings(nodes), ...aheadFindings(partitions), ...nodes.flatMap(pauseFindings)];
@@ -29,7 +31,7 @@ function differenceFindings(nodes: readonly Node[]): Finding[] {
       severity: 'degraded',
       what: [
         ...outvoted.map(outvotedText),
-        `the clocks of the nodes differ by ${secondsText(differenceMs)}: ${shown}`,
+        `the clocks of the nodes differ by ${offsetText(differenceMs)}: ${shown}`,
       ].join('; '),
       action:
         'Correct the wrong clock; its node needs no restart. Retention by age runs only while the clocks of most nodes agree.',
@@ -41,7 +43,7 @@ function differenceFindings(nodes: readonly Node[]): Finding[] {
 
 function outvotedText({ id, name, clockCorrectionMs }: Node): string {
   const side = clockCorrectionMs < 0 ? 'ahead' : 'behind';
-  return `node ${id} (${name}): its clock is ${secondsText(clockCorrectionMs)} ${side}, so it uses the majority's time`;
+  return `node ${id} (${name}): its clock is ${offsetText(clockCorrectionMs)} ${side}, so it uses the majority's time`;
 }
 
 function aheadFindings(partitions: readonly Partition[]): Finding[] {

@@ -55,6 +55,24 @@ export function membershipFindings(membership: Membership): Finding[] {
     ...membership.members.filter(({ state }) => state === 'draining').map(drainFinding),
     ...featureLevelFindings(membership),
     ...membership.placements.flatMap(placementFindings),
+    ...singleCopyFindings(membership),
+  ];
+}
+
+/** Whoever runs several nodes expects to survive the loss of one. */
+function singleCopyFindings({ members, placements }: Membership): Finding[] {
+  const partitions = placements
+    .filter(({ partition, replicas }) => partition !== 0 && replicas.length === 1)
+    .map(({ partition }) => partition);
+  if (partitions.length === 0 || members.filter(({ state }) => state === 'active').length < 2) return [];
+  return [
+    finding({
+      code: 'SINGLE_COPY',
+      severity: 'note',
+      what: `the cluster keeps only one copy of ${plural(partitions.length, 'partition')}, so a lost disk loses the records that are in no snapshot`,
+      action: 'Unless that is intended, run `logboom cluster set replication-factor 3`.',
+      partitions,
+    }),
   ];
 }
 

@@ -22,6 +22,10 @@ test('of two nodes, only the one that knows its clock to be wrong is named', () 
   expect(found?.what).toContain('node 2 (n2): its clock is 90 s ahead');
 });
 
+test('a clock that is years off is shown in days', () => {
+  expect(clockFindings(nodesAt(nowMs, nowMs + 800 * 86_400_000), [])[0]?.what).toContain('differ by 800d 0h');
+});
+
 test('streams are ahead when every replica that answers says so', () => {
   const partitions = [
     Partition.fromPartial({ id: 1, replicas: [{ streamsAhead: 2 }, { streamsAhead: 2 }, { role: 'unreachable' }] }),

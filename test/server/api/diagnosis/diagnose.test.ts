@@ -98,3 +98,13 @@ test('nodes that come, go or are upgraded, and replicas that move, have their co
   expect(membershipFindings(capped)).toMatchObject([{ code: 'FEATURE_LEVEL_CAPPED' }]);
   expect(decodeWait('change-pending')).toEqual({ code: 'CHANGE_PENDING', message: 'change-pending', details: {} });
 });
+
+test.each([
+  [['active', 'active'], 1, ['SINGLE_COPY']],
+  [['active', 'active'], 2, []],
+  [['active', 'removed'], 1, []],
+])('members that are %j and keep %i copies get the notes %j', (states, copies, codes) => {
+  const members = states.map((state) => ({ state }));
+  const placements = [{ partition: 1, replicas: Array.from({ length: copies }, () => ({ state: 'settled' })) }];
+  expect(membershipFindings(Membership.fromPartial({ members, placements })).map(({ code }) => code)).toEqual(codes);
+});
