@@ -40,6 +40,7 @@ export type DiskOperationKind =
   | 'removeTree'
   | 'syncDirectory'
   | 'freeBytes'
+  | 'totalBytes'
   | 'lock';
 
 /** What a disk says it has where nothing limits it. */
@@ -172,6 +173,7 @@ export class SimulatedDisk {
       removeTree: (path) =>
         this.#change(life, 'removeTree', path, () => this.#remove(() => this.#namespace.removeTree(path))),
       syncDirectory: (path) => this.#simple(life, 'syncDirectory', path, () => this.#namespace.sync(path)),
+      totalBytes: (path) => this.#simple(life, 'totalBytes', path, () => Math.min(this.capacityBytes, largeBytes)),
       freeBytes: (path) =>
         this.#simple(life, 'freeBytes', path, () =>
           Math.max(0, Math.min(this.capacityBytes, largeBytes) - this.usedBytes),

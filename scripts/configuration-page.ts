@@ -17,6 +17,8 @@ const mainKeys = [
   'cluster.join',
   'snapshots.repository',
   'newTopics.retentionAgeMs',
+  'retention.diskPercent',
+  'retention.diskMinAgeMs',
   'newTopics.right',
   'api.enabled',
   'security.tokensFile',

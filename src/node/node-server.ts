@@ -29,6 +29,7 @@ import { IngestApi } from '../server/api/ingest-api.js';
 import { LocalApi } from '../server/api/local-api.js';
 import { makeServices, type Services, type ServicesParts } from '../server/api/services.js';
 import { EmptyTopics } from '../server/api/topics/empty-topics.js';
+import { ShareRetention } from '../server/api/topics/share-retention.js';
 import { grpcHandlers, type GrpcHandler } from '../services/protocols/grpc/handlers.js';
 import { guardReceiver } from '../services/protocols/grpc/receiver-guard.js';
 import { opened } from './opened.js';
@@ -96,6 +97,7 @@ export class NodeServer {
   #startedUnixMs = 0;
   #freeSpace: FreeSpaceMonitor | undefined;
   #peerChecks: PeerChecks | undefined;
+  #shareRetention: ShareRetention | undefined;
   #services: Services | undefined;
   #ingestApi: IngestApi | undefined;
   #ingestRules: IngestRuleService | undefined;
@@ -271,6 +273,16 @@ export class NodeServer {
     const { consumedTopics } = this.groups;
     const { partitions } = member;
     this.#run(new EmptyTopics({ ...shared, ...services, ...cluster.access, partitions, consumedTopics }));
+    this.#shareRetention = this.#run(
+      new ShareRetention({
+        ...shared,
+        nodeId,
+        view: member.view,
+        peers: member.peerCalls,
+        audit: services.audit,
+        tasks: () => this.#storage.retentionTasks,
+      }),
+    );
     return encodedApi;
   }
 
@@ -448,6 +460,7 @@ export class NodeServer {
       advertisedAddresses: this.#advertised,
       diskFreeBytes: this.#storage.space.freeBytes ?? 0,
       diskForecast: this.#freeSpace?.forecast,
+      diskShareProblem: this.#shareRetention?.problem,
       walStats: this.#openedManager().walStats,
       memoryRssBytes: memoryRssBytes(),
       problem: this.#problem(),

@@ -261,6 +261,10 @@ export class NodeStorage {
     return manager;
   }
 
+  get retentionTasks(): readonly RetentionTask[] {
+    return this.#retention.tasks;
+  }
+
   get retentionPausedMs(): number {
     return this.#retention.pausedMs;
   }

@@ -289,6 +289,7 @@ export function diskContract(name: string, { run }: DiskHarness): void {
 
     testDisk('freeBytes is a number of bytes', async (disk, directory) => {
       expect(await disk.freeBytes(directory)).toBeGreaterThan(0);
+      expect(await disk.totalBytes(directory)).toBeGreaterThanOrEqual(await disk.freeBytes(directory));
     });
 
     testDisk('a lock is exclusive until it is released', async (disk, directory) => {

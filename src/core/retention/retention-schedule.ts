@@ -26,6 +26,10 @@ export class RetentionSchedule {
     return this.#rounds.stop();
   }
 
+  get tasks(): readonly RetentionTask[] {
+    return [...this.#tasks];
+  }
+
   /** The longest remaining time for which a replica has paused retention by age, because the clock jumped. */
   get pausedMs(): number {
     return Math.max(0, ...Array.from(this.#tasks, (task) => task.pausedMs));
@@ -43,7 +47,7 @@ export class RetentionSchedule {
   /** The rounds are not awaited, so that a partition without a quorum blocks no other. */
   async #beginAll(signal: AbortSignal): Promise<void> {
     let streams = 0;
-    for (const task of [...this.#tasks]) {
+    for (const task of this.tasks) {
       streams += task.beginRound();
       if (streams < streamsPerSlice) continue;
       streams = 0;

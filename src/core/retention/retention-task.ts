@@ -3,10 +3,12 @@
  * Later, every replica independently deletes the batches that readers can no longer see. The work is done in bounded
  * steps with pauses, so that appends continue.
  */
+import { orAborted } from '../../lib/async/abort.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { sleep, toSystemMs, trustedWallMs } from '../../lib/base/ports/clock.js';
+import { isSystemStream, ownTopicMark } from '../../lib/base/shards.js';
 import {
   batchHolding,
   encodeCommand,
@@ -14,6 +16,7 @@ import {
   firstSeqCommand,
   firstSeqHeld,
   historyReader,
+  isTiered,
   waitsBriefly,
   type RemoteGate,
   nextPhysicalDeletion,
@@ -36,6 +39,7 @@ import type {
   StreamsStateMachine,
 } from '../streams/index.js';
 import type { Applied, ProposalOptions, ReadableSegments } from '../partition/common/types.js';
+import { firstSeqAtCutoff } from './cutoff.js';
 
 export interface RetentionTaskOptions {
   readonly limits: Pick<StreamsLimits, 'producerIdleMs'>;
@@ -90,9 +94,18 @@ export interface RetainedReplica {
   fail(error: Error): void;
 }
 
+/** The records that retention by disk share has deleted from one stream. */
+export interface ShareDeletion {
+  readonly stream: string;
+  readonly firstSeq: number;
+  readonly records: number;
+  /** A proposal that has failed may still take effect. */
+  readonly isConfirmed: boolean;
+}
+
 export class RetentionTask {
+  readonly replica: RetainedReplica;
   readonly #environment: Environment;
-  readonly #replica: RetainedReplica;
   readonly #options: RetentionTaskOptions;
   readonly #stopping = new AbortController();
   readonly #trimmedRecords: Counter;
@@ -117,7 +130,7 @@ export class RetentionTask {
 
   constructor(environment: Environment, replica: RetainedReplica, options: RetentionTaskOptions) {
     this.#environment = environment;
-    this.#replica = replica;
+    this.replica = replica;
     this.#options = options;
     this.#startedMs = environment.clock.monotonicMs();
     this.#producersCheckedMs = this.#startedMs;
@@ -169,14 +182,65 @@ export class RetentionTask {
     this.#failure = undefined;
     this.#gate = waitsBriefly(this.#environment.clock);
     // Followers watch the clock as well: they may lead in the next round.
-    const nowMs = this.#trustedTime();
-    if (this.#replica.isLeader) {
+    const nowMs = this.trustedTime();
+    if (this.replica.isLeader) {
       // While the clock is not trusted, time 0 makes no record too old. Retention by size still applies.
       await this.#moveFirstSeqs(nowMs ?? 0);
       if (nowMs !== undefined && this.#producersAreDue()) await this.#dropProducers(nowMs);
     }
     await this.#deletePhysically();
     if (this.#failure !== undefined) throw this.#failure as LogboomError;
+  }
+
+  /** Returns whether retention by disk share must leave the stream alone; undefined while its holds are not known. */
+  async isExemptFromShare(stream: StreamView): Promise<boolean | undefined> {
+    const { name, config, fencingToken } = stream;
+    if (config.protected || isSystemStream(name) || fencingToken === ownTopicMark) return true;
+    // Records go from the front, so freeing local ones would cost all the history that is only in the repository.
+    const { machine, segments } = this.replica;
+    const oldest = machine.segments.of(stream.id).at(0);
+    if (isTiered(config) || (oldest !== undefined && !oldest.isLost && segments.reads.isRemote(oldest))) return true;
+    const holds = await this.#holdsOf(stream);
+    return holds && holds.length > 0;
+  }
+
+  /** Carries out a cutoff of retention by disk share on the leader. A failure on one stream does not stop the others. */
+  async deleteBefore(cutoffMs: number, signal: AbortSignal): Promise<ShareDeletion[]> {
+    const deletions: ShareDeletion[] = [];
+    if (this.trustedTime() === undefined) return deletions;
+    let failure: LogboomError | undefined;
+    for await (const streamId of this.#streamIds()) {
+      if (signal.aborted) break;
+      try {
+        const deletion = await this.#cutOff(streamId, cutoffMs, signal);
+        if (deletion !== undefined) deletions.push(deletion);
+      } catch (error) {
+        if (!isLogboomError(error)) throw error;
+        failure ??= error;
+      }
+    }
+    if (failure !== undefined) this.#warn(failure);
+    return deletions;
+  }
+
+  async #cutOff(streamId: number, cutoffMs: number, signal: AbortSignal): Promise<ShareDeletion | undefined> {
+    const { machine } = this.replica;
+    const stream = machine.streamById(streamId);
+    if (stream === undefined || (await this.isExemptFromShare(stream)) !== false) return undefined;
+    const firstSeq = await firstSeqAtCutoff(this.#history, stream, machine.segments.of(streamId), cutoffMs);
+    if (firstSeq <= stream.firstSeq || (await this.#keepsRestored(stream))) return undefined;
+    const deletion = { stream: stream.name, firstSeq, records: firstSeq - stream.firstSeq };
+    try {
+      const proposal = this.#propose({ type: 'set-first-seq', streamId, firstSeq, unlessProtected: true });
+      if ((await orAborted(proposal, signal)).type !== 'first-seq-set') return undefined;
+      this.#trimmedRecords.add(deletion.records);
+      return { ...deletion, isConfirmed: true };
+    } catch (error) {
+      const isOpen =
+        isLogboomError(error) && (error.facts['outcome'] === 'unknown' || error.reason === 'LEADERSHIP_LOST');
+      if (!isOpen && !signal.aborted) throw error;
+      return { ...deletion, isConfirmed: false };
+    }
   }
 
   /** Records a failure for the end of the round, and then returns undefined. */
@@ -195,7 +259,7 @@ export class RetentionTask {
    * permanently. So after a jump in either direction, the clock is ignored for long enough that an operator or the time
    * service can correct it. The jump of one node's clock in a cluster is outvoted, and never shows here.
    */
-  #trustedTime(): number | undefined {
+  trustedTime(): number | undefined {
     const { clock, logger } = this.#environment;
     const monotonicMs = clock.monotonicMs();
     const wallMs = trustedWallMs(clock);
@@ -208,15 +272,15 @@ export class RetentionTask {
     this.#clockOffsetMs = offsetMs;
     if (Math.abs(leapMs) > clockJumpMsMax) {
       this.#distrustedUntilMs = monotonicMs + clockDistrustMs;
-      const facts = { partition: this.#replica.partitionId, leapMs, forMs: clockDistrustMs };
+      const facts = { partition: this.replica.partitionId, leapMs, forMs: clockDistrustMs };
       logger.warn('the clock jumped: retention by age is paused', facts);
     }
     const startEndsMs = this.#startedMs + startDistrustMs;
     if (monotonicMs < startEndsMs && this.#distrustedUntilMs < startEndsMs) {
-      const gapMs = this.#replica.machine.longestGapMs(wallMs);
+      const gapMs = this.replica.machine.longestGapMs(wallMs);
       if (gapMs > startGapMsMax) {
         this.#distrustedUntilMs = startEndsMs;
-        const facts = { partition: this.#replica.partitionId, gapMs, forMs: Math.round(startEndsMs - monotonicMs) };
+        const facts = { partition: this.replica.partitionId, gapMs, forMs: Math.round(startEndsMs - monotonicMs) };
         logger.info('the clock is far past the last append: retention by age is paused', facts);
       }
     }
@@ -229,19 +293,21 @@ export class RetentionTask {
     } catch (error) {
       if (error instanceof InvariantViolation) {
         this.#stopping.abort();
-        return this.#replica.fail(error);
+        return this.replica.fail(error);
       }
-      // A transient error (a full queue, a reopening store, a change of leader) is not logged. The next round retries.
-      if (!isLogboomError(error) || !error.retryable) {
-        const { logger } = this.#environment;
-        logger.warn('retention check failed', { partition: this.#replica.partitionId, error });
-      }
+      this.#warn(error);
     }
+  }
+
+  /** A transient error (a full queue, a reopening store, a change of leader) is not logged. The next round retries. */
+  #warn(error: unknown): void {
+    if (isLogboomError(error) && error.retryable) return;
+    this.#environment.logger.warn('retention check failed', { partition: this.replica.partitionId, error });
   }
 
   #streamCount(): number {
     try {
-      return this.#replica.machine.streamCount;
+      return this.replica.machine.streamCount;
     } catch (error) {
       // The replica has stopped or its store is being reopened, so the round ends at once.
       if (!isLogboomError(error)) throw error;
@@ -250,7 +316,7 @@ export class RetentionTask {
   }
 
   get #history(): HistoryReader {
-    const { machine, store: reader, segments } = this.#replica;
+    const { machine, store: reader, segments } = this.replica;
     return historyReader({ machine, reader, segments }, { gate: this.#gate });
   }
 
@@ -264,7 +330,7 @@ export class RetentionTask {
     for await (const streamId of this.#streamIds()) {
       await this.#attempt(async () => {
         // Look the stream up again: it may have changed, or the store may have been reopened, since the round began.
-        const stream = this.#replica.machine.streamById(streamId);
+        const stream = this.replica.machine.streamById(streamId);
         if (!stream) return;
         const command = await retentionCommand(this.#history, stream, nowMs, this.#oldest);
         if (!command || (await this.#keepsRestored(stream))) return;
@@ -273,7 +339,7 @@ export class RetentionTask {
         const isComplete = firstSeq === command.firstSeq && command.bytesBefore !== undefined;
         const held = isComplete ? command : await firstSeqCommand(this.#history, stream, firstSeq);
         // The stream's settings have changed meanwhile, so its retention may now be longer.
-        if (this.#replica.machine.streamById(streamId)?.config !== stream.config) return;
+        if (this.replica.machine.streamById(streamId)?.config !== stream.config) return;
         const result = await this.#propose(held);
         if (result.type === 'first-seq-set') this.#trimmedRecords.add(Math.max(0, result.firstSeq - stream.firstSeq));
       });
@@ -290,16 +356,19 @@ export class RetentionTask {
     const newBytes = stream.bytesThrough - (restored?.bytesThrough ?? 0);
     if (newBytes >= (this.#options.restoredHoldBytes ?? restoredHoldBytes)) return false;
     if (!this.#hasLoggedRestore) {
-      const facts = { partition: this.#replica.partitionId, untilUnixMs };
+      const facts = { partition: this.replica.partitionId, untilUnixMs };
       logger.info('retention keeps restored records for now (retention.afterRestoreMs)', facts);
     }
     this.#hasLoggedRestore = true;
     return true;
   }
 
+  #holdsOf(stream: StreamView): Promise<readonly Hold[] | undefined> {
+    return this.#options.holdsOf?.(stream) ?? Promise.resolve([]);
+  }
+
   async #firstSeqHeld(stream: StreamView): Promise<number> {
-    const { holdsOf } = this.#options;
-    const holds = holdsOf === undefined ? [] : await holdsOf(stream);
+    const holds = await this.#holdsOf(stream);
     if (holds === undefined) return stream.firstSeq;
     return holds.length === 0 ? stream.nextSeq : firstSeqHeld(this.#history, stream, holds);
   }
@@ -319,9 +388,9 @@ export class RetentionTask {
   async #dropProducersOf(streamId: number, nowMs: number): Promise<void> {
     let after: string | undefined;
     do {
-      const stream = this.#replica.machine.streamById(streamId);
+      const stream = this.replica.machine.streamById(streamId);
       if (!stream || stream.producerCount === 0 || this.#isStopping) return;
-      const { store } = this.#replica;
+      const { store } = this.replica;
       const { command, next } = await expiredProducers(store, stream, nowMs, this.#options.limits, after);
       after = next;
       const result = command && (await this.#propose(command));
@@ -333,8 +402,8 @@ export class RetentionTask {
     const { stepPauseMs = stepPauseMsDefault, stepBatchesMax: batchesMax = stepBatchesMaxDefault } = this.#options;
     let work = 0;
     while (!this.#isStopping) {
-      const { store, machine } = this.#replica;
-      const hasFile = (segment: SealedSegment): boolean => this.#replica.segments.files.has(segment);
+      const { store, machine } = this.replica;
+      const hasFile = (segment: SealedSegment): boolean => this.replica.segments.files.has(segment);
       const budget = { persistedLsn: store.persistedLsn, batchesMax, hasFile };
       const found = await this.#attempt(() => nextPhysicalDeletion(machine, store, budget));
       // After a failure, deletion continues with the other streams.
@@ -352,11 +421,11 @@ export class RetentionTask {
   }
 
   async *#streamIds(): AsyncIterable<number> {
-    const ids = Array.from(this.#replica.machine.streams(), (stream) => stream.id);
+    const ids = Array.from(this.replica.machine.streams(), (stream) => stream.id);
     for (const [index, id] of ids.entries()) {
       if (index % streamsPerSlice === streamsPerSlice - 1)
         await sleep(this.#environment.clock, 1, this.#stopping.signal);
-      if (this.#isStopping || !this.#replica.isLeader) return;
+      if (this.#isStopping || !this.replica.isLeader) return;
       yield id;
     }
   }
@@ -369,6 +438,6 @@ export class RetentionTask {
       timeMs: Math.floor(this.#environment.clock.wallMs()),
       featureLevel: isSealed ? Math.max(level ?? 0, thirdFeatureLevel) : level,
     };
-    return (await this.#replica.propose(encodeCommand(command, stamp), { freesSpace: true })).result;
+    return (await this.replica.propose(encodeCommand(command, stamp), { freesSpace: true })).result;
   }
 }

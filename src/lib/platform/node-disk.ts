@@ -93,6 +93,11 @@ export const nodeDisk: Disk = {
     return statistics.bavail * (await blockSizes.of(path, statistics));
   },
 
+  async totalBytes(path) {
+    const statistics = await mapped(path, 'statfs', fsPromises.statfs(path));
+    return statistics.blocks * (await blockSizes.of(path, statistics));
+  },
+
   lock: takeLock,
 };
 

@@ -1,5 +1,5 @@
 /** The settings for deleting expired records, producers and consumer groups. */
-import { durationMs } from './setting-kinds.js';
+import { durationMs, integer } from './setting-kinds.js';
 import { dayMs, minuteMs, secondMs } from './setting-units.js';
 
 export const retentionSettings = {
@@ -16,6 +16,19 @@ export const retentionSettings = {
       max: 365 * dayMs,
       description:
         'How long after a restore retention keeps the restored records, so that lost holds can be set again. It ends earlier for a shard that has received 1 GiB.',
+    }),
+    diskPercent: integer({
+      default: 0,
+      min: 0,
+      max: 90,
+      description:
+        "The oldest records are deleted while records take more than this percentage of the disk's size on most replicas. 0 turns that off.",
+    }),
+    diskMinAgeMs: durationMs({
+      default: dayMs,
+      min: secondMs,
+      max: 3650 * dayMs,
+      description: 'Records younger than this are never deleted for retention.diskPercent.',
     }),
   },
   producers: {

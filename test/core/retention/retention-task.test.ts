@@ -1,4 +1,4 @@
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { InvariantViolation } from '../../../src/lib/base/assert.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { asLsn, asPartitionId } from '../../../src/lib/base/ids.js';
@@ -6,10 +6,13 @@ import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import type { LogFields } from '../../../src/lib/base/ports/logger.js';
 import { noMetrics } from '../../../src/lib/base/ports/metrics.js';
 import type { Environment } from '../../../src/lib/base/ports/environment.js';
+import { majorityCutoffMs } from '../../../src/core/retention/cutoff.js';
+import { DiskShare } from '../../../src/core/retention/disk-share.js';
+import { diskBytesOf } from '../../../src/core/retention/disk-usage.js';
 import { RetentionSchedule } from '../../../src/core/retention/retention-schedule.js';
 import { RetentionTask } from '../../../src/core/retention/retention-task.js';
 import type { RetainedReplica, RetentionTaskOptions } from '../../../src/core/retention/retention-task.js';
-import { getProducer } from '../../../src/core/streams/index.js';
+import { getProducer, type ConfigChange } from '../../../src/core/streams/index.js';
 import { keyStreamId } from '../../../src/core/streams/format/keys.js';
 import { MemoryTransaction } from '../streams/support/memory-store.js';
 import { TestPartition } from '../streams/support/partition.js';
@@ -66,7 +69,7 @@ function makeTask(producerIdleMs = 1000, more: Partial<RetentionTaskOptions> = {
     },
     segments: {
       reads: (partition as SealedPartition).history?.sealed?.files,
-      files: { has: () => true },
+      files: { has: () => true, hasId: (id: number) => !(partition as SealedPartition).lacking.has(id) },
       batchTools: tools,
     } as never,
     propose: async (command) => {
@@ -116,6 +119,15 @@ async function round(task: RetentionTask): Promise<void> {
   if (error !== undefined) throw error;
 }
 
+async function forkStreams(ids: readonly number[]): Promise<void> {
+  const transaction = new MemoryTransaction(partition.store);
+  // A fork takes the place of one entry.
+  transaction.lsn = asLsn(partition.log.push(new Uint8Array()));
+  partition.machine.fork(transaction.lsn, ids, 1, transaction);
+  transaction.commit();
+  await partition.restart();
+}
+
 function deleteStream(name: string): void {
   partition.run({ type: 'delete-stream', streamId: partition.view(name).id, expectedEpoch: undefined });
 }
@@ -143,12 +155,7 @@ test('restored records are kept until their time is over, or their stream has gr
   const names = ['quiet', 'busy'];
   const ids = names.map((name) => partition.create(name, { retentionBytes: 5 }).id);
   for (const name of names) await fill(name, 3);
-  const transaction = new MemoryTransaction(partition.store);
-  // A fork takes the place of one entry.
-  transaction.lsn = asLsn(partition.log.push(new Uint8Array()));
-  partition.machine.fork(transaction.lsn, ids, 1, transaction);
-  transaction.commit();
-  await partition.restart();
+  await forkStreams(ids);
   const untilMs = clock.wallMs() + 10_000;
   const task = makeTask(1000, { restoredKeptUntilMs: () => untilMs, restoredHoldBytes: 10 });
   const firstSeqsAfterRound = async (): Promise<number[]> => {
@@ -332,4 +339,164 @@ test('records are deleted inside of a segment by a leader that has not heard of 
   await sealed.release();
   await round(makeTask(1000, { featureLevel: () => 2 }));
   expect(partition.view('app').firstSeq).toBe(1);
+});
+
+describe('retention by disk share', () => {
+  const { signal } = new AbortController();
+  const batchBytes = 5;
+  let sealed: SealedPartition;
+
+  beforeEach(() => {
+    sealed = new SealedPartition();
+    sealed.featureLevel = 5;
+    sealed.timeMs = clock.nowMs;
+    partition = sealed;
+  });
+
+  function makeShare(
+    shareBytes: number,
+    { minAgeMs = 1, ...options }: Partial<RetentionTaskOptions> & { minAgeMs?: number } = {},
+  ) {
+    const { featureLevel = () => 5 } = options;
+    const task = makeTask(1000, { ...options, featureLevel });
+    const disk = { totalBytes: async () => 2 * shareBytes };
+    const environment = { clock, metrics: noMetrics, disk } as unknown as Environment;
+    const share = new DiskShare({
+      environment,
+      dataDirectory: '',
+      percent: 50,
+      minAgeMs,
+      featureLevel,
+      tasks: () => [task],
+    });
+    const enforce = async () => {
+      await share.review();
+      return task.deleteBefore(share.cutoffMs, signal);
+    };
+    return { task, share, enforce };
+  }
+
+  const firstSeqs = (...names: string[]): number[] => names.map((name) => partition.view(name).firstSeq);
+
+  function configure(streamId: number, change: ConfigChange): void {
+    partition.run({
+      type: 'update-stream',
+      streamId,
+      fencingToken: undefined,
+      expectedFencingToken: undefined,
+      ...change,
+    });
+  }
+
+  async function seal(name: string, batches: number, fileBytes: number): Promise<number> {
+    const { type, segment } = await sealed.build(name, batches);
+    sealed.run({ type, segment: { ...segment, fileBytes } });
+    return segment.id;
+  }
+
+  test('the oldest batches of all streams go, and no more while their space is not freed yet', async () => {
+    for (const name of ['a', 'b', 'c']) partition.create(name);
+    for (const name of ['b', 'a', 'b', 'c']) await fill(name, 40);
+    const { share, enforce } = makeShare(100 * batchBytes);
+    await enforce();
+    expect(firstSeqs('a', 'b', 'c')).toEqual([22, 40, 0]);
+    expect(partition.store.records.size).toBe(160);
+    expect(await enforce()).toEqual([]);
+    expect(share.problem).toBeUndefined();
+  });
+
+  test('a segment counts with the size of its file, and goes whole without being read', async () => {
+    for (const name of ['quiet', 'busy']) partition.create(name);
+    await fill('quiet', 1);
+    await fill('busy', 30);
+    await fill('quiet', 1);
+    await seal('quiet', 2, 10);
+    for (let count = 0; count < 3; count++) await seal('busy', 10, 10);
+    await sealed.release();
+    expect(await makeShare(40).enforce()).toEqual([]);
+    expect(await makeShare(35).enforce()).toEqual([{ stream: 'busy', firstSeq: 10, records: 10, isConfirmed: true }]);
+    expect(sealed.opened.size).toBe(0);
+  });
+
+  test.each([
+    // Under local limits, a merged file may wait on the disk among those that have left it.
+    { limits: { localAgeMs: 1 }, absent: 1, fileBytes: 500 },
+    { limits: {}, absent: 0, fileBytes: 600 },
+  ])(
+    'history in the repository neither counts nor goes, with the limits $limits',
+    async ({ limits, absent, fileBytes }) => {
+      configure(partition.create('s').id, limits);
+      await fill('s', 9);
+      const ids = [await seal('s', 2, 100), await seal('s', 2, 200), await seal('s', 2, 400)];
+      sealed.lacking.add(ids[absent]!);
+      sealed.isRemote = absent === 0;
+      const { task, enforce } = makeShare(10);
+      expect(diskBytesOf(task.replica, partition.view('s'))).toBe(fileBytes + 3 * batchBytes);
+      expect(await enforce()).toEqual([]);
+    },
+  );
+
+  test('young records stay, as do protected and held streams, and those whose holds are not known', async () => {
+    const names = ['protected', 'held', 'unknown', 'plain'];
+    for (const name of names) {
+      configure(partition.create(name).id, { protected: name === 'protected' });
+      await fill(name, 10);
+    }
+    const holdsOf: RetentionTaskOptions['holdsOf'] = async ({ name }) =>
+      ({ protected: [], held: [{ seq: 10, bytes: 1 }], plain: [] })[name];
+    const { share, enforce } = makeShare(1, { minAgeMs: 4, holdsOf });
+    await enforce();
+    expect(firstSeqs(...names)).toEqual([0, 0, 0, 6]);
+    expect(share.problem).toEqual({ obstacle: 'NOTHING_DELETABLE', recordBytes: 40 * batchBytes, shareBytes: 1 });
+  });
+
+  test('a protection that overtakes the proposal wins', async () => {
+    const { id: streamId } = partition.create('s');
+    await fill('s', 3);
+    const holdsOf = async (): Promise<[]> => {
+      configure(streamId, { protected: true });
+      return [];
+    };
+    expect(await makeShare(1, { holdsOf }).task.deleteBefore(clock.nowMs, signal)).toEqual([]);
+    expect(partition.view('s')).toMatchObject({ firstSeq: 0, config: { protected: true } });
+  });
+
+  test('restored records stay for their time, and newer ones do not go in their place', async () => {
+    const { id } = partition.create('restored');
+    await fill('restored', 10);
+    await forkStreams([id]);
+    partition.create('new');
+    await fill('new', 10);
+    const untilMs = clock.nowMs + 1000;
+    const { share, enforce } = makeShare(15 * batchBytes, { restoredKeptUntilMs: () => untilMs });
+    for (let count = 0; count < 7; count++) expect(await enforce()).toEqual([]);
+    expect(share.problem?.obstacle).toBe('NOT_DELETED');
+    clock.nowMs = untilMs;
+    await enforce();
+    expect(firstSeqs('restored', 'new')).toEqual([6, 0]);
+  });
+
+  test('nothing goes before the upgrade is complete, or after a jump of the clock', async () => {
+    partition.create('s');
+    await fill('s', 10);
+    const old = makeShare(1, { featureLevel: () => 4 });
+    await old.share.review();
+    expect(old.share).toMatchObject({ cutoffMs: 0, problem: { obstacle: 'FEATURE_LEVEL' } });
+    const { task, share } = makeShare(1);
+    clock.wallMs = () => clock.nowMs + 3_600_000;
+    await share.review();
+    expect(share).toMatchObject({ cutoffMs: 0, problem: { obstacle: 'CLOCK' } });
+    expect(await task.deleteBefore(clock.nowMs, signal)).toEqual([]);
+  });
+
+  test.each([
+    [[7], 7],
+    [[9, 0], 0],
+    [[0, 9, 0], 0],
+    [[5, 900, 4], 5],
+    [[5, 0, 4], 4],
+    [[9, 9, 1, 0], 1],
+  ])('the cutoffs %j give %i', (cutoffsMs, expected) => {
+    expect(majorityCutoffMs(cutoffsMs)).toBe(expected);
+  });
 });

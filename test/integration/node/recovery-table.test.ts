@@ -15,6 +15,7 @@ import { ServerHost, type Settings } from '../support/server-process.js';
 import { smallSettings } from '../support/small-settings.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { findSegments } from '../support/wal-file.js';
+import { exceedDiskShare } from './disk-share.js';
 
 const rows = firstTableOf('operate/recovery.md');
 const untried = new Set(rows);
@@ -411,6 +412,14 @@ wayOut(['DIVERGED_STATE_KEPT'], async (kept) => {
   );
   expect((await run('partition', 'salvage', '--dismiss')).text).toContain('deleted 2 diverged states');
   expect(await statesKept()).toEqual([]);
+});
+
+// This test needs its context, because it is skipped where no file system can be mounted.
+const diskShare = rows.find(({ symptom }) => symptom.includes('DISK_SHARE_EXCEEDED'))!;
+untried.delete(diskShare);
+test('the way out of: DISK_SHARE_EXCEEDED', async (context) => {
+  await exceedDiskShare(diskShare, context);
+  expect(diskShare.left).toEqual([]);
 });
 
 wayOut(['DISK_ROLLED_BACK'], async (row) => {

@@ -62,6 +62,10 @@ export class FaultyDisk implements Disk {
     await nodeDisk.syncDirectory(path);
   }
 
+  totalBytes(path: string): Promise<number> {
+    return nodeDisk.totalBytes(path);
+  }
+
   async freeBytes(path: string): Promise<number> {
     return this.free ?? nodeDisk.freeBytes(path);
   }

@@ -30,6 +30,8 @@ export interface Disk {
   syncDirectory(path: string): Promise<void>;
   /** Returns the bytes that an unprivileged writer can still allocate on the file system of `path`. */
   freeBytes(path: string): Promise<number>;
+  /** Returns the size of the file system of `path`. */
+  totalBytes(path: string): Promise<number>;
   /**
    * Takes an exclusive lock that dies with the process, even under kill -9. Fails with EBUSY if another process (or
    * another holder in this one) has it.

@@ -5,6 +5,8 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
 import { clockToleranceMs, checkpointLimitsOf, readLimits } from '../../../core/streams/index.js';
 import { formatStateHash } from '../../../core/state-store/index.js';
+import type { ShareProblem } from '../../../core/retention/disk-share.js';
+import { shareCause } from '../diagnosis/disk-findings.js';
 import { rollbackCause } from '../diagnosis/rollback-findings.js';
 import type { RollbackStatus } from '../../cluster/rollback/rollback-repair.js';
 import type { Sealing } from '../../../core/sealing/sealing.js';
@@ -43,6 +45,7 @@ export interface NodeFacts {
   readonly advertisedAddresses: readonly string[];
   readonly diskFreeBytes: number;
   readonly diskForecast?: DiskForecast | undefined;
+  readonly diskShareProblem?: ShareProblem | undefined;
   readonly walStats: WalStats;
   readonly memoryRssBytes: number;
   /** The reason why the node refuses appends, if it does. */
@@ -140,6 +143,7 @@ export class ClusterMethods {
               dataDirectory: facts.dataDirectory,
               diskFreeBytes: facts.diskFreeBytes,
               diskForecast: facts.diskForecast,
+              diskShareProblem: facts.diskShareProblem && shareCause(facts.diskShareProblem),
               walBytes: facts.walStats.bytes,
               walSegments: facts.walStats.segments,
               streamCount,

@@ -389,6 +389,11 @@ export interface Node {
    */
   readonly unfitCauses: readonly Cause[];
   readonly divergedStates: readonly DivergedState[];
+  /**
+   * Why records stay above retention.diskPercent: NOTHING_DELETABLE, NOT_DELETED, CLOCK or FEATURE_LEVEL.
+   * Not set: they do not.
+   */
+  readonly diskShareProblem: Cause | undefined;
 }
 
 /** The trend of a disk's free space. */
@@ -4103,6 +4108,7 @@ function createBaseNode(): Node {
     rollback: undefined,
     unfitCauses: [],
     divergedStates: [],
+    diskShareProblem: undefined,
   };
 }
 
@@ -4189,6 +4195,9 @@ export const Node: MessageFns<Node> = {
     }
     for (const v of message.divergedStates) {
       DivergedState.encode(v!, writer.uint32(202).fork()).join();
+    }
+    if (message.diskShareProblem !== undefined) {
+      Cause.encode(message.diskShareProblem, writer.uint32(258).fork()).join();
     }
     return writer;
   },
@@ -4424,6 +4433,14 @@ export const Node: MessageFns<Node> = {
             message.divergedStates.push(DivergedState.decode(reader, reader.uint32()));
             continue;
           }
+          case 32: {
+            if (tag !== 258) {
+              break;
+            }
+
+            message.diskShareProblem = Cause.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4475,6 +4492,9 @@ export const Node: MessageFns<Node> = {
       : undefined;
     message.unfitCauses = object.unfitCauses?.map((e) => Cause.fromPartial(e)) || [];
     message.divergedStates = object.divergedStates?.map((e) => DivergedState.fromPartial(e)) || [];
+    message.diskShareProblem = (object.diskShareProblem !== undefined && object.diskShareProblem !== null)
+      ? Cause.fromPartial(object.diskShareProblem)
+      : undefined;
     return message;
   },
 };

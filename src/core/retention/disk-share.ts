@@ -1,0 +1,129 @@
+/** Decides which cutoff a node asks for, so that the records of all its replicas fit into their share of its disk. */
+import { isLogboomError } from '../../lib/base/errors.js';
+import { fifthFeatureLevel } from '../../lib/base/feature-level.js';
+import type { Environment } from '../../lib/base/ports/environment.js';
+import type { Gauge } from '../../lib/base/ports/metrics.js';
+import { findCutoff, type DeletableStream } from './cutoff.js';
+import { diskBytesOf } from './disk-usage.js';
+import type { RetentionTask } from './retention-task.js';
+
+export interface DiskShareParts {
+  readonly environment: Environment;
+  readonly dataDirectory: string;
+  readonly percent: number;
+  readonly minAgeMs: number;
+  readonly featureLevel: () => number;
+  readonly tasks: () => readonly RetentionTask[];
+}
+
+export type ShareObstacle = 'FEATURE_LEVEL' | 'CLOCK' | 'NOTHING_DELETABLE' | 'NOT_DELETED';
+
+export interface ShareProblem {
+  readonly obstacle: ShareObstacle;
+  readonly recordBytes: number;
+  readonly shareBytes: number;
+}
+
+/** A deletion goes down to this part of the share, so that not every round needs entries in the log and the audit. */
+const targetFraction = 0.98;
+/** For the same reason, records pass the minimum age in steps of this part of it. */
+const ageStepFraction = 1 / 24;
+/** The leaders have this many rounds to carry out a cutoff, before the node reports that they do not. */
+const patienceRounds = 6;
+/** While they do not, each search covers the same records again. It then takes at most this part of the time. */
+const searchTimeFraction = 0.05;
+
+export class DiskShare {
+  /** The node asks for the deletion of what was appended before this time. It is 0 while the node asks for nothing. */
+  cutoffMs = 0;
+  /** Why the records stay above the share; undefined if they do not. */
+  problem: ShareProblem | undefined;
+  readonly #parts: DiskShareParts;
+  readonly #usedRatio: Gauge;
+  /** The last cutoffs since the share was exceeded, oldest first. */
+  #askedMs: number[] = [];
+  #searchAtMs = 0;
+
+  constructor(parts: DiskShareParts) {
+    this.#parts = parts;
+    this.#usedRatio = parts.environment.metrics.gauge(
+      'logboom_retention_disk_share_ratio',
+      'Size of the records on this disk, divided by what retention.diskPercent allows.',
+    );
+  }
+
+  /** @throws LogboomError if a replica cannot be read; DiskError */
+  async review(): Promise<void> {
+    const { environment, dataDirectory, percent } = this.#parts;
+    const { disk, clock } = environment;
+    const shareBytes = Math.floor(((await disk.totalBytes(dataDirectory)) * percent) / 100);
+    // Some network file systems report no size.
+    if (shareBytes === 0) return;
+    const { tasks, recordBytes } = this.#measure();
+    this.#usedRatio.set(recordBytes / shareBytes);
+    if (recordBytes <= shareBytes) {
+      this.cutoffMs = 0;
+      this.problem = undefined;
+      this.#askedMs = [];
+      return;
+    }
+    const startedMs = clock.monotonicMs();
+    if (this.problem !== undefined && startedMs < this.#searchAtMs && recordBytes >= this.problem.recordBytes) return;
+    this.cutoffMs = 0;
+    const obstacle = await this.#chooseCutoff(tasks, recordBytes, shareBytes);
+    this.problem = obstacle && { obstacle, recordBytes, shareBytes };
+    this.#searchAtMs = startedMs + (clock.monotonicMs() - startedMs) / searchTimeFraction;
+  }
+
+  /** A replica that cannot be read is left out, which can only make the node ask for less. */
+  #measure(): { readonly tasks: readonly RetentionTask[]; readonly recordBytes: number } {
+    const tasks: RetentionTask[] = [];
+    let recordBytes = 0;
+    for (const task of this.#parts.tasks()) {
+      try {
+        const { replica } = task;
+        recordBytes += [...replica.machine.streams()].reduce((sum, stream) => sum + diskBytesOf(replica, stream), 0);
+        tasks.push(task);
+      } catch (error) {
+        if (!isLogboomError(error)) throw error;
+      }
+    }
+    return { tasks, recordBytes };
+  }
+
+  async #chooseCutoff(
+    tasks: readonly RetentionTask[],
+    recordBytes: number,
+    shareBytes: number,
+  ): Promise<ShareObstacle | undefined> {
+    const { environment, minAgeMs, featureLevel } = this.#parts;
+    if (featureLevel() < fifthFeatureLevel) return 'FEATURE_LEVEL';
+    // A pause of one partition stops only its leader. Its records still count, so no newer ones go in their place.
+    const nowMs = tasks.map((task) => task.trustedTime()).find((timeMs) => timeMs !== undefined);
+    if (nowMs === undefined) return 'CLOCK';
+    const stepMs = Math.ceil(minAgeMs * ageStepFraction);
+    const cutoffMsMax = Math.floor((nowMs - minAgeMs) / stepMs) * stepMs;
+    const bytes = recordBytes - shareBytes * targetFraction;
+    const streams = await deletableStreams(tasks);
+    const { cutoffMs, freedBytes, oldestMs } = await findCutoff(streams, { bytes, cutoffMsMax }, environment.clock);
+    // If a deletion has overtaken the search, that has counted newer records in place of the deleted ones.
+    const isOvertaken = this.#measure().recordBytes < recordBytes - shareBytes * (1 - targetFraction);
+    if (isOvertaken) return this.problem?.obstacle;
+    this.cutoffMs = cutoffMs;
+    this.#askedMs.push(cutoffMs);
+    const overdueMs = this.#askedMs.length > patienceRounds ? this.#askedMs.shift() : undefined;
+    if (oldestMs < (overdueMs ?? 0)) return 'NOT_DELETED';
+    return recordBytes - freedBytes > shareBytes ? 'NOTHING_DELETABLE' : undefined;
+  }
+}
+
+async function deletableStreams(tasks: readonly RetentionTask[]): Promise<DeletableStream[]> {
+  const streams: DeletableStream[] = [];
+  for (const task of tasks) {
+    const { replica } = task;
+    // A stream whose holds are not known counts too. Its leader decides, and no newer records go in its place.
+    for (const stream of [...replica.machine.streams()])
+      if ((await task.isExemptFromShare(stream)) !== true) streams.push({ replica, stream });
+  }
+  return streams;
+}
