@@ -250,6 +250,7 @@ paths:
         - $ref: '#/components/parameters/until'
         - $ref: '#/components/parameters/untilUnixNanos'
         - $ref: '#/components/parameters/allowPartial'
+        - $ref: '#/components/parameters/staleQuery'
         - { name: step, in: query, description: 'A duration such as `30s`. It needs since.', schema: { type: string } }
         - name: limit
           in: query
@@ -303,6 +304,7 @@ paths:
         - $ref: '#/components/parameters/until'
         - $ref: '#/components/parameters/untilUnixNanos'
         - $ref: '#/components/parameters/allowPartial'
+        - $ref: '#/components/parameters/staleQuery'
         - name: by
           in: query
           description: Comma-separated labels to group the sources by.
@@ -336,6 +338,7 @@ paths:
                   label_names: { type: array, items: { type: string } }
                   truncated: { type: boolean, description: There are more than the limit. }
                   gaps: { $ref: '#/components/schemas/Gaps' }
+                  staleness: { $ref: '#/components/schemas/Staleness' }
                   stats: { $ref: '#/components/schemas/QueryStats' }
         '429': { $ref: '#/components/responses/Retry' }
         '503': { $ref: '#/components/responses/Retry' }
@@ -352,6 +355,7 @@ paths:
         - $ref: '#/components/parameters/until'
         - $ref: '#/components/parameters/untilUnixNanos'
         - $ref: '#/components/parameters/allowPartial'
+        - $ref: '#/components/parameters/staleQuery'
         - name: step
           in: query
           description: Of the trends, such as `30s`. The answer has a multiple of it if there would be too many steps.
@@ -442,6 +446,7 @@ paths:
         - $ref: '#/components/parameters/until'
         - $ref: '#/components/parameters/untilUnixNanos'
         - $ref: '#/components/parameters/allowPartial'
+        - $ref: '#/components/parameters/staleQuery'
       responses:
         '200': { $ref: '#/components/responses/EmptySearch' }
         '429': { $ref: '#/components/responses/Retry' }
@@ -474,6 +479,7 @@ paths:
         - { name: seq, in: query, required: true, schema: { type: integer, format: int64, minimum: 0 } }
         - { name: before, in: query, schema: { type: integer, minimum: 0, maximum: 5000, default: 10 } }
         - { name: after, in: query, schema: { type: integer, minimum: 0, maximum: 5000, default: 10 } }
+        - $ref: '#/components/parameters/staleQuery'
         - $ref: '#/components/parameters/readFormat'
       responses:
         '200':
@@ -486,6 +492,7 @@ paths:
                 properties:
                   hits: { type: array, items: { $ref: '#/components/schemas/Hit' } }
                   truncated: { type: boolean, description: The search for neighbours stopped at query.contextBytes. }
+                  staleness: { $ref: '#/components/schemas/Staleness' }
             text/plain:
               schema: { type: string, description: 'Each line and a line feed, with the header X-Logboom-Truncated.' }
         '429': { $ref: '#/components/responses/Retry' }
@@ -507,6 +514,7 @@ paths:
           in: query
           description: Records that were deleted meanwhile, or that an archive lacks, are listed in `gaps` and are no error. Only with json.
           schema: { type: boolean, default: false }
+        - $ref: '#/components/parameters/staleQuery'
         - name: no_pushdown
           in: query
           description: Reads every record, without the search index. The answer is the same.
@@ -547,6 +555,7 @@ paths:
                         type: { type: string, description: As DuckDB names it. }
                   rows: { type: array, items: { type: object, description: Keyed by column name. } }
                   gaps: { $ref: '#/components/schemas/Gaps' }
+                  staleness: { $ref: '#/components/schemas/Staleness' }
                   stats:
                     type: object
                     description: The message SqlStats of sql.proto, which explains its fields.
@@ -575,6 +584,7 @@ paths:
         - { name: prefix, in: query, schema: { type: string } }
         - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 100 } }
         - { name: page_token, in: query, schema: { type: string } }
+        - $ref: '#/components/parameters/staleQuery'
       responses:
         '200':
           description: A page of topics.
@@ -585,6 +595,7 @@ paths:
                 required: [topics, next_page_token]
                 properties:
                   topics: { type: array, items: { $ref: '#/components/schemas/Topic' } }
+                  staleness: { $ref: '#/components/schemas/Staleness' }
                   next_page_token: { type: string, description: Empty after the last page. }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
@@ -623,6 +634,8 @@ paths:
     get:
       operationId: getTopic
       summary: Describe a topic and its shards
+      parameters:
+        - $ref: '#/components/parameters/staleQuery'
       responses:
         '200': { $ref: '#/components/responses/Topic' }
         '503': { $ref: '#/components/responses/Retry' }
@@ -1546,6 +1559,13 @@ components:
     sinceUnixNanos: { name: since_unix_nanos, in: query, description: Alternative to since., schema: { type: string } }
     until: { name: until, in: query, description: Same format as since., schema: { type: string } }
     untilUnixNanos: { name: until_unix_nanos, in: query, description: Alternative to until., schema: { type: string } }
+    staleQuery:
+      name: stale
+      in: query
+      description: >-
+        Answer at once from this node's replicas, even without a majority. Implies allow_partial. The response has a Staleness
+        in the header X-Logboom-Staleness, and a JSON object also in the field `staleness`.
+      schema: { type: boolean, default: false }
     allowPartial:
       name: allow_partial
       in: query
@@ -1647,6 +1667,7 @@ components:
                     format: int64
                     description: The part of `compare` in which the topics had begun. With 0, nothing was compared.
               gaps: { $ref: '#/components/schemas/Gaps' }
+              staleness: { $ref: '#/components/schemas/Staleness' }
               stats: { $ref: '#/components/schemas/QueryStats' }
     QueryResult:
       description: The hits and the tokens of a log query, or the series of a metric query.
@@ -1663,6 +1684,7 @@ components:
               tail_token:
                 { type: string, description: Start follow here to get exactly the records appended after the query. }
               gaps: { $ref: '#/components/schemas/Gaps' }
+              staleness: { $ref: '#/components/schemas/Staleness' }
               stats: { $ref: '#/components/schemas/QueryStats' }
         text/plain:
           schema:
@@ -1855,6 +1877,15 @@ components:
               name: { type: string }
               value: { type: string }
               share: { type: number }
+    Staleness:
+      type: object
+      description: The message Staleness of streams.proto, which explains its fields.
+      required: [node_id, missing_partitions, unapplied_entries]
+      properties:
+        node_id: { type: integer }
+        max_age_ms: { type: integer, format: int64, description: Absent if the age is unknown. }
+        missing_partitions: { type: array, items: { type: integer } }
+        unapplied_entries: { type: integer, format: int64 }
     Gaps:
       type: array
       description: Records that the answer lacks. It is complete when there is no gap.

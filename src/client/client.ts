@@ -50,6 +50,7 @@ import type { TailOptions, TailPage } from './read/tail.js';
 import { nodePorts } from './common/ports.js';
 import type { ClientCompressor, ClientPorts } from './common/ports.js';
 import { methods } from '../lib/proto/methods.js';
+import type { StaleOptions } from './wire/staleness.js';
 
 export interface ClientOptions extends CredentialOptions {
   /**
@@ -64,6 +65,8 @@ export interface ClientOptions extends CredentialOptions {
   /** The timeout for a call, retries included, unless the call says otherwise; 10,000 ms by default. */
   readonly deadlineMs?: number | undefined;
   readonly retry?: Partial<RetryOptions> | undefined;
+  /** The defaults of `search`, `sql`, `topics.get`, `topics.list` and `streams.list`. */
+  readonly queryDefaults?: StaleOptions | undefined;
   readonly logger?: Logger | undefined;
   /** Returns a number in [0, 1), for the jitter of retries. */
   readonly random?: (() => number) | undefined;
@@ -182,6 +185,7 @@ export class LogboomClient {
       credentials: new Credentials(options, addresses, () => ports.clock.monotonicMs()),
       deadlineMs: options.deadlineMs ?? 10_000,
       retry: { ...defaultRetry, ...options.retry },
+      queryDefaults: options.queryDefaults,
       logger: options.logger ?? noLogger,
       random: options.random ?? ports.random,
       ports,

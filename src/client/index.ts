@@ -52,6 +52,7 @@ export type { CredentialOptions, TlsOptions } from './common/credentials.js';
 export { ClientError, isClientError } from './common/errors.js';
 export type { ClientErrorCode } from './common/errors.js';
 export type { ContextOptions, ContextRecords, Page, ReadOptions, ReadPageOptions, ReadStart } from './read/reader.js';
+export type { Staleness, StaleOptions } from './wire/staleness.js';
 export type { ReadBound } from './wire/read-bound.js';
 export { BatchRecords, LogRecord } from './wire/records.js';
 export type { RecordAttribute, RecordProducer } from './wire/records.js';

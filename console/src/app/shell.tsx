@@ -11,6 +11,7 @@ import { asApiError, isReachable } from '../lib/api.js';
 import { useKeys } from '../lib/keys.js';
 import { hrefOf, navigate, useRoute } from '../lib/router.js';
 import { session } from '../lib/session.js';
+import { isStale } from '../lib/stale.js';
 import { useStore } from '../lib/store.js';
 import { theme, toggleTheme } from '../lib/theme.js';
 import { FileDrop } from '../topics/file-drop.js';
@@ -23,6 +24,7 @@ import logo from './logo.svg';
 import { ProviderResponse, signOut } from './provider.js';
 import { Shortcuts } from './shortcuts.js';
 import { SignIn } from './sign-in.js';
+import { StaleBanner } from './stale-banner.js';
 
 const pages = [
   { path: 'explore', title: 'Explore', icon: 'search', Component: ExplorePage },
@@ -38,6 +40,7 @@ export function Shell(): JSX.Element {
   const { token, person, refusal } = useStore(session);
   const isDark = useStore(theme) === 'dark';
   const isConnected = useStore(isReachable);
+  const showsStale = useStore(isStale);
   const [showsKeys, setShowsKeys] = useState(false);
   const page = pages.find((each) => each.path === path);
   useEffect(() => {
@@ -80,8 +83,9 @@ export function Shell(): JSX.Element {
           <Button kind="quiet" icon="signOut" label="Sign out" onClick={() => void signOut()} />
         )}
       </header>
+      {showsStale && <StaleBanner />}
       {/* With another person or pasted token a page begins anew, and keeps nothing that the last one could see. */}
-      <Main key={`${path} ${person ?? token}`} Component={page?.Component ?? NotFound} />
+      <Main key={`${path} ${person ?? token} ${showsStale}`} Component={page?.Component ?? NotFound} />
       <FileDrop />
       {showsKeys && <Shortcuts onClose={() => setShowsKeys(false)} />}
     </div>

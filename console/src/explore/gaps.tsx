@@ -12,7 +12,11 @@ import { search, type View } from './view.js';
 const shownMax = 3;
 
 export function Gaps({ gaps }: { readonly gaps: readonly Gap[] }): JSX.Element | null {
-  const texts = [...new Set(gaps.map(({ topic, shard, message }) => `${topic}, shard ${shard}: ${message}`))];
+  const texts = [
+    ...new Set(
+      gaps.map(({ topic, shard, message }) => (topic === '' ? message : `${topic}, shard ${shard}: ${message}`)),
+    ),
+  ];
   if (texts.length === 0) return null;
   return (
     <Notice tone="warn">
@@ -29,7 +33,8 @@ export function Gaps({ gaps }: { readonly gaps: readonly Gap[] }): JSX.Element |
 
 /** With the offer to do without the shard that has failed. */
 export function SearchError({ view, error }: { readonly view: View; readonly error: ApiError }): JSX.Element {
-  const mayBeOneShard = error.status === 503 || error.reason === 'RECORD_TRIMMED';
+  const mayBeOneShard =
+    (error.status === 503 && error.facts['no_majority'] !== 'all') || error.reason === 'RECORD_TRIMMED';
   // A place in LogQL that was made of a search is no place in what the user typed.
   const isInText = (alreadyCompiled(view.text)?.query ?? view.text) === view.text;
   return (

@@ -3,6 +3,7 @@ import { ApiError, lostConnection, request, textOf, type ErrorJson } from '../li
 import { formatBytes } from '../lib/format.js';
 import type { ChartProps } from '../ui/chart.js';
 import { parseKeepingNumbers } from './hits.js';
+import type { Gap } from './queries.js';
 
 const rowsMax = 1000;
 const charactersMax = 16 * 1024 * 1024;
@@ -20,6 +21,8 @@ export interface SqlResult {
   readonly rows: readonly (readonly (string | null)[])[];
   /** The result has more rows than these. */
   readonly isCut: boolean;
+  /** Only a stale result has gaps. They follow the rows, so those of a result that is cut are not known. */
+  readonly gaps?: readonly Gap[] | undefined;
 }
 
 async function* answerOf(statement: string, format: 'json' | 'csv', signal: AbortSignal): AsyncGenerator<string> {
@@ -104,7 +107,8 @@ function resultOf(json: string, isCut: boolean): SqlResult {
   }
   const cellOf = (value: unknown): string | null =>
     value === null || typeof value === 'string' ? value : jsonOf(value);
-  return { columns, rows: rows.map((row) => [...keys].map((key) => cellOf(row[key] ?? null))), isCut };
+  const { gaps } = JSON.parse(json) as Pick<SqlResult, 'gaps'>;
+  return { columns, gaps, rows: rows.map((row) => [...keys].map((key) => cellOf(row[key] ?? null))), isCut };
 }
 
 export const isNumeric = ({ type }: Column): boolean =>

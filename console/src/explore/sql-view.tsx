@@ -11,6 +11,7 @@ import { Await, Empty, ErrorNotice, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
 import { fileBytesMax, save } from './download.js';
 import { identifierOf, statementOf } from './sql-of-search.js';
+import { Gaps } from './gaps.js';
 import { chartOf, isNumeric, loadCsv, runSql, type SqlResult } from './sql-result.js';
 import { ViewTabs } from './toolbar.js';
 import { search, type View } from './view.js';
@@ -136,6 +137,7 @@ function Result({ statement, result }: ResultProps): JSX.Element {
   const table = useMemo(() => <Table columns={columns} rows={rows} />, [result]);
   return (
     <>
+      <Gaps gaps={result.gaps ?? []} />
       <div class="row wrap">
         <strong class="total">
           {isCut ? `The first ${counted(rows.length, 'row')}` : counted(rows.length, 'row')}

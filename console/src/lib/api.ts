@@ -1,6 +1,7 @@
 /** Calls the node's public HTTP API (docs/reference/http-api.md). Nothing else in the console touches the network. */
 import { searchParamsOf, type Params } from './router.js';
 import { session, setPerson, setToken } from './session.js';
+import { isStale, noteStaleness, takesStale } from './stale.js';
 import { Store } from './store.js';
 
 export interface ErrorJson {
@@ -98,10 +99,15 @@ async function send(path: string, options: RequestOptions, token?: string): Prom
   if (json !== undefined) headers.set('content-type', 'application/json');
   const body = json === undefined ? (options.body ?? null) : JSON.stringify(json);
   const method = options.method ?? (body === null ? 'GET' : 'POST');
+  // Only a leader can say which records are new.
+  const follows = body instanceof URLSearchParams && body.has('follow');
+  if (isStale.value && takesStale(method, path) && !follows) url.searchParams.set('stale', 'true');
+  const sentMs = Date.now();
   const response = await fetch(url, { method, headers, body, signal, keepalive }).catch((error: unknown) => {
     throw lostConnection(error);
   });
   isReachable.set(true);
+  noteStaleness(response, sentMs);
   if (response.ok) return response;
   throw await errorOf(response);
 }

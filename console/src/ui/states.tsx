@@ -1,6 +1,7 @@
 /** What a page shows in place of data: loading, nothing there, or an error. */
 import type { ComponentChildren, JSX } from 'preact';
 import type { ApiError } from '../lib/api.js';
+import { setStale } from '../lib/stale.js';
 import type { Loaded } from '../lib/use-load.js';
 import { Button } from './controls.js';
 import { Icon, type IconName } from './icon.js';
@@ -56,6 +57,11 @@ export function ErrorNotice({ error, onRetry }: ErrorProps): JSX.Element {
           <Text value={error.message} />
         </span>
         {error.reason !== '' && <code>{error.reason}</code>}
+        {'no_majority' in error.facts && (
+          <Button small onClick={() => setStale(true)}>
+            Show stale data
+          </Button>
+        )}
         {onRetry !== undefined && error.retryable && (
           <Button small onClick={onRetry}>
             Try again

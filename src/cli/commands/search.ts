@@ -16,6 +16,7 @@ import { NameArgument } from '../common/name-arguments.js';
 import type { PatternsOptions } from '../patterns/run-patterns.js';
 import type { LogqlOptions } from '../search/run-query.js';
 import type { SearchOptions } from '../search/run-search.js';
+import { staleOption } from '../common/stale.js';
 
 const aboutTimes = `TIME is ISO 8601 (2026-01-31T12:00:00Z), 18:00, yesterday, how long ago (10m) or
 Unix time. It is compared with a record's own timestamp, or without one with the
@@ -193,6 +194,7 @@ function addQueryOptions(command: Command, io: CommandIo): void {
 function addRunOptions(command: Command, io: CommandIo, formats: Parameters<typeof withCommonOptions>[2]): void {
   command
     .option('--partial', 'skip unreachable records, and report which')
+    .addOption(staleOption().implies({ partial: true }).conflicts(['follow', 'tailToken']))
     .option('--explain', 'show the LogQL and query statistics')
     .addOption(new Option('--color [when]', 'use colours').choices(['auto', 'always', 'never']).preset('auto'));
   describeDefaultDeadline(withCommonOptions(command, io, formats), 'none for a query, else 10s');

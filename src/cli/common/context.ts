@@ -137,6 +137,11 @@ const optionsWithSignIn = new WeakSet<CommonOptions>();
 export const hasSentToken = (options: CommonOptions): boolean =>
   (options.token ?? options.tokenFile) !== undefined || optionsWithSignIn.has(options);
 
+/** A person is waiting, so an unreachable server is reported quickly, but only after every address was tried. */
+export const quickRetry = ({ address }: CommonOptions): ClientOptions['retry'] => ({
+  attemptsMax: Math.max(4, address.split(',').length + 1),
+});
+
 /** Runs `action` with a client, which is closed afterwards. Without a token it uses the cluster's stored sign-in. */
 export async function withClient<Result>(
   options: CommonOptions,
@@ -164,8 +169,7 @@ export async function withClient<Result>(
           address: completeAddresses(options.address),
           deadlineMs: options.deadline,
           ...credentialOptions(options),
-          // A person is waiting, so an unreachable server is reported quickly.
-          retry: { attemptsMax: 4 },
+          retry: quickRetry(options),
           ...more,
         },
         ports,

@@ -3,8 +3,9 @@ import { Option } from 'commander';
 import type { LogboomClient } from '../../client/index.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { shardIndexOf, shardName, topicShardsMax } from '../../lib/base/shards.js';
-import { countArgument, withClient, type CommonOptions } from './context.js';
+import { countArgument, withClient } from './context.js';
 import { setHint, UsageError } from './failure.js';
+import { staleOffer, type StaleCommandOptions } from './stale.js';
 import { suggestName } from './stream-names.js';
 
 export interface ShardOptions {
@@ -31,13 +32,14 @@ export function readSourceOf(name: string, { shard }: ShardOptions): TopicOrShar
 
 /** Works like `withClient`, but reports a missing first shard as a missing topic, as `search` does. */
 export function withReadingClient(
-  options: CommonOptions,
+  options: StaleCommandOptions,
   action: (client: LogboomClient) => Promise<void>,
 ): Promise<void> {
   return withClient(options, async (client) => {
     try {
       await action(client);
     } catch (error) {
+      if (isLogboomError(error) && 'no_majority' in error.facts && !options.stale) setHint(error, staleOffer);
       if (!isLogboomError(error, 'STREAM_NOT_FOUND') || shardIndexOf(String(error.facts['stream'])) > 0) throw error;
       const { reason, message, facts } = error;
       const told = new LogboomError(reason, message.replace('is no stream', 'is no topic'), { facts, cause: error });

@@ -3,8 +3,8 @@ import { gapText } from '../../lib/base/shards.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { LogboomError } from '../../lib/base/errors.js';
 import type { EmptySearchCause, Gap, LogboomClient, QueryOptions, QueryStats } from '../../client/index.js';
-import { makeContext, withClient } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
+import { makeContext } from '../common/context.js';
+import type { CommandContext } from '../common/context.js';
 import { CommandError, hasOwnHint, setHint, UsageError } from '../common/failure.js';
 import {
   displayWidthOf,
@@ -19,8 +19,9 @@ import type { CommandIo } from '../common/io.js';
 import { suggestName } from '../common/stream-names.js';
 import { ProgressBar } from '../output/progress.js';
 import type { HitStyle } from './hit-output.js';
+import { staleOffer, withQueryClient, type StaleCommandOptions } from '../common/stale.js';
 
-export interface QueryCommandOptions extends CommonOptions, HitStyle {
+export interface QueryCommandOptions extends StaleCommandOptions, HitStyle {
   /** The value of `--deadline` if the user gave it. The default would cut long queries short. */
   readonly pageDeadlineMs: number | undefined;
   readonly since?: number;
@@ -190,10 +191,12 @@ export class QueryCommandRun {
     const { topic, shard, reason, fromSeq, toSeq } = gap;
     const key = [topic, shard, reason, fromSeq, toSeq].join(' ');
     if (this.#gaps.has(key)) return;
+    const isFirstOfReason = ![...this.#gaps.values()].some((known) => known.reason === reason);
     this.#gaps.set(key, gap);
     const text = harmless(`incomplete: ${gapText(gap)} (${reason})`);
     const { io, messagePalette } = this.context;
     this.context.note(`${io.stderr.isTTY === true ? '\r\u001b[K' : ''}${messagePalette.yellow(text)}`);
+    if (reason === 'NOT_LEADER' && isFirstOfReason && !this.options.stale) this.context.note(staleOffer);
   }
 }
 
@@ -230,7 +233,7 @@ export async function withQueryRun(
   const usual = makeContext(io, options.output);
   const palette = color === 'auto' ? usual.palette : makePalette(color === 'always');
   const context = { ...usual, palette, messagePalette: color === 'never' ? palette : usual.messagePalette };
-  await withClient(options, async (client) => {
+  await withQueryClient(io, options, async (client) => {
     const run = new QueryCommandRun(context, client, options);
     try {
       await action(run);
@@ -253,8 +256,10 @@ async function hintOf(
 ): Promise<string | undefined> {
   const { reason, facts } = error;
   if ('line' in facts && 'column' in facts) return pointAt(lastQuery, Number(facts['line']), Number(facts['column']));
-  if ('shard' in facts && !options.partial)
-    return 'Give --partial to see the remaining results and a list of what is missing.';
+  if ('shard' in facts && !options.partial && facts['no_majority'] !== 'all') {
+    const partial = 'Give --partial to see the remaining results and a list of what is missing.';
+    return 'no_majority' in facts ? `${partial}\n${staleOffer}` : partial;
+  }
   if (reason === 'STREAM_NOT_FOUND')
     return (
       (await suggestName(client, error, 'topic')) ?? 'The topic comes before the pattern. See `logboom topic list`.'

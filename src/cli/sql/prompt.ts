@@ -81,11 +81,13 @@ async function runCommand(run: SqlRun, command: string): Promise<void> {
   const lines: string[] = [];
   if (table === undefined) {
     for await (const { name } of client.topics.list({ signal: context.signal })) lines.push(quoted(name));
-    for (const name of await someExportNames(client)) lines.push(`archive.${quoted(name)}`);
+    const archives = run.options.stale ? [] : await someExportNames(client);
+    for (const name of archives) lines.push(`archive.${quoted(name)}`);
   } else {
     const { columns } = await client.sql.query(`SELECT * FROM ${table} LIMIT 0`, { signal: context.signal });
     const fields = columns.map(({ name, type }) => [escapeControls(name), escapeControls(type)]);
     lines.push(...formatFields(fields, 13));
   }
   await context.output.write(lines.map((line) => `${line}\n`).join(''));
+  run.reportStaleness();
 }

@@ -3,21 +3,23 @@ import { isUtf8 } from 'node:buffer';
 import { addAbortSignal } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { decodeTextFile } from '../../lib/base/text-file.js';
-import { makeContext, withClient } from '../common/context.js';
+import { makeContext } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import type { CommandIo } from '../common/io.js';
 import { runPrompt } from './prompt.js';
 import { runStatement, type SqlCommandOptions, type SqlRun } from './run-statement.js';
 import { splitScript } from './statements.js';
+import { withQueryClient } from '../common/stale.js';
 
 export async function runSql(io: CommandIo, statement: string | undefined, options: SqlCommandOptions): Promise<void> {
   if (options.rawCsv && options.output !== 'csv') throw new UsageError('--raw-csv needs --output csv');
   const context = makeContext(io, options.output);
-  await withClient(options, async (client) => {
-    const run = { client, context, options };
+  await withQueryClient(io, options, async (client, reportStaleness) => {
+    const run = { client, context, options, reportStaleness };
     if (statement === undefined && io.stdin.isTTY === true) {
       // This call detects an unreachable server or a refused token before the user types anything.
       await client.topics.list({ signal: context.signal }).next();
+      reportStaleness();
       return runPrompt(run);
     }
     try {

@@ -4,7 +4,7 @@ import type { LogboomError } from '../../lib/base/errors.js';
 import { gapText } from '../../lib/base/shards.js';
 import type { Gap, LogboomClient, SqlOptions, SqlStats } from '../../client/index.js';
 import { toJsonLine } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
+import type { CommandContext } from '../common/context.js';
 import { setHint } from '../common/failure.js';
 import {
   escapeControls,
@@ -17,8 +17,9 @@ import {
 import { suggestName } from '../common/stream-names.js';
 import { pointAt, remoteLines } from '../search/query-run.js';
 import { printTable } from './table.js';
+import { staleHintOf, type StaleCommandOptions } from '../common/stale.js';
 
-export interface SqlCommandOptions extends CommonOptions {
+export interface SqlCommandOptions extends StaleCommandOptions {
   readonly param?: readonly string[];
   readonly rawCsv?: boolean;
   readonly partial?: boolean;
@@ -32,9 +33,11 @@ export interface SqlRun {
   readonly client: LogboomClient;
   readonly context: CommandContext;
   readonly options: SqlCommandOptions;
+  readonly reportStaleness: () => void;
 }
 
-export async function runStatement({ client, context, options }: SqlRun, statement: string): Promise<void> {
+export async function runStatement(run: SqlRun, statement: string): Promise<void> {
+  const { client, context, options } = run;
   const gaps: Gap[] = [];
   let stats: SqlStats | undefined;
   const request: SqlOptions = {
@@ -55,11 +58,12 @@ export async function runStatement({ client, context, options }: SqlRun, stateme
     }
   } catch (error) {
     if (!isLogboomError(error)) throw error;
-    const hint = await hintOf(error, client, statement);
+    const hint = staleHintOf(error, options) ?? (await hintOf(error, client, statement));
     if (hint !== undefined) setHint(error, hint);
     throw error;
   }
   report(context, gaps, options.explain ? stats : undefined);
+  run.reportStaleness();
 }
 
 /** On a terminal, this escapes the control characters that CSV and JSON leave unescaped. */

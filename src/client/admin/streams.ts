@@ -14,6 +14,7 @@ import { boundMessage, leaderNeeded } from '../wire/read-bound.js';
 import type { ReadBound } from '../wire/read-bound.js';
 import { methods } from '../../lib/proto/methods.js';
 import type { Stream } from '../../lib/proto/generated/logboom/v1/streams.js';
+import { reportListStaleness, type StaleOptions } from '../wire/staleness.js';
 
 /** A stream as the server describes it. */
 export interface StreamInfo {
@@ -118,14 +119,18 @@ export class Streams {
   }
 
   /** Yields all streams, sorted by name. */
-  async *list(options: CallOptions & { readonly prefix?: string | undefined } = {}): AsyncIterableIterator<StreamInfo> {
+  async *list(
+    options: CallOptions & StaleOptions & { readonly prefix?: string | undefined } = {},
+  ): AsyncIterableIterator<StreamInfo> {
+    const staleOptions = this.#connection.staleOptions(options);
     let pageToken = '';
     do {
-      const value = { prefix: options.prefix, limit: listPageMax, pageToken };
+      const value = { prefix: options.prefix, limit: listPageMax, pageToken, stale: staleOptions.stale };
       const response = await this.#connection.unary(methods.ListStreams, value, {
         ...bounds(options),
         idempotent: true,
       });
+      reportListStaleness(response.staleness, staleOptions);
       yield* response.streams.map(infoOf);
       pageToken = response.nextPageToken;
     } while (pageToken !== '');

@@ -13,6 +13,8 @@ import { ClientError, isUnknownMethod } from '../common/errors.js';
 import { methods, type Method } from '../../lib/proto/methods.js';
 import type { Topic } from '../../lib/proto/generated/logboom/v1/topics.js';
 import { bounds, infoOf, listPageMax, requireLocalLimitsStored, type LocalLimits, type StreamInfo } from './streams.js';
+import { reportListStaleness, type StaleOptions } from '../wire/staleness.js';
+import { leaderNeeded } from '../wire/read-bound.js';
 
 /** A topic as the server describes it. */
 export interface TopicInfo {
@@ -99,20 +101,27 @@ export class Topics {
     return { ...topicInfoOf(topic), created };
   }
 
-  async get(name: string, options: CallOptions = {}): Promise<TopicInfo> {
-    const call = { ...bounds(options), stream: name, idempotent: true };
-    return topicInfoOf((await this.#unary(methods.GetTopic, { name }, call)).topic);
+  async get(name: string, options: CallOptions & StaleOptions = {}): Promise<TopicInfo> {
+    const staleOptions = this.#connection.staleOptions(options);
+    const call = { ...bounds(options), stream: leaderNeeded(name, staleOptions), idempotent: true };
+    const { topic, staleness } = await this.#unary(methods.GetTopic, { name, stale: staleOptions.stale }, call);
+    reportListStaleness(staleness, staleOptions);
+    return topicInfoOf(topic);
   }
 
   /** Yields all topics, sorted by name. */
-  async *list(options: CallOptions & { readonly prefix?: string | undefined } = {}): AsyncIterableIterator<TopicInfo> {
+  async *list(
+    options: CallOptions & StaleOptions & { readonly prefix?: string | undefined } = {},
+  ): AsyncIterableIterator<TopicInfo> {
+    const staleOptions = this.#connection.staleOptions(options);
     let pageToken = '';
     do {
-      const value = { prefix: options.prefix, limit: listPageMax, pageToken };
+      const value = { prefix: options.prefix, limit: listPageMax, pageToken, stale: staleOptions.stale };
       const response = await this.#unary(methods.ListTopics, value, {
         ...bounds(options),
         idempotent: true,
       });
+      reportListStaleness(response.staleness, staleOptions);
       yield* response.topics.map(topicInfoOf);
       pageToken = response.nextPageToken;
     } while (pageToken !== '');

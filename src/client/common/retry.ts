@@ -11,6 +11,8 @@ export interface RetryOptions {
   readonly initialDelayMs: number;
   /** The upper bound of every delay but the server's own hint. The default is 2,000 ms. */
   readonly delayMsMax: number;
+  /** Whether a list, search or statement is sent again to a node that has reached no majority. The default is true. */
+  readonly awaitsMajority?: boolean | undefined;
 }
 
 export const defaultRetry: RetryOptions = { attemptsMax: 8, initialDelayMs: 50, delayMsMax: 2000 };

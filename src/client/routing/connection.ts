@@ -20,6 +20,7 @@ import type { Init } from '../../lib/proto/codec.js';
 import type { DescribeClusterResponse as ClusterDescription } from '../../lib/proto/generated/logboom/v1/cluster.js';
 import { methods, type Method } from '../../lib/proto/methods.js';
 import { isMisdirected, nameReceiver, receiverMismatch } from '../../lib/proto/receiver-headers.js';
+import type { StaleOptions } from '../wire/staleness.js';
 
 /** Bounds of one call; every method of the client takes them. */
 export interface CallOptions {
@@ -34,6 +35,7 @@ export interface ConnectionOptions {
   readonly credentials: Credentials;
   readonly deadlineMs: number;
   readonly retry: RetryOptions;
+  readonly queryDefaults?: StaleOptions | undefined;
   readonly logger: Logger;
   readonly random: () => number;
   readonly ports: ClientPorts;
@@ -134,6 +136,12 @@ export class Connection {
   /** The number of addresses that there are to choose from. */
   get addressCount(): number {
     return this.#routes.addresses.length;
+  }
+
+  /** Fills in the client's defaults. */
+  staleOptions({ stale, onStaleness }: StaleOptions): StaleOptions {
+    const defaults = this.options.queryDefaults;
+    return { stale: stale ?? defaults?.stale, onStaleness: onStaleness ?? defaults?.onStaleness };
   }
 
   /** Returns where a request goes now: to the leader of the stream's partition, or to any node. */
@@ -248,9 +256,11 @@ export class Connection {
     // This is the error to throw if all attempts fail.
     let previous: Error | undefined;
     const startedMs = this.clock.monotonicMs();
+    const withoutMajority: string[] = [];
     for (let failures = 1; ; failures += 1) {
       if (failures > 1) await this.identifyHome(call.stream, bounds);
       const route = call.idempotent ? this.route(call.stream) : await this.#provenRoute(call.stream, bounds);
+      if (previous !== undefined && withoutMajority.includes(route.address)) throw previous;
       try {
         const result = await attempt(route);
         this.answered(route);
@@ -262,6 +272,8 @@ export class Connection {
         if (!isRetryable(error, call.idempotent))
           throw ofAllAttempts(error, previous, this.clock.monotonicMs() - startedMs);
         previous = moreInformative(previous, error as Error);
+        if (retry.awaitsMajority === false && isLogboomError(error) && 'no_majority' in error.facts)
+          withoutMajority.push(route.address);
         if (failures >= retry.attemptsMax) throw previous;
         // Every address gets one attempt before any delay.
         const delayMs =

@@ -8,6 +8,7 @@ import { messages } from '../read/tail.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import type { Route } from '../routing/routes.js';
 import { SilenceWatch } from '../routing/silence-watch.js';
+import type { Staleness, StaleOptions } from '../wire/staleness.js';
 
 /**
  * Yields the responses of one attempt. The attempt is abandoned if its node falls silent and does not respond to a
@@ -18,13 +19,21 @@ export async function* responses<Request, Response>(
   method: Method<Request, Response>,
   request: Init<Request>,
   route: Route,
-  { signal, deadlineMs, silenceMs }: CallOptions & { readonly silenceMs?: number },
+  options: CallOptions & StaleOptions & { readonly silenceMs?: number },
 ): AsyncGenerator<Response> {
+  const { signal, deadlineMs, silenceMs } = options;
+  // The codec of a method that cannot be stale ignores the field.
+  const { stale, onStaleness } = connection.staleOptions(options);
   if (signal?.aborted) throw abortError(signal);
   expectListeners(signal);
   connection.learnNodes();
   // On the wire a unary call is a stream of one response, and only a stream can do without a deadline.
-  const call = connection.serverStream(method, method.request.encode(request), route, deadlineMs);
+  const call = connection.serverStream(
+    method,
+    method.request.encode({ ...(request as object), stale } as Init<Request>),
+    route,
+    deadlineMs,
+  );
   const onAbort = (): void => call.cancel();
   let abandoned: Error | undefined;
   const abandon = (error: Error): void => {
@@ -36,7 +45,10 @@ export async function* responses<Request, Response>(
   try {
     for await (const bytes of messages(connection, call, route.address)) {
       watch.heard();
-      yield decodeResponse(method.response, bytes);
+      const response = decodeResponse(method.response, bytes);
+      const { staleness } = response as { readonly staleness?: Staleness };
+      if (staleness !== undefined) onStaleness?.(staleness);
+      yield response;
     }
   } catch (error) {
     if (signal?.aborted) throw abortError(signal);
@@ -61,13 +73,14 @@ export function collectResponses<Request, Response, Answer>(
   connection: Connection,
   method: Method<Request, Response>,
   request: Init<Request>,
-  { signal, deadlineMs, idempotent = true }: CallOptions & { readonly idempotent?: boolean },
+  options: CallOptions & StaleOptions & { readonly idempotent?: boolean },
   collect: (responses: AsyncIterable<Response>) => Promise<Answer>,
 ): Promise<Answer> {
+  const { signal, deadlineMs, idempotent = true } = options;
   const { clock } = connection;
   const deadlineAtMs = deadlineMs === undefined ? undefined : clock.wallMs() + deadlineMs;
   return connection.retrying({ what: method.path, idempotent }, { signal, deadlineAtMs }, (route) => {
     const leftMs = deadlineAtMs === undefined ? undefined : deadlineAtMs - clock.wallMs();
-    return collect(responses(connection, method, request, route, { signal, deadlineMs: leftMs }));
+    return collect(responses(connection, method, request, route, { ...options, deadlineMs: leftMs }));
   });
 }

@@ -24,9 +24,10 @@ import type {
   SourceContext,
   SourceList,
 } from './results.js';
+import type { StaleOptions } from '../wire/staleness.js';
 
 /** Times are event times, in nanoseconds since the Unix epoch. There is no deadline unless `deadlineMs` sets one, for each page. */
-interface ScopeOptions extends CallOptions, GapOptions {
+interface ScopeOptions extends CallOptions, GapOptions, StaleOptions {
   /** The topics to search, each of which must exist. The default is all that the caller may read. */
   readonly topics?: readonly string[] | undefined;
   readonly startNanos?: bigint | undefined;
@@ -91,7 +92,7 @@ export interface SourceOptions extends ScopeOptions {
   readonly limit?: number | undefined;
 }
 
-export interface SourceContextOptions extends CallOptions {
+export interface SourceContextOptions extends CallOptions, StaleOptions {
   /** The number of records on each side, from 0 to 5,000. The default is 5. */
   readonly before?: number | undefined;
   readonly after?: number | undefined;

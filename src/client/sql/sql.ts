@@ -6,6 +6,7 @@ import type { CallOptions, Connection } from '../routing/connection.js';
 import { responses } from '../search/calls.js';
 import { reportGaps, type GapOptions } from '../search/results.js';
 import { parameterMessage, valueOf, type SqlParameter, type SqlValue } from './values.js';
+import type { StaleOptions } from '../wire/staleness.js';
 
 export type SqlColumn = wire.SqlColumn;
 export type SqlStats = wire.SqlStats;
@@ -14,7 +15,7 @@ export type SqlStats = wire.SqlStats;
 export type SqlRow = Readonly<Record<string, SqlValue>>;
 
 /** There is no deadline unless `deadlineMs` sets one: the server ends a statement at `sql.timeoutMs`. */
-export interface SqlOptions extends CallOptions, GapOptions {
+export interface SqlOptions extends CallOptions, GapOptions, StaleOptions {
   /** The values for `$1`, `$2` ... or for each `?`. */
   readonly parameters?: readonly SqlParameter[] | undefined;
   /** Leaves JSON, lists, structs and maps as JSON text. Parsing rounds the integers in them that are beyond 2^53. */
@@ -115,7 +116,7 @@ export class Sql {
     const call = { what: methods.ExecuteSql.path, idempotent: true };
     const { ahead, rest } = await connection.retrying(call, { signal, deadlineAtMs }, async (route) => {
       const leftMs = deadlineAtMs === undefined ? undefined : deadlineAtMs - clock.wallMs();
-      const answers = responses(connection, methods.ExecuteSql, request, route, { signal, deadlineMs: leftMs });
+      const answers = responses(connection, methods.ExecuteSql, request, route, { ...options, deadlineMs: leftMs });
       // An attempt covers the columns, and then the first rows or the end.
       return { ahead: [await nextOf(answers), await nextOf(answers)], rest: answers };
     });

@@ -67,6 +67,7 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
   readonly #producers: ProducerTable;
   readonly #time = new EntryTime(this.#streams);
   #appliedLsn = 0;
+  #lastProposedMs = -Infinity;
 
   constructor(options: StreamsStateMachineOptions = {}) {
     this.#sizes = options;
@@ -82,6 +83,7 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     this.#time.load(reader, await loadStreams(reader, this.#streams, this.clearing));
     await loadSegments(reader, this.#streams, segments, this.clearing);
     this.#appliedLsn = reader.appliedLsn;
+    this.#lastProposedMs = -Infinity;
     this.#streams.publishLoaded();
     segments.publish();
     this.#segments = segments;
@@ -102,10 +104,16 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     };
     const result = applyCommand(stamped.command, context);
     this.#appliedLsn = lsn;
+    this.#lastProposedMs = stamped.timeMs;
     const isUnchanged =
       result.type === 'refused' || result.type === 'maybe-sealed' || ('repeated' in result && result.repeated);
     if (!isUnchanged) this.#time.keep(stamped, timeMs, transaction);
     return result;
+  }
+
+  /** The leader's wall time when it proposed the last applied command; -Infinity if none was applied since the load. */
+  get lastProposedMs(): number {
+    return this.#lastProposedMs;
   }
 
   timeOf(command: Uint8Array): number {

@@ -97,6 +97,7 @@ export function gapText(gap: {
   message: string;
 }): string {
   const { topic, shard, fromSeq, toSeq, message } = gap;
+  if (topic === '') return message;
   const what = toSeq > fromSeq ? `records ${fromSeq} to ${toSeq - 1}` : 'records';
   return `${what} of ${topic}#${shard} are missing: ${message}`;
 }

@@ -10,6 +10,7 @@ import type { CallContext, MessageSink, ResponseWriter } from './common/context.
 import type { NodeServiceName } from './common/service-methods.js';
 import { methodTable, type SessionRow, type StreamRow, type UnaryRow } from './method-table.js';
 import type { Services } from './services.js';
+import { withStaleness } from './stale-calls.js';
 import type { SessionChannel } from './streams/append-session.js';
 import { decodeColdRequest } from './wire/cold-requests.js';
 import { encodeColdResponse } from './wire/cold-responses.js';
@@ -47,8 +48,9 @@ export class EncodedApi {
     const { requires, route, handle } = rows.get(method.name) as UnaryRow<unknown, unknown>;
     return services.calls.run(method.name, call, (context) => {
       const request = admitted(method, requires, context, bytes);
-      const local = async (): Promise<Buffer> => encoded(method, await handle(services, request, context));
-      return route(services, method.name, local, request)(bytes, context);
+      const inner = services.staleCalls.contextOf(request, context);
+      const local = async (): Promise<Buffer> => encoded(method, await handle(services, request, inner), inner);
+      return inner.staleView ? local() : route(services, method.name, local, request)(bytes, inner);
     });
   }
 
@@ -57,7 +59,8 @@ export class EncodedApi {
     const { requires, handle } = rows.get(method.name) as StreamRow<unknown, unknown>;
     return services.calls.run(method.name, call, (context) => {
       const request = admitted(method, requires, context, bytes);
-      return handle(services, request, sinkOf(method, writer, context.signal), context);
+      const inner = services.staleCalls.contextOf(request, context);
+      return handle(services, request, sinkOf(method, writer, inner), inner);
     });
   }
 
@@ -92,16 +95,17 @@ function admitted(method: Method, requirement: Requirement, { caller, onRead }: 
   return request;
 }
 
-const encoded = (method: Method, message: unknown): Buffer =>
-  Buffer.isBuffer(message) ? message : encodeColdResponse(method, message as never);
+const encoded = (method: Method, message: unknown, context: CallContext): Buffer =>
+  withStaleness(method, Buffer.isBuffer(message) ? message : encodeColdResponse(method, message as never), context);
 
 /** At most one message of a call is in memory here: a write resolves when the caller has taken it. */
-function sinkOf(method: Method, writer: ResponseWriter, signal: AbortSignal): MessageSink<unknown> {
+function sinkOf(method: Method, writer: ResponseWriter, context: CallContext): MessageSink<unknown> {
+  const { signal } = context;
   return {
     write: (message) =>
       new Promise((resolve, reject) => {
         if (signal.aborted) return reject(signal.reason as Error);
-        const bytes = encoded(method, message);
+        const bytes = encoded(method, message, context);
         const onAbort = (): void => reject(signal.reason as Error);
         signal.addEventListener('abort', onAbort, { once: true });
         writer.write(bytes, () => {

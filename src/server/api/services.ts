@@ -40,6 +40,7 @@ import type { NodeServiceName, ServiceMethods } from './common/service-methods.j
 import { AuditProofs } from './forwarding/audit-proofs.js';
 import { Forwarding } from './forwarding/forwarding.js';
 import type { RemoteCalls } from './forwarding/remote-calls.js';
+import { StaleCalls } from './stale-calls.js';
 import { allStreams, type ListStreams } from './streams/all-streams.js';
 import { runAppendSession, type RunSession } from './streams/append-session.js';
 import { AppendHandler, LocalAppends } from './streams/appends.js';
@@ -109,6 +110,7 @@ interface AuditServices {
 
 interface SharedServices extends AuditServices, Pick<ServicesParts, 'methodsOf' | 'archives' | 'drain'> {
   readonly calls: Calls;
+  readonly staleCalls: StaleCalls;
   readonly router: Router;
   /** The dependencies of every `SystemTable`. */
   readonly tableParts: SystemStreamParts;
@@ -183,9 +185,12 @@ function sharedServices(parts: ServicesParts): SharedServices {
   const { environment, configuration, partitions, cluster, drain, authenticator } = parts;
   const { append, read, limits } = configuration;
   const { clock } = environment;
-  const errors = new ErrorReporter(environment, (error) => cluster.leaders.explained(error));
-  const sessionError = (error: unknown): LogboomError => errors.publicError(error, 'AppendSession');
   const router = new Router(partitions, environment.crc32);
+  const staleCalls = new StaleCalls({ ...cluster, clock, router, nodeId: () => parts.nodeFacts().identity.nodeId });
+  const errors = new ErrorReporter(environment, (error, method) =>
+    staleCalls.explained(cluster.leaders.explained(error), method),
+  );
+  const sessionError = (error: unknown): LogboomError => errors.publicError(error, 'AppendSession');
   const admission = new AppendAdmission({
     // The largest batch must pass alone.
     inFlightBytesMax: append.inFlightBytes + requestOverheadBytes,
@@ -209,6 +214,7 @@ function sharedServices(parts: ServicesParts): SharedServices {
       sendTimeoutMs: read.sendTimeoutMs,
       isMemoryAwaited,
     }),
+    staleCalls,
     methodsOf: parts.methodsOf,
     archives: parts.archives,
     tableParts: { environment, router, featureLevel: cluster.featureLevel, limits: streamsLimitsOf(configuration) },

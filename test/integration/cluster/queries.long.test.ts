@@ -108,7 +108,10 @@ test('pages are exact among equal times while appends go on and a leader is kill
   await other.process.kill();
   const gaps = shards.map((shard) => ({ topic: 'web', shard }));
   await Promise.all([
-    expect(search.page('{}')).rejects.toThrow(/Shard 0 of topic "web" cannot be searched.*partial results/),
+    expect(search.page('{}')).rejects.toMatchObject({
+      message: expect.stringContaining('only stale answers') as string,
+      facts: { topic: 'web', shard: '0', no_majority: 'all' },
+    }),
     expect(search.page('{}', { allowPartial: true })).resolves.toMatchObject({
       hits: [],
       gaps: [...gaps, ...gaps.map(() => ({ topic: '' }))],

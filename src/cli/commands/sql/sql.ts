@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { describeDefaultDeadline, givenDeadline, withCommonOptions } from '../../common/context.js';
 import type { CommandIo } from '../../common/io.js';
 import type { SqlCommandOptions } from '../../sql/run-statement.js';
+import { staleOption } from '../../common/stale.js';
 
 const examples = `
 The dialect is DuckDB's, and statements only read. Each topic is a table with
@@ -32,6 +33,7 @@ export function addSqlCommand(program: Command, io: CommandIo): void {
     .option('--param <value>', 'for $1, then $2 ...; repeatable', repeated)
     .option('--raw-csv', 'in CSV, do not guard cells that a spreadsheet would run as formulas')
     .option('--partial', 'succeed even if records are deleted during the statement, and report which')
+    .addOption(staleOption().implies({ partial: true }))
     .option('--explain', 'show query statistics')
     .option('--no-pushdown', 'read every record, without the search index')
     .addHelpText('after', examples)

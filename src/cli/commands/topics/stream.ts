@@ -28,6 +28,9 @@ import {
   settingsFromFlags,
   withSettingFlags,
 } from './topic-setting-flags.js';
+import { topicOfStream } from '../../../lib/base/shards.js';
+import { CommandError } from '../../common/failure.js';
+import { staleOption, withQueryClient, type StaleCommandOptions } from '../../common/stale.js';
 
 interface StreamOptions extends CommonOptions {
   readonly fencingToken?: string;
@@ -116,8 +119,9 @@ Examples:
   logboom stream list web/ --output json
 `,
     )
-    .action((prefix: string | undefined, options: CommonOptions) =>
-      withClient(options, async (client) => {
+    .addOption(staleOption())
+    .action((prefix: string | undefined, options: StaleCommandOptions) =>
+      withQueryClient(io, options, async (client) => {
         const context = makeContext(io, options.output);
         const infos: StreamInfo[] = [];
         for await (const info of client.streams.list({ prefix, signal: context.signal })) {
@@ -133,9 +137,10 @@ Examples:
 }
 
 /** Returns the note for an empty list. A token sees only the names on which it has a permission. */
-export function noneText(noun: 'stream' | 'topic', prefix: string | undefined, options: CommonOptions): string {
+export function noneText(noun: 'stream' | 'topic', prefix: string | undefined, options: StaleCommandOptions): string {
   const named = prefix === undefined ? '' : ` with names that begin with "${prefix}"`;
   if (hasSentToken(options)) return `no ${noun}s${named} that this token may see`;
+  if (options.stale) return `no ${noun}s${named} on this node`;
   return named === '' ? `no ${noun}s yet; create one with \`logboom ${noun} create NAME\`` : `no ${noun}s${named}`;
 }
 
@@ -173,14 +178,24 @@ Examples:
   logboom stream describe web --output json | jq .next_seq
 `,
     )
-    .action((name: string, options: CommonOptions) =>
-      withClient(options, async (client) => {
+    .addOption(staleOption())
+    .action((name: string, options: StaleCommandOptions) =>
+      withQueryClient(io, options, async (client) => {
         const context = makeContext(io, options.output);
-        const info = await client.streams.get(name, { signal: context.signal });
+        const { signal } = context;
+        const info = await (options.stale ? staleShard(client, name, signal) : client.streams.get(name, { signal }));
         await printResult(context, info, description(info));
       }),
     );
   withCommonOptions(command, io, ['text', 'json']);
+}
+
+/** GetStream with a bound reports no age, and waits for a leader if the stream is not there. */
+async function staleShard(client: LogboomClient, name: string, signal: AbortSignal): Promise<StreamInfo> {
+  const { shards } = await client.topics.get(topicOfStream(name), { signal });
+  const shard = shards.find((each) => each.name === name);
+  if (shard !== undefined) return shard;
+  throw new CommandError('STREAM_NOT_FOUND', `this node has no stream ${name}`, 'See `logboom stream list --stale`.');
 }
 
 /** Returns no rows while nothing is sealed. */

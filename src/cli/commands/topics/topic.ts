@@ -25,6 +25,7 @@ import {
   shownSettingNames,
   withSettingFlags,
 } from './topic-setting-flags.js';
+import { staleOption, withQueryClient } from '../../common/stale.js';
 
 interface TopicOptions extends CommonOptions {
   readonly shards?: number;
@@ -68,7 +69,14 @@ Examples:
   const finish = <Name>(command: Command, action: Action<Name>, help: string): void => {
     withCommonOptions(command, io, ['text', 'json'])
       .addHelpText('after', help)
-      .action((name: Name, options: TopicOptions) => run(io, action, name, options));
+      .action((name: Name, options: TopicOptions) => withClient(options, withHints(io, action, name, options)));
+  };
+  const finishQuery = <Name>(command: Command, action: Action<Name>, help: string): void => {
+    withCommonOptions(command.addOption(staleOption()), io, ['text', 'json'])
+      .addHelpText('after', help)
+      .action((name: Name, options: TopicOptions) =>
+        withQueryClient(io, options, withHints(io, action, name, options)),
+      );
   };
   const named = (name: string, description: string): Command =>
     topic
@@ -86,8 +94,8 @@ Examples:
     .option('--if-not-exists', 'succeed if the topic exists, whatever its shards and retention');
   finish(withSettingFlags(creating, shownSettingNames), create, createHelp);
   const listing = topic.command('list').alias('ls').description('list topics');
-  finish(listing.argument('[prefix]', 'only names that begin with this'), list, listHelp);
-  finish(named('describe', 'show a topic: its retention and its shards'), describe, describeHelp);
+  finishQuery(listing.argument('[prefix]', 'only names that begin with this'), list, listHelp);
+  finishQuery(named('describe', 'show a topic: its retention and its shards'), describe, describeHelp);
   const updating = named('update', 'add shards to a topic, or change its settings')
     .option('--shards <count>', 'increase to this many, at most 256', positiveArgument)
     .addOption(settingOption('indexDisabled', 'off deletes the search index, on builds it again'))
@@ -99,8 +107,13 @@ Examples:
   finish(deleting.addOption(yesOption()), remove, deleteHelp);
 }
 
-function run<Name>(io: CommandIo, action: Action<Name>, name: Name, options: TopicOptions): Promise<void> {
-  return withClient(options, async (client) => {
+function withHints<Name>(
+  io: CommandIo,
+  action: Action<Name>,
+  name: Name,
+  options: TopicOptions,
+): (client: LogboomClient) => Promise<void> {
+  return async (client) => {
     try {
       await action(client, makeContext(io, options.output), name, options);
     } catch (error) {
@@ -109,7 +122,7 @@ function run<Name>(io: CommandIo, action: Action<Name>, name: Name, options: Top
       if (hint !== undefined) setHint(error, (await suggestName(client, error, 'topic')) ?? hint);
       throw error;
     }
-  });
+  };
 }
 
 const createHelp = `

@@ -172,6 +172,8 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
   readonly isLeader: boolean;
   /** Whether this replica leads or hears from its leader. A disconnected replica does not learn of new appends. */
   readonly hearsLeader: boolean;
+  /** The monotonic time at which the last successful `awaitLinearizable` began; -Infinity if there was none. */
+  readonly confirmedAtMs: number;
   /** The readable state is at least as new as `applied`. */
   readonly lsns: Pick<WatermarkValues, 'applied'>;
   /**

@@ -41,6 +41,8 @@ export class ReplicaAssembly<Result, Machine extends StateMachine<Result>> imple
   readonly trimming: LogTrimming;
   readonly events: ReplicaEvents<Result, Machine>;
   readonly lifecycle: ReplicaLifecycle<Result, Machine>;
+  /** See `PartitionReplica.confirmedAtMs`. */
+  confirmedAtMs = -Infinity;
 
   constructor(parts: ReplicaParts<Result, Machine>, store: StateStore, stores: StoreGenerations, files: SegmentFiles) {
     this.parts = parts;
@@ -169,7 +171,9 @@ export class ReplicaAssembly<Result, Machine extends StateMachine<Result>> imple
 
   async awaitLinearizable(signal?: AbortSignal): Promise<void> {
     this.lifecycle.throwIfStopped();
+    const startMs = this.parts.environment.clock.monotonicMs();
     await this.reads.linearizable(signal);
+    this.confirmedAtMs = Math.max(this.confirmedAtMs, startMs);
   }
 
   get #peers(): ReplicaId[] {

@@ -164,6 +164,10 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#components.group.hearsLeader;
   }
 
+  get confirmedAtMs(): number {
+    return this.#components.confirmedAtMs;
+  }
+
   get term(): Term {
     return this.#components.group.leadership.term;
   }

@@ -72,6 +72,13 @@ export class ClusterNodes {
     return this.#parts.isLinked(nodeId);
   }
 
+  /** Whether this node and those that it is connected to have more than half of the partition's voters. */
+  reachesMajorityOf(partitionId: PartitionId): boolean {
+    const replicas = this.#parts.state()?.partitions.get(partitionId)?.replicas ?? [];
+    const voters = replicas.filter(({ role, state }) => role !== 'learner' && state !== 'joining');
+    return 2 * voters.filter(({ nodeId }) => this.isLinked(nodeId)).length > voters.length;
+  }
+
   /** The nodes of the cluster except this one, with the addresses that this node may use and give to clients. */
   get known(): readonly NodeView[] {
     const nodes = [...(this.#parts.state()?.nodes.values() ?? [])];

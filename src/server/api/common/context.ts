@@ -1,5 +1,6 @@
 /** The context of a call, and the shapes of methods. */
 import type { Caller } from '../../auth/authenticator.js';
+import type { StaleView } from './stale-view.js';
 
 /**
  * Says that this node has itself made the batch of an append, and has checked its records before it compressed them. It is in no
@@ -38,6 +39,8 @@ export interface CallContext {
   /** Code in this node made the call, so the response crosses no network. */
   readonly isLocal?: boolean | undefined;
   readonly ownBatch?: OwnBatch | undefined;
+  /** The request has `stale`: the method takes its replicas from this view, and asks no other node. */
+  readonly staleView?: StaleView | undefined;
   /** A method that finds its topics itself must call this for each. It is undefined unless reads are audited. */
   readonly onRead?: OnRead | undefined;
   /**

@@ -7,12 +7,12 @@ import type { Logger } from '../../../lib/base/ports/logger.js';
 export class ErrorReporter {
   readonly #logger: Logger;
   readonly #random: Random;
-  readonly #explain: (error: LogboomError) => LogboomError;
+  readonly #explain: (error: LogboomError, method: string) => LogboomError;
 
   /** @param explain puts errors of inner layers in the terms of callers */
   constructor(
     parts: { readonly logger: Logger; readonly random: Random },
-    explain: (error: LogboomError) => LogboomError = (error) => error,
+    explain: (error: LogboomError, method: string) => LogboomError = (error) => error,
   ) {
     this.#logger = parts.logger;
     this.#random = parts.random;
@@ -25,7 +25,7 @@ export class ErrorReporter {
    */
   publicError(error: unknown, method: string): LogboomError {
     if (error instanceof ForwardedError) return error;
-    if (isLogboomError(error) && error.reason !== 'INTERNAL') return this.#explain(error);
+    if (isLogboomError(error) && error.reason !== 'INTERNAL') return this.#explain(error, method);
     const errorId = nextIdentity(this.#random).toString(16).padStart(14, '0');
     this.#logger.error('request failed with an unexpected error', { method, errorId, error });
     return new LogboomError('INTERNAL', `unexpected error on the node; search its log for ${errorId}`, {

@@ -25,6 +25,7 @@ export interface AllStreamsParts {
 export function allStreams(parts: AllStreamsParts): ListStreams {
   return async (request, context) => {
     const own = await parts.local(request, context);
+    if (context.staleView) return own;
     const elsewhere = context.isForwarded ? [] : parts.elsewhere().filter((id) => isPartitionRequested(id, request));
     if (elsewhere.length === 0) return own;
     const asked = new Map<number, Promise<ListStreamsResponse>>();

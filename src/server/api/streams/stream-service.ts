@@ -118,12 +118,13 @@ export class StreamMethods {
   /** Lists the streams of the partitions that have a replica here. */
   async listStreams(
     request: messages.ListStreamsRequest,
-    { signal, caller }: CallContext,
+    { signal, caller, staleView }: CallContext,
   ): Promise<messages.ListStreamsResponse> {
-    const replicas = [...this.#parts.router.replicas()].filter(({ partitionId }) =>
-      isPartitionRequested(partitionId, request),
-    );
-    await Promise.all(replicas.map((replica) => this.#parts.confirm(replica, signal)));
+    const isRequested = (partitionId: number): boolean => isPartitionRequested(partitionId, request);
+    const replicas = staleView
+      ? staleView.partitionIds.filter(isRequested).flatMap((id) => staleView.replica(id) ?? [])
+      : [...this.#parts.router.replicas()].filter(({ partitionId }) => isRequested(partitionId));
+    if (!staleView) await Promise.all(replicas.map((replica) => this.#parts.confirm(replica, signal)));
     const hidden = asksForUnlisted(request.prefix)
       ? []
       : unlistedTopics.filter((name) => replicas.some(({ machine }) => isUnlisted(machine.streamByName(name))));

@@ -1,11 +1,12 @@
 /** Serves GetTopic and ListTopics, by assembling topics from their shards. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
-import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
+import { shardIndexOf, shardName, topicOfStream, topicShardsMax } from '../../../lib/base/shards.js';
 import type { Stream } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
 import { beingDeleted, readLimits, validateTopicName, type StreamView } from '../../../core/streams/index.js';
 import type { CallContext } from '../common/context.js';
+import type { StaleView } from '../common/stale-view.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
 import type { ListStreams } from '../streams/all-streams.js';
 import { requireListLimit, streamsPageToken } from '../streams/list-streams.js';
@@ -27,8 +28,12 @@ export class TopicCatalog {
   }
 
   /** Runs where the first shard is led. */
-  async get({ name }: messages.GetTopicRequest, context: CallContext): Promise<messages.GetTopicResponse> {
+  async get(
+    { name }: Pick<messages.GetTopicRequest, 'name'>,
+    context: CallContext,
+  ): Promise<messages.GetTopicResponse> {
     refuseShardName(name);
+    if (context.staleView) return { topic: await this.#getStale(name, context.staleView, context) };
     const first = await this.#parts.streams.newest(name, context.signal);
     if (first === undefined || first.sharding?.isDeleting === true) throw topicNotFound(name, first);
     return { topic: await this.describe(first, context) };
@@ -57,13 +62,18 @@ export class TopicCatalog {
   /** `#` sorts before every character of a name, so a topic's further shards follow its first directly. */
   async list(request: messages.ListTopicsRequest, context: CallContext): Promise<messages.ListTopicsResponse> {
     const { listStreams, crc32 } = this.#parts;
-    const { prefix, limit = readLimits.listDefault } = request;
+    const { limit = readLimits.listDefault } = request;
+    const { staleView } = context;
     requireListLimit(limit);
     const ofCluster = { ...context, isForwarded: false };
     for (let { pageToken } = request; ;) {
-      const page = await listStreams({ prefix, limit: readLimits.listMax, pageToken }, ofCluster);
-      const firsts = page.streams.filter(({ name }) => shardIndexOf(name) === 0);
+      const page = await listStreams({ ...request, limit: readLimits.listMax, pageToken }, ofCluster);
+      const firsts = staleView
+        ? firstsInView(page.streams, staleView)
+        : page.streams.filter(({ name }) => shardIndexOf(name) === 0);
       pageToken = page.nextPageToken;
+      // The shards of a topic without a count may go on beyond this page, so the next page lists it.
+      if (pageToken !== '' && firsts.length > 1 && shardIndexOf(firsts.at(-1)?.name ?? '') > 0) firsts.pop();
       if (firsts.length === 0 && pageToken !== '') continue;
       const listed = new Map(page.streams.map((stream) => [stream.name, stream]));
       const topics: messages.Topic[] = [];
@@ -75,20 +85,38 @@ export class TopicCatalog {
     }
   }
 
+  async #getStale(name: string, view: StaleView, context: CallContext): Promise<messages.Topic> {
+    if (!view.hasReplicaOf(name)) {
+      const { topics } = await this.list({ prefix: `${name}#`, pageToken: '', stale: true }, context);
+      if (topics[0] === undefined) throw view.shardMissing(name);
+      return topics[0];
+    }
+    const first = await this.#find(name, context);
+    if (first === undefined || first.deleting) throw view.topicMissing(name);
+    return this.#topicOf(first, new Map(), context);
+  }
+
   /** Returns the topic with the shards that exist. Shards that are not in `listed` are fetched from their leaders. */
   async #topicOf(first: Stream, listed: ReadonlyMap<string, Stream>, context: CallContext): Promise<messages.Topic> {
-    const { name, config, deleting } = first;
+    const { config, deleting } = first;
+    const name = topicOfStream(first.name);
+    const isFirstMissing = name !== first.name;
     // A node of release 0.1.0 sends no count.
-    const shardCount = Math.max(1, first.shardCount);
+    const shardCount = isFirstMissing ? leastShardCount(name, listed) : Math.max(1, first.shardCount);
     const further = await eachFurtherShard(shardCount, context, async (index) => {
       const shard = shardName(name, index);
       return listed.get(shard) ?? this.#find(shard, context);
     });
-    return { name, config, shardCount, deleting, shards: [first, ...further.filter((shard) => shard !== undefined)] };
+    const shards = (isFirstMissing ? further : [first, ...further]).filter((shard) => shard !== undefined);
+    return { name, config, shardCount, deleting, shards };
   }
 
   async #find(name: string, context: CallContext): Promise<Stream | undefined> {
     const { forwarding, streams } = this.#parts;
+    if (context.staleView) {
+      const stream = context.staleView.stream(name);
+      return stream && streams.messageOf(stream);
+    }
     const call = { method: 'GetStream', request: { name }, context } as const;
     try {
       return (await callLeaderOf(forwarding, call, () => streams.getStream({ name, bound: undefined }, context)))
@@ -98,6 +126,21 @@ export class TopicCatalog {
       throw error;
     }
   }
+}
+
+/** If the partition of a topic's first shard is missing, another of its shards stands for the topic. */
+function firstsInView(streams: readonly Stream[], view: StaleView): Stream[] {
+  return streams.filter(({ name }, at) => {
+    const topic = topicOfStream(name);
+    return name === topic || (topic !== topicOfStream(streams[at - 1]?.name ?? '') && !view.hasReplicaOf(topic));
+  });
+}
+
+/** Only the first shard stores the count, so without it the highest shard gives a lower bound. */
+function leastShardCount(topic: string, listed: ReadonlyMap<string, Stream>): number {
+  let count = topicShardsMax;
+  while (count > 1 && !listed.has(shardName(topic, count - 1))) count -= 1;
+  return count;
 }
 
 /** Rethrows NOT_LEADER without the leader's address, which a client would mistake for that of the first shard's leader. */

@@ -14,6 +14,8 @@ import { withoutRepository } from '../../../server/api/diagnosis/trim-advice.js'
 import { explainTrim } from '../../../server/api/diagnosis/trim-explanation.js';
 import type { HttpRoute } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';
+import { setStalenessHeader } from './server/staleness.js';
+import { isSet } from './records/read-query.js';
 
 const uint32Max = 0xffff_ffff;
 
@@ -30,13 +32,16 @@ const newTopic = topicChange.extend({ name: z.string(), if_not_exists: z.boolean
 
 export function adminRoutes(api: Api): HttpRoute[] {
   return [
-    route('GET', '/v1/topics', ['prefix', 'limit', 'page_token'], async ({ context }, query) => {
+    route('GET', '/v1/topics', ['prefix', 'limit', 'page_token', 'stale'], async (exchange, query) => {
       const request = {
         prefix: query.text('prefix'),
         limit: query.count('limit', uint32Max),
         pageToken: query.text('page_token'),
+        stale: isSet(query, 'stale'),
       };
-      return [200, await api.call('ListTopics', request, context)];
+      const page = await api.call('ListTopics', request, exchange.context);
+      setStalenessHeader(exchange, page);
+      return [200, page];
     }),
     route('POST', '/v1/topics', [], async (exchange) => {
       const { name, shards, if_not_exists: ifNotExists, ...body } = await bodyOf(exchange, newTopic);
@@ -44,10 +49,12 @@ export function adminRoutes(api: Api): HttpRoute[] {
       const { topic, created } = await api.call('CreateTopic', { name, shards, config, ifNotExists }, exchange.context);
       return [created ? 201 : 200, topic];
     }),
-    route('GET', '/v1/topics/:topic', [], async ({ topic: name, context }) => [
-      200,
-      (await api.call('GetTopic', { name }, context)).topic,
-    ]),
+    route('GET', '/v1/topics/:topic', ['stale'], async (exchange, query) => {
+      const request = { name: exchange.topic, stale: isSet(query, 'stale') };
+      const { topic, staleness } = await api.call('GetTopic', request, exchange.context);
+      setStalenessHeader(exchange, { staleness });
+      return [200, { ...topic, staleness }];
+    }),
     route('PATCH', '/v1/topics/:topic', [], async (exchange) => {
       const { shards, ...body } = await bodyOf(exchange, topicChange);
       const config = configOf(body);

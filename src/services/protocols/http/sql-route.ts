@@ -1,6 +1,6 @@
 /** `POST /v1/sql`. The process that runs the statement writes the rows; this thread passes their bytes on. */
 import * as z from 'zod';
-import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import { SqlFormat, type ExecuteSqlResponse, type SqlValue } from '../../../lib/proto/generated/logboom/v1/sql.js';
 import type { ListenerParts } from '../common/listener.js';
@@ -11,6 +11,7 @@ import { parsedBody } from './server/json-route.js';
 import { withProtoNames } from './server/proto-names.js';
 import { badParameter, UrlParameters } from './server/query.js';
 import { write } from './server/sending.js';
+import { setStalenessHeader } from './server/staleness.js';
 
 /** The limit is low because the body is parsed on the thread that runs consensus. */
 const bodyBytesMax = 256 * 1024;
@@ -42,11 +43,12 @@ export function sqlRoute(parts: ListenerParts): HttpRoute {
     method: 'POST',
     path: '/v1/sql',
     async handle(exchange) {
-      const query = new UrlParameters(exchange.query, ['format', 'allow_partial', 'no_pushdown']);
+      const query = new UrlParameters(exchange.query, ['format', 'allow_partial', 'no_pushdown', 'stale']);
       const name = query.text('format') ?? 'json';
       if (!Object.hasOwn(formats, name)) throw badParameter('format', 'must be json, jsonl, csv or raw_csv');
       const format = formats[name as keyof typeof formats];
-      const allowsPartial = isSet(query, 'allow_partial');
+      const stale = isSet(query, 'stale');
+      const allowsPartial = isSet(query, 'allow_partial') || (stale && name === 'json');
       const noPushdown = isSet(query, 'no_pushdown');
       if (allowsPartial && name !== 'json')
         throw badParameter('allow_partial', 'needs format=json, which lists the gaps');
@@ -54,9 +56,10 @@ export function sqlRoute(parts: ListenerParts): HttpRoute {
         ...(await statementOf(exchange)),
         format: format.wire,
         noPushdown,
+        stale,
         allowPartial: allowsPartial,
       };
-      const messages = parts.api.stream('ExecuteSql', request, exchange.context);
+      const messages = withStalenessHeader(exchange, parts.api.stream('ExecuteSql', request, exchange.context));
       const checked = allowsPartial ? messages : withoutGaps(messages);
       await send(parts, exchange, format.type, name === 'json' ? asObject(checked) : asLines(checked));
     },
@@ -79,15 +82,30 @@ function valueMessage(value: null | boolean | number | string): Init<SqlValue> {
   return Number.isSafeInteger(value) ? { integer: String(value) } : { real: value };
 }
 
+async function* withStalenessHeader(
+  exchange: Exchange,
+  messages: AsyncIterable<ExecuteSqlResponse>,
+): AsyncGenerator<ExecuteSqlResponse> {
+  for await (const message of messages) {
+    setStalenessHeader(exchange, message);
+    yield message;
+  }
+}
+
 async function* withoutGaps(messages: AsyncIterable<ExecuteSqlResponse>): AsyncGenerator<ExecuteSqlResponse> {
   for await (const message of messages) {
     const [gap] = message.gaps;
     if (gap !== undefined) {
       const { topic, shard, reason } = gap;
-      const text = `the answer lacks records of topic ${topic}, shard ${shard}: ${gap.message}; allow_partial accepts that`;
-      throw new LogboomError(reason === 'ARCHIVE_INCOMPLETE' ? reason : 'RECORD_TRIMMED', text, {
-        facts: { topic, shard },
-      });
+      const remedy = message.staleness ? 'format=json' : 'allow_partial';
+      const text = `the answer lacks records of topic ${topic}, shard ${shard}: ${gap.message}; ${remedy} accepts that`;
+      throw new LogboomError(
+        reason === 'ARCHIVE_INCOMPLETE' || message.staleness ? (reason as Reason) : 'RECORD_TRIMMED',
+        text,
+        {
+          facts: { topic, shard },
+        },
+      );
     }
     yield message;
   }
@@ -101,7 +119,7 @@ async function* asLines(messages: AsyncIterable<ExecuteSqlResponse>): AsyncGener
 async function* asObject(messages: AsyncIterable<ExecuteSqlResponse>): AsyncGenerator<Chunk> {
   let isFirst = true;
   let hasRows = false;
-  for await (const { columns, data, done, gaps, stats } of messages) {
+  for await (const { columns, data, done, gaps, stats, staleness } of messages) {
     if (isFirst) yield `{"columns":${JSON.stringify(columns)},"rows":[`;
     isFirst = false;
     if (data.length > 0) {
@@ -112,7 +130,7 @@ async function* asObject(messages: AsyncIterable<ExecuteSqlResponse>): AsyncGene
       hasRows = true;
       yield rows;
     }
-    if (done) yield `],${JSON.stringify(withProtoNames({ gaps, stats })).slice(1)}\n`;
+    if (done) yield `],${JSON.stringify(withProtoNames({ gaps, stats, staleness })).slice(1)}\n`;
   }
 }
 

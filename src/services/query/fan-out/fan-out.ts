@@ -110,13 +110,14 @@ export class QueryRuns {
   }
 
   async run<Result>(
-    { allowPartial }: { readonly allowPartial: boolean },
+    request: { readonly allowPartial: boolean },
     outer: CallContext,
     work: (run: QueryRun) => Promise<Result>,
   ): Promise<Result> {
     const { clock } = this.#parts.environment;
     const { threads } = this.#parts.configuration.query;
     const startMs = clock.monotonicMs();
+    const allowPartial = request.allowPartial || outer.staleView !== undefined;
     let outcome = 'complete';
     try {
       return await withTimeLimit(this.#parts, outer, (context) =>

@@ -93,7 +93,7 @@ async function firstStart(parts: QueryParts, run: QueryRun, request: QueryReques
   return { shards, isPartial: gaps.length > 0 };
 }
 
-function laterStart(run: QueryRun, scope: PageScope, { pageToken, allowPartial }: QueryRequest): Start {
+function laterStart(run: QueryRun, scope: PageScope, { pageToken, allowPartial, stale }: QueryRequest): Start {
   const position = decodeQueryPageToken(scope, pageToken);
   // The token may be another caller's.
   for (const topic of new Set(position.shards.map((shard) => shard.topic))) {
@@ -101,7 +101,7 @@ function laterStart(run: QueryRun, scope: PageScope, { pageToken, allowPartial }
     run.context.onRead?.(topic, true);
   }
   if (!position.isPartial) return position;
-  if (!allowPartial) {
+  if (!allowPartial && !stale) {
     const message = 'The page token is of a partial result. Allow partial results, or begin without a token.';
     throw new LogboomError('PAGE_TOKEN_INVALID', message);
   }

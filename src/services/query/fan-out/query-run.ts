@@ -192,13 +192,14 @@ export class QueryRun {
     setMaxListeners(0, signal);
     const { shards } = group;
     if (shards.length > 1) await turn?.awaitSlot();
-    const { authorization, deadlineUnixMs } = this.context;
+    const { authorization, deadlineUnixMs, staleView } = this.context;
     const search = job.search(group);
     const onProgress = this.#tally.track();
     const permit = turn === undefined ? this.permit : { ...this.permit, workers: turn.workers };
     const how = {
       authorization,
       deadlineUnixMs,
+      staleView,
       untilNanos: job.untilNanos,
       gapReasons: this.#allowsPartial ? segmentReasons : [],
     };

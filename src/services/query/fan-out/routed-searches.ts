@@ -3,6 +3,7 @@
  * fails, the local replica is used if it has the range, and otherwise the next leader.
  */
 import type { CallContext } from '../../../server/api/common/context.js';
+import type { StaleView } from '../../../server/api/common/stale-view.js';
 import { isUnknownMethod } from '../../../server/api/topics/released-leader.js';
 import { linkAbort } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
@@ -18,7 +19,8 @@ import type { LocalSearches, AdmittedSearch } from './local-searches.js';
 import { shardRequestOf, ShardResponses } from './shard-messages.js';
 import { isUnreachable, finalErrorOf, type PinnedShard, type ShardGroup } from './shards.js';
 
-export interface RoutedSearch extends AdmittedSearch, Pick<CallContext, 'authorization' | 'deadlineUnixMs'> {
+export interface RoutedSearch
+  extends AdmittedSearch, Pick<CallContext, 'authorization' | 'deadlineUnixMs' | 'staleView'> {
   /** Several shards must be a group of `groupsOf`. */
   readonly shards: readonly PinnedShard[];
   readonly search: ShardSearch;
@@ -84,6 +86,7 @@ export class RoutedSearches {
    * @throws LogboomError as `ShardSearcher`; one that `isUnreachable`; UNIMPLEMENTED of a node of release 0.1.0
    */
   async search(call: RoutedSearch): Promise<ShardResult> {
+    if (call.staleView) return this.#searchStale(call, call.staleView);
     const { environment, services } = this.#parts;
     const { clock } = environment;
     const { signal, failed } = call;
@@ -121,6 +124,14 @@ export class RoutedSearches {
         await sleep(clock, retryAfterMs, signal);
       }
     }
+  }
+
+  /** A stale search waits neither for a replica to catch up nor for the repair of a segment. */
+  #searchStale(call: RoutedSearch, view: StaleView): Promise<ShardResult> {
+    const { shards, search, gapReasons = [] } = call;
+    const missing = shards.find((shard) => !view.hasReplicaOf(shard.stream) || !this.#local.holds(shard));
+    if (missing !== undefined) throw view.shardMissing(missing.stream);
+    return this.#local.search(shards, search, { ...call, gapReasons: [...gapReasons, 'SEGMENT_UNAVAILABLE'] });
   }
 
   async #attempt(call: RoutedSearch, partition: PartitionId): Promise<ShardResult> {

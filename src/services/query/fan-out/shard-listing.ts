@@ -1,4 +1,7 @@
-/** Finds the shards that a caller may read, each with all records that were acknowledged before the call. */
+/**
+ * Finds the shards that a caller may read, each with all records that were acknowledged before the call. A stale call gets
+ * the records that this node has applied.
+ */
 import { setImmediate } from 'node:timers/promises';
 import type { CallContext } from '../../../server/api/common/context.js';
 import { callLeaderOf } from '../../../server/api/topics/shard-calls.js';
@@ -80,7 +83,8 @@ export async function listShards(
   if (named === undefined) await lister.list('');
   else await lister.get([...new Set(named)].filter((name) => topicOfStream(name) === name));
   const missing = topics.find((topic) => lister.isMissing(topic));
-  if (missing !== undefined && !allowMissingTopics) throw topicNotFound(missing);
+  if (missing !== undefined && !allowMissingTopics)
+    throw context.staleView?.topicMissing(missing) ?? topicNotFound(missing);
   return lister.listing();
 }
 
@@ -121,9 +125,11 @@ class Lister {
     const here = partitions.filter(this.#isHere);
     const others = partitions.filter((each) => !this.#isHere(each));
     await Promise.all([this.#listHere(here, prefix), others.length > 0 && this.#listEach(others, prefix)]);
-    if (this.#failed.size === 0) return;
+    const { staleView } = this.#context;
+    if (this.#failed.size === 0 && !staleView) return;
     for (const name of new Set([...this.#streams.values()].flatMap(shardsOf))) {
-      const failure = this.#failed.get(this.#parts.services.router.partitionOf(name));
+      if (this.#streams.has(name)) continue;
+      const failure = staleView?.shardMissing(name) ?? this.#failed.get(this.#parts.services.router.partitionOf(name));
       if (failure !== undefined) this.#miss(name, failure);
     }
   }
@@ -171,8 +177,11 @@ class Lister {
     if (!this.#streams.has(stream)) this.#missed.set(stream, failure);
   }
 
-  readonly #isHere = (partition: PartitionId): boolean =>
-    this.#parts.services.hasReplica(partition) && this.#parts.cluster.leaders.routeOf(partition) !== undefined;
+  readonly #isHere = (partition: PartitionId): boolean => {
+    const { staleView } = this.#context;
+    if (staleView) return staleView.replica(partition) !== undefined;
+    return this.#parts.services.hasReplica(partition) && this.#parts.cluster.leaders.routeOf(partition) !== undefined;
+  };
 
   /**
    * Returns the replicas after a linearizable read, or undefined if that fails or takes long. Reading them directly spares a
@@ -182,7 +191,7 @@ class Lister {
     const { environment, services } = this.#parts;
     return ifInTime(environment.clock, { ms: confirmationMs, signal: this.#context.signal }, async () => {
       const all = partitions.map((partition) => services.router.replica(partition));
-      await Promise.all(all.map(async (replica) => replica.awaitLinearizable()));
+      if (!this.#context.staleView) await Promise.all(all.map(async (replica) => replica.awaitLinearizable()));
       return all;
     });
   }
@@ -241,9 +250,10 @@ class Lister {
       if (failure === undefined) return;
       // A replica here may be behind, but it can name the missing shards.
       const { services } = this.#parts;
-      const known = services.hasReplica(partition)
-        ? services.router.replica(partition).machine.sortedStreamNames()
-        : [];
+      const known =
+        services.hasReplica(partition) && !this.#context.staleView
+          ? services.router.replica(partition).machine.sortedStreamNames()
+          : [];
       for (const name of known) if (name.startsWith(prefix) && this.#mayRead(name)) this.#miss(name, failure);
       if (prefix !== '') return;
       const message = `the topics of partition ${partition} cannot be listed: ${failure.message}`;
@@ -257,6 +267,12 @@ class Lister {
       await this.#getHere(names),
       { width: callsAtOnce, signal: this.#context.signal, pause: setImmediate },
       async (name, signal) => {
+        const { staleView } = this.#context;
+        if (staleView?.hasReplicaOf(name)) {
+          // The first shard says that a further one exists, so this replica has yet to create it.
+          if (topicOfStream(name) !== name) this.#miss(name, staleView.shardMissing(name));
+          return;
+        }
         const failure = await this.#ask(router.partitionOf(name), signal, async (context) => {
           const request = { name, bound: undefined };
           const call = { method: 'GetStream', request, context } as const;
@@ -297,13 +313,25 @@ class Lister {
     } while (pageToken !== '');
   }
 
+  /** A stale call asks no leader. Any other waits for a majority once, and not again for each further partition. */
+  #refusalOf(partition: PartitionId): LogboomError | undefined {
+    const { nodes, leaders } = this.#parts.cluster;
+    if (this.#context.staleView) return this.#context.staleView.replicaMissing(partition);
+    if (this.#failed.size === 0 || nodes.reachesMajorityOf(partition)) return undefined;
+    return finalErrorOf(partition, leaders.notLeader(partition));
+  }
+
   /** Returns the error if the partition is unreachable. */
   async #ask(
     partition: PartitionId,
     signal: AbortSignal,
     call: (context: CallContext) => Promise<void>,
   ): Promise<LogboomError | undefined> {
-    if (this.#failed.has(partition)) return this.#failed.get(partition);
+    const refusal = this.#failed.get(partition) ?? this.#refusalOf(partition);
+    if (refusal !== undefined) {
+      this.#failed.set(partition, refusal);
+      return refusal;
+    }
     const limited = new AbortController();
     const unlink = linkAbort(limited, signal);
     const timer = this.#parts.environment.clock.setTimer(responseTimeoutMs, () => {

@@ -181,7 +181,10 @@ class GroupSearch {
   /** Returns undefined if retention has deleted the earlier records. */
   async #read(direction: Direction, start: Start): Promise<Page | undefined> {
     const stream = shardName(this.#request.topic, this.#request.shard);
-    const fields = { stream, acceptCodecs, limit: readLimits.recordsMax, expectedEpoch: this.#epoch };
+    const { staleView } = this.#call;
+    if (staleView && !staleView.stream(stream)) throw staleView.shardMissing(stream);
+    const bound = staleView && { stale: true };
+    const fields = { stream, bound, acceptCodecs, limit: readLimits.recordsMax, expectedEpoch: this.#epoch };
     const request = { ...fields, ...start, direction: direction === 'forward' ? 0 : 1 };
     try {
       const page = await this.#parts.api.call('Read', request, onBehalfOf(this.#call, this.#call.signal));

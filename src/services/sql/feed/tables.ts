@@ -1,5 +1,6 @@
 /** The tables of one statement, read with the caller's permissions and pinned to their ends at the statement's start. */
 import type { CallContext } from '../../../server/api/common/context.js';
+import { isUnreadable } from '../../../core/streams/index.js';
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import { shardName } from '../../../lib/base/shards.js';
@@ -8,7 +9,8 @@ import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { LoadShardRangeResponse } from '../../../lib/proto/generated/logboom/v1/sql.js';
 import type { QueryParts } from '../../query/common/parts.js';
 import { allTime, type SeqRange } from '../../query/common/records.js';
-import { holdsShard } from '../../query/fan-out/open-shard.js';
+import { isRemoteAt } from '../../query/common/shard-search.js';
+import { holdsShard, openShard } from '../../query/fan-out/open-shard.js';
 import { listShards, readPermission } from '../../query/fan-out/shard-listing.js';
 import { boundsOf, streamFieldsOf } from '../../query/fan-out/shard-messages.js';
 import { gapOf, isUnreachable, shardOf, type PinnedShard } from '../../query/fan-out/shards.js';
@@ -47,7 +49,7 @@ export class Tables {
 
   constructor(parts: TableParts, local: LocalShards, context: CallContext, allowsPartial: boolean) {
     this.#parts = parts;
-    this.#allowsPartial = allowsPartial;
+    this.#allowsPartial = allowsPartial || context.staleView !== undefined;
     this.#local = local;
     this.#segments = local.segmentFeed(context.signal, this.usage);
     this.#context = context;
@@ -102,6 +104,10 @@ export class Tables {
       const message = `The statement names more than ${tablesMax} tables. Split it.`;
       throw new LogboomError('QUERY_LIMIT_EXCEEDED', message, { facts: { limit: 'tables', max: tablesMax } });
     }
+    if (schema === 'archive' && this.#context.staleView) {
+      const message = 'A stale statement cannot read an archive, because only a leader knows the files of an export.';
+      throw new LogboomError('SQL_NOT_ALLOWED', message);
+    }
     const table =
       schema === 'archive'
         ? { archive: await this.#parts.archives().open(name, this.#context) }
@@ -114,7 +120,8 @@ export class Tables {
   async #pin(topic: string): Promise<Table> {
     const query = { type: 'log', selector: [], stages: [] } as const;
     const { shards, gaps } = await listShards(this.#parts, { topics: [topic], query }, this.#context);
-    if (gaps[0] !== undefined) throw unreadable(gaps[0]);
+    if (gaps[0] !== undefined && !this.#context.staleView) throw unreadable(gaps[0]);
+    for (const gap of gaps) this.#gaps.set(JSON.stringify(gap), gap);
     return { shards };
   }
 
@@ -155,7 +162,8 @@ export class Tables {
             yield page;
           }
         } catch (error) {
-          const lost = this.#loseCorrupt(shard, { fromSeq, toSeq: range.toSeq }, error);
+          const rest = { fromSeq, toSeq: range.toSeq };
+          const lost = (await this.#loseUnavailable(shard, rest, error)) ?? this.#loseCorrupt(shard, rest, error);
           left.push({ fromSeq: lost.toSeq, toSeq: range.toSeq }, { fromSeq, toSeq: lost.fromSeq });
         }
       }
@@ -228,14 +236,32 @@ export class Tables {
     atLeader: () => Promise<Result>,
   ): Promise<Result> {
     this.#context.caller.require(readPermission, shard.topic);
+    const { staleView } = this.#context;
     try {
       if (holdsShard(this.#parts, shard)) return await here();
     } catch (error) {
-      if (!isUnreachable(error)) throw error;
+      if (staleView || !isUnreachable(error)) throw error;
     }
+    if (staleView) throw staleView.shardMissing(shard.stream);
     return atLeader().catch((error: unknown) => {
       throw isUnreachable(error) ? unreadable(gapOf(shard, error)) : error;
     });
+  }
+
+  /** In a stale statement, a segment that cannot be read for now is a gap. Returns undefined for any other error. */
+  async #loseUnavailable(shard: PinnedShard, range: SeqRange, error: unknown): Promise<SeqRange | undefined> {
+    if (!this.#context.staleView || !isUnreadable(error) || error.reason === 'DATA_CORRUPT') return undefined;
+    const local = await openShard(this.#parts, shard, this.#context.signal);
+    const segment = local.rangeOfSealed(Number(error.facts['segment']));
+    if (segment === undefined) return undefined;
+    let { toSeq } = segment;
+    // The statement would otherwise wait for the repository again at each segment.
+    while (error.reason === 'REPOSITORY_UNAVAILABLE' && isRemoteAt(local, toSeq))
+      toSeq = local.archivedAt(toSeq)?.toSeq ?? Infinity;
+    const lost = overlap(range, { fromSeq: segment.fromSeq, toSeq });
+    if (recordsIn(lost) === 0) return undefined;
+    this.#lose(shard, this.#joined(shard, lost, error.reason), error);
+    return lost;
   }
 
   /** Returns the records of the range that the error says are lost. @throws the error, unless they may be a gap */
@@ -298,16 +324,21 @@ function unreadable({ topic, shard, reason, message }: Gap): LogboomError {
 }
 
 /** Lists the tables that the caller may read. */
-export async function listTables({ api }: Pick<QueryParts, 'api'>, context: CallContext): Promise<TableName[]> {
+export async function listTables(
+  { api, services }: Pick<QueryParts, 'api' | 'services'>,
+  context: CallContext,
+): Promise<TableName[]> {
   const mayRead = (topic: string): boolean => context.caller.mayOn(topic, readPermission.anyOf);
   const tables: TableName[] = [];
+  const stale = context.staleView !== undefined;
   let pageToken = '';
   do {
-    const page = await api.call('ListTopics', { limit: 1000, pageToken }, context);
+    const page = await services.topicCatalog.list({ prefix: '', limit: 1000, pageToken, stale }, context);
     for (const { name, deleting } of page.topics)
       if (!deleting && mayRead(name)) tables.push({ schema: 'public', name });
     pageToken = page.nextPageToken;
   } while (pageToken !== '');
+  if (stale) return tables;
   const { exports } = await api.call('ListExports', {}, context);
   for (const { definition } of exports) {
     if (definition !== undefined && mayRead(definition.topic))

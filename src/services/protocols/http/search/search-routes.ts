@@ -13,15 +13,16 @@ import { headersOfLines, write } from '../server/sending.js';
 import type { SearchRenderJob, renderSearchTask } from './render-task.js';
 import { Searches } from './searches.js';
 import { durationMsOf, requestedTimeOf, timeParameters } from './time-range.js';
+import { setStalenessHeader, type MaybeStale } from '../server/staleness.js';
 
-const pageParameters = [...timeParameters, 'step', 'limit', 'reverse', 'page_token', 'allow_partial'] as const;
+const pageParameters = [...timeParameters, 'step', 'limit', 'reverse', 'page_token', 'allow_partial', 'stale'] as const;
 const searchParameters = {
   query: ['query', 'topic', ...pageParameters, 'format', 'follow', 'tail_token'],
-  sources: ['selector', 'topic', ...timeParameters, 'by', 'names_only', 'limit', 'allow_partial'],
-  patterns: ['query', 'topic', ...timeParameters, 'step', 'compare', 'by_level', 'each', 'allow_partial'],
-  context: ['topic', 'shard', 'seq', 'before', 'after', 'format'],
+  sources: ['selector', 'topic', ...timeParameters, 'by', 'names_only', 'limit', 'allow_partial', 'stale'],
+  patterns: ['query', 'topic', ...timeParameters, 'step', 'compare', 'by_level', 'each', 'allow_partial', 'stale'],
+  context: ['topic', 'shard', 'seq', 'before', 'after', 'format', 'stale'],
   compile: ['search'],
-  whyEmpty: ['search', 'filter', 'topic', ...timeParameters, 'allow_partial'],
+  whyEmpty: ['search', 'filter', 'topic', ...timeParameters, 'allow_partial', 'stale'],
 } as const;
 
 type QueryParameters = UrlParameters<(typeof searchParameters.query)[number]>;
@@ -80,6 +81,7 @@ async function page(searches: Searches, exchange: Exchange, query: QueryParamete
     limit: query.count('limit', uint32Max),
     pageToken,
     allowPartial: isSet(query, 'allow_partial'),
+    stale: isSet(query, 'stale'),
   });
   const { type, tailToken, gaps, stats } = rest;
   const nextPageToken = rest.nextPageToken + (rest.nextPageToken !== '' && time.isRelative ? `~${nowMs}` : '');
@@ -87,6 +89,7 @@ async function page(searches: Searches, exchange: Exchange, query: QueryParamete
   if (!isHits && format === 'lines') throw badParameter('format', 'must be json for a metric query');
   const tokens = isHits ? { next_page_token: nextPageToken, tail_token: tailToken } : {};
   await respond(searches, exchange, {
+    staleness: rest.staleness,
     job: { messages, of: 'query', format },
     name: isHits ? 'hits' : 'series',
     facts: format === 'lines' ? { ...tokens, gaps: gaps.length } : { type: typeNames[type], ...tokens, gaps, stats },
@@ -130,8 +133,10 @@ async function sources(searches: Searches, exchange: Exchange, parameters: URLSe
     namesOnly,
     limit: query.count('limit', uint32Max),
     allowPartial: isSet(query, 'allow_partial'),
+    stale: isSet(query, 'stale'),
   });
   await respond(searches, exchange, {
+    staleness: rest.staleness,
     job: { messages, of: 'sources', format: 'json' },
     name: namesOnly ? 'label_names' : 'sources',
     facts: { truncated: rest.truncated, gaps: rest.gaps, stats: rest.stats },
@@ -150,8 +155,10 @@ async function patterns(searches: Searches, exchange: Exchange, parameters: URLS
     byLevel: isSet(query, 'by_level'),
     each,
     allowPartial: isSet(query, 'allow_partial'),
+    stale: isSet(query, 'stale'),
   });
   await respond(searches, exchange, {
+    staleness: rest.staleness,
     job: { messages, of: each ? 'pattern-records' : 'patterns', format: 'json' },
     name: each ? 'records' : 'patterns',
     facts: { summary: rest.summary, gaps: rest.gaps, stats: rest.stats },
@@ -168,9 +175,15 @@ async function context(searches: Searches, exchange: Exchange, parameters: URLSe
     seqs: [query.count('seq') ?? 0],
     before: query.count('before', uint32Max) ?? 10,
     after: query.count('after', uint32Max) ?? 10,
+    stale: isSet(query, 'stale'),
   });
   const facts = { truncated: rest.truncated };
-  await respond(searches, exchange, { job: { messages, of: 'context', format }, name: 'hits', facts });
+  await respond(searches, exchange, {
+    staleness: rest.staleness,
+    job: { messages, of: 'context', format },
+    name: 'hits',
+    facts,
+  });
 }
 
 async function compile({ parts }: Searches, exchange: Exchange, parameters: URLSearchParams): Promise<void> {
@@ -186,11 +199,14 @@ async function whyEmpty({ parts }: Searches, exchange: Exchange, parameters: URL
     topics: query.list('topic'),
     ...requestedTimeOf(query, parts.environment.clock.wallMs()).fields,
     allowPartial: isSet(query, 'allow_partial'),
+    stale: isSet(query, 'stale'),
   };
-  exchange.json(200, withProtoNames(await parts.api.call('ExplainEmptySearch', request, exchange.context)));
+  const explanation = await parts.api.call('ExplainEmptySearch', request, exchange.context);
+  setStalenessHeader(exchange, explanation);
+  exchange.json(200, withProtoNames(explanation));
 }
 
-interface Page {
+interface Page extends MaybeStale {
   readonly job: SearchRenderJob;
   /** The name of the JSON field that holds the list. */
   readonly name: string;
@@ -198,14 +214,15 @@ interface Page {
   readonly facts: Readonly<Record<string, unknown>>;
 }
 
-function respond(searches: Searches, exchange: Exchange, { job, name, facts }: Page): Promise<void> {
+function respond(searches: Searches, exchange: Exchange, { job, name, facts, staleness }: Page): Promise<void> {
   const { response } = exchange;
   const isJson = job.format === 'json';
   return searches.send(exchange, job.messages, async () => {
+    setStalenessHeader(exchange, { staleness });
     response.writeHead(200, isJson ? { 'content-type': 'application/json' } : headersOfLines(facts));
     if (isJson) await write(exchange, `{"${name}":[`);
     await writeItems(searches, exchange, job);
-    response.end(isJson ? `${endOfJson(facts)}\n` : '');
+    response.end(isJson ? `${endOfJson({ ...facts, staleness })}\n` : '');
   });
 }
 

@@ -3,7 +3,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { Attribute, Direction } from "./streams.js";
+import { Attribute, Direction, Staleness } from "./streams.js";
 
 export const ResultType = {
   RESULT_TYPE_UNSPECIFIED: 0,
@@ -115,6 +115,8 @@ export interface QueryRequest {
   readonly allowPartial: boolean;
   /** A topic that does not exist is the same as an empty one. */
   readonly allowMissingTopics: boolean;
+  /** Answers at once from this node's replicas: see Staleness. */
+  readonly stale: boolean;
 }
 
 /** Messages without hits and series report progress. */
@@ -134,6 +136,7 @@ export interface QueryResponse {
   readonly tailToken: string;
   /** Empty if the result is complete. */
   readonly gaps: readonly Gap[];
+  readonly staleness?: Staleness | undefined;
 }
 
 export interface TailQueryRequest {
@@ -173,6 +176,8 @@ export interface ListSourcesRequest {
   readonly allowPartial: boolean;
   /** As in QueryRequest. */
   readonly allowMissingTopics: boolean;
+  /** Answers at once from this node's replicas: see Staleness. */
+  readonly stale: boolean;
 }
 
 export interface Source {
@@ -191,6 +196,7 @@ export interface ListSourcesResponse {
   readonly truncated: boolean;
   readonly stats: QueryStats | undefined;
   readonly gaps: readonly Gap[];
+  readonly staleness?: Staleness | undefined;
 }
 
 export interface FindPatternsRequest {
@@ -215,6 +221,8 @@ export interface FindPatternsRequest {
   /** These two as in QueryRequest. */
   readonly allowPartial: boolean;
   readonly allowMissingTopics: boolean;
+  /** Answers at once from this node's replicas: see Staleness. */
+  readonly stale: boolean;
 }
 
 export interface Pattern {
@@ -280,6 +288,7 @@ export interface FindPatternsResponse {
   readonly done: boolean;
   readonly summary: PatternSummary | undefined;
   readonly gaps: readonly Gap[];
+  readonly staleness?: Staleness | undefined;
 }
 
 /** The source of a record is its label set. Among records without labels it is the producer. */
@@ -291,6 +300,8 @@ export interface GetSourceContextRequest {
   /** 0 to 5,000 records each. */
   readonly before: number;
   readonly after: number;
+  /** Answers at once from this node's replicas: see Staleness. */
+  readonly stale: boolean;
 }
 
 /** The messages of one record follow each other; the records come in the order of the request. */
@@ -300,6 +311,7 @@ export interface GetSourceContextResponse {
   readonly hits: readonly Hit[];
   /** The search for neighbours stopped at query.contextBytes: the source may have more. */
   readonly truncated: boolean;
+  readonly staleness?: Staleness | undefined;
 }
 
 /** Any replica that has applied the range can answer. */
@@ -448,6 +460,8 @@ export interface ExplainEmptySearchRequest {
   readonly allowPartial: boolean;
   /** Stages of LogQL that the caller has added to the search, such as `| host="web-1"`. */
   readonly filters: readonly string[];
+  /** Answers at once from this node's replicas: see Staleness. */
+  readonly stale: boolean;
 }
 
 export interface ExplainEmptySearchResponse {
@@ -468,6 +482,7 @@ export interface ExplainEmptySearchResponse {
   readonly suggestion: string;
   /** For "time_range", the time of the last hit before the range, or else of the first after it, in RFC 3339. */
   readonly nearestTime: string;
+  readonly staleness?: Staleness | undefined;
 }
 
 function createBaseHit(): Hit {
@@ -1078,6 +1093,7 @@ function createBaseQueryRequest(): QueryRequest {
     pageToken: "",
     allowPartial: false,
     allowMissingTopics: false,
+    stale: false,
   };
 }
 
@@ -1112,6 +1128,9 @@ export const QueryRequest: MessageFns<QueryRequest> = {
     }
     if (message.allowMissingTopics !== false) {
       writer.uint32(80).bool(message.allowMissingTopics);
+    }
+    if (message.stale !== false) {
+      writer.uint32(112).bool(message.stale);
     }
     return writer;
   },
@@ -1209,6 +1228,14 @@ export const QueryRequest: MessageFns<QueryRequest> = {
             message.allowMissingTopics = reader.bool();
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.stale = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1236,12 +1263,23 @@ export const QueryRequest: MessageFns<QueryRequest> = {
     message.pageToken = object.pageToken ?? "";
     message.allowPartial = object.allowPartial ?? false;
     message.allowMissingTopics = object.allowMissingTopics ?? false;
+    message.stale = object.stale ?? false;
     return message;
   },
 };
 
 function createBaseQueryResponse(): QueryResponse {
-  return { type: 0, hits: [], series: [], stats: undefined, done: false, nextPageToken: "", tailToken: "", gaps: [] };
+  return {
+    type: 0,
+    hits: [],
+    series: [],
+    stats: undefined,
+    done: false,
+    nextPageToken: "",
+    tailToken: "",
+    gaps: [],
+    staleness: undefined,
+  };
 }
 
 export const QueryResponse: MessageFns<QueryResponse> = {
@@ -1269,6 +1307,9 @@ export const QueryResponse: MessageFns<QueryResponse> = {
     }
     for (const v of message.gaps) {
       Gap.encode(v!, writer.uint32(66).fork()).join();
+    }
+    if (message.staleness !== undefined) {
+      Staleness.encode(message.staleness, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -1350,6 +1391,14 @@ export const QueryResponse: MessageFns<QueryResponse> = {
             message.gaps.push(Gap.decode(reader, reader.uint32()));
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.staleness = Staleness.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1377,6 +1426,9 @@ export const QueryResponse: MessageFns<QueryResponse> = {
     message.nextPageToken = object.nextPageToken ?? "";
     message.tailToken = object.tailToken ?? "";
     message.gaps = object.gaps?.map((e) => Gap.fromPartial(e)) || [];
+    message.staleness = (object.staleness !== undefined && object.staleness !== null)
+      ? Staleness.fromPartial(object.staleness)
+      : undefined;
     return message;
   },
 };
@@ -1562,6 +1614,7 @@ function createBaseListSourcesRequest(): ListSourcesRequest {
     limit: undefined,
     allowPartial: false,
     allowMissingTopics: false,
+    stale: false,
   };
 }
 
@@ -1593,6 +1646,9 @@ export const ListSourcesRequest: MessageFns<ListSourcesRequest> = {
     }
     if (message.allowMissingTopics !== false) {
       writer.uint32(72).bool(message.allowMissingTopics);
+    }
+    if (message.stale !== false) {
+      writer.uint32(112).bool(message.stale);
     }
     return writer;
   },
@@ -1682,6 +1738,14 @@ export const ListSourcesRequest: MessageFns<ListSourcesRequest> = {
             message.allowMissingTopics = reader.bool();
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.stale = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1708,6 +1772,7 @@ export const ListSourcesRequest: MessageFns<ListSourcesRequest> = {
     message.limit = object.limit ?? undefined;
     message.allowPartial = object.allowPartial ?? false;
     message.allowMissingTopics = object.allowMissingTopics ?? false;
+    message.stale = object.stale ?? false;
     return message;
   },
 };
@@ -1792,7 +1857,7 @@ export const Source: MessageFns<Source> = {
 };
 
 function createBaseListSourcesResponse(): ListSourcesResponse {
-  return { sources: [], labelNames: [], truncated: false, stats: undefined, gaps: [] };
+  return { sources: [], labelNames: [], truncated: false, stats: undefined, gaps: [], staleness: undefined };
 }
 
 export const ListSourcesResponse: MessageFns<ListSourcesResponse> = {
@@ -1811,6 +1876,9 @@ export const ListSourcesResponse: MessageFns<ListSourcesResponse> = {
     }
     for (const v of message.gaps) {
       Gap.encode(v!, writer.uint32(42).fork()).join();
+    }
+    if (message.staleness !== undefined) {
+      Staleness.encode(message.staleness, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -1868,6 +1936,14 @@ export const ListSourcesResponse: MessageFns<ListSourcesResponse> = {
             message.gaps.push(Gap.decode(reader, reader.uint32()));
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.staleness = Staleness.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1892,6 +1968,9 @@ export const ListSourcesResponse: MessageFns<ListSourcesResponse> = {
       ? QueryStats.fromPartial(object.stats)
       : undefined;
     message.gaps = object.gaps?.map((e) => Gap.fromPartial(e)) || [];
+    message.staleness = (object.staleness !== undefined && object.staleness !== null)
+      ? Staleness.fromPartial(object.staleness)
+      : undefined;
     return message;
   },
 };
@@ -1908,6 +1987,7 @@ function createBaseFindPatternsRequest(): FindPatternsRequest {
     each: false,
     allowPartial: false,
     allowMissingTopics: false,
+    stale: false,
   };
 }
 
@@ -1942,6 +2022,9 @@ export const FindPatternsRequest: MessageFns<FindPatternsRequest> = {
     }
     if (message.allowMissingTopics !== false) {
       writer.uint32(80).bool(message.allowMissingTopics);
+    }
+    if (message.stale !== false) {
+      writer.uint32(112).bool(message.stale);
     }
     return writer;
   },
@@ -2039,6 +2122,14 @@ export const FindPatternsRequest: MessageFns<FindPatternsRequest> = {
             message.allowMissingTopics = reader.bool();
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.stale = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2066,6 +2157,7 @@ export const FindPatternsRequest: MessageFns<FindPatternsRequest> = {
     message.each = object.each ?? false;
     message.allowPartial = object.allowPartial ?? false;
     message.allowMissingTopics = object.allowMissingTopics ?? false;
+    message.stale = object.stale ?? false;
     return message;
   },
 };
@@ -2556,7 +2648,15 @@ export const PatternSummary: MessageFns<PatternSummary> = {
 };
 
 function createBaseFindPatternsResponse(): FindPatternsResponse {
-  return { patterns: [], records: [], stats: undefined, done: false, summary: undefined, gaps: [] };
+  return {
+    patterns: [],
+    records: [],
+    stats: undefined,
+    done: false,
+    summary: undefined,
+    gaps: [],
+    staleness: undefined,
+  };
 }
 
 export const FindPatternsResponse: MessageFns<FindPatternsResponse> = {
@@ -2578,6 +2678,9 @@ export const FindPatternsResponse: MessageFns<FindPatternsResponse> = {
     }
     for (const v of message.gaps) {
       Gap.encode(v!, writer.uint32(66).fork()).join();
+    }
+    if (message.staleness !== undefined) {
+      Staleness.encode(message.staleness, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -2643,6 +2746,14 @@ export const FindPatternsResponse: MessageFns<FindPatternsResponse> = {
             message.gaps.push(Gap.decode(reader, reader.uint32()));
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.staleness = Staleness.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2670,12 +2781,15 @@ export const FindPatternsResponse: MessageFns<FindPatternsResponse> = {
       ? PatternSummary.fromPartial(object.summary)
       : undefined;
     message.gaps = object.gaps?.map((e) => Gap.fromPartial(e)) || [];
+    message.staleness = (object.staleness !== undefined && object.staleness !== null)
+      ? Staleness.fromPartial(object.staleness)
+      : undefined;
     return message;
   },
 };
 
 function createBaseGetSourceContextRequest(): GetSourceContextRequest {
-  return { topic: "", shard: 0, seqs: [], before: 0, after: 0 };
+  return { topic: "", shard: 0, seqs: [], before: 0, after: 0, stale: false };
 }
 
 export const GetSourceContextRequest: MessageFns<GetSourceContextRequest> = {
@@ -2698,6 +2812,9 @@ export const GetSourceContextRequest: MessageFns<GetSourceContextRequest> = {
     }
     if (message.after !== 0) {
       writer.uint32(40).uint32(message.after);
+    }
+    if (message.stale !== false) {
+      writer.uint32(112).bool(message.stale);
     }
     return writer;
   },
@@ -2765,6 +2882,14 @@ export const GetSourceContextRequest: MessageFns<GetSourceContextRequest> = {
             message.after = reader.uint32();
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.stale = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2787,12 +2912,13 @@ export const GetSourceContextRequest: MessageFns<GetSourceContextRequest> = {
     message.seqs = object.seqs?.map((e) => e) || [];
     message.before = object.before ?? 0;
     message.after = object.after ?? 0;
+    message.stale = object.stale ?? false;
     return message;
   },
 };
 
 function createBaseGetSourceContextResponse(): GetSourceContextResponse {
-  return { seq: 0, hits: [], truncated: false };
+  return { seq: 0, hits: [], truncated: false, staleness: undefined };
 }
 
 export const GetSourceContextResponse: MessageFns<GetSourceContextResponse> = {
@@ -2805,6 +2931,9 @@ export const GetSourceContextResponse: MessageFns<GetSourceContextResponse> = {
     }
     if (message.truncated !== false) {
       writer.uint32(24).bool(message.truncated);
+    }
+    if (message.staleness !== undefined) {
+      Staleness.encode(message.staleness, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -2846,6 +2975,14 @@ export const GetSourceContextResponse: MessageFns<GetSourceContextResponse> = {
             message.truncated = reader.bool();
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.staleness = Staleness.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2866,6 +3003,9 @@ export const GetSourceContextResponse: MessageFns<GetSourceContextResponse> = {
     message.seq = object.seq ?? 0;
     message.hits = object.hits?.map((e) => Hit.fromPartial(e)) || [];
     message.truncated = object.truncated ?? false;
+    message.staleness = (object.staleness !== undefined && object.staleness !== null)
+      ? Staleness.fromPartial(object.staleness)
+      : undefined;
     return message;
   },
 };
@@ -4097,6 +4237,7 @@ function createBaseExplainEmptySearchRequest(): ExplainEmptySearchRequest {
     endUnixNanos: undefined,
     allowPartial: false,
     filters: [],
+    stale: false,
   };
 }
 
@@ -4119,6 +4260,9 @@ export const ExplainEmptySearchRequest: MessageFns<ExplainEmptySearchRequest> = 
     }
     for (const v of message.filters) {
       writer.uint32(50).string(v!);
+    }
+    if (message.stale !== false) {
+      writer.uint32(112).bool(message.stale);
     }
     return writer;
   },
@@ -4184,6 +4328,14 @@ export const ExplainEmptySearchRequest: MessageFns<ExplainEmptySearchRequest> = 
             message.filters.push(reader.string());
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.stale = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4207,6 +4359,7 @@ export const ExplainEmptySearchRequest: MessageFns<ExplainEmptySearchRequest> = 
     message.endUnixNanos = object.endUnixNanos ?? undefined;
     message.allowPartial = object.allowPartial ?? false;
     message.filters = object.filters?.map((e) => e) || [];
+    message.stale = object.stale ?? false;
     return message;
   },
 };
@@ -4221,6 +4374,7 @@ function createBaseExplainEmptySearchResponse(): ExplainEmptySearchResponse {
     filterIndex: 0,
     suggestion: "",
     nearestTime: "",
+    staleness: undefined,
   };
 }
 
@@ -4249,6 +4403,9 @@ export const ExplainEmptySearchResponse: MessageFns<ExplainEmptySearchResponse> 
     }
     if (message.nearestTime !== "") {
       writer.uint32(66).string(message.nearestTime);
+    }
+    if (message.staleness !== undefined) {
+      Staleness.encode(message.staleness, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -4330,6 +4487,14 @@ export const ExplainEmptySearchResponse: MessageFns<ExplainEmptySearchResponse> 
             message.nearestTime = reader.string();
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.staleness = Staleness.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4355,6 +4520,9 @@ export const ExplainEmptySearchResponse: MessageFns<ExplainEmptySearchResponse> 
     message.filterIndex = object.filterIndex ?? 0;
     message.suggestion = object.suggestion ?? "";
     message.nearestTime = object.nearestTime ?? "";
+    message.staleness = (object.staleness !== undefined && object.staleness !== null)
+      ? Staleness.fromPartial(object.staleness)
+      : undefined;
     return message;
   },
 };

@@ -4,6 +4,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Gap, ShardSeqRange } from "./query.js";
+import { Staleness } from "./streams.js";
 
 export const SqlFormat = {
   /** SQL_FORMAT_ROWS - In `rows`. */
@@ -72,6 +73,8 @@ export interface ExecuteSqlRequest {
    * A shard's oldest records are one too, if they expire before the statement has read any of them.
    */
   readonly allowPartial: boolean;
+  /** Answers at once from this node's replicas: see Staleness. */
+  readonly stale: boolean;
 }
 
 export interface SqlStats {
@@ -103,6 +106,7 @@ export interface ExecuteSqlResponse {
     | undefined;
   /** Records that retention deleted while the statement ran, or that an archive lacks. Empty if the result is complete. */
   readonly gaps: readonly Gap[];
+  readonly staleness?: Staleness | undefined;
 }
 
 export interface SelectShardRangesRequest {
@@ -385,7 +389,7 @@ export const SqlRow: MessageFns<SqlRow> = {
 };
 
 function createBaseExecuteSqlRequest(): ExecuteSqlRequest {
-  return { statement: "", parameters: [], format: 0, noPushdown: false, allowPartial: false };
+  return { statement: "", parameters: [], format: 0, noPushdown: false, allowPartial: false, stale: false };
 }
 
 export const ExecuteSqlRequest: MessageFns<ExecuteSqlRequest> = {
@@ -404,6 +408,9 @@ export const ExecuteSqlRequest: MessageFns<ExecuteSqlRequest> = {
     }
     if (message.allowPartial !== false) {
       writer.uint32(40).bool(message.allowPartial);
+    }
+    if (message.stale !== false) {
+      writer.uint32(112).bool(message.stale);
     }
     return writer;
   },
@@ -461,6 +468,14 @@ export const ExecuteSqlRequest: MessageFns<ExecuteSqlRequest> = {
             message.allowPartial = reader.bool();
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.stale = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -483,6 +498,7 @@ export const ExecuteSqlRequest: MessageFns<ExecuteSqlRequest> = {
     message.format = object.format ?? 0;
     message.noPushdown = object.noPushdown ?? false;
     message.allowPartial = object.allowPartial ?? false;
+    message.stale = object.stale ?? false;
     return message;
   },
 };
@@ -649,7 +665,15 @@ export const SqlStats: MessageFns<SqlStats> = {
 };
 
 function createBaseExecuteSqlResponse(): ExecuteSqlResponse {
-  return { columns: [], rows: [], data: Buffer.alloc(0), done: false, stats: undefined, gaps: [] };
+  return {
+    columns: [],
+    rows: [],
+    data: Buffer.alloc(0),
+    done: false,
+    stats: undefined,
+    gaps: [],
+    staleness: undefined,
+  };
 }
 
 export const ExecuteSqlResponse: MessageFns<ExecuteSqlResponse> = {
@@ -671,6 +695,9 @@ export const ExecuteSqlResponse: MessageFns<ExecuteSqlResponse> = {
     }
     for (const v of message.gaps) {
       Gap.encode(v!, writer.uint32(50).fork()).join();
+    }
+    if (message.staleness !== undefined) {
+      Staleness.encode(message.staleness, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -736,6 +763,14 @@ export const ExecuteSqlResponse: MessageFns<ExecuteSqlResponse> = {
             message.gaps.push(Gap.decode(reader, reader.uint32()));
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.staleness = Staleness.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -761,6 +796,9 @@ export const ExecuteSqlResponse: MessageFns<ExecuteSqlResponse> = {
       ? SqlStats.fromPartial(object.stats)
       : undefined;
     message.gaps = object.gaps?.map((e) => Gap.fromPartial(e)) || [];
+    message.staleness = (object.staleness !== undefined && object.staleness !== null)
+      ? Staleness.fromPartial(object.staleness)
+      : undefined;
     return message;
   },
 };

@@ -242,6 +242,22 @@ export interface ReadBound {
   readonly stale?: boolean | undefined;
 }
 
+/**
+ * A list, search or statement with `stale` needs no leader, and implies allow_partial. Each message of its response describes
+ * the replicas that the call has used so far. Release 0.4.0 ignores `stale`, and sends no Staleness.
+ */
+export interface Staleness {
+  readonly nodeId: number;
+  /** The replicas have everything that was acknowledged more than this long ago. Not set if the node cannot tell. */
+  readonly maxAgeMs?:
+    | number
+    | undefined;
+  /** The partitions that the call needed, and of which the node has no usable replica. The answer lacks their shards. */
+  readonly missingPartitions: readonly number[];
+  /** Entries that replicas without a leader have stored but not applied. The answer lacks them, though they may be acknowledged. */
+  readonly unappliedEntries: number;
+}
+
 export interface GetStreamRequest {
   readonly name: string;
   readonly bound: ReadBound | undefined;
@@ -273,13 +289,18 @@ export interface ListStreamsRequest {
   readonly limit?: number | undefined;
   readonly pageToken: string;
   /** Only streams of this partition. Then no other partition needs a leader. */
-  readonly partition?: number | undefined;
+  readonly partition?:
+    | number
+    | undefined;
+  /** Answers at once from this node's replicas: see Staleness. */
+  readonly stale: boolean;
 }
 
 export interface ListStreamsResponse {
   readonly streams: readonly Stream[];
   /** Empty after the last page. */
   readonly nextPageToken: string;
+  readonly staleness?: Staleness | undefined;
 }
 
 /** Fields that are not set stay as they are. */
@@ -1812,6 +1833,111 @@ export const ReadBound: MessageFns<ReadBound> = {
   },
 };
 
+function createBaseStaleness(): Staleness {
+  return { nodeId: 0, maxAgeMs: undefined, missingPartitions: [], unappliedEntries: 0 };
+}
+
+export const Staleness: MessageFns<Staleness> = {
+  encode(message: Staleness, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.nodeId !== 0) {
+      writer.uint32(8).uint32(message.nodeId);
+    }
+    if (message.maxAgeMs !== undefined) {
+      writer.uint32(16).uint64(message.maxAgeMs);
+    }
+    if (message.missingPartitions.length !== 0) {
+      writer.uint32(26).fork();
+      for (const v of message.missingPartitions) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.unappliedEntries !== 0) {
+      writer.uint32(32).uint64(message.unappliedEntries);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Staleness {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStaleness() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.nodeId = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.maxAgeMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag === 24) {
+              message.missingPartitions.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 26) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.missingPartitions.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.unappliedEntries = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Staleness>): Staleness {
+    return Staleness.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Staleness>): Staleness {
+    const message = createBaseStaleness() as any;
+    message.nodeId = object.nodeId ?? 0;
+    message.maxAgeMs = object.maxAgeMs ?? undefined;
+    message.missingPartitions = object.missingPartitions?.map((e) => e) || [];
+    message.unappliedEntries = object.unappliedEntries ?? 0;
+    return message;
+  },
+};
+
 function createBaseGetStreamRequest(): GetStreamRequest {
   return { name: "", bound: undefined };
 }
@@ -2042,7 +2168,7 @@ export const GetStreamResponse: MessageFns<GetStreamResponse> = {
 };
 
 function createBaseListStreamsRequest(): ListStreamsRequest {
-  return { prefix: "", limit: undefined, pageToken: "", partition: undefined };
+  return { prefix: "", limit: undefined, pageToken: "", partition: undefined, stale: false };
 }
 
 export const ListStreamsRequest: MessageFns<ListStreamsRequest> = {
@@ -2058,6 +2184,9 @@ export const ListStreamsRequest: MessageFns<ListStreamsRequest> = {
     }
     if (message.partition !== undefined) {
       writer.uint32(32).uint32(message.partition);
+    }
+    if (message.stale !== false) {
+      writer.uint32(112).bool(message.stale);
     }
     return writer;
   },
@@ -2107,6 +2236,14 @@ export const ListStreamsRequest: MessageFns<ListStreamsRequest> = {
             message.partition = reader.uint32();
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.stale = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2128,12 +2265,13 @@ export const ListStreamsRequest: MessageFns<ListStreamsRequest> = {
     message.limit = object.limit ?? undefined;
     message.pageToken = object.pageToken ?? "";
     message.partition = object.partition ?? undefined;
+    message.stale = object.stale ?? false;
     return message;
   },
 };
 
 function createBaseListStreamsResponse(): ListStreamsResponse {
-  return { streams: [], nextPageToken: "" };
+  return { streams: [], nextPageToken: "", staleness: undefined };
 }
 
 export const ListStreamsResponse: MessageFns<ListStreamsResponse> = {
@@ -2143,6 +2281,9 @@ export const ListStreamsResponse: MessageFns<ListStreamsResponse> = {
     }
     if (message.nextPageToken !== "") {
       writer.uint32(18).string(message.nextPageToken);
+    }
+    if (message.staleness !== undefined) {
+      Staleness.encode(message.staleness, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -2176,6 +2317,14 @@ export const ListStreamsResponse: MessageFns<ListStreamsResponse> = {
             message.nextPageToken = reader.string();
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.staleness = Staleness.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2195,6 +2344,9 @@ export const ListStreamsResponse: MessageFns<ListStreamsResponse> = {
     const message = createBaseListStreamsResponse() as any;
     message.streams = object.streams?.map((e) => Stream.fromPartial(e)) || [];
     message.nextPageToken = object.nextPageToken ?? "";
+    message.staleness = (object.staleness !== undefined && object.staleness !== null)
+      ? Staleness.fromPartial(object.staleness)
+      : undefined;
     return message;
   },
 };

@@ -3,7 +3,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { BatchSlice, Codec, Direction, PageEnd, ReadBound, Stream, StreamConfig } from "./streams.js";
+import { BatchSlice, Codec, Direction, PageEnd, ReadBound, Staleness, Stream, StreamConfig } from "./streams.js";
 
 export interface Topic {
   readonly name: string;
@@ -44,10 +44,13 @@ export interface EnsureTopicResponse {
 
 export interface GetTopicRequest {
   readonly name: string;
+  /** Answers at once from this node's replicas: see Staleness. */
+  readonly stale: boolean;
 }
 
 export interface GetTopicResponse {
   readonly topic: Topic | undefined;
+  readonly staleness?: Staleness | undefined;
 }
 
 export interface ListTopicsRequest {
@@ -56,12 +59,15 @@ export interface ListTopicsRequest {
   /** 1 to 1,000; 100 when it is not set. A page also ends with the topic that takes it to 1,000 shards. */
   readonly limit?: number | undefined;
   readonly pageToken: string;
+  /** Answers at once from this node's replicas: see Staleness. */
+  readonly stale: boolean;
 }
 
 export interface ListTopicsResponse {
   readonly topics: readonly Topic[];
   /** Empty after the last page. */
   readonly nextPageToken: string;
+  readonly staleness?: Staleness | undefined;
 }
 
 /** Fields that are not set stay as they are. Any update also creates the shards that a restore left out. */
@@ -628,13 +634,16 @@ export const EnsureTopicResponse: MessageFns<EnsureTopicResponse> = {
 };
 
 function createBaseGetTopicRequest(): GetTopicRequest {
-  return { name: "" };
+  return { name: "", stale: false };
 }
 
 export const GetTopicRequest: MessageFns<GetTopicRequest> = {
   encode(message: GetTopicRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
+    }
+    if (message.stale !== false) {
+      writer.uint32(112).bool(message.stale);
     }
     return writer;
   },
@@ -660,6 +669,14 @@ export const GetTopicRequest: MessageFns<GetTopicRequest> = {
             message.name = reader.string();
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.stale = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -678,18 +695,22 @@ export const GetTopicRequest: MessageFns<GetTopicRequest> = {
   fromPartial(object: DeepPartial<GetTopicRequest>): GetTopicRequest {
     const message = createBaseGetTopicRequest() as any;
     message.name = object.name ?? "";
+    message.stale = object.stale ?? false;
     return message;
   },
 };
 
 function createBaseGetTopicResponse(): GetTopicResponse {
-  return { topic: undefined };
+  return { topic: undefined, staleness: undefined };
 }
 
 export const GetTopicResponse: MessageFns<GetTopicResponse> = {
   encode(message: GetTopicResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.topic !== undefined) {
       Topic.encode(message.topic, writer.uint32(10).fork()).join();
+    }
+    if (message.staleness !== undefined) {
+      Staleness.encode(message.staleness, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -715,6 +736,14 @@ export const GetTopicResponse: MessageFns<GetTopicResponse> = {
             message.topic = Topic.decode(reader, reader.uint32());
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.staleness = Staleness.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -733,12 +762,15 @@ export const GetTopicResponse: MessageFns<GetTopicResponse> = {
   fromPartial(object: DeepPartial<GetTopicResponse>): GetTopicResponse {
     const message = createBaseGetTopicResponse() as any;
     message.topic = (object.topic !== undefined && object.topic !== null) ? Topic.fromPartial(object.topic) : undefined;
+    message.staleness = (object.staleness !== undefined && object.staleness !== null)
+      ? Staleness.fromPartial(object.staleness)
+      : undefined;
     return message;
   },
 };
 
 function createBaseListTopicsRequest(): ListTopicsRequest {
-  return { prefix: "", limit: undefined, pageToken: "" };
+  return { prefix: "", limit: undefined, pageToken: "", stale: false };
 }
 
 export const ListTopicsRequest: MessageFns<ListTopicsRequest> = {
@@ -751,6 +783,9 @@ export const ListTopicsRequest: MessageFns<ListTopicsRequest> = {
     }
     if (message.pageToken !== "") {
       writer.uint32(26).string(message.pageToken);
+    }
+    if (message.stale !== false) {
+      writer.uint32(112).bool(message.stale);
     }
     return writer;
   },
@@ -792,6 +827,14 @@ export const ListTopicsRequest: MessageFns<ListTopicsRequest> = {
             message.pageToken = reader.string();
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.stale = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -812,12 +855,13 @@ export const ListTopicsRequest: MessageFns<ListTopicsRequest> = {
     message.prefix = object.prefix ?? "";
     message.limit = object.limit ?? undefined;
     message.pageToken = object.pageToken ?? "";
+    message.stale = object.stale ?? false;
     return message;
   },
 };
 
 function createBaseListTopicsResponse(): ListTopicsResponse {
-  return { topics: [], nextPageToken: "" };
+  return { topics: [], nextPageToken: "", staleness: undefined };
 }
 
 export const ListTopicsResponse: MessageFns<ListTopicsResponse> = {
@@ -827,6 +871,9 @@ export const ListTopicsResponse: MessageFns<ListTopicsResponse> = {
     }
     if (message.nextPageToken !== "") {
       writer.uint32(18).string(message.nextPageToken);
+    }
+    if (message.staleness !== undefined) {
+      Staleness.encode(message.staleness, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -860,6 +907,14 @@ export const ListTopicsResponse: MessageFns<ListTopicsResponse> = {
             message.nextPageToken = reader.string();
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.staleness = Staleness.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -879,6 +934,9 @@ export const ListTopicsResponse: MessageFns<ListTopicsResponse> = {
     const message = createBaseListTopicsResponse() as any;
     message.topics = object.topics?.map((e) => Topic.fromPartial(e)) || [];
     message.nextPageToken = object.nextPageToken ?? "";
+    message.staleness = (object.staleness !== undefined && object.staleness !== null)
+      ? Staleness.fromPartial(object.staleness)
+      : undefined;
     return message;
   },
 };
