@@ -1,10 +1,11 @@
 /** Before a command deletes records, it asks in a terminal, takes a snapshot, and works out how to get them back. */
 import { topicOfStream } from '../../../lib/base/shards.js';
+import { formatDurationMs } from '../../../lib/base/units.js';
 import type { LogboomClient, StreamInfo } from '../../../client/index.js';
 import { asksBeforeDeleting, confirm, type AskOptions } from '../../common/ask.js';
 import type { CommandContext } from '../../common/context.js';
 import { CommandError } from '../../common/failure.js';
-import { formatDuration, formatTime } from '../../common/format.js';
+import { formatTime } from '../../common/format.js';
 import { recordsIn } from './forecast.js';
 import { findSnapshots, takeSnapshots, timeAfter, type LastSnapshot } from './last-snapshots.js';
 
@@ -39,7 +40,7 @@ export async function prepareDeletion(
   }
   const found = await findSnapshots(client, [...new Set(shards.map(({ partition }) => partition))], context.signal);
   const expected = warningOf(found);
-  const promise = `A snapshot is taken first, which keeps the records for ${formatDuration(recoverableMsOf(found))}.`;
+  const promise = `A snapshot is taken first, which keeps the records for ${formatDurationMs(recoverableMsOf(found))}.`;
   if (asks) await confirm(context, `${expected ?? promise}\n${question}`);
 
   // The snapshot follows the answer, so that it has the records that arrive while the person thinks.

@@ -8,10 +8,11 @@ import {
   shortensRetention,
   type TopicSettings,
 } from '../../../lib/base/topic-settings.js';
+import { formatDurationMs } from '../../../lib/base/units.js';
 import type { LogboomClient, StreamInfo, TopicInfo } from '../../../client/index.js';
 import { asksBeforeDeleting, confirm, type AskOptions } from '../../common/ask.js';
 import type { CommandContext } from '../../common/context.js';
-import { formatDuration, plural } from '../../common/format.js';
+import { plural } from '../../common/format.js';
 import {
   forecastRetention,
   recordsIn,
@@ -117,7 +118,7 @@ function retentionQuestion(
 ): string | undefined {
   const total = recordsIn(shardsOf(before));
   if (total > 0 && retentionAgeMs && retentionAgeMs <= imminentMs)
-    return `A retention of ${formatDuration(retentionAgeMs)} will delete all ${plural(total, 'record')} of ${before.name}. Continue?`;
+    return `A retention of ${formatDurationMs(retentionAgeMs)} will delete all ${plural(total, 'record')} of ${before.name}. Continue?`;
   return deletes?.records === 0 ? undefined : `Retention will delete ${text}. Continue?`;
 }
 

@@ -47,7 +47,7 @@ import type { PartitionId } from '../../../lib/base/ids.js';
 import type { AppendAdmission } from '../common/admission.js';
 import type { CallContext, OwnBatch } from '../common/context.js';
 import type { AppendQueuePosition, SessionAppends, SessionAppendRequest } from '../common/session-appends.js';
-import { requireUnprotected } from '../common/protected-topics.js';
+import { requireUnreserved } from '../common/reserved-topics.js';
 import type { Router } from '../common/routing.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/streams.js';
 import { orAborted } from '../../../lib/async/abort.js';
@@ -286,7 +286,7 @@ export class AppendHandler {
   ): Promise<StreamsResult> {
     const replica = this.#router.replicaOfStream(name);
     const known = replica.machine.streamByName(name);
-    requireUnprotected(name, known, this.#featureLevel(), 'written to');
+    requireUnreserved(name, known, this.#featureLevel(), 'written to');
     // The confirmation is requested before waiting for earlier appends, so that all of a session's appends to a missing
     // stream share one round trip.
     const confirmed = known ? undefined : replica.awaitLinearizable(signal);

@@ -53,7 +53,7 @@ import { streamPermissions } from '../../auth/permissions.js';
 import { fromNewestState } from './newest-state.js';
 import type { ReadBounds } from './read-bounds.js';
 import { streamMessage, type TierSizes } from './stream-message.js';
-import { requireUnprotected } from '../common/protected-topics.js';
+import { requireUnreserved } from '../common/reserved-topics.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext } from '../common/context.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
@@ -284,8 +284,8 @@ export class StreamMethods {
 
   async #create(name: string, command: Extract<StreamsCommand, { streamsMax: number }>): Promise<Created> {
     const stream = this.#parts.router.replicaOfStream(name).machine.streamByName(name);
-    // A user who created a protected topic could choose its retention.
-    requireUnprotected(name, stream, this.#parts.featureLevel(), 'created or written to');
+    // A user who created a reserved topic could choose its retention.
+    requireUnreserved(name, stream, this.#parts.featureLevel(), 'created or written to');
     // The check is advisory: streams that other partitions create at this moment are not counted.
     if (stream === undefined) this.#requireBelowStreamLimit();
     // Apply counts all streams of the partition, and those that nodes make for themselves must not take a user's place.

@@ -12,7 +12,7 @@ import type { UpdateTopicRequest } from '../../../lib/proto/generated/logboom/v1
 import { anyone } from '../../auth/authenticator.js';
 import type { TokenEntry } from '../../auth/tokens-file.js';
 import type { CallContext } from '../common/context.js';
-import { requireUnprotected } from '../common/protected-topics.js';
+import { requireUnreserved } from '../common/reserved-topics.js';
 import type { Router } from '../common/routing.js';
 import { AuditQueue, type AuditQueueParts } from './audit-queue.js';
 
@@ -65,7 +65,7 @@ export class Audit {
     work: () => Promise<Result>,
     details: { readonly cause?: 'empty' } = {},
   ): Promise<Result> {
-    requireUnprotected(name, this.#streamOf(name), this.#parts.featureLevel(), 'deleted');
+    requireUnreserved(name, this.#streamOf(name), this.#parts.featureLevel(), 'deleted');
     const event: AuditEvent = { action: 'delete', topics: [topicOfStream(name)], stream: name, ...details };
     return this.#recording(name, [event], context, work);
   }
@@ -78,8 +78,8 @@ export class Audit {
     // A reset of the time is allowed: it never goes back beyond the present.
     const mayShorten = deleteBeforeSeq !== undefined || request.fencingToken !== undefined;
     if (mayShorten || shortensRetention(before?.config ?? {}, request))
-      requireUnprotected(name, before, this.#parts.featureLevel(), 'shortened');
-    if ((request.shards ?? 1) > 1) requireUnprotected(name, before, this.#parts.featureLevel(), 'given more shards');
+      requireUnreserved(name, before, this.#parts.featureLevel(), 'shortened');
+    if ((request.shards ?? 1) > 1) requireUnreserved(name, before, this.#parts.featureLevel(), 'given more shards');
     const about = { topics: [topicOfStream(name)], stream: name };
     const events: AuditEvent[] = Object.keys(changes).length > 0 ? [{ action: 'configure', ...about, changes }] : [];
     if ((deleteBeforeSeq ?? 0) > (before?.firstSeq ?? 0))

@@ -7,7 +7,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import { fourthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { alertTopic, auditTopic, ownTopicMark, readAuditTopic, sampleTopic } from '../../../lib/base/shards.js';
 
-const protectedFromLevel: ReadonlyMap<string, number> = new Map([
+const reservedFromLevel: ReadonlyMap<string, number> = new Map([
   [auditTopic, thirdFeatureLevel],
   [alertTopic, thirdFeatureLevel],
   [readAuditTopic, fourthFeatureLevel],
@@ -19,13 +19,13 @@ const protectedFromLevel: ReadonlyMap<string, number> = new Map([
  * @param what such as `deleted`
  * @throws LogboomError PERMISSION_DENIED
  */
-export function requireUnprotected(
+export function requireUnreserved(
   name: string,
   stream: StreamView | undefined,
   featureLevel: number,
   what: string,
 ): void {
-  if (featureLevel < (protectedFromLevel.get(name) ?? Infinity)) return;
+  if (featureLevel < (reservedFromLevel.get(name) ?? Infinity)) return;
   if (stream !== undefined && stream.fencingToken !== ownTopicMark) return;
   const message = `Topic ${name} belongs to Logboom itself, and cannot be ${what}, whatever the token.`;
   throw new LogboomError('PERMISSION_DENIED', message, { facts: { stream: name } });
