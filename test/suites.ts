@@ -107,7 +107,7 @@ export const slow = [
   'services/protocols/kafka/records/{client-settings,fetch,produce}',
   'services/protocols/postgres/{connections,dialect,queries}',
   'services/protocols/{http/stalled-reader,http/streamed-append,loki/grafana,loki/from-loki,loki/ruler,otlp/server}',
-  'services/query/{fan-out/fan-out,fan-out/large-queries,shard/searcher}',
+  'services/query/{fan-out/fan-out,fan-out/large-queries,fan-out/stale,shard/searcher}',
   'services/query/{follow/filtered-tail,follow/source-context,index/in-a-node,index/indexer,index/sealed}',
   'services/query/{erasure/readers,in-repository,index/remote,many-topics}',
   'services/query/{columns/against-rows,scan/anywhere,segment/round-trip,segment/segment-file}',

@@ -290,6 +290,34 @@ async function startCluster(
   return { cluster, client: cluster.client(), address: cluster.hosts.map(({ address }) => address).join(',') };
 }
 
+wayOut(['reaches no majority'], async (row) => {
+  const cluster = await ClusterHosts.make(settingsWith(newRepository()));
+  await cluster.start();
+  const client = cluster.client();
+  await write(client, 'abc');
+  const survivor = cluster.node(await cluster.leaderOf(1, client));
+  await survivor.client().streams.list().next();
+  const others = cluster.hosts.filter((host) => host !== survivor);
+  for (const host of others) await host.process.kill();
+  const address = [...others, survivor].map((host) => host.address).join(',');
+  const search = ['search', 'app', 'ccc', '--address', address];
+
+  expect(await row.type({ address })).toMatch(/^app +1 +3 /m);
+  const found = await row.type({ address, words: { TOPIC: 'app', TEXT: 'ccc' } });
+  expect(found).toMatch(/^c{1000}\nstale: .* at most .* behind/);
+  // The stale answers have left nothing behind that an ordinary search would take.
+  const { errors } = await runHere(search);
+  expect(errors).toMatch(/reaches no majority.*\nGive --stale/);
+  expect(errors).not.toContain('partial');
+
+  await survivor.process.stop();
+  await survivor.start();
+  await eventually(async () => {
+    const restarted = await runHere([...search, '--stale']);
+    expect(restarted.text + restarted.errors).toMatch(/^c{1000}\nstale: .* age is unknown/);
+  });
+});
+
 // A stalled store and a replica that diverges take a faulty build, and one that needs a snapshot recovers by itself. Their
 // commands run on a sound cluster here.
 wayOut(
