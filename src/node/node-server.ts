@@ -465,6 +465,7 @@ export class NodeServer {
       memoryRssBytes: memoryRssBytes(),
       problem: this.#problem(),
       repositoryProblem: this.#storage.repository?.problem?.(),
+      repositorySharesDisk: this.#storage.repository?.sharesDisk?.(),
       repositoryProblemIfEmpty: this.#storage.repository?.problemIfEmpty?.(),
       rollback: this.#storage.member?.rollback.repair.status,
       certificateProblems: this.#parts.security.certificateProblems ?? [],

@@ -1,4 +1,5 @@
 /** Connects a node to the snapshot repository that its settings name. */
+import { stat } from 'node:fs/promises';
 import { openObjectStore, parseObjectStoreLocation, type ObjectStore } from '../core/object-store/index.js';
 import { RepositoryConnection, type RepositoryAccess } from '../core/partition/index.js';
 import { folderLevels, onObjectStore, SnapshotRepository } from '../core/snapshot/index.js';
@@ -28,6 +29,8 @@ export interface NodeRepository {
   problem?(): NodeFacts['repositoryProblem'];
   /** Returns the problem to report if `problem` has none and the node has no streams. */
   problemIfEmpty?(): NodeFacts['repositoryProblem'];
+  /** Returns whether the repository is on the file system of the data directory. */
+  sharesDisk?(): boolean;
   stop(): Promise<void>;
 }
 
@@ -37,7 +40,7 @@ export interface NodeRepository {
  */
 export function connectRepository(
   environment: Environment,
-  { snapshots }: Configuration,
+  { snapshots, dataDir }: Configuration,
   clusterId: string,
   pin?: () => ClusterRepository,
 ): NodeRepository | undefined {
@@ -54,6 +57,7 @@ export function connectRepository(
       clusters: others.ids,
     });
   };
+  let sharesDisk = false;
   let left: readonly string[] = [];
   const writes = new WriteCheck(environment);
   const connection = new RepositoryConnection(environment, {
@@ -68,6 +72,7 @@ export function connectRepository(
       const options = { store, clock, random, crc32, sha256, compressor, logger, graceMs };
       const repository = await SnapshotRepository.open(options, { signal });
       writes.watch(store);
+      sharesDisk = location.kind === 'file' && (await isSameFileSystem(location.directory, dataDir).catch(() => false));
       // This check must run before this node can write a snapshot, after which its cluster no longer looks new.
       if (others === undefined) await lookForOthers(repository, signal);
       left = await stillThere(repository, pin?.().histories.slice(1) ?? [], signal).catch(() => left);
@@ -93,6 +98,7 @@ export function connectRepository(
       return others?.isNew === true ? causeOf('OTHER_CLUSTERS', besideOthers, others) : undefined;
     },
     problemIfEmpty: () => causeOf('EMPTY_BESIDE_OTHERS', emptyBesideOthers, others),
+    sharesDisk: () => sharesDisk,
     stop: async () => {
       await connection.stop();
       await writes.stop();
@@ -126,6 +132,10 @@ export function connectionProblem({
   if (mismatch !== '') return { code: 'MISMATCH', message: mismatch, details: {} };
   if (divergence !== '') return { code: 'OTHER_HISTORY', message: divergence, details: {} };
   return problem === '' ? undefined : { code: 'UNUSABLE', message: problem, details: {} };
+}
+
+async function isSameFileSystem(left: string, right: string): Promise<boolean> {
+  return (await stat(left)).dev === (await stat(right)).dev;
 }
 
 async function stillThere(

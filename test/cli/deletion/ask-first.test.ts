@@ -111,6 +111,21 @@ test('a repository that hangs gets no snapshot, and does not block the deletion'
   expect(create).not.toHaveBeenCalled();
 });
 
+test.each([
+  ['full', { problem: { code: 'DISK_FULL', message: '', details: {} } }],
+  ['tight', { diskFreeBytes: 1 }],
+])('a %s disk that also has the repository gets no snapshot', async (name, state) => {
+  await fill(name);
+  await script('snapshot create --all');
+  const cluster = await served.client.cluster.describe();
+  const nodes = cluster.nodes.map((node) => ({ ...node, ...state }));
+  vi.spyOn(Cluster.prototype, 'describe').mockResolvedValue({ ...cluster, nodes });
+  const create = vi.spyOn(Cluster.prototype, 'createSnapshot');
+  const { code, errors } = await script(`topic delete ${name}`);
+  expect([code, errors]).toEqual([0, expect.stringMatching(/too little room.\nRecords that are newer than/)]);
+  expect(create).not.toHaveBeenCalled();
+});
+
 test('an interrupt during the snapshot deletes nothing', async () => {
   await fill('spared');
   const interrupt = new AbortController();

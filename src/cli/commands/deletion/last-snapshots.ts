@@ -25,15 +25,37 @@ export interface LastSnapshot {
   readonly failure?: { readonly reason: string; readonly message: string };
 }
 
-export function findSnapshots(
+export async function findSnapshots(
   client: LogboomClient,
   partitions: readonly number[],
   interrupted: AbortSignal,
 ): Promise<LastSnapshot[]> {
   const unknown = partitions.map((partition) => ({ partition, createdUnixMs: 0, recoverableMs: 0, seenMs: 0 }));
-  return refreshEach(unknown, listWaitMs, interrupted, (partition, signal) =>
-    archivedFrom(client, partition, 0, signal),
-  );
+  const [found, isTight] = await Promise.all([
+    refreshEach(unknown, listWaitMs, interrupted, (partition, signal) => archivedFrom(client, partition, 0, signal)),
+    isSharedDiskTight(client, partitions, interrupted).catch(() => false),
+  ]);
+  const failure = {
+    reason: 'DISK_FULL',
+    message: 'the repository is on the disk of the data, which has too little room',
+  };
+  return isTight ? found.map((snapshot) => ({ failure, ...snapshot })) : found;
+}
+
+/** On the disk of the data, a snapshot could take all the space that the deletion frees, and more. */
+async function isSharedDiskTight(
+  { cluster }: LogboomClient,
+  ids: readonly number[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const call = { signal, deadlineMs: listWaitMs };
+  const sharing = (await cluster.describe(call)).nodes.filter((node) => node.repositorySharesDisk);
+  if (sharing.length === 0) return false;
+  if (sharing.some(({ problem }) => problem?.code === 'DISK_FULL')) return true;
+  let bytes = 0;
+  for (const { id, replicas } of await cluster.partitions(call))
+    if (ids.includes(id)) bytes += Math.max(0, ...replicas.map(({ storeBytes }) => storeBytes));
+  return sharing.some(({ diskFreeBytes }) => diskFreeBytes < 2 * bytes);
 }
 
 /** Skips the partitions that have failed already: a snapshot that hangs would keep the deleted files on the disk. */

@@ -44,6 +44,7 @@ export interface NodeFacts {
   readonly dataDirectory: string;
   readonly advertisedAddresses: readonly string[];
   readonly diskFreeBytes: number;
+  readonly repositorySharesDisk?: boolean | undefined;
   readonly diskForecast?: DiskForecast | undefined;
   readonly diskShareProblem?: ShareProblem | undefined;
   readonly walStats: WalStats;
@@ -152,6 +153,7 @@ export class ClusterMethods {
               repositoryProblem:
                 facts.repositoryProblem ?? (streamCount === 0 ? facts.repositoryProblemIfEmpty : undefined),
               lacksRepository: configuration.snapshots.repository === '',
+              repositorySharesDisk: facts.repositorySharesDisk || undefined,
               certificateProblems: facts.certificateProblems,
               disconnectedPeers: facts.disconnectedPeers,
               rollback: facts.rollback && rollbackCause(facts.rollback),

@@ -393,7 +393,11 @@ export interface Node {
    * Why records stay above retention.diskPercent: NOTHING_DELETABLE, NOT_DELETED, CLOCK or FEATURE_LEVEL.
    * Not set: they do not.
    */
-  readonly diskShareProblem: Cause | undefined;
+  readonly diskShareProblem:
+    | Cause
+    | undefined;
+  /** Set if the snapshot repository is on the file system of the data directory. */
+  readonly repositorySharesDisk?: boolean | undefined;
 }
 
 /** The trend of a disk's free space. */
@@ -4109,6 +4113,7 @@ function createBaseNode(): Node {
     unfitCauses: [],
     divergedStates: [],
     diskShareProblem: undefined,
+    repositorySharesDisk: undefined,
   };
 }
 
@@ -4198,6 +4203,9 @@ export const Node: MessageFns<Node> = {
     }
     if (message.diskShareProblem !== undefined) {
       Cause.encode(message.diskShareProblem, writer.uint32(258).fork()).join();
+    }
+    if (message.repositorySharesDisk !== undefined) {
+      writer.uint32(264).bool(message.repositorySharesDisk);
     }
     return writer;
   },
@@ -4441,6 +4449,14 @@ export const Node: MessageFns<Node> = {
             message.diskShareProblem = Cause.decode(reader, reader.uint32());
             continue;
           }
+          case 33: {
+            if (tag !== 264) {
+              break;
+            }
+
+            message.repositorySharesDisk = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4495,6 +4511,7 @@ export const Node: MessageFns<Node> = {
     message.diskShareProblem = (object.diskShareProblem !== undefined && object.diskShareProblem !== null)
       ? Cause.fromPartial(object.diskShareProblem)
       : undefined;
+    message.repositorySharesDisk = object.repositorySharesDisk ?? undefined;
     return message;
   },
 };
