@@ -35,6 +35,7 @@ import { Agents, Pipelines } from './admin/agents.js';
 import { Alerts } from './admin/alerts.js';
 import { DivergedStates } from './admin/diverged-states.js';
 import { Erasures } from './admin/erasures.js';
+import { Recovery } from './admin/recovery.js';
 import { Access } from './admin/access.js';
 import { Owners } from './admin/owners.js';
 import { Views } from './admin/views.js';
@@ -145,6 +146,8 @@ export class LogboomClient {
   readonly exports: Exports;
   readonly alerts: Alerts;
   readonly erasures: Erasures;
+  /** Brings deleted records back from the snapshot repository. */
+  readonly recovery: Recovery;
   /** The tokens, roles and users that the cluster stores. */
   readonly access: Access;
   /** Dashboards and saved searches. */
@@ -205,6 +208,7 @@ export class LogboomClient {
     this.exports = new Exports(this.#connection);
     this.alerts = new Alerts(this.#connection);
     this.erasures = new Erasures(this.#connection);
+    this.recovery = new Recovery(this.#connection, this.topics);
     this.access = new Access(this.#connection);
     this.owners = new Owners(this.#connection);
     this.views = new Views(this.#connection);

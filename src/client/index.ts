@@ -110,6 +110,14 @@ export type { EraseOptions, Erasure, ErasurePreview, Erasures } from './admin/er
 export type { AppliedIngestRules, IngestRules, IngestRuleSet } from './admin/ingest-rules.js';
 export type { Access, AccessChange, AccessRole, CallerInfo, Rights, TokenInfo, UserInfo } from './admin/access.js';
 export type { ChangeOwnerOptions, Owned, Owners } from './admin/owners.js';
+export type {
+  PlanRecoveryOptions,
+  Recovery,
+  RecoveryGap,
+  RecoveryPlan,
+  RecoveryProgress,
+  RunRecoveryOptions,
+} from './admin/recovery.js';
 export type { ApplyViewsOptions, SavedView, ViewChange, Views, ViewStatus } from './admin/views.js';
 export type { Consumer } from './consume/consumer.js';
 export type { ConsumedPage, ConsumeOptions, OwnedShard, RecordLoss } from './consume/options.js';

@@ -18,6 +18,7 @@ import { ExportService } from '../services/export/exports.js';
 import { FreeSpaceMonitor } from './free-space-monitor.js';
 import { GroupService } from '../services/groups/groups.js';
 import { OwnerService } from '../services/owners/owners.js';
+import { RecoveryService } from '../services/recovery/recovery.js';
 import { Health } from './health.js';
 import type { RuleSource } from '../services/ingest/rules.js';
 import { IngestRuleService, type CheckRuleSets } from '../services/ingest-rules/ingest-rules.js';
@@ -308,6 +309,20 @@ export class NodeServer {
     const alerts = alertPorts && this.#run(new AlertService({ ...parts, ports: alertPorts, pass, authenticator }));
     const dashboards = this.#run(new DashboardService(parts));
     const owned = [alerts, exports, dashboards].flatMap((service) => service?.owned ?? []);
+    const erasures = this.#run(
+      new ErasureService({
+        ...parts,
+        node: { id: nodeId, name },
+        clusterId: () => this.clusterId,
+        sealing: this.#storage.sealing,
+        purge: (lsns) => this.#storage.purge(lsns),
+        scrubAlerts: alerts?.scrub,
+        search: erasureSearch?.(parts, pass),
+        exportedFiles: async (...call) => (await this.#archives?.filesWith(...call)) ?? [],
+      }),
+    );
+    const { segmentCodec: codec } = this.#parts;
+    const repository = this.#storage.repository?.connection;
     return {
       AccessService: this.#access,
       GroupService: this.#groups,
@@ -318,18 +333,9 @@ export class NodeServer {
       AlertService: alerts,
       DashboardService: dashboards,
       OwnerService: this.#run(new OwnerService(parts, authenticator, owned)),
-      ErasureService: this.#run(
-        new ErasureService({
-          ...parts,
-          node: { id: nodeId, name },
-          clusterId: () => this.clusterId,
-          sealing: this.#storage.sealing,
-          purge: (lsns) => this.#storage.purge(lsns),
-          scrubAlerts: alerts?.scrub,
-          search: erasureSearch?.(parts, pass),
-          exportedFiles: async (...call) => (await this.#archives?.filesWith(...call)) ?? [],
-        }),
-      ),
+      ErasureService: erasures,
+      RecoveryService:
+        codec && this.#run(new RecoveryService({ ...parts, repository, codec, copyLock: erasures.copyLock })),
     };
   }
 

@@ -22,6 +22,7 @@ export const definition = loadSync(
     'logboom/v1/groups.proto',
     'logboom/v1/exports.proto',
     'logboom/v1/owners.proto',
+    'logboom/v1/recovery.proto',
     'logboom/v1/alerts.proto',
     'logboom/v1/erasures.proto',
     'logboom/v1/ingest_rules.proto',

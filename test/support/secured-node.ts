@@ -24,6 +24,7 @@ export const protoMethods: ReadonlyMap<string, Method> = new Map(
     'GroupService',
     'ExportService',
     'OwnerService',
+    'RecoveryService',
     'AlertService',
     'ErasureService',
     'IngestRuleService',

@@ -6,7 +6,7 @@ import type * as messages from '../../lib/proto/generated/logboom/v1/erasures.js
 import { methods } from '../../lib/proto/methods.js';
 import { isUnknownMethod } from '../common/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { collectResponses } from '../search/calls.js';
+import { lastingCall } from '../search/calls.js';
 import { hitsOf, type Hit } from '../search/results.js';
 import { nanosField } from '../search/search.js';
 import { bounds } from './streams.js';
@@ -98,11 +98,6 @@ export class Erasures {
     };
     // A second attempt would also cover newer records, and would not count those that the first one has hidden.
     const how = { ...options, idempotent: what.dryRun === true };
-    return collectResponses(this.#connection, methods.Erase, request, how, async (answers) => {
-      let last: messages.EraseResponse | undefined;
-      for await (const answer of answers) last = answer;
-      if (last === undefined) throw new LogboomError('INTERNAL', 'the server has ended the call without an answer');
-      return last;
-    });
+    return lastingCall(this.#connection, methods.Erase, request, how);
   }
 }

@@ -84,3 +84,18 @@ export function collectResponses<Request, Response, Answer>(
     return collect(responses(connection, method, request, route, { ...options, deadlineMs: leftMs }));
   });
 }
+
+/** Calls a unary method as `collectResponses` does. */
+export function lastingCall<Request, Response>(
+  connection: Connection,
+  method: Method<Request, Response>,
+  request: Init<Request>,
+  options: CallOptions & { readonly idempotent?: boolean },
+): Promise<Response> {
+  return collectResponses(connection, method, request, options, async (answers) => {
+    let last: Response | undefined;
+    for await (const answer of answers) last = answer;
+    if (last === undefined) throw new LogboomError('INTERNAL', 'the server has ended the call without an answer');
+    return last;
+  });
+}

@@ -65,7 +65,7 @@ export { resolveReadStart } from './read/read-start.js';
 export { sliceBytes, SliceCutter } from './read/slice-cutter.js';
 export type { LoadedBatch } from './read/slice-cutter.js';
 export { pageBytes, pageLimit } from './read/read-options.js';
-export { batchHolding, batchNear, seqAtTime } from './read/batch-search.js';
+export { batchHolding, batchNear, findBatch, seqAtTime } from './read/batch-search.js';
 export { historyReader } from './read/history.js';
 export type { HistoryReader } from './read/history.js';
 export { asSent, findSealedRepeat } from './read/producer-batches.js';
@@ -75,6 +75,8 @@ export { scanStoredBatches, scanStoredBatchesBackward } from './state/batch-inde
 export type { BatchEntry } from './state/batch-index.js';
 export { decodeSegmentValue, encodeSegmentValue } from './format/segment-values.js';
 export { segmentKey } from './format/keys.js';
+export { recordSetOf, type StoredRecords } from './format/stored-records.js';
+export { lastChangeMsOf, narrowToStream, outlineStreams, type StreamOutline } from './state/stream-excerpt.js';
 export { listStreams } from './read/list.js';
 export { checkpointPageBytesMax, readCheckpointPage } from './state/checkpoint-entries.js';
 export { getProducer } from './state/producer-table.js';

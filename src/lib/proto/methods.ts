@@ -11,6 +11,7 @@ import { GroupServiceDefinition } from './generated/logboom/v1/groups.js';
 import { IngestRuleServiceDefinition } from './generated/logboom/v1/ingest_rules.js';
 import { OwnerServiceDefinition } from './generated/logboom/v1/owners.js';
 import { QueryServiceDefinition } from './generated/logboom/v1/query.js';
+import { RecoveryServiceDefinition } from './generated/logboom/v1/recovery.js';
 import { SqlServiceDefinition } from './generated/logboom/v1/sql.js';
 import { StreamServiceDefinition } from './generated/logboom/v1/streams.js';
 import { TopicServiceDefinition } from './generated/logboom/v1/topics.js';
@@ -26,6 +27,7 @@ const services = [
   SqlServiceDefinition,
   AlertServiceDefinition,
   ErasureServiceDefinition,
+  RecoveryServiceDefinition,
   IngestRuleServiceDefinition,
   AccessServiceDefinition,
   DashboardServiceDefinition,

@@ -367,6 +367,13 @@ export const methodTable: MethodTable = {
     route: routes.erasuresLeader({ isIdempotent: true }),
   },
 
+  // These two also check the permissions to read the topic and to append to the target.
+  PlanRecovery: { requires: onStream('admin'), route: routes.recoveryLeader({ isIdempotent: true, isLasting: true }) },
+  RecoverRecords: {
+    requires: onStream('admin'),
+    route: routes.recoveryLeader({ isIdempotent: true, isLasting: true }),
+  },
+
   ApplyIngestRules: { requires: onCluster('admin'), route: routes.ingestRulesLeader({ isIdempotent: true }) },
   ListIngestRules: { requires: onCluster('admin'), route: routes.ingestRulesLeader({ isIdempotent: true }) },
   DeleteIngestRules: { requires: onCluster('admin'), route: routes.ingestRulesLeader(confirmedByAll) },

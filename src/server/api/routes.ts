@@ -1,6 +1,11 @@
 /** A route decides which node executes a unary method. */
 import { withAnySignal } from '../../lib/async/abort.js';
-import { fourthFeatureLevel, requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
+import {
+  fifthFeatureLevel,
+  fourthFeatureLevel,
+  requireFeatureLevel,
+  thirdFeatureLevel,
+} from '../../lib/base/feature-level.js';
 import { asPartitionId } from '../../lib/base/ids.js';
 import { systemStreams, type SystemStream } from '../../lib/base/shards.js';
 import { optionalSettingNames, requireSettingLevels } from '../../lib/base/topic-settings.js';
@@ -137,6 +142,9 @@ const systemLeaderFrom =
 
 /** Routes to the leader of the system stream that holds the erasures. */
 export const erasuresLeader = systemLeaderFrom(thirdFeatureLevel, systemStreams.erasures);
+
+/** Routes a recovery to the same node, which keeps it apart from erasures. */
+export const recoveryLeader = systemLeaderFrom(fifthFeatureLevel, systemStreams.erasures);
 
 /** Routes to the leader of the system stream that holds the ingest rules. */
 export const ingestRulesLeader = systemLeaderFrom(fourthFeatureLevel, systemStreams.ingestRules);

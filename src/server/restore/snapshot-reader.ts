@@ -3,7 +3,7 @@ import { Semaphore } from '../../lib/async/semaphore.js';
 import type { Lsn } from '../../lib/base/ids.js';
 import type { IndexEntry, StateReader } from '../../lib/base/state-machine.js';
 import { readIndexEntries, readRecordsEntries, salvageSegments } from '../../core/snapshot/index.js';
-import type { Manifest, ManifestSegment, PartitionArchive } from '../../core/snapshot/index.js';
+import type { Manifest, ManifestSegment, PartitionArchive, RecordsChunk } from '../../core/snapshot/index.js';
 import {
   forEachDescriptor,
   readBatches,
@@ -27,7 +27,7 @@ export async function readSnapshotStreams(
   manifest: Manifest,
   signal: AbortSignal,
 ): Promise<SnapshotStreams> {
-  const reader = await readerOf(archive, manifest, signal);
+  const reader = await snapshotReader(archive, manifest, signal);
   const machine = new StreamsStateMachine();
   await machine.load(reader);
   return {
@@ -64,15 +64,15 @@ export async function readSnapshotSegments(
 
 type Chunk = Manifest['chunks'][number];
 
-/** Fetches one chunk at a time and caches the last one, because reads are mostly sequential. */
-function cachingLast<Entry>(fetch: (chunk: Chunk) => Promise<Entry[]>): (chunk: Chunk) => Promise<Entry[]> {
+/** Fetches one object at a time and caches the last one, because reads are mostly sequential. */
+export function cachingLast<Key, Value>(fetch: (key: Key) => Promise<Value>): (key: Key) => Promise<Value> {
   const fetchLock = new Semaphore(1);
-  let last: { readonly chunk: Chunk; readonly entries: Entry[] } | undefined;
-  return async (chunk) => {
+  let last: { readonly key: Key; readonly value: Value } | undefined;
+  return async (key) => {
     const release = await fetchLock.acquire(1);
     try {
-      if (last?.chunk !== chunk) last = { chunk, entries: await fetch(chunk) };
-      return last.entries;
+      if (last === undefined || last.key !== key) last = { key, value: await fetch(key) };
+      return last.value;
     } finally {
       release();
     }
@@ -85,17 +85,24 @@ const hexOf = (key: Uint8Array): string => Buffer.from(key).toString('hex');
  * `getIndex` is synchronous, so it sees only the first chunk, which is prefetched. That chunk has the only key that
  * loading the streams looks up.
  */
-async function readerOf(archive: PartitionArchive, manifest: Manifest, signal: AbortSignal): Promise<StateReader> {
-  const indexOf = cachingLast((chunk) => readIndexEntries(archive, { ...manifest, chunks: [chunk] }, { signal }));
-  const recordsOf = cachingLast(async (chunk) =>
-    chunk.kind === 'records' ? readRecordsEntries(archive, chunk, signal) : [],
+export async function snapshotReader(
+  archive: PartitionArchive,
+  manifest: Manifest,
+  signal: AbortSignal,
+): Promise<StateReader> {
+  const indexOf = cachingLast((chunk: Chunk) =>
+    readIndexEntries(archive, { ...manifest, chunks: [chunk] }, { signal }),
   );
+  const recordsOf = cachingLast(async (chunk: RecordsChunk) => {
+    const entries = await readRecordsEntries(archive, chunk, signal);
+    return new Map(entries.map(({ lsn, value }) => [lsn, value]));
+  });
   const indexChunks = manifest.chunks.filter((chunk) => chunk.kind === 'index');
   const recordsChunks = manifest.chunks.filter((chunk) => chunk.kind === 'records');
   const first = indexChunks[0] === undefined ? [] : await indexOf(indexChunks[0]);
   const valueAt = async (lsn: Lsn): Promise<Uint8Array | undefined> => {
     const chunk = recordsChunks.find(({ firstLsn, lastLsn }) => firstLsn <= lsn && lsn <= lastLsn);
-    return chunk && (await recordsOf(chunk)).find((entry) => entry.lsn === lsn)?.value;
+    return chunk && (await recordsOf(chunk)).get(lsn);
   };
   return {
     appliedLsn: manifest.lsn,
@@ -113,7 +120,12 @@ async function readerOf(archive: PartitionArchive, manifest: Manifest, signal: A
       }
       return found.slice(0, limit);
     },
-    getRecords: (lsns) => Promise.all(lsns.map(valueAt)),
+    async getRecords(lsns) {
+      // In parallel, each value would fetch a damaged chunk again.
+      const values: (Uint8Array | undefined)[] = [];
+      for (const lsn of lsns) values.push(await valueAt(lsn));
+      return values;
+    },
   };
 }
 

@@ -15,6 +15,7 @@ import {
   type NodeService,
   type NodeServiceParts,
 } from '../../server/api/node-service.js';
+import { CopyLock } from './common/copy-lock.js';
 import { erasuresOf, isOpen, type StoredErasure, type ErasureTableValue } from './common/table.js';
 import { erase, listErasures, type MethodParts } from './methods.js';
 import { ErasureCoordinator, type ErasureCoordinatorParts } from './removal/coordinator.js';
@@ -30,6 +31,7 @@ const stuckMs = 10 * 60_000;
 export class ErasureService implements NodeService<'ErasureService'> {
   readonly methods: ServiceMethods<'ErasureService'>;
   readonly findings: FetchFindings;
+  readonly copyLock: CopyLock;
   readonly #parts: ErasureServiceParts & ErasureCoordinatorParts;
   readonly #rounds: PeriodicTask;
   readonly #open: Gauge;
@@ -43,6 +45,7 @@ export class ErasureService implements NodeService<'ErasureService'> {
       newEntries: () => new Map(),
       waitingMax: 1000,
     });
+    this.copyLock = new CopyLock(table);
     this.#parts = {
       ...parts,
       table,
@@ -57,9 +60,10 @@ export class ErasureService implements NodeService<'ErasureService'> {
       audit: services.audit,
     };
     this.methods = {
-      erase: async (...call) => {
+      erase: async (request, context) => {
         requireFeatureLevel('an erasure', thirdFeatureLevel, featureLevel());
-        return erase(methodParts, ...call);
+        if (request.dryRun) return erase(methodParts, request, context);
+        return this.copyLock.erasing(() => erase(methodParts, request, context));
       },
       listErasures: async (...call) => (featureLevel() < thirdFeatureLevel ? {} : listErasures(methodParts, ...call)),
     };

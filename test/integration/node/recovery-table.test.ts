@@ -10,6 +10,7 @@ import { ClusterHosts } from '../support/cluster-hosts.js';
 import { firstTableOf, type TableRow } from '../support/doc-table.js';
 import { FaultyDisk } from '../support/faulty-disk.js';
 import { copyOf, startLocalNode, type LocalNode } from '../support/local-node.js';
+import { S3Server, s3ServerBinary } from '../support/s3-server.js';
 import { segmentFiles } from '../support/sealed-history.js';
 import { ServerHost, type Settings } from '../support/server-process.js';
 import { smallSettings } from '../support/small-settings.js';
@@ -318,6 +319,25 @@ wayOut(['reaches no majority'], async (row) => {
   });
 });
 
+wayOut(['by mistake'], async (row) => {
+  const repository = s3ServerBinary === undefined ? newRepository() : (await S3Server.start()).repositoryUrl('logs');
+  const { cluster, client, address } = await startCluster(repository);
+  await write(client, 'abcde');
+  await limitLocally(client, cluster.hosts);
+  const words = { TOPIC: 'app', TIME: new Date().toISOString() };
+  await client.topics.delete('app');
+  await write(client, 'N');
+  await client.cluster.createSnapshot(1);
+  const commands = [...row.left];
+  expect(await row.type({ address, words })).toContain('recovered 5 records');
+  // Any node takes the command, and none copies a record again.
+  for (const host of cluster.hosts) {
+    row.left.push(...commands);
+    await row.type({ address: host.address, words });
+  }
+  expect(await lettersOf(client)).toBe('Nabcde');
+});
+
 // A stalled store and a replica that diverges take a faulty build, and one that needs a snapshot recovers by itself. Their
 // commands run on a sound cluster here.
 wayOut(
@@ -428,7 +448,7 @@ wayOut(['DIVERGED_STATE_KEPT'], async (kept) => {
   await keepAgain();
   await client.erasures.erase('{topic="app"} |= "bbb"');
   const file = path.join(temporaryDirectory(), 'saved.ndjson');
-  expect((await run('partition', 'salvage', '--file', file)).errors).toContain('could not search these records');
+  expect((await run('partition', 'salvage', '--file', file)).errors).toContain('may not have searched these records');
   expect(await run('partition', 'salvage', '--file', file, '--despite-erasures')).toMatchObject({ code: 0 });
   expect(readFileSync(file, 'utf8').match(/(?<="value":")./g)).toEqual(['c', 'd', 'e']);
 

@@ -101,6 +101,9 @@ const expected: Readonly<
   // What else these two require and show is tested in test/services/erasure/access.test.ts.
   Erase: { stream: ['erase'] },
   ListErasures: 'any token',
+  // These two take all three rights, which test/services/recovery tests.
+  PlanRecovery: { stream: [] },
+  RecoverRecords: { stream: [] },
   ApplyIngestRules: { cluster: ['admin'] },
   ListIngestRules: { cluster: ['admin'] },
   DeleteIngestRules: { cluster: ['admin'] },
@@ -216,6 +219,8 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   TestRule: (topic) => ({ group: { rules: [{ expr: `{topic="${topic}"}` }] }, startUnixMs: 1000, endUnixMs: 2000 }),
   Erase: (topic) => ({ query: '{}', topics: [topic], dryRun: true }),
   ListErasures: () => ({}),
+  PlanRecovery: (topic) => ({ topic, into: topic, beforeUnixMs: 1000 }),
+  RecoverRecords: (topic) => ({ topic, into: topic, range: { toSeq: 1 } }),
   ApplyIngestRules: () => ({}),
   ListIngestRules: () => ({}),
   DeleteIngestRules: () => ({ name: 'none' }),
@@ -355,11 +360,16 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
 });
 
 test('all other rights together do not replace the one that a method needs', async () => {
+  const allOf: Partial<Record<MethodName, Right[]>> = {
+    CreateExport: ['read', 'admin'],
+    PlanRecovery: ['read', 'admin', 'append'],
+    RecoverRecords: ['read', 'admin', 'append'],
+  };
   const cases = names.flatMap((name) => {
     const rule = expected[name];
     if (rule === 'any token') return [];
     const anyOf = [...(rule.stream ?? []), ...(rule.cluster ?? []).map((right) => `cluster-${right}`)];
-    const lacking = name === 'CreateExport' ? [['read'], ['admin']] : [anyOf];
+    const lacking = allOf[name]?.map((right) => [right]) ?? [anyOf];
     return lacking.map((rights) => ({ name, token: tokenWith(allBut(rights)) }));
   });
   const node = await startSecuredNode({ ...tokens, ...byName(cases.map(({ token }) => token)) });

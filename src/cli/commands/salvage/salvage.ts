@@ -6,6 +6,7 @@ import { toJsonLine, type CommandContext, type CommonOptions } from '../../commo
 import { CommandError } from '../../common/failure.js';
 import { escapeControls, formatTime, plural } from '../../common/format.js';
 import { ProgressBar } from '../../output/progress.js';
+import { refuseLaterErasures } from './later-erasures.js';
 import { saveToFile, saveToTopic, type SalvagedPage } from './targets.js';
 
 export interface SalvageOptions extends CommonOptions {
@@ -126,7 +127,6 @@ async function save(
   );
 }
 
-/** An erasure's query is stored nowhere, so only the operator can tell whether it would have matched these records. */
 async function requireNoLaterErasure(
   client: LogboomClient,
   ranges: readonly DivergedRange[],
@@ -134,12 +134,7 @@ async function requireNoLaterErasure(
 ): Promise<void> {
   const erasures = await client.erasures.list({ signal });
   const later = erasures.filter(({ askedUnixMs }) => ranges.some((range) => range.firstAppendUnixMs <= askedUnixMs));
-  if (later.length === 0) return;
-  throw new CommandError(
-    'NOT_CONFIRMED',
-    `nothing was saved, because erasure ${later.map(({ id }) => id).join(', ')} could not search these records`,
-    'See `logboom erase list`. Save the records into a topic with --despite-erasures, and repeat each erasure there.',
-  );
+  refuseLaterErasures(later.map(({ id }) => id));
 }
 
 class StateReader {

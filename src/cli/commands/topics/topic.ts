@@ -16,6 +16,7 @@ import { prepareDeletion } from '../deletion/prepare-deletion.js';
 import { changeSettings } from './change-settings.js';
 import { creationNotes } from './stream-tiers.js';
 import { findStream, lastAppendText, noneText, printResult, sealedRows, streamTable } from './stream.js';
+import { addRecover } from './topic-recover.js';
 import {
   nothingToChange,
   settingFlagOf,
@@ -50,7 +51,7 @@ const hints: Partial<Record<Reason, string>> = {
 export function addTopicCommands(program: Command, io: CommandIo): void {
   const topic = program
     .command('topic')
-    .description('create, list, describe, change and delete topics')
+    .description('create, list, describe, change, delete and recover topics')
     .addHelpText(
       'after',
       `
@@ -64,6 +65,7 @@ Examples:
   logboom topic describe web
   logboom topic update web --shards 8
   logboom topic delete web
+  logboom topic recover web --before 10m
 `,
     );
   const finish = <Name>(command: Command, action: Action<Name>, help: string): void => {
@@ -105,6 +107,7 @@ Examples:
   finish(withSettingFlags(updating, shownSettingNames), update, updateHelp);
   const deleting = named('delete', 'delete a topic with all its shards and records');
   finish(deleting.addOption(yesOption()), remove, deleteHelp);
+  addRecover(topic, io);
 }
 
 function withHints<Name>(

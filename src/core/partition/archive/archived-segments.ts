@@ -173,7 +173,7 @@ export class ArchivedSegments {
     const manifest = newest && (await this.archive.read(newest.name, { signal }).catch(unlessUnusable));
     return (
       manifest !== undefined &&
-      (await this.archive.hasSegment(manifest, id, { signal }).catch(unlessUnusable)) === false
+      (await this.archive.findSegment(manifest, id, { signal }).then(Boolean, unlessUnusable)) === false
     );
   }
 

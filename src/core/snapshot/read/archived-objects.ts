@@ -15,6 +15,7 @@ import {
   manifestPrefix,
   parseManifestName,
   parseNoticeName,
+  parseSegmentObjectName,
   partitionPrefixes,
   restorePlanName,
   segmentPrefix,
@@ -115,10 +116,28 @@ export class ArchivedObjects implements ChunkSource {
   }
 
   /** Reads at most one page. @throws LogboomError as `readPage` does */
-  async hasSegment({ chunks, segments }: Manifest, id: number, options: ObjectOptions): Promise<boolean> {
+  async findSegment(
+    { chunks, segments }: Manifest,
+    id: number,
+    options: ObjectOptions,
+  ): Promise<ManifestSegment | undefined> {
     const pages = pagesOf(chunks);
     const page = pages[pageIndexOf(pages, id)];
-    return (page === undefined ? segments : await this.readPage(page, options)).some((segment) => segment.id === id);
+    return (page === undefined ? segments : await this.readPage(page, options)).find((segment) => segment.id === id);
+  }
+
+  /** Returns the segments of which a listing shows no object of the right size. */
+  async withoutObject<Segment extends SegmentRef>(
+    segments: readonly Segment[],
+    options: ObjectOptions,
+  ): Promise<Segment[]> {
+    const { segments: prefix } = this.prefixes;
+    const unseen = new Map(segments.map((segment) => [segmentPrefix(segment), segment]));
+    for await (const { name, bytes } of listObjectsOf(this.tools.store, prefix, segments, options)) {
+      const parsed = parseSegmentObjectName(name.slice(prefix.length));
+      if (parsed && unseen.get(segmentPrefix(parsed))?.fileBytes === bytes) unseen.delete(segmentPrefix(parsed));
+    }
+    return [...unseen.values()];
   }
 
   /** Reads a segment's file, checked against its hash. @throws LogboomError SNAPSHOT_CORRUPT if it is damaged or missing */

@@ -68,7 +68,7 @@ async function loadErasures(reader: StateReader): Promise<Map<number, StreamEras
 }
 
 /** Returns the stored stream, brought up to its newest batch. */
-async function loadStream(
+export async function loadStream(
   reader: StateReader,
   entry: IndexEntry,
   resets: ReadonlyMap<number, TimeReset[]>,

@@ -194,8 +194,9 @@ export class AppendHandler {
     return { streamEpoch };
   }
 
-  #noteWay({ stream, fromKafka, producer, fromIngest }: AppendOptions, records: number): void {
-    if (!fromIngest || producer !== undefined)
+  #noteWay({ stream, fromKafka, producer, fromIngest, checkpoint }: AppendOptions, records: number): void {
+    // Only a recovery sets both `fromIngest` and a checkpoint, and its records have been in this topic before.
+    if (!fromIngest || (producer !== undefined && checkpoint === undefined))
       this.onDirectAppend?.(stream, fromKafka ? 'kafka' : producer === undefined ? 'grpc' : 'producer', records);
   }
 

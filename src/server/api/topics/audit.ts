@@ -22,7 +22,7 @@ export interface AuditParts extends AuditQueueParts {
 }
 
 type AuditAction =
-  | ('erase' | 'delete' | 'delete-records' | 'configure')
+  | ('erase' | 'delete' | 'delete-records' | 'recover' | 'configure')
   | ('create-token' | 'change-token' | 'limit-token' | 'revoke-token' | 'set-role' | 'delete-role')
   | ('sign-in' | 'refuse-sign-in' | 'sign-out' | 'change-roles' | 'end-sign-ins' | 'remove-person')
   | ('apply-ingest-rules' | 'delete-ingest-rules' | 'apply-rules' | 'delete-rules')

@@ -33,7 +33,7 @@ export const isOvertaken = (error: unknown): boolean =>
   isLogboomError(error, 'STREAM_IS_SHARD');
 
 /** A topic's id is an epoch of its first shard, so its further shards have one of these. */
-export const topicIdsOf = ({ epoch, forks, sharding }: StreamView): number[] => [
+export const topicIdsOf = ({ epoch, forks, sharding }: Pick<StreamView, 'epoch' | 'forks' | 'sharding'>): number[] => [
   ...new Set([...forks.map((fork) => fork.epoch), epoch, sharding?.topicId ?? epoch]),
 ];
 

@@ -474,7 +474,7 @@ export interface AppendRequest {
   readonly paced?:
     | boolean
     | undefined;
-  /** Only the listeners that apply ingest rules set this. Without it, the leader warns if the batch bypasses its topic's masks. */
+  /** Only the listeners that apply ingest rules, and recoveries, set this. Without it, the leader warns if the batch bypasses its topic's masks. */
   readonly fromIngest?: boolean | undefined;
 }
 

@@ -1,0 +1,156 @@
+/** `topic recover`: the way back after a deletion or a shortened retention. */
+import type { Command } from 'commander';
+import type { LogboomClient, RecoveryGap, RecoveryPlan, RecoveryProgress } from '../../../client/index.js';
+import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
+import { shardName } from '../../../lib/base/shards.js';
+import { makeContext, timeArgument, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
+import type { CommandContext, CommonOptions } from '../../common/context.js';
+import { CommandError, setHint } from '../../common/failure.js';
+import { escapeControls, formatBytes, formatTime, plural } from '../../common/format.js';
+import type { CommandIo } from '../../common/io.js';
+import { ProgressBar } from '../../output/progress.js';
+import { refuseLaterErasures } from '../salvage/later-erasures.js';
+
+interface RecoverOptions extends CommonOptions {
+  readonly before: number;
+  readonly into?: string;
+  readonly dryRun?: boolean;
+  readonly despiteErasures?: boolean;
+}
+
+const help = `
+Copies the topic, as it was just before that time, from the snapshot repository.
+If it still exists, it gets back only the records that it lacks.
+
+The records keep their labels, attributes and event times, and are appended
+behind those that the topic has. If the command is interrupted, run it again: it
+copies no record twice.
+
+Examples:
+  logboom topic recover web --before 10m --dry-run
+  logboom topic recover web --before 2026-03-14T09:30:00Z
+  logboom topic recover web --before 2h --into web-old
+`;
+
+const shownGapsMax = 20;
+
+export function addRecover(topic: Command, io: CommandIo): void {
+  const command = topic
+    .command('recover')
+    .description('bring back a deleted topic, or records that have expired')
+    .argument('<name>', 'name of the topic')
+    .requiredOption('--before <time>', 'a time just before the mistake, such as 10m', timeArgument)
+    .option('--into <name>', 'append to this topic, which may be new')
+    .option('--dry-run', 'only report what would come back')
+    .option('--despite-erasures', 'also if an erasure has missed the records')
+    .addHelpText('after', help)
+    .action((name: string, options: RecoverOptions) =>
+      withClient(options, (client) =>
+        recover(makeContext(io, options.output), client, name, options).catch((error: unknown) => {
+          if (isLogboomError(error)) advise(error);
+          throw error;
+        }),
+      ),
+    );
+  withCommonOptions(command, io, ['text', 'json']);
+}
+
+async function recover(
+  context: CommandContext,
+  client: LogboomClient,
+  name: string,
+  { before, into, dryRun = false, despiteErasures = false }: RecoverOptions,
+): Promise<void> {
+  const print = async (lines: readonly string[]): Promise<void> => {
+    if (context.format === 'text') await context.output.write(`${lines.map(escapeControls).join('\n')}\n`);
+  };
+  context.note('searching the snapshots');
+  const plan = await client.recovery.plan(name, { beforeUnixMs: before, into, signal: context.signal });
+  await print(planLines(plan));
+  if (plan.refusal !== '') throw new CommandError('INVALID_ARGUMENT', 'nothing was recovered', plan.refusal);
+  if (!despiteErasures) refuseLaterErasures(plan.laterErasures);
+  const recovered = dryRun ? undefined : await copy(context, client, plan, despiteErasures);
+  if (context.format === 'json') await context.output.write(toJsonLine({ plan, dryRun, recovered }));
+  if (recovered === undefined) return context.note('nothing was changed: this was a dry run');
+  await print(resultLines(plan, recovered));
+  if ([...plan.gaps, ...recovered.gaps].some(({ damaged }) => damaged)) {
+    const hint = 'If you have copies of the objects, put them back and run the command again.';
+    throw new CommandError('SNAPSHOT_CORRUPT', 'some records are damaged or missing in the repository', hint);
+  }
+}
+
+async function copy(
+  { io, signal }: CommandContext,
+  client: LogboomClient,
+  plan: RecoveryPlan,
+  despiteErasures: boolean,
+): Promise<RecoveryProgress> {
+  let done = { records: 0, bytes: 0 };
+  const total = Math.max(1, plan.records);
+  const bar = new ProgressBar(io.stderr, () => ({ ...done, totalBytes: undefined, share: done.records / total }));
+  bar.start();
+  try {
+    return await client.recovery.run(plan, { signal, despiteErasures, onProgress: (progress) => (done = progress) });
+  } finally {
+    bar.stop();
+  }
+}
+
+function planLines(plan: RecoveryPlan): string[] {
+  const { topic, into, records, copiedRecords, shardCount, targetShardCount, suggestedUnixMs } = plan;
+  const found = `${plural(records, 'record')} (${formatBytes(plan.bytes)}) to recover`;
+  const lines = [`${topic} before ${formatTime(plan.beforeUnixMs)}: ${found}`];
+  if (copiedRecords > 0) lines.push(`  an earlier run has copied ${plural(copiedRecords, 'record')} to ${into}`);
+  if (records > 0 && targetShardCount < shardCount)
+    lines.push(
+      `  ${into} will ${targetShardCount === 0 ? 'be created with' : 'grow to'} ${plural(shardCount, 'shard')}`,
+    );
+  lines.push(...gapLines(topic, plan.gaps));
+  if (suggestedUnixMs !== undefined)
+    lines.push(`  other records were already deleted by then: --before ${formatTime(suggestedUnixMs)} finds those`);
+  return lines;
+}
+
+function resultLines({ topic, into, laterErasures }: RecoveryPlan, result: RecoveryProgress): string[] {
+  const { records, erasedRecords, untimedRecords, gaps } = result;
+  const lines = [`recovered ${plural(records, 'record')} into ${into}`, ...gapLines(topic, gaps)];
+  if (erasedRecords > 0) lines.push(`  left out ${plural(erasedRecords, 'erased record')}`);
+  if (untimedRecords > 0)
+    lines.push(`  searches find ${plural(untimedRecords, 'record')} of the maximum size at the present time`);
+  if (laterErasures.length > 0) lines.push(`  now repeat erasure ${laterErasures.join(', ')} on ${into}`);
+  return lines;
+}
+
+function gapLines(topic: string, gaps: readonly RecoveryGap[]): string[] {
+  const damagedFirst = gaps.toSorted((a, b) => Number(b.damaged) - Number(a.damaged));
+  const lines = damagedFirst.slice(0, shownGapsMax).map(({ shard, fromSeq, toSeq, message }) => {
+    const stream = shardName(topic, shard);
+    return fromSeq === toSeq
+      ? `  not found: records of ${stream}, if ${message}`
+      : `  not found: ${plural(toSeq - fromSeq, 'record')} of ${stream} from seq ${fromSeq}, because ${message}`;
+  });
+  const more = gaps.length - shownGapsMax;
+  return more > 0 ? [...lines, `  and ${plural(more, 'more gap')}, which -o json lists`] : lines;
+}
+
+function advise(error: LogboomError): void {
+  const { reason, facts } = error;
+  const suggested = facts['suggested_unix_ms'];
+  if (suggested !== undefined) {
+    setHint(error, `Run the command with --before ${formatTime(Number(suggested))}, when the topic had records.`);
+  } else if (reason === 'SNAPSHOT_NOT_FOUND' && facts['manifest'] === undefined) {
+    setHint(
+      error,
+      '`logboom read logboom.audit` shows when topics were changed, and `logboom snapshot list` how far the snapshots go back.',
+    );
+  } else if (reason === 'SNAPSHOT_NOT_FOUND') {
+    setHint(error, 'What was copied stays. Run the command again for what other snapshots still have.');
+  } else if (reason === 'ERASURE_PENDING') {
+    setHint(
+      error,
+      'Run the command again when `logboom erase list` shows it as done. If records were copied already, repeat the erasure on them.',
+    );
+  } else if (reason === 'REPOSITORY_NOT_CONFIGURED') {
+    setHint(error, 'Only a repository keeps deleted records, so these cannot be recovered.');
+  }
+}

@@ -1,0 +1,47 @@
+/** Reads a few streams of a state whose scans are slow, as those of a snapshot in the repository are. */
+import type { StateReader } from '../../../lib/base/state-machine.js';
+import type { StreamView } from '../common/types.js';
+import { decodeStreamValue } from '../format/index-values.js';
+import { entryTimeKey, keyEndSeq, Keyspace, streamRange } from '../format/keys.js';
+import { decodeEntryTimeValue } from '../format/time-values.js';
+import { forEachEntry, loadStream } from './load.js';
+import { viewOf } from './stream-table.js';
+
+export type StreamOutline = Omit<StreamView, 'timeResets' | 'erasures'>;
+
+export async function outlineStreams(
+  reader: StateReader,
+  isWanted: (name: string) => boolean,
+): Promise<StreamOutline[]> {
+  const found: StreamOutline[] = [];
+  await forEachEntry(reader, Keyspace.stream, async (entries) => {
+    for (const entry of entries.filter(({ value }) => isWanted(decodeStreamValue(value).name)))
+      found.push(viewOf(await loadStream(reader, entry, new Map(), new Map())));
+  });
+  return found;
+}
+
+/** Returns the time of the state's last change other than an append. */
+export function lastChangeMsOf(reader: StateReader): number {
+  const value = reader.getIndex(entryTimeKey);
+  return value === undefined ? 0 : decodeEntryTimeValue(value).latestMs;
+}
+
+/** Returns a state that has only this stream. Its descriptors are held in memory, because they are looked up synchronously. */
+export async function narrowToStream(reader: StateReader, streamId: number): Promise<StateReader> {
+  const descriptors = new Map<number, Uint8Array>();
+  const narrowed: StateReader = {
+    ...reader,
+    getIndex: (key) => (key[0] === Keyspace.segment ? descriptors.get(keyEndSeq(key)) : reader.getIndex(key)),
+    scanIndex(range) {
+      const own = streamRange(range.from[0] as Parameters<typeof streamRange>[0], streamId);
+      const from = Buffer.compare(range.from, own.from) > 0 ? range.from : own.from;
+      const to = Buffer.compare(range.to, own.to) < 0 ? range.to : own.to;
+      return reader.scanIndex({ ...range, from, to });
+    },
+  };
+  await forEachEntry(narrowed, Keyspace.segment, async (entries) => {
+    for (const { key, value } of entries) descriptors.set(keyEndSeq(key), value);
+  });
+  return narrowed;
+}

@@ -1,0 +1,45 @@
+/**
+ * Keeps erasures and the appends of recoveries apart, on the node that coordinates both. A recovered batch is therefore either
+ * stored before an erasure begins to search, or not stored without the knowledge of that erasure.
+ */
+import { LogboomError } from '../../../lib/base/errors.js';
+import { erasuresOf, isOpen, type ErasureTable, type StoredErasure } from './table.js';
+
+export class CopyLock {
+  readonly #table: Pick<ErasureTable, 'read'>;
+  readonly #copies = new Set<Promise<unknown>>();
+  /** An erasure is stored only after its search, so the table does not show these. */
+  #searches = 0;
+
+  constructor(table: Pick<ErasureTable, 'read'>) {
+    this.#table = table;
+  }
+
+  async erasing<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.#searches += 1;
+    try {
+      if (this.#copies.size > 0) await Promise.allSettled(this.#copies);
+      return await work();
+    } finally {
+      this.#searches -= 1;
+    }
+  }
+
+  /** @param work gets the finished erasures, and must be brief @throws LogboomError ERASURE_PENDING */
+  async copying<Result>(
+    signal: AbortSignal,
+    work: (erasures: readonly StoredErasure[]) => Promise<Result> | Result,
+  ): Promise<Result> {
+    if (this.#searches > 0) throw underWay();
+    const copy = this.#table.read(signal).then(({ entries }) => {
+      const erasures = erasuresOf(entries);
+      if (erasures.some(isOpen)) throw underWay();
+      return work(erasures);
+    });
+    this.#copies.add(copy);
+    return copy.finally(() => this.#copies.delete(copy));
+  }
+}
+
+const underWay = (): LogboomError =>
+  new LogboomError('ERASURE_PENDING', 'an erasure or a purge is under way, and no records are recovered meanwhile');

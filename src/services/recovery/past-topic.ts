@@ -1,0 +1,91 @@
+/** Finds a topic as it was at some time, in the snapshots of its shards' partitions. */
+import type { StreamOutline } from '../../core/streams/index.js';
+import type { PartitionId } from '../../lib/base/ids.js';
+import { shardName, topicShardsMax } from '../../lib/base/shards.js';
+import { topicIdsOf } from '../../server/api/topics/shard-sync.js';
+import type { SnapshotSource } from './snapshot-shard.js';
+import { Timeline, type ShardVersion } from './timeline.js';
+
+export interface PastTopicParts {
+  readonly partitionOf: (stream: string) => PartitionId;
+  readonly sourceOf: (partitionId: PartitionId) => SnapshotSource;
+}
+
+/** A shard is undefined if no snapshot of that time has it. */
+export type PastShards = readonly (ShardVersion | undefined)[];
+
+export interface EarlierTime {
+  readonly unixMs: number;
+  /** Whether a shard of the same topic was gone, so that the others are only in snapshots that lag. */
+  readonly wasDeleted: boolean;
+}
+
+export class PastTopic {
+  readonly #parts: PastTopicParts;
+  readonly #topic: string;
+  readonly #timelines = new Map<PartitionId, Timeline>();
+
+  constructor(parts: PastTopicParts, topic: string) {
+    this.#parts = parts;
+    this.#topic = topic;
+  }
+
+  async timelineOf(shard: number): Promise<Timeline> {
+    const id = this.#parts.partitionOf(shardName(this.#topic, shard));
+    const timeline = this.#timelines.get(id) ?? (await Timeline.open(this.#parts.sourceOf(id), this.#topic));
+    this.#timelines.set(id, timeline);
+    return timeline;
+  }
+
+  /**
+   * Returns the shards of the newest topic of this name. Each partition has snapshots of other moments, and the first shard's may
+   * not know of the others, so all possible shards are looked for.
+   */
+  async shardsBefore(timeMs: number): Promise<PastShards> {
+    const found: ShardVersion[][] = [];
+    for (let shard = 0; shard < topicShardsMax; shard += 1)
+      found.push(await (await this.timelineOf(shard)).versionsAround(timeMs, shardName(this.#topic, shard)));
+    const newest = found.flat().toSorted((a, b) => b.stream.createdMs - a.stream.createdMs)[0];
+    if (newest === undefined) return [];
+    const shards = found.map((versions) => versions.find(({ stream }) => isSameTopic(stream, newest.stream)));
+    const count = shards.findLastIndex((shard) => shard !== undefined) + 1;
+    return shards.slice(0, Math.max(count, shards[0]?.stream.sharding?.shardCount ?? 1));
+  }
+
+  /** Looks for the last time before a deletion or a shortened retention, which had left `shards` at `timeMs`. */
+  async timeBeforeLoss(timeMs: number, shards: PastShards): Promise<EarlierTime | undefined> {
+    const known = shards.find((shard) => shard !== undefined)?.stream;
+    const times: number[] = [];
+    let wasDeleted = false;
+    let count = Math.max(1, shards.length);
+    for (let shard = 0; shard < count; shard += 1) {
+      const later = shards[shard]?.stream;
+      const timeline = await this.timelineOf(shard);
+      const found = await timeline.lookBack(timeMs, shardName(this.#topic, shard), (stream) => {
+        count = Math.max(count, stream.sharding?.shardCount ?? 1);
+        return hasLostSince(stream, later, timeMs);
+      });
+      if (found === undefined) continue;
+      const isSame = known !== undefined && isSameTopic(found.stream, known);
+      wasDeleted ||= isSame && later === undefined;
+      times.push(Math.min(found.createdUnixMs + 1, isSame ? Infinity : (known?.createdMs ?? Infinity)));
+    }
+    return times.length === 0 ? undefined : { unixMs: Math.max(...times), wasDeleted };
+  }
+}
+
+const isSameTopic = (one: StreamOutline, other: StreamOutline): boolean =>
+  topicIdsOf(one).some((id) => topicIdsOf(other).includes(id));
+
+/** Returns whether records of `earlier` were gone at `timeMs` that its own retention would have kept. */
+function hasLostSince(earlier: StreamOutline, later: StreamOutline | undefined, timeMs: number): boolean {
+  if (earlier.firstSeq === earlier.nextSeq) return false;
+  if (earlier.id !== later?.id) return true;
+  if (earlier.firstSeq >= later.firstSeq) return false;
+  const limits = ['retentionAgeMs', 'retentionBytes'] as const;
+  if (limits.some((limit) => (later.config[limit] || Infinity) < (earlier.config[limit] || Infinity))) return true;
+  // No snapshot need have seen a typo that was soon corrected.
+  const { retentionAgeMs, retentionBytes } = earlier.config;
+  if (retentionBytes > 0) return later.storedBytes < earlier.storedBytes / 2 && later.firstSeq >= earlier.nextSeq;
+  return retentionAgeMs === 0 || (later.firstSeq >= earlier.nextSeq && earlier.lastAppendMs + retentionAgeMs > timeMs);
+}

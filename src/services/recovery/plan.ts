@@ -1,0 +1,126 @@
+/** Implements PlanRecovery. */
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import { formatBytes, formatDuration } from '../../lib/base/format.js';
+import type * as messages from '../../lib/proto/generated/logboom/v1/recovery.js';
+import type { StreamConfig } from '../../lib/proto/generated/logboom/v1/streams.js';
+import type { Topic } from '../../lib/proto/generated/logboom/v1/topics.js';
+import type { Api, RequestContext } from '../../server/api/api.js';
+import { configMessage } from '../../server/api/streams/stream-message.js';
+import type { StoredErasure } from '../erasure/common/table.js';
+import { readProgress } from './copy.js';
+import { PastTopic, type PastTopicParts } from './past-topic.js';
+import { countOf } from './seq-ranges.js';
+import { ShardPlan } from './shard-plan.js';
+
+export interface PlanParts extends PastTopicParts {
+  readonly api: Api;
+  readonly erasures: readonly StoredErasure[];
+  readonly nowMs: number;
+}
+
+/** Under a shorter retention the copies would be gone before anyone has looked at them. */
+const retentionAgeMsMin = 10 * 60_000;
+
+export async function planRecovery(
+  parts: PlanParts,
+  request: messages.PlanRecoveryRequest,
+  context: RequestContext,
+): Promise<messages.PlanRecoveryResponse> {
+  const { api, erasures, nowMs } = parts;
+  const { topic, into, beforeUnixMs } = request;
+  const past = new PastTopic(parts, topic);
+  const shards = await past.shardsBefore(beforeUnixMs);
+  const earlier = await past.timeBeforeLoss(beforeUnixMs, shards);
+  const known = shards.find((shard) => shard !== undefined);
+  if (known === undefined || earlier?.wasDeleted === true) {
+    const other = earlier ?? (await past.timeBeforeLoss(Infinity, []));
+    throw nothingFound(request, `no snapshot has topic ${topic}`, other?.unixMs);
+  }
+
+  const target = await findTopic(api, into, context);
+  const plans: ShardPlan[] = [];
+  const gaps: messages.RecoveryGap[] = [];
+  for (const [shard, first] of shards.entries()) {
+    const timeline = await past.timelineOf(shard);
+    const unknown = { shard, fromSeq: 0, toSeq: 0, damaged: false };
+    if (first === undefined) {
+      gaps.push({ ...unknown, message: 'no snapshot of that time has the shard' });
+    } else {
+      const live = target?.shards[shard];
+      const copied = live === undefined ? [] : (await readProgress(api, first.stream, live.name, context)).copied;
+      const retainedSeq = live?.epoch === first.stream.epoch ? live.firstSeq : undefined;
+      const plan = await ShardPlan.make({ timeline, first, beforeUnixMs, retainedSeq, copied, erasures });
+      plans.push(plan);
+      gaps.push(...plan.gaps);
+    }
+    const [problem] = timeline.damage;
+    if (problem !== undefined) gaps.push({ ...unknown, message: `only a damaged snapshot has them (${problem})` });
+  }
+
+  const ranges = plans.flatMap((plan) => plan.ranges);
+  const copiedRecords = plans.reduce((sum, plan) => sum + plan.copiedRecords, 0);
+  if (ranges.length + copiedRecords === 0 && !gaps.some(({ damaged }) => damaged))
+    throw nothingFound(request, `the snapshots have no record that ${into} lacks of ${topic}`, earlier?.unixMs);
+  // A copy under another name must be easy to delete.
+  const settings = into === topic ? known.stream.config : { ...known.stream.config, protected: undefined };
+  // A limit that is not named would get the server's default.
+  const config = { localAgeMs: 0, localBytes: 0, ...configMessage(settings) };
+  const shardCount = shards.length;
+  return {
+    config,
+    shardCount,
+    targetShardCount: target?.shardCount ?? 0,
+    ranges,
+    records: countOf(ranges),
+    bytes: plans.reduce((sum, plan) => sum + plan.bytes, 0),
+    copiedRecords,
+    gaps,
+    erasures: erasures.map(({ id }) => id),
+    laterErasures: [...new Set(plans.flatMap((plan) => [...plan.laterErasures]))],
+    refusal: ranges.length === 0 ? '' : refusalOf({ into, target, config, nowMs }, plans),
+    suggestedUnixMs: earlier?.unixMs,
+  };
+}
+
+async function findTopic(api: Api, name: string, context: RequestContext): Promise<Topic | undefined> {
+  try {
+    return (await api.call('GetTopic', { name }, context)).topic;
+  } catch (error) {
+    if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+    return undefined;
+  }
+}
+
+function nothingFound(
+  { beforeUnixMs }: messages.PlanRecoveryRequest,
+  what: string,
+  suggestedUnixMs: number | undefined,
+): LogboomError {
+  const facts = suggestedUnixMs === undefined ? {} : { suggested_unix_ms: suggestedUnixMs };
+  return new LogboomError('SNAPSHOT_NOT_FOUND', `${what} as of ${new Date(beforeUnixMs).toISOString()}`, { facts });
+}
+
+interface Destination {
+  readonly into: string;
+  readonly target: Topic | undefined;
+  /** The settings that the source had. */
+  readonly config: StreamConfig;
+  readonly nowMs: number;
+}
+
+function refusalOf({ into, target, config, nowMs }: Destination, plans: readonly ShardPlan[]): string {
+  if (target?.shards.some(({ fencingToken }) => fencingToken !== '') === true)
+    return `${into} has a fencing token. Recover the records into another topic.`;
+  const { retentionAgeMs, retentionBytes } = target?.config ?? config;
+  const command = `logboom topic ${target === undefined ? 'create' : 'update'} ${into}`;
+  const ageMs = retentionAgeMs || Infinity;
+  // A shortened retention that even the newest of the records has outlived is the mistake, and still in force.
+  const isMistake =
+    ageMs < (config.retentionAgeMs || Infinity) && plans.every(({ lastAppendMs }) => lastAppendMs < nowMs - ageMs);
+  if (isMistake || ageMs < retentionAgeMsMin)
+    return `${into} would delete the records again after ${formatDuration(ageMs)}. First run \`${command} --retention-age AGE\` with a longer one.`;
+  const sizes = plans.map(({ shard, bytes }) => (bytes === 0 ? 0 : bytes + (target?.shards[shard]?.storedBytes ?? 0)));
+  const neededBytes = Math.max(...sizes);
+  if (neededBytes <= (retentionBytes || Infinity)) return '';
+  return `${into} would keep only ${formatBytes(retentionBytes)} of a shard's ${formatBytes(neededBytes)}. First run \`${command} --retention-bytes SIZE\` with room to spare.`;
+}

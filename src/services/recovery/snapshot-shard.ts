@@ -1,0 +1,175 @@
+/** Reads one shard from one snapshot: its tail from the chunks, and the rest from the objects of its segments. */
+import { isUnusable, unlessUnusable, type Manifest, type PartitionArchive } from '../../core/snapshot/index.js';
+import {
+  batchHolding,
+  batchNear,
+  clockToleranceMs,
+  findBatch,
+  historyReader,
+  isUnreadable,
+  lastChangeMsOf,
+  narrowToStream,
+  outlineStreams,
+  readBatches,
+  requireStream,
+  seqAtTime,
+  StreamsStateMachine,
+  type HistoryReader,
+  type StoredRecords,
+  type StreamView,
+} from '../../core/streams/index.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import type { FetchedFile, PlacedSegment, SegmentCodec, SegmentReader } from '../../lib/base/ports/segment-codec.js';
+import { shardIndexOf, topicOfStream } from '../../lib/base/shards.js';
+import type { RecoveryGap } from '../../lib/proto/generated/logboom/v1/recovery.js';
+import { cachingLast, snapshotReader } from '../../server/restore/snapshot-reader.js';
+import type { StoredErasure } from '../erasure/common/table.js';
+import { union, type SeqRange } from './seq-ranges.js';
+
+export interface SnapshotSource {
+  readonly archive: PartitionArchive;
+  readonly codec: SegmentCodec;
+  readonly signal: AbortSignal;
+}
+
+interface OpenedShard extends SnapshotSource {
+  readonly manifestName: string;
+  readonly manifest: Manifest;
+  readonly machine: StreamsStateMachine;
+  readonly history: HistoryReader;
+}
+
+const readBytesMax = 4 * 2 ** 20;
+
+/** @throws LogboomError SNAPSHOT_NOT_FOUND with a message for a recovery, and as `readConfirmed` */
+export function readManifest({ archive, signal }: SnapshotSource, name: string): Promise<Manifest> {
+  return archive.readConfirmed(name, { signal }).catch((cause: unknown) => {
+    if (!isUnusable(cause) || cause.reason !== 'SNAPSHOT_NOT_FOUND') throw cause;
+    const message = `snapshot ${name} of partition ${archive.partitionId} is gone: garbage collection, an erasure or a purge has overtaken the recovery`;
+    throw new LogboomError('SNAPSHOT_NOT_FOUND', message, { facts: { manifest: name }, cause });
+  });
+}
+
+export class SnapshotShard {
+  readonly stream: StreamView;
+  readonly #opened: OpenedShard;
+
+  /** @throws LogboomError STREAM_NOT_FOUND, and as `readManifest` */
+  static async open(source: SnapshotSource, manifestName: string, name: string): Promise<SnapshotShard> {
+    const { archive, signal } = source;
+    const manifest = await readManifest(source, manifestName);
+    const whole = await snapshotReader(archive, manifest, signal);
+    const [outline] = await outlineStreams(whole, (other) => other === name);
+    if (outline === undefined) throw new LogboomError('STREAM_NOT_FOUND', `snapshot ${manifestName} has no ${name}`);
+    const reader = await narrowToStream(whole, outline.id);
+    const machine = new StreamsStateMachine();
+    await machine.load(reader);
+    const segments = { reads: segmentReader(source, manifest), batchTools: archive.tools };
+    const history = historyReader({ machine, reader, segments }, { signal });
+    return new SnapshotShard(name, { ...source, manifestName, manifest, machine, history });
+  }
+
+  private constructor(name: string, opened: OpenedShard) {
+    this.stream = requireStream(opened.machine, name);
+    this.#opened = opened;
+  }
+
+  /**
+   * Returns the ids of the erasures that may have come after the records were deleted. A manifest is dated when its upload ends, so
+   * only the times in its state prove that the records were still there.
+   */
+  laterErasures(erasures: readonly StoredErasure[]): string[] {
+    const { history, manifest } = this.#opened;
+    const presentMs = Math.min(manifest.createdUnixMs, Math.max(lastChangeMsOf(history), this.stream.lastAppendMs));
+    const name = topicOfStream(this.stream.name);
+    const isLater = ({ askedUnixMs, topics }: StoredErasure): boolean => {
+      // The two times may be of different clocks, so a near erasure counts unless it has found records of the topic.
+      const hasMatches = topics.some(({ topic, records }) => topic === name && records > 0);
+      return askedUnixMs >= presentMs - (hasMatches ? 0 : clockToleranceMs);
+    };
+    return erasures.filter(isLater).map(({ id }) => id);
+  }
+
+  /** If the time falls into a damaged segment, this returns its end, so that the damage is reported. */
+  seqAt(timeMs: number): Promise<number> {
+    return seqAtTime(this.#opened.history, this.stream, timeMs).catch((error: unknown) => {
+      if (!isUnreadable(error)) throw error;
+      return Number(error.facts['to_seq']);
+    });
+  }
+
+  async measure({ fromSeq, toSeq }: SeqRange): Promise<{ bytes: number; lastAppendMs: number }> {
+    const { stream } = this;
+    const { history } = this.#opened;
+    const before = fromSeq > stream.firstSeq ? await batchNear(history, stream, fromSeq - 1) : undefined;
+    const last = await batchNear(history, stream, toSeq - 1);
+    const bytesBefore = before?.bytesThrough ?? stream.bytesThrough - stream.storedBytes;
+    return { bytes: Math.max(0, (last?.bytesThrough ?? 0) - bytesBefore), lastAppendMs: last?.appendTimeMs ?? 0 };
+  }
+
+  /** Finds the segments that were given up or have no object. Other damage shows only when they are read. */
+  async gapsIn(range: SeqRange): Promise<RecoveryGap[]> {
+    const { archive, machine, signal } = this.#opened;
+    const segments = [...machine.segments.of(this.stream.id).between(range.fromSeq, range.toSeq)];
+    const lost = segments.filter(({ isLost }) => isLost);
+    const missing = (await archive.withoutObject(segments, { signal })).filter(({ isLost }) => !isLost);
+    const gapsOf = (found: SeqRange[], message: string, damaged: boolean): RecoveryGap[] =>
+      union(found).map(({ fromSeq, toSeq }) => ({
+        shard: shardIndexOf(this.stream.name),
+        fromSeq: Math.max(fromSeq, range.fromSeq),
+        toSeq: Math.min(toSeq, range.toSeq),
+        message,
+        damaged,
+      }));
+    return [
+      ...gapsOf(lost, 'their segments were lost and given up', false),
+      ...gapsOf(missing, 'the repository has lost their segments', true),
+    ];
+  }
+
+  /** Reads the first batches of a range, with the snapshot's erasure marks applied. */
+  async read(range: SeqRange): Promise<StoredRecords[] | RecoveryGap> {
+    const { machine, history, manifestName } = this.#opened;
+    const { fromSeq } = range;
+    const toSeq = Math.min(range.toSeq, await this.#endOfObjectAt(fromSeq));
+    try {
+      return await readBatches(machine, history, this.stream.id, { fromSeq, toSeq, storedBytesMax: readBytesMax });
+    } catch (error) {
+      if (!isUnusable(error)) throw error;
+      // A manifest is deleted before its objects, so this tells a collection from damage.
+      await readManifest(this.#opened, manifestName);
+      return { shard: shardIndexOf(this.stream.name), fromSeq, toSeq, message: error.message, damaged: true };
+    }
+  }
+
+  /** A read stays within one segment or chunk, so that a damaged one costs only its own records. */
+  async #endOfObjectAt(seq: number): Promise<number> {
+    const { machine, history, manifest } = this.#opened;
+    const segment = machine.segments.of(this.stream.id).above(seq);
+    if (segment !== undefined) return segment.toSeq;
+    const lsn = (await batchHolding(history, this.stream, seq))?.lsn ?? Infinity;
+    const chunk = manifest.chunks.filter((each) => each.kind === 'records').find(({ lastLsn }) => lsn <= lastLsn);
+    return findBatch(history, this.stream, (batch) => batch.lsn > (chunk?.lastLsn ?? Infinity));
+  }
+}
+
+/** Holds one file at a time, and bypasses the node's cache, so that no deleted record returns to a disk unasked. */
+function segmentReader({ archive, codec, signal }: SnapshotSource, manifest: Manifest): SegmentReader {
+  const fileOf = cachingLast(async (segment: PlacedSegment): Promise<FetchedFile> => {
+    const { id, sha256, toSeq } = segment;
+    const object =
+      (await archive.findSegment(manifest, id, { signal }).catch(unlessUnusable)) ??
+      (await archive.copiesOf(segment, { signal }))[0];
+    const bytes = object && (await archive.readIntact(object, signal));
+    if (bytes !== undefined) return { path: `${id}-${sha256}`, size: bytes.length, ranges: [{ offset: 0, bytes }] };
+    const message = `segment ${id} of partition ${archive.partitionId} is damaged or missing in the repository`;
+    throw new LogboomError('SNAPSHOT_CORRUPT', message, { facts: { segment: id, to_seq: toSeq } });
+  });
+  return {
+    isRemote: () => true,
+    table: cachingLast(async (segment: PlacedSegment) => codec.table(await fileOf(segment), signal)),
+    producerSpans: async (segment) => codec.producerSpans(await fileOf(segment), signal),
+    payloads: async (segment, { indexes, isCompact }) =>
+      codec.payloads(await fileOf(segment), { indexes, isCompact }, signal),
+  };
+}

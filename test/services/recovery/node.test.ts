@@ -1,0 +1,271 @@
+import { randomBytes } from 'node:crypto';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { LogboomClient, type LogRecord } from '../../../src/client/index.js';
+import { PartitionArchive } from '../../../src/core/snapshot/index.js';
+import { ByteBuffer } from '../../../src/lib/base/byte-buffer.js';
+import { RecordSetWriter, writeAttributes } from '../../../src/lib/records/writer.js';
+import { runHere } from '../../cli/command-runner.js';
+import { startLocalNode, type LocalNode } from '../../integration/support/local-node.js';
+import type { Settings } from '../../integration/support/server-process.js';
+import { smallSettings } from '../../integration/support/small-settings.js';
+import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
+import { startSecuredNode } from '../../support/secured-node.js';
+
+interface Site extends LocalNode {
+  /** Takes snapshots, and returns a time that lies between them and whatever follows. */
+  readonly snapshot: () => Promise<number>;
+  /** Runs `topic recover web`, checks its exit code, and returns its output. */
+  readonly recover: (code: number, beforeMs: number, ...flags: string[]) => Promise<string>;
+  readonly texts: (stream?: string) => Promise<string>;
+  readonly objects: (folder: string) => string[];
+}
+
+const sealsPairs = { sealing: { merge: false, segmentBatches: 2, intervalMs: 20 } };
+
+async function start(more: Settings = {}, partitions = 1): Promise<Site> {
+  const repository = temporaryDirectory();
+  const local = await startLocalNode(temporaryDirectory(), {
+    ...smallSettings,
+    partitions,
+    retention: { checkIntervalMs: 100 },
+    trim: { delayMs: 0, marginEntries: 0 },
+    snapshots: { repository, maxAgeMs: '1h' },
+    ...more,
+  });
+  const { client, node } = local;
+  await client.topics.create('web');
+  return {
+    ...local,
+    async snapshot() {
+      for (let id = 1; id <= partitions; id += 1) await client.cluster.createSnapshot(id);
+      return moment();
+    },
+    async recover(code, beforeMs, ...flags) {
+      const args = ['topic', 'recover', 'web', '--before', new Date(beforeMs).toISOString(), ...flags];
+      const result = await runHere([...args, '--address', node.addresses.grpc]);
+      expect(result.code, result.text + result.errors).toBe(code);
+      return result.text + result.errors;
+    },
+    texts: async (stream = 'web') => (await recordsOf(client, stream)).map(({ text }) => text).join(''),
+    objects: (folder) =>
+      readdirSync(repository, { recursive: true, encoding: 'utf8' })
+        .filter((name) => name.includes(`/1/${folder}/`))
+        .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
+        .map((name) => path.join(repository, name)),
+  };
+}
+
+async function moment(): Promise<number> {
+  await setTimeout(3);
+  return setTimeout(3, Date.now());
+}
+
+async function recordsOf(client: LogboomClient, stream: string): Promise<LogRecord[]> {
+  const records: LogRecord[] = [];
+  for await (const record of client.read(stream)) records.push(record);
+  return records;
+}
+
+async function write(client: LogboomClient, letters: string, stream = 'web'): Promise<void> {
+  for (const letter of letters) await client.append(stream, [letter]);
+}
+
+const sealed = (client: LogboomClient, count: number): Promise<void> =>
+  expect.poll(async () => (await client.streams.get('web')).sealedRecords).toBeGreaterThanOrEqual(count);
+const erasuresEnd = (client: LogboomClient): Promise<void> =>
+  expect.poll(async () => (await client.erasures.list()).filter(({ state }) => state !== 'done')).toEqual([]);
+const suggestedIn = (output: string): number => Date.parse(/--before (\S+Z)/.exec(output)?.[1] ?? '');
+
+test('a deleted topic returns with its shards, its settings and every field, once', async () => {
+  const { client, node, snapshot, recover } = await start(sealsPairs, 2);
+  const settings = { retentionAgeMs: 86_400_000, localBytes: 1, time: 'auto' };
+  await client.topics.update('web', { shards: 3, ...settings });
+  await client.append('web', [{ value: 'timed', timestampNanos: -5n, attributes: { a: '' }, labels: { host: 'a' } }]);
+  await client.append('web', ['', 'compressed '.repeat(500)], { labels: { host: 'b' } });
+  for (let batch = 0; batch < 3; batch += 1) await client.append('web#1', [randomBytes(200_000)]);
+  // A Kafka producer may repeat a header, and send more records than other batches have.
+  const headers = new ByteBuffer(64);
+  writeAttributes(headers, [
+    ['kafka.key', 'k'],
+    ['hop', '1'],
+    ['hop', '2'],
+  ]);
+  const kafka = new RecordSetWriter(64);
+  for (let at = 0; at < 10_001; at += 1) kafka.writeText(0, 'k', 1, at < 2 ? headers : new ByteBuffer(0));
+  await node.api.call('Append', { stream: 'web#2', batch: { records: kafka.payload }, fromKafka: true }, {});
+  const contents = async (): Promise<string[][]> =>
+    (await Promise.all(['web', 'web#1', 'web#2'].map((stream) => recordsOf(client, stream)))).map((records) =>
+      records.map(({ value, labels, ownAttributes, timestampNanos, appendTimeMs }) => {
+        const nanos = timestampNanos ?? BigInt(appendTimeMs) * 1_000_000n;
+        return JSON.stringify([value.toString('hex'), labels, ownAttributes, `${nanos}`]);
+      }),
+    );
+  const original = await contents();
+  await sealed(client, 3);
+  const beforeMs = await snapshot();
+  await client.topics.delete('web');
+  // The other partition's last snapshot still has its shards.
+  await client.cluster.createSnapshot(1);
+  const suggestedMs = suggestedIn(await recover(1, await moment()));
+
+  expect(await recover(0, suggestedMs, '--dry-run')).toMatch(/10,007 records[^]*created with 3 shards/);
+  await expect(client.topics.get('web')).rejects.toMatchObject({ reason: 'STREAM_NOT_FOUND' });
+  const plan = await client.recovery.plan('web', { beforeUnixMs: beforeMs });
+  const stop = new AbortController();
+  await expect(client.recovery.run(plan, { signal: stop.signal, onProgress: () => stop.abort() })).rejects.toThrow();
+  await Promise.all([client.recovery.run(plan), recover(0, beforeMs)]);
+  expect(JSON.parse(await recover(0, beforeMs, '-o', 'json'))).toMatchObject({ plan: { copied_records: 10_007 } });
+  expect(await contents()).toEqual(original);
+  expect(await client.topics.get('web')).toMatchObject({ shardCount: 3, ...settings });
+});
+
+test('the time chooses the topic and its last record, among many snapshots', async () => {
+  const { client, snapshot, recover, texts } = await start();
+  await client.topics.update('web', { shards: 2 });
+  await write(client, 'ab');
+  const earlyMs = await moment();
+  await write(client, 'c');
+  await snapshot();
+  await client.append('web#1', [Buffer.alloc(256 * 1024 - 4)]);
+  await write(client, 'd');
+  const lateMs = await snapshot();
+  await client.topics.delete('web');
+  await client.topics.ensure('web');
+  await write(client, 'N');
+  for (let round = 0; round < 10; round += 1) {
+    await client.topics.create(`other-${round}`);
+    await snapshot();
+  }
+  const opens = vi.spyOn(PartitionArchive.prototype, 'readConfirmed');
+  onTestFinished(() => opens.mockRestore());
+  expect(await recover(0, earlyMs)).toContain('grow to 2 shards');
+  expect(new Set(opens.mock.calls.map(([name]) => name)).size).toBeLessThan(8);
+  expect(await texts()).toBe('Nab');
+  expect(await recover(0, suggestedIn(await recover(1, Date.now())))).toContain('1 record of the maximum size');
+  await recover(0, lateMs);
+  expect(await texts()).toBe('Nabcd');
+  expect(await texts('web#1')).toHaveLength(256 * 1024 - 4);
+  expect(suggestedIn(await recover(1, earlyMs - 3_600_000))).toBeGreaterThan(earlyMs);
+});
+
+test('a shortened topic gets back what it lacks, once its retention would keep that', async () => {
+  const { client, node, snapshot, recover, texts } = await start();
+  const deleteBefore = (deleteBeforeSeq: number): Promise<unknown> =>
+    node.api.call('UpdateStream', { name: 'web', deleteBeforeSeq }, {});
+  await write(client, 'ab');
+  const beforeMs = await snapshot();
+  await write(client, 'cde');
+  await deleteBefore(3);
+  await snapshot();
+  await client.topics.update('web', { retentionAgeMs: 1 });
+  await expect.poll(() => texts()).toBe('');
+  expect(await recover(1, beforeMs)).toContain('logboom topic update web --retention-age');
+  expect(suggestedIn(await recover(1, await snapshot()))).toBeGreaterThan(beforeMs);
+  await client.topics.update('web', { retentionAgeMs: 86_400_000, retentionBytes: 10 });
+  expect(await recover(1, beforeMs)).toContain('logboom topic update web --retention-bytes');
+  await client.topics.update('web', { retentionBytes: 0 });
+  await write(client, 'f');
+  await snapshot();
+  expect(await recover(0, beforeMs)).toContain('not found: 1 record of web from seq 2');
+  await snapshot();
+  await recover(0, beforeMs);
+  expect(await texts()).toBe('fabde');
+  await recover(0, beforeMs, '--into', 'old');
+  expect(await texts('old')).toBe('ab');
+});
+
+test('damage costs its own records, until the objects are put back', async () => {
+  const { client, snapshot, recover, texts, objects } = await start(sealsPairs);
+  for (const [at, pair] of ['ab', 'cd', 'ef'].entries()) {
+    await write(client, pair);
+    await sealed(client, 2 * at + 2);
+  }
+  await write(client, 'g');
+  const beforeMs = await snapshot();
+  const segments = objects('segments').map((file) => ({ file, bytes: readFileSync(file) }));
+  const { archivedLsn, manifest } = await client.cluster.createSnapshot(1);
+  await write(client, 'h');
+  const newer = await client.cluster.createSnapshot(1);
+  expect(newer.archivedLsn).toBeGreaterThan(archivedLsn);
+  await client.topics.delete('web');
+  await snapshot();
+  const fileOf = (name: string): string => objects('manifests').find((file) => file.endsWith(name))!;
+  const { chunks } = JSON.parse(readFileSync(fileOf(manifest), 'utf8')) as { chunks: Record<string, string>[] };
+  const tail = objects('chunks').find((file) => file.endsWith(chunks.at(-1)!['name']!))!;
+  const saved = [...segments, { file: tail, bytes: readFileSync(tail) }];
+  writeFileSync(fileOf(newer.manifest), 'rot');
+  rmSync(tail);
+  rmSync(segments[0]!.file);
+  writeFileSync(segments[1]!.file, Buffer.alloc(segments[1]!.bytes.length));
+
+  expect(await recover(1, beforeMs)).toMatch(/seq 0[^]*damaged snapshot[^]*recovered 2 records[^]*seq 2[^]*seq 6/);
+  expect(await texts()).toBe('ef');
+  for (const { file, bytes } of saved) writeFileSync(file, bytes);
+  await recover(0, beforeMs);
+  expect(await texts()).toBe('efabcdg');
+
+  const plan = await client.recovery.plan('web', { beforeUnixMs: beforeMs, into: 'late' });
+  for (const file of [fileOf(manifest), segments[0]!.file]) rmSync(file);
+  await expect(client.recovery.run(plan)).rejects.toThrow('has overtaken the recovery');
+});
+
+test('erased records stay erased, a later erasure stops a recovery, and a purge ends it', async () => {
+  const { client, snapshot, recover, texts } = await start();
+  await write(client, 'aXb');
+  const beforeMs = await snapshot();
+  const early = await client.recovery.plan('web', { beforeUnixMs: beforeMs, into: 'copy' });
+  await client.recovery.run({ ...early, into: 'first' });
+  const { id } = await client.erasures.erase('{} |= "X"');
+  await expect(client.recovery.run(early)).rejects.toMatchObject({ reason: 'ERASURE_PENDING' });
+  await erasuresEnd(client);
+  await expect(client.recovery.run({ ...early, erasures: [id] })).rejects.toThrow('has overtaken the recovery');
+  await client.topics.delete('web');
+  expect(await recover(0, beforeMs, '--into', 'copy')).toContain('left out 1 erased record');
+  expect(await texts('copy')).toBe('ab');
+
+  const later = await client.erasures.erase('{} |= "Y"');
+  await erasuresEnd(client);
+  expect(await recover(1, beforeMs)).toContain(`erasure ${later.id} may not have searched`);
+  expect(await recover(0, beforeMs, '--despite-erasures')).toContain(`repeat erasure ${later.id} on web`);
+  expect(await texts()).toBe('ab');
+  await client.erasures.purge(['web']);
+  await erasuresEnd(client);
+  expect(await recover(1, beforeMs, '--into', 'purged', '--despite-erasures')).toContain('no snapshot has topic web');
+});
+
+test('it takes read and admin on the topic and append on the target, and is audited', async () => {
+  const mine = { streams: 'mine', rights: ['read', 'append', 'admin'] } as const;
+  const { node } = await startSecuredNode(
+    {
+      root: { token: 'root', grants: [{ ...mine, streams: '*' }], cluster: ['admin'] },
+      reader: { token: 'reader', grants: [mine, { streams: 'web', rights: ['read', 'append'] }] },
+      admin: { token: 'admin', grants: [mine, { streams: 'web', rights: ['admin', 'append'] }] },
+      stranger: { token: 'stranger', grants: [{ ...mine, streams: 'web' }] },
+      team: { token: 'team', grants: [mine, { streams: 'web', rights: ['admin', 'read'] }] },
+    },
+    [`--snapshots-repository=${temporaryDirectory()}`, '--partitions=1'],
+  );
+  const as = (token: string): LogboomClient => {
+    const client = new LogboomClient({ address: node.addresses.grpc, token });
+    onTestFinished(() => client.close());
+    return client;
+  };
+  const root = as('root');
+  await root.topics.create('web');
+  await write(root, 'a');
+  await root.cluster.createSnapshot(1);
+  await root.topics.delete('web');
+  const options = { beforeUnixMs: await moment(), into: 'mine' };
+  const plan = await as('team').recovery.plan('web', options);
+  for (const { recovery } of ['reader', 'admin', 'stranger'].map(as)) {
+    await expect(recovery.plan('web', options)).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
+    await expect(recovery.run(plan)).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
+  }
+  expect(await as('team').recovery.run(plan)).toMatchObject({ records: 1 });
+  await expect
+    .poll(async () => (await recordsOf(root, 'logboom.audit')).map(({ text }): unknown => JSON.parse(text)).at(-1))
+    .toMatchObject({ action: 'recover', token: 'team', topics: ['web', 'mine'], despite_erasures: [] });
+});
