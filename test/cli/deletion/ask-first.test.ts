@@ -113,7 +113,7 @@ test('a repository that hangs gets no snapshot, and does not block the deletion'
 
 test.each([
   ['full', { problem: { code: 'DISK_FULL', message: '', details: {} } }],
-  ['tight', { diskFreeBytes: 1 }],
+  ['tight', { diskFreeBytes: 0 }],
 ])('a %s disk that also has the repository gets no snapshot', async (name, state) => {
   await fill(name);
   await script('snapshot create --all');

@@ -55,7 +55,7 @@ async function isSharedDiskTight(
   let bytes = 0;
   for (const { id, replicas } of await cluster.partitions(call))
     if (ids.includes(id)) bytes += Math.max(0, ...replicas.map(({ storeBytes }) => storeBytes));
-  return sharing.some(({ diskFreeBytes }) => diskFreeBytes < 2 * bytes);
+  return sharing.some(({ diskFreeBytes }) => diskFreeBytes <= 2 * bytes);
 }
 
 /** Skips the partitions that have failed already: a snapshot that hangs would keep the deleted files on the disk. */
