@@ -227,8 +227,8 @@ function addList(snapshot: Command, io: CommandIo): void {
       `
 Lists the newest first. "archived" marks the snapshot that the partition relies
 on: it was read back and confirmed by a quorum. Newer ones may have been left
-unconfirmed by a failed leader. Older ones are kept for a day, so that a deletion
-can be undone. With --output json, each snapshot is one line.
+unconfirmed by a failed leader. Older ones are kept for a day, so that a
+deletion can be undone. With --output json, each snapshot is one line.
 
 Examples:
   logboom snapshot list
