@@ -420,6 +420,7 @@ export type Mistake =
   | { readonly kind: 'new-repository'; readonly isCopy: boolean }
   | { readonly kind: 'harmed-segments'; readonly copies: 'files' | 'objects' | 'all but one' | 'all' }
   | { readonly kind: 'erasure'; readonly hasMatches: boolean }
+  | { readonly kind: 'lost-majority'; readonly survivors: number; readonly nodes: number; readonly erases: boolean }
   | { readonly kind: 'restore'; readonly nodes: number; readonly harms: 'nothing' | 'segments' | 'the snapshot' };
 
 export interface OperatorPlan {

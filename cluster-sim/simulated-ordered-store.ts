@@ -304,7 +304,17 @@ export class SimulatedStoreProvider implements OrderedStoreProvider {
   /** Replaces all databases by what a crash would leave of another node's; to be preceded by a crash. */
   fillFrom(other: SimulatedStoreProvider): void {
     this.#contents.clear();
-    for (const [name, contents] of other.#contents) this.#contents.set(name, contents.durableCopy());
+    this.addFrom(other, '');
+  }
+
+  /** Adds what a crash would leave of another node's databases, with a prefix before their names. */
+  addFrom(other: SimulatedStoreProvider, prefix: string): void {
+    for (const [name, contents] of other.#contents) this.#contents.set(prefix + name, contents.durableCopy());
+  }
+
+  copy(from: string, to: string): void {
+    const contents = this.#contents.get(from);
+    if (contents !== undefined) this.#contents.set(to, contents.durableCopy());
   }
 
   /** Moves a database, as a restorer does that built it beside its place. */

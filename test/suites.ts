@@ -93,7 +93,7 @@ export const slow = [
   'server/api/{local-api,streams/checkpoints,topics/audit,topics/local-limits,topics/topics,wire/wire}',
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',
   'server/restore/{after-restore,histories,lost-segments,sealed-history,tiered-history,verify-and-restore}',
-  'server/restore/{copied-repository,largest-cluster}',
+  'server/restore/{copied-repository,largest-cluster,survivors}',
   'services/access/{cluster,node}',
   'services/alerts/{access,cluster,erased,node}',
   'services/dashboards/{cluster,node}',

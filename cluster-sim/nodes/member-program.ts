@@ -185,13 +185,24 @@ export class MemberProgram implements ServerProgram {
     repository: SnapshotRepository,
     options: RestoreOptions,
     isDryRun: boolean,
+    directories: readonly string[] = [],
   ): Promise<RestorePlan> {
     const { plan, mutant } = this.#cluster;
     const { id, settings, stores } = this.#machine;
     const storeProvider = new NodeStores({ provider: stores, disk: environment.disk, mutant });
     const configuration = { ...this.#configuration(), dataDir: dataDirectory };
+    const survivors = {
+      directories,
+      trusted: undefined,
+      softwareVersion: 'simulated',
+      codec: this.#segmentCodec(environment),
+      lock: () => Promise.resolve({ release: () => Promise.resolve() }),
+      onStep: () => {},
+      onProgress: () => {},
+    };
     return (isDryRun ? planRestore : restoreNode)(environment, repository, configuration, {
       ...options,
+      ...(directories.length > 0 && { survivors }),
       holder: { pid: 1, hostname: `node-${id}` },
       adjust: (given) => ({ ...given, ...sizedOptions(plan, settings), storeProvider }),
     });

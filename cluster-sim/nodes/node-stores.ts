@@ -30,8 +30,10 @@ export class NodeStores implements OrderedStoreProvider {
       await disk.syncDirectory(parent);
     } while (parent !== '/');
     let name = await databaseIn(disk, directory);
-    if (name === undefined) {
+    if (name === undefined || name.startsWith(originalPrefix)) {
+      const original = name;
       name = this.#provider.unusedName(directory);
+      if (original !== undefined) this.#provider.copy(original, name);
       await replaceFile(disk, `${directory}/${databaseNameFile}`, new TextEncoder().encode(name));
     } else if (!this.#provider.has(name)) {
       // Its creator died, perhaps between the rename of this file and the sync.
@@ -42,6 +44,8 @@ export class NodeStores implements OrderedStoreProvider {
 }
 
 export const databaseNameFile = 'DATABASE';
+/** A directory that names such a database is a copy of a survivor's, and gets a copy of the database. */
+export const originalPrefix = 'of node ';
 
 /** Name of the database in a directory, for the provider; undefined when none was made. */
 export async function databaseIn(disk: Disk, directory: string): Promise<string | undefined> {

@@ -61,6 +61,7 @@ export function withOperator(drawn: Plan): Plan {
         ...(random.chance(0.15) ? [drawRestore(random)] : []),
         ...mistakes,
         restore,
+        ...drawLostMajority(new RandomStream(drawn.seed, 'lost majority'), restore.nodes),
       ],
       faultShare,
     },
@@ -113,8 +114,20 @@ function drawMistake(random: RandomStream, nodes: number): Mistake {
   ]);
 }
 
-const drawRestore = (random: RandomStream): Mistake => ({
+const drawRestore = (random: RandomStream): Extract<Mistake, { kind: 'restore' }> => ({
   kind: 'restore',
   nodes: random.pick([1, 3]),
   harms: random.pick(['nothing', 'segments', 'segments', 'the snapshot']),
 });
+
+function drawLostMajority(random: RandomStream, nodesBefore: number): Mistake[] {
+  if (nodesBefore === 1 && random.chance(0.7)) return [];
+  return [
+    {
+      kind: 'lost-majority',
+      survivors: random.pick([1, 1, 2]),
+      nodes: random.pick([1, 1, 3]),
+      erases: random.chance(0.3),
+    },
+  ];
+}

@@ -17,6 +17,7 @@ import { RecordBook } from './record-book.js';
 import { BucketBook, RepositoryChecker } from './repository-checker.js';
 import { Restore } from './restore.js';
 import { excuseIfGone, harmObject, harmSegment, holdersOf } from './segment-harm.js';
+import { Survivors } from './survivors.js';
 
 type Of<Kind extends Mistake['kind']> = Extract<Mistake, { readonly kind: Kind }>;
 
@@ -127,6 +128,8 @@ export class Mistakes {
         return this.#harm(mistake);
       case 'erasure':
         return this.#erase(mistake.hasMatches);
+      case 'lost-majority':
+        return this.#loseMajority(mistake);
       case 'restore':
         return this.#restore(mistake);
     }
@@ -321,6 +324,26 @@ export class Mistakes {
     await restore.run();
     if (nodes !== old.cluster.nodes.length) cluster.count('restores onto another number of nodes');
     cluster.start();
+    cluster.beginFaults();
+    operator.writer.resume();
+  }
+
+  /** Only some disks are left, which may have stopped before the others. An erasure may be under way. */
+  async #loseMajority({ survivors: count, nodes, erases }: Of<'lost-majority'>): Promise<void> {
+    const old = this.#site;
+    old.cluster.beginFaults();
+    await this.#pass(5000);
+    if (erases) await old.operator.erase(true);
+    await this.#pass(2000);
+    const [prefix = ''] = old.cluster.prefixes;
+    const survivors = new Survivors(old.cluster, this.#random.shuffled(old.cluster.nodes).slice(0, count));
+    if (this.#random.chance(0.3)) await this.#pass(8000);
+    await this.#switchOff();
+    this.#site = this.#siteOf(nodes, old.operator.book.copy(), undefined);
+    const { cluster, operator } = this.#site;
+    await new Restore(operator, prefix, survivors).run();
+    cluster.start();
+    await survivors.account(operator);
     cluster.beginFaults();
     operator.writer.resume();
   }

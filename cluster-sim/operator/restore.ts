@@ -11,6 +11,7 @@ import { keptStreams } from './draw-operator.js';
 import type { LaterCluster } from './later-cluster.js';
 import { NotYet, type Operator } from './operator.js';
 import { harmObject } from './segment-harm.js';
+import type { Survivors } from './survivors.js';
 
 const faultsMs = 5000;
 
@@ -19,6 +20,7 @@ export class Restore {
   readonly #cluster: LaterCluster;
   readonly #bucket: Bucket;
   readonly #prefix: string;
+  readonly #survivors: Survivors | undefined;
   readonly #random: RandomStream;
   /** The manifests that were harmed, or one of whose chunks was. */
   readonly #spoilt = new Set<string>();
@@ -26,7 +28,8 @@ export class Restore {
   #allowMissing: boolean;
 
   /** @param operator of the new cluster, with a copy of the old one's book */
-  constructor(operator: Operator, prefix: string) {
+  constructor(operator: Operator, prefix: string, survivors?: Survivors) {
+    this.#survivors = survivors;
     this.#operator = operator;
     this.#cluster = operator.cluster;
     this.#bucket = operator.cluster.objects.objects;
@@ -48,6 +51,7 @@ export class Restore {
     const cluster = this.#cluster;
     const [first, ...others] = this.#random.shuffled(cluster.nodes) as [SimulatedNode, ...SimulatedNode[]];
     await this.#requireNoSilentChoice(first);
+    this.#survivors?.attachTo(first, cluster);
     // A real client of a bucket repeats a request that fails. Here each failure ends the command, so they must cease.
     cluster.faultsOn = true;
     const timer = cluster.world.after(faultsMs, () => (cluster.faultsOn = false));
@@ -130,14 +134,23 @@ export class Restore {
       signal: new AbortController().signal,
       ...options,
     };
+    const directories = isDryRun || options.joinPlan !== undefined ? [] : this.#survivors?.directories;
     try {
-      return await memberProgram.restore(environment, await repository.find(environment, clock), all, isDryRun);
+      return await memberProgram.restore(
+        environment,
+        await repository.find(environment, clock),
+        all,
+        isDryRun,
+        directories,
+      );
     } finally {
       this.#cluster.stop([node]);
     }
   }
 
-  #report({ lost = [] }: RestoredPartition): void {
+  #report({ id, snapshot, survivorNotes = [], lost = [] }: RestoredPartition): void {
+    for (const { directory, note } of survivorNotes) this.#cluster.note(0, `partition ${id}, ${directory}: ${note}`);
+    if (snapshot?.survivor !== undefined) this.#cluster.count('partitions restored from a survivor');
     for (const { topic, shard, fromSeq, toSeq } of lost)
       this.#operator.book.mark({ stream: shardName(topic, shard), fromSeq, toSeq }, 'isNamed');
     if (lost.some(({ isGivenUp }) => isGivenUp)) this.#cluster.count('restores that gave up segments');
@@ -153,7 +166,9 @@ export class Restore {
       'damage-costs-only-its-records',
       () => `${name}: partition ${partitionId} is restored to LSN ${lsn}, and not from ${whole?.manifest}`,
     );
-    for (const stream of keptStreams(plan)) if (stream.partition === partitionId) book.cutBack(stream.name, lsn);
+    // A deposed leader may have a batch at another LSN than was acknowledged, so survivors are accounted for by seq.
+    for (const stream of keptStreams(plan))
+      if (stream.partition === partitionId && this.#survivors === undefined) book.cutBack(stream.name, lsn);
     for (const object of this.#snapshotsOf(partitionId).find((each) => each.lsn === lsn)?.segments ?? []) {
       const [range, bytes] = [book.harmed.get(hashOf(object)), this.#bucket.get(object)?.bytes];
       if (range !== undefined && (bytes === undefined || new Sha256().add(bytes).digest() !== hashOf(object)))

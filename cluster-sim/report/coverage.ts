@@ -363,6 +363,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'restores that were resumed',
     'restores that gave up segments',
     'restores that had to be told the history',
+    'partitions restored from a survivor',
     'restores onto another number of nodes',
     'records read after a restore',
     'files given up by later clusters',

@@ -22,6 +22,7 @@ export interface RestoreNotice {
     | 'GROUP_ROLLED_BACK'
     | 'EXPORT_ROLLED_BACK'
     | 'ACCESS_ROLLED_BACK'
+    | 'ERASURE_ROLLED_BACK'
     | 'NOT_EXAMINED';
   /** The name of the stream, topic, group or export, or the number of the partition. */
   readonly subject: string;
@@ -37,6 +38,8 @@ export interface RestoredState {
   /** The key is the stream's name. */
   readonly streams: ReadonlyMap<string, RestoredStream>;
   readonly groups: GroupEntries;
+  /** The streams in which records were erased after their restored snapshots. */
+  readonly erasedLater?: readonly string[];
   readonly partitions: readonly number[];
   /** The time is undefined if retention does not wait. */
   readonly retentionResumesMs: number | undefined;
@@ -53,6 +56,7 @@ export function noticesOf(state: RestoredState): RestoreNotice[] {
     groupsThatRepeat,
     exportsThatRepeat,
     earlierAccess,
+    undoneErasures,
   ];
   return kinds.flatMap((kind) => kind(state).sort((one, other) => (one.subject < other.subject ? -1 : 1)));
 }
@@ -223,4 +227,13 @@ function earlierAccess({ streams }: RestoredState): RestoreNotice[] {
   const action =
     'Before clients can reach the cluster, check `logboom token list`, `role list` and `user list`, and repeat the later changes.';
   return [{ code: 'ACCESS_ROLLED_BACK', subject: table.name, what, action }];
+}
+
+function undoneErasures({ erasedLater = [] }: RestoredState): RestoreNotice[] {
+  return [...new Set(erasedLater.map(topicOfStream))].map((topic) => ({
+    code: 'ERASURE_ROLLED_BACK',
+    subject: topic,
+    what: `records of topic ${topic} were erased or given up after its snapshot, and may come back`,
+    action: 'Before clients can reach the cluster, repeat that erasure with `logboom erase`.',
+  }));
 }

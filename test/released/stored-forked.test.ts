@@ -1,6 +1,7 @@
 /** Today's build opens a release's fork, with its pages and its merged, reindexed and lost segments. pin/forked.pin.ts wrote it. */
 import { describe, expect, test } from 'vitest';
 import type { LogboomClient } from '../../src/client/index.js';
+import { configurationOf } from '../integration/support/doc-table.js';
 import { ServerHost } from '../integration/support/server-process.js';
 import { eventually } from '../support/patience.js';
 import { today } from './support/build.js';
@@ -33,6 +34,15 @@ describe.each(releases.filter(hasForks))('the forked history of $version', (rele
     expect(newestObject(repository, history, 'manifests')).toMatchObject({ lsn });
     expect(claimNumber()).toBeGreaterThan(releasedClaim);
     await today.output(['snapshot', 'verify', '--repository', repository, '--cluster', history]);
+  });
+
+  test('is restored with its data directory as a survivor', async () => {
+    const node = await ServerHost.make(forkedSettings(extract(release, 'forked-repository')));
+    const survivor = extract(release, 'forked-node');
+    await today.output(['snapshot', 'restore', '--config', configurationOf(node), '--survivor', survivor]);
+
+    await node.start();
+    await expectOpenedWhole(node.client(), inDirectory);
   });
 
   test('is restored from its repository, and goes on', async () => {

@@ -1,24 +1,37 @@
-/** `snapshot verify` and `snapshot restore` work directly on a repository, and contact no node. */
+/** `snapshot verify` and `snapshot restore` work directly on a repository, and need no node. */
 import path from 'node:path';
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { countArgument, makeContext, sizeArgument, toJsonLine } from '../common/context.js';
+import { countArgument, makeContext, sizeArgument, timeArgument, toJsonLine } from '../common/context.js';
 import type { CommandContext, OutputFormat } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { isLogboomError } from '../../lib/base/errors.js';
-import { escapeControls, formatBytes, formatCount, formatTime, plural } from '../common/format.js';
+import { formatBytes, formatCount, formatTime, plural } from '../common/format.js';
+import { expandHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
 import { ProgressBar, progressLine } from '../output/progress.js';
 import type { ProgressBarState } from '../output/progress.js';
 import { readServerConfiguration } from '../common/server-configuration.js';
+import {
+  copyAdvice,
+  adviceOnSkips,
+  lossText,
+  nextSteps,
+  noticesText,
+  partitionText,
+  planFacts,
+  planText,
+} from './restore-report.js';
 import type {
   ArchiveVerification,
-  LostRecords,
+  Configuration,
+  PlannedSnapshot,
   RestoredPartition,
   RestoreNotice,
   RestorePlan,
   SnapshotProgress,
   SnapshotRepository,
+  SurvivorOptions,
 } from '../../node/index.js';
 
 interface RepositoryOptions {
@@ -150,8 +163,6 @@ async function verify(io: CommandIo, only: number | undefined, options: VerifyOp
   }).catch(rethrowWithoutNodeAdvice);
 }
 
-const copyAdvice = 'If the repository is a copy, check that the copy is complete.';
-
 /** Whether the error is about the location or its `repository.json`, and not about a snapshot in it. */
 const isOfIdentity = (error: unknown): boolean => isLogboomError(error) && error.facts['object'] === 'repository.json';
 
@@ -259,8 +270,15 @@ function verificationText(
 export function addRestoreCommand(snapshot: Command, io: CommandIo): void {
   const command = snapshot
     .command('restore')
-    .description("restore a node's data directory from a repository, after all nodes are lost")
+    .description('make a new cluster from the repository and surviving data directories')
     .option('--join <cluster>', "restore a further node of this new cluster; the first node's restore prints the id")
+    .option(
+      '--survivor <dir>',
+      'data directory of a stopped node, which is only read; repeatable',
+      (directory: string, earlier: string[] | undefined) => [...(earlier ?? []), directory],
+    )
+    .option('--trust <dir>', 'the survivor whose state counts where it is disputed')
+    .option('--before <time>', 'take the newest snapshots from before this time, or this long ago', timeArgument)
     .option('--allow-missing', 'give up damaged segments, and partitions that have no snapshot')
     .option('--without <manifest...>', 'snapshots to exclude')
     .option('--dry-run', 'only show what would be restored')
@@ -278,6 +296,9 @@ confirmed snapshot of its partition. Later appends are lost, and page tokens
 that point past the snapshot are rejected. The command lists the shards, groups
 and exports that need your attention, and what to do about each.
 
+With --survivor, each partition comes from the newest of those directories and
+the repository. If most nodes still run, see \`logboom cluster replace\` instead.
+
 For a cluster, restore one node first. Then restore each other node with --join
 and the id that the first printed, and start them all. If the command is
 interrupted, run it again.
@@ -288,6 +309,8 @@ The command names their topics, seqs and times, and readers get a gap.
 Examples:
   logboom snapshot restore --config /etc/logboom.yaml --dry-run
   logboom snapshot restore --config /etc/logboom.yaml
+  logboom snapshot restore --config /etc/logboom.yaml --survivor /mnt/node-3
+  logboom snapshot restore --config /etc/logboom.yaml --before 2h
   logboom snapshot restore --config /etc/logboom.yaml --join 0a1b2c3d4e5f60
 `,
     )
@@ -297,6 +320,9 @@ Examples:
 
 interface RestoreCommandOptions extends RepositoryOptions {
   readonly join?: string;
+  readonly survivor?: readonly string[];
+  readonly trust?: string;
+  readonly before?: number;
   readonly allowMissing?: boolean;
   readonly without?: readonly string[];
   readonly dryRun?: boolean;
@@ -304,184 +330,146 @@ interface RestoreCommandOptions extends RepositoryOptions {
 
 async function restore(io: CommandIo, options: RestoreCommandOptions, flags: readonly string[]): Promise<void> {
   const context = makeContext(io, options.output);
-  const { signal, output, format } = context;
-  if (options.join !== undefined && (options.without ?? []).length > 0)
-    throw new UsageError('--without is for the first node, which chooses the snapshots for all');
+  checkRestoreOptions(options);
   const given = repositoryOf(options);
   const chosen = given === undefined ? flags : [...flags, `--snapshots-repository=${given}`];
   const configuration = await readServerConfiguration(io, configPathOf(io, options), chosen);
+  if (configuration.snapshots.repository === '') {
+    const carrier = '. If the cluster had none, create a directory for it, which carries the data to the new nodes';
+    throw new UsageError(
+      `no repository: give --repository, or a configuration with snapshots.repository${options.survivor ? carrier : ''}`,
+    );
+  }
+  const { withOwnSegmentCodec, withSurvivorAccess } = await import('../../node/index.js');
+  await withProgress(context, (onProgress, line) => {
+    const note = (text: string): void => line.interrupt(() => context.note(text));
+    const run = { context, options, configuration, line, note, onProgress };
+    if (options.survivor === undefined) return runRestore(run, undefined);
+    const request = {
+      directories: options.survivor.map((directory) => expandHome(directory, io.env)),
+      trusted: options.trust && expandHome(options.trust, io.env),
+      dataDirectory: configuration.dataDir,
+      isDryRun: options.dryRun === true,
+      signal: context.signal,
+      onStep: note,
+      onProgress,
+    };
+    return withOwnSegmentCodec((codec) =>
+      withSurvivorAccess({ ...request, codec }, (survivors) => runRestore(run, survivors)),
+    );
+  }).catch((error: unknown) => rethrowWithRestoreAdvice(error, options));
+}
+
+function checkRestoreOptions({ join, without, survivor, before, trust }: RestoreCommandOptions): void {
+  for (const [name, value] of Object.entries({ without, survivor, before })) {
+    if (join !== undefined && value !== undefined)
+      throw new UsageError(`--${name} is for the first node, which chooses the snapshots for all`);
+  }
+  if (survivor !== undefined && before !== undefined)
+    throw new UsageError('--before goes back to snapshots, and --survivor takes the newest state: give only one');
+  if (trust !== undefined && survivor?.some((directory) => path.resolve(directory) === path.resolve(trust)) !== true)
+    throw new UsageError('--trust must name a directory that is also given with --survivor');
+}
+
+interface RestoreRun {
+  readonly context: CommandContext;
+  readonly options: RestoreCommandOptions;
+  readonly configuration: Configuration;
+  readonly line: ProgressBar;
+  readonly note: (text: string) => void;
+  readonly onProgress: (progress: SnapshotProgress) => void;
+}
+
+async function runRestore(run: RestoreRun, survivors: SurvivorOptions | undefined): Promise<void> {
+  const { context, options, configuration, line, note, onProgress } = run;
+  const { signal, output, format } = context;
   const url = configuration.snapshots.repository;
-  if (url === '')
-    throw new UsageError('no repository: give --repository, or a configuration with snapshots.repository');
+  const isDryRun = options.dryRun === true;
   const target = { nodeId: configuration.nodeId, dataDirectory: path.resolve(configuration.dataDir) };
-  const { foreseeLosses, lostRecordsText, planRestore, restoreNode, reviewRestore, withRepository } =
+  const { checkLiveCluster, foreseeLosses, lostRecordsText, planRestore, restoreNode, reviewRestore, withRepository } =
     await import('../../node/index.js');
-  const work = withRepository(url, { signal, writes: options.dryRun !== true }, (repository, environment) =>
-    withProgress(context, async (report, line) => {
-      const show = async (text: string, json: object): Promise<void> => {
-        let written: Promise<void> = Promise.resolve();
-        line.interrupt(() => void (written = output.write(format === 'json' ? toJsonLine(json) : text)));
-        await written;
-      };
-      let notices: RestoreNotice[] = [];
-      const onPlan = async (plan: RestorePlan, isResumed: boolean): Promise<void> => {
-        notices = await reviewRestore(repository, plan, configuration, signal);
-        const facts = { ...planFacts(plan, target, options.dryRun === true), notices };
-        await show(planText(plan, target, url, isResumed) + lossText(plan), facts);
-      };
-      // In text, the notices come last, so that the partitions' lines do not scroll them away.
-      const showNotices = async (): Promise<void> => {
-        if (format === 'text' && notices.length > 0) await show(noticesText(notices), {});
-      };
-      const onRestored = (partition: RestoredPartition): Promise<void> =>
-        show(partitionText(partition, lostRecordsText), partition);
-      const request = {
-        sourceClusterId: options.cluster,
-        joinPlan: options.join,
-        without: options.without ?? [],
-        allowMissing: options.allowMissing === true,
-        signal,
-        onPlan,
-        onRestored,
-        onProgress: report,
-      };
-      if (options.dryRun === true) {
-        const plan = await planRestore(environment, repository, configuration, request);
-        // The restore itself draws another id, so this one would only mislead into a --join that fails.
-        await onPlan(options.join === undefined ? { ...plan, clusterId: '' } : plan, false);
-        for (const partition of plan.partitions) {
-          const lost = await foreseeLosses(repository, plan, partition, signal);
-          await onRestored({ ...partition, streams: undefined, ...(lost.length > 0 && { lost }) });
-        }
-        await showNotices();
-        for (const advice of adviceOnSkips(plan)) context.note(advice);
-        context.note('nothing was written: this was a dry run');
-        return;
+  const show = async (text: string, json: object): Promise<void> => {
+    let written: Promise<void> = Promise.resolve();
+    line.interrupt(() => void (written = output.write(format === 'json' ? toJsonLine(json) : text)));
+    await written;
+  };
+  const onRestored = (partition: RestoredPartition): Promise<void> =>
+    show(partitionText(partition, lostRecordsText), partition);
+  const opening = { signal, writes: !isDryRun, isForSurvivors: survivors !== undefined };
+  await withRepository(url, opening, async (repository, environment) => {
+    const holderOf = (snapshot?: PlannedSnapshot): SnapshotRepository =>
+      (snapshot?.survivor && survivors?.dryRun?.repository) ?? repository;
+    let notices: RestoreNotice[] = [];
+    let warning: string | undefined;
+    const onPlan = async (plan: RestorePlan, isResumed: boolean): Promise<void> => {
+      notices = await reviewRestore(holderOf, plan, configuration, signal);
+      // The restore itself draws another id, so that of a dry run would only mislead into a --join that fails.
+      const shown = isDryRun && options.join === undefined ? { ...plan, clusterId: '' } : plan;
+      await show(planText(shown, target, url, isResumed) + lossText(plan), {
+        ...planFacts(shown, target, isDryRun),
+        notices,
+        warning,
+      });
+    };
+    const request = {
+      sourceClusterId: options.cluster,
+      joinPlan: options.join,
+      without: options.without ?? [],
+      allowMissing: options.allowMissing === true,
+      beforeUnixMs: options.before,
+      survivors,
+      checkSource: async (source: string): Promise<void> => {
+        warning = await checkLiveCluster(configuration, source, isDryRun);
+        if (warning !== undefined) note(warning);
+      },
+      signal,
+      onPlan,
+      onRestored,
+      onProgress,
+    };
+    const plan = await (isDryRun ? planRestore : restoreNode)(environment, repository, configuration, request);
+    if (isDryRun) {
+      await onPlan(plan, false);
+      for (const partition of plan.partitions) {
+        const lost = await foreseeLosses(holderOf(partition.snapshot), plan, partition, signal);
+        await onRestored({ ...partition, streams: undefined, ...(lost.length > 0 && { lost }) });
       }
-      const plan = await restoreNode(environment, repository, configuration, request);
-      await showNotices();
-      context.note(nextSteps(plan, target, options));
-      for (const advice of adviceOnSkips(plan)) context.note(advice);
-    }),
-  );
-  await work.catch((error: unknown) => {
-    // The default hints assume a running cluster.
-    const isOfSnapshots = isLogboomError(error) && error.reason.startsWith('SNAPSHOT_') && !isOfIdentity(error);
-    const hint = `${copyAdvice} See "All nodes are lost" in docs/operate/recovery.md.`;
-    if (isOfSnapshots) throw new CommandError(error.reason, error.message, hint);
-    const isUnwritable =
-      isLogboomError(error, 'REPOSITORY_REFUSED') && ['DENIED', 'FULL'].includes(`${error.facts['code']}`);
-    if (isUnwritable && options.dryRun !== true) setHint(error, writeAdvice);
-    if (isLogboomError(error, 'INVALID_ARGUMENT') && 'clusters' in error.facts)
-      setHint(error, 'Compare times and sizes with --cluster ID --dry-run: the newest cluster may be an empty one.');
-    if (isLogboomError(error, 'DATA_DIRECTORY_MISMATCH'))
-      setHint(error, 'Check that this is the node that you mean to restore, and move its directory aside.');
-    rethrowWithoutNodeAdvice(error);
+    }
+    // In text, the notices come last, so that the partitions' lines do not scroll them away.
+    if (format === 'text' && notices.length > 0) await show(noticesText(notices), {});
+    if (!isDryRun) note(nextSteps(plan, target, options));
+    if (!isDryRun && plan.repositoryId === '')
+      note(
+        `Keep ${url} until all nodes run. If they do not use it as their repository, delete it then: it has a copy of the records.`,
+      );
+    for (const advice of adviceOnSkips(plan)) note(advice);
+    if (isDryRun) note('nothing was written: this was a dry run');
   });
 }
 
-interface RestoreTarget {
-  readonly nodeId: number;
-  readonly dataDirectory: string;
-}
-
-function planFacts({ partitions: _, ...plan }: RestorePlan, target: RestoreTarget, dryRun: boolean): object {
-  return { ...target, ...plan, dryRun };
-}
-
-function planText(
-  plan: RestorePlan,
-  { nodeId, dataDirectory }: RestoreTarget,
-  url: string,
-  isResumed: boolean,
-): string {
-  const { clusterId, sourceClusterId, nodes } = plan;
-  const node = nodes.length === 1 ? 'a single node' : `node ${nodeId} of ${nodes.map(({ id }) => id).join(', ')}`;
-  const cluster = clusterId === '' ? 'a new cluster' : `cluster ${clusterId}`;
-  return `${isResumed ? 'resuming the restore of ' : ''}${cluster} (${node}), from snapshots of cluster ${sourceClusterId} in ${url}, into the data directory ${dataDirectory}\n`;
-}
-
-function lossText({ partitions }: RestorePlan): string {
-  const times = partitions.flatMap(({ snapshot }) => snapshot?.createdUnixMs ?? []);
-  const oldest = formatTime(Math.min(...times));
-  const newest = formatTime(Math.max(...times));
-  const taken = oldest === newest ? `at ${oldest}` : `from ${oldest} to ${newest}`;
-  const lines = [`Everything written after these snapshots is lost. They were taken ${taken}.`];
-  const empty = partitions.filter(({ snapshot }) => snapshot === undefined).map(({ id }) => id);
-  if (empty.length > 0) lines.push(`All streams of partition ${empty.join(', ')} are lost: there is no snapshot.`);
-  return `${lines.join('\n')}\n`;
-}
-
-function partitionText(
-  { id, snapshot, skipped, streams, lost = [] }: RestoredPartition,
-  recordsText: (lost: LostRecords) => string,
-): string {
-  const lines: string[] = [];
-  if (snapshot === undefined) lines.push(`partition ${id}: no snapshot, starts empty`);
-  else {
-    const { lsn, createdUnixMs, bytes } = snapshot;
-    const held = streams === undefined ? '' : `, ${plural(streams, 'stream')}`;
-    lines.push(
-      `partition ${id}: as of LSN ${formatCount(lsn)}, ${formatTime(createdUnixMs)}${held}, ${formatBytes(bytes)}`,
+/** The default hints assume a running cluster. */
+function rethrowWithRestoreAdvice(error: unknown, { dryRun }: RestoreCommandOptions): never {
+  if (!isLogboomError(error)) throw error;
+  const { reason, message, facts } = error;
+  const see = (section: string): string => `See "${section}" in docs/operate/recovery.md.`;
+  if ('survivor' in facts) setHint(error, see('A majority is lost'));
+  else if ('running' in facts) setHint(error, see('A node is lost'));
+  else if ('oldest_unix_ms' in facts) setHint(error, see('An earlier time'));
+  else if (reason.startsWith('SNAPSHOT_') && !isOfIdentity(error))
+    throw new CommandError(reason, message, `${copyAdvice} ${see('All nodes are lost')}`);
+  else if (reason === 'REPOSITORY_REFUSED' && ['DENIED', 'FULL'].includes(`${facts['code']}`) && dryRun !== true)
+    setHint(error, writeAdvice);
+  else if (reason === 'DISK_FULL' && dryRun === true) setHint(error, 'Set TMPDIR to a directory with more room.');
+  else if (reason === 'INVALID_ARGUMENT' && 'clusters' in facts)
+    setHint(error, 'Compare times and sizes with --cluster ID --dry-run: the newest cluster may be an empty one.');
+  else if (reason === 'DATA_DIRECTORY_MISMATCH')
+    setHint(
+      error,
+      'Check that this is the node that you mean to restore, and move its directory aside. --survivor takes in its records from there.',
     );
-  }
-  for (const { lsn, problem } of skipped) lines.push(`  skipped LSN ${formatCount(lsn)}: ${problem}`);
-  if (lost.length > 0) lines.push(`  restored without ${plural(lost.length, 'segment')} that the repository has lost:`);
-  for (const records of lost) lines.push(`    ${recordsText(records)} (${records.object})`);
-  if (lost.some(({ isGivenUp }) => !isGivenUp))
-    lines.push(
-      '  Reads of these records fail until they are put back or given up: see "A damaged segment" in docs/operate/recovery.md',
-    );
-  return `${lines.join('\n')}\n`;
+  rethrowWithoutNodeAdvice(error);
 }
-
-function adviceOnSkips({ partitions }: RestorePlan): string[] {
-  const skipsFor = (cause: RegExp): boolean =>
-    partitions.some(({ skipped }) => skipped.some(({ problem }) => cause.test(problem)));
-  return [
-    ...(skipsFor(/of the snapshot repository/) ? [incompleteCopyAdvice] : []),
-    ...(skipsFor(/\/segments\//) ? [spareSegmentAdvice] : []),
-  ];
-}
-
-const incompleteCopyAdvice = `${copyAdvice} A restore from the whole one, into an empty directory, may bring back the skipped snapshots.`;
 
 const writeAdvice =
   'A restore also writes to the repository. Give this user the space and the permissions of docs/operate/object-storage.md. ' +
   'If the repository must stay read-only, copy it to a writable place, and restore from there.';
-
-/** All snapshots since a segment was sealed share it, so one object can cost hours that one file would bring back. */
-const spareSegmentAdvice =
-  'Newer snapshots were skipped because a segment is missing or cut short. An old node or a backup may have its file, which ' +
-  'brings their records back. With --allow-missing, only the records of that segment are lost. Before you start any node, see "If a restore fails" in docs/operate/recovery.md.';
-
-const noticesShownMax = 10;
-
-/** Notices that follow each other with the same action share it. */
-function noticesText(notices: readonly RestoreNotice[]): string {
-  const kinds = [...new Set(notices.map(({ code }) => code))].map((code) => {
-    const all = notices.filter((notice) => notice.code === code);
-    const shown = all.slice(0, noticesShownMax);
-    const lines = shown.flatMap(({ what, action }, at) =>
-      action === shown[at + 1]?.action ? [`  ${what}`] : [`  ${what}`, `    ${action}`],
-    );
-    const more = all.length - shown.length;
-    if (more > 0) lines.push(`  and ${formatCount(more)} more, which --dry-run --output json lists`);
-    return `\n${[code, ...lines].map(escapeControls).join('\n')}\n`;
-  });
-  return `${kinds.join('')}\n`;
-}
-
-function nextSteps(
-  { clusterId, nodes }: RestorePlan,
-  { nodeId, dataDirectory }: RestoreTarget,
-  options: RestoreCommandOptions,
-): string {
-  const restored = `is restored in ${dataDirectory}.`;
-  const start = 'Start it with the same configuration.';
-  if (nodes.length === 1) return `The node ${restored} ${start}`;
-  const others = nodes.filter(({ id }) => id !== nodeId).map(({ id }) => id);
-  if (options.join !== undefined || others.length === 0) return `Node ${nodeId} ${restored} ${start}`;
-  const which = `${others.length === 1 ? 'node' : 'nodes'} ${others.join(', ')}`;
-  return `Node ${nodeId} ${restored} Run the restore on ${which} with --join ${clusterId}; then start them all.`;
-}

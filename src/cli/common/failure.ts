@@ -133,7 +133,8 @@ const hints: Readonly<Record<string, string>> = {
     '`logboom snapshot verify` lists the damage; see "A snapshot is damaged" in docs/operate/recovery.md.',
   STATE_DIVERGED:
     'In a cluster, the replica is rebuilt automatically. See `logboom cluster status`, and docs/operate/recovery.md for possible causes.',
-  STATE_DISPUTED: 'Keep all data directories, and see docs/operate/recovery.md.',
+  STATE_DISPUTED:
+    'Keep all data directories: `logboom snapshot restore --survivor DIR` makes a new cluster from them. See docs/operate/recovery.md.',
   TOKEN_MISSING:
     'Give a token with --token-file FILE or LOGBOOM_TOKEN; `logboom token create` creates one. Or run `logboom login URL`.',
   TOKEN_INVALID:

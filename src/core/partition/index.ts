@@ -20,3 +20,7 @@ export { defaultArchivingOptions, type ArchivingOptions } from './common/snapsho
 export { beginLogs, restoreReplica, type RestoredLog, type RestoredReplica } from './install/restored-replica.js';
 export { segmentTarget } from './install/segment-target.js';
 export { SegmentFiles, segmentsDirectory } from './segments/segment-files.js';
+export { applyRestOfLog } from './apply/rest-of-log.js';
+export { isMachineCommand } from './common/partition-command.js';
+export { FencedReplicas } from './manager/fenced-replicas.js';
+export { pastState, pastStateFrom } from './replica/replica-history.js';

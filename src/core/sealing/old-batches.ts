@@ -30,7 +30,7 @@ export const lacksObject = (error: unknown): boolean =>
  * @throws LogboomError as `ReplicaSegments.fromRepository` does
  */
 export async function fetchOldBatches(
-  { segments }: SealedReplica,
+  { segments }: { readonly segments: Pick<SealedReplica['segments'], 'codec' | 'fromRepository'> },
   old: SealedSegment,
   signal: AbortSignal,
 ): Promise<OldBatches> {

@@ -10,19 +10,28 @@ import type { StateReader } from '../../lib/base/state-machine.js';
 import { decodeSegmentValue, replayRange, segmentKey, type SealedSegment } from '../streams/index.js';
 import { fetchOldBatches, lacksObject, loadOldBatches, type OldBatches } from './old-batches.js';
 import { loadSegmentRange } from './segment-loader.js';
-import type { ReplicaSealingParts } from './types.js';
+import type { ReplicaSealingParts, SealedReplica } from './types.js';
+
+/** A restore provides these for a replica that does not run. */
+interface RebuildParts extends Pick<ReplicaSealingParts, 'environment' | 'signal'> {
+  readonly replica: Pick<SealedReplica, 'partitionId' | 'machine' | 'pastState' | 'requireOwnRepository'> & {
+    readonly reader: StateReader;
+    readonly segments: Pick<SealedReplica['segments'], 'codec' | 'files' | 'fromRepository'>;
+    readonly leftHistories: Pick<SealedReplica['leftHistories'], 'valuesOf'>;
+  };
+}
 
 const earlierFile = 'an earlier file in the repository';
 
-export const isInStore = ({ replica }: ReplicaSealingParts, { streamId, fromSeq }: SealedSegment): boolean =>
+export const isInStore = ({ replica }: RebuildParts, { streamId, fromSeq }: SealedSegment): boolean =>
   replica.machine.clearing.storedFrom(streamId) <= fromSeq;
 
 export class SegmentRebuilds {
-  readonly #parts: ReplicaSealingParts;
+  readonly #parts: RebuildParts;
   /** A replay may read the whole log, and would fail for these segments again. */
   readonly #failed = new Set<number>();
 
-  constructor(parts: ReplicaSealingParts) {
+  constructor(parts: RebuildParts) {
     this.#parts = parts;
   }
 

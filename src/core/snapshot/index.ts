@@ -30,3 +30,4 @@ export type { StoredClaim } from './write/claims.js';
 export { folderLevels, parseSegmentObjectName, restorePlanName } from './format/names.js';
 export { pageIndexOf } from './format/segment-page.js';
 export { salvageSegments } from './restore/salvaged-segments.js';
+export { indexPages } from './common/state-pages.js';

@@ -50,12 +50,16 @@ export class SnapshotRepository {
    *
    * @throws LogboomError as {@link open}, and SNAPSHOT_NOT_FOUND
    */
-  static async find(options: SnapshotOptions, { signal }: ObjectOptions = {}): Promise<SnapshotRepository> {
+  static async find(
+    options: SnapshotOptions,
+    { signal, mayBeEmpty = false }: ObjectOptions & { readonly mayBeEmpty?: boolean } = {},
+  ): Promise<SnapshotRepository> {
     const tools = toolsOf(options);
     const id = await readId(tools, signal);
     const repository = new SnapshotRepository(id ?? '', tools);
     const reading = signal === undefined ? {} : { signal };
     if (id !== undefined || (await repository.#hasSnapshots(reading))) return repository;
+    if (mayBeEmpty && (await repository.clusters(reading)).length === 0) return repository;
     const { description } = tools.store;
     throw new LogboomError(
       'SNAPSHOT_NOT_FOUND',

@@ -56,6 +56,9 @@ export interface PartitionLog extends LogReader {
   resetTo(start: { lsn: Lsn; term: Term; confState: ConfState; hardState: HardState }): Promise<void>;
 }
 
+/** The part of a log that replaying it needs. */
+export type StoredEntries = Pick<PartitionLog, 'oldestLsn' | 'durableLsn' | 'read'>;
+
 export interface RecoveredPartition {
   readonly replicaId: ReplicaId;
   readonly hardState: HardState;

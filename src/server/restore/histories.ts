@@ -3,10 +3,14 @@ import { LogboomError } from '../../lib/base/errors.js';
 import { unlessUnusable } from '../../core/snapshot/index.js';
 import type { Manifest, ManifestEntry, PartitionArchive, SnapshotRepository } from '../../core/snapshot/index.js';
 
-type Dated = ManifestEntry & Pick<Manifest, 'createdUnixMs' | 'nodeId'>;
+type Dated = ManifestEntry & Pick<Manifest, 'createdUnixMs' | 'nodeId' | 'softwareVersion'>;
 
 /** The clocks of two nodes may differ by this much. */
 const skewMs = 600_000;
+
+/** Later releases keep thousands of snapshots and never mix histories, so only this many of theirs are read. */
+const comparedMax = 16;
+const mayMixHistories = ({ softwareVersion }: Dated): boolean => /^0\.[0-3]\./.test(softwareVersion);
 
 const timeOf = (unixMs: number): string => new Date(Math.min(unixMs, 8.64e15)).toISOString().replace(/\.\d+/, '');
 
@@ -50,8 +54,10 @@ export async function excludedHistory(
   const dated: Dated[] = [];
   for (const entry of confirmed) {
     const manifest = await archive.read(entry.name, { signal }).catch(unlessUnusable);
-    if (manifest !== undefined)
-      dated.push({ ...entry, createdUnixMs: manifest.createdUnixMs, nodeId: manifest.nodeId });
+    if (manifest === undefined) continue;
+    const { createdUnixMs, nodeId, softwareVersion } = manifest;
+    dated.push({ ...entry, createdUnixMs, nodeId, softwareVersion });
+    if (dated.length === comparedMax && !dated.some(mayMixHistories)) break;
   }
   const [longest, ...shorter] = dated;
   const [latest] = shorter
@@ -75,4 +81,42 @@ function isAfter(short: Dated, long: Dated): boolean {
   if (short.lsn > long.lsn) return false;
   const marginMs = short.nodeId === long.nodeId ? 0 : skewMs;
   return short.term > long.term || short.createdUnixMs > long.createdUnixMs + marginMs;
+}
+
+/**
+ * Leaves out the snapshots that were taken from a time on. Times grow with LSNs within one history, so a binary search
+ * reads only a few manifests.
+ *
+ * @param entries by descending LSN
+ * @throws LogboomError SNAPSHOT_NOT_FOUND if all are too new, unless `allowMissing` is set
+ */
+export async function takenBefore(
+  archive: PartitionArchive,
+  entries: readonly ManifestEntry[],
+  {
+    beforeUnixMs,
+    allowMissing,
+    signal,
+  }: { readonly beforeUnixMs: number; readonly allowMissing: boolean; readonly signal: AbortSignal },
+): Promise<ManifestEntry[]> {
+  let oldestLaterMs: number | undefined;
+  let low = 0;
+  let high = entries.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const manifest = await archive.read((entries[middle] as ManifestEntry).name, { signal }).catch(unlessUnusable);
+    // An unreadable manifest may be old enough. The caller checks the time of the one that it takes.
+    if (manifest === undefined || manifest.createdUnixMs < beforeUnixMs) high = middle;
+    else {
+      low = middle + 1;
+      oldestLaterMs = manifest.createdUnixMs;
+    }
+  }
+  if (low < entries.length || oldestLaterMs === undefined || allowMissing) return entries.slice(low);
+  throw new LogboomError(
+    'SNAPSHOT_NOT_FOUND',
+    `partition ${archive.partitionId} has no snapshot from before ${timeOf(beforeUnixMs)}: its oldest was taken at ${timeOf(oldestLaterMs)}. ` +
+      'Older ones expire, and an erasure or a purge deletes them. Choose a later time, or add --allow-missing to restore the partition empty',
+    { facts: { cluster: archive.clusterId, partition: archive.partitionId, oldest_unix_ms: oldestLaterMs } },
+  );
 }

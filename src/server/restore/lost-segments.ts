@@ -11,7 +11,7 @@ import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import { shardIndexOf, topicOfStream } from '../../lib/base/shards.js';
 import type { Manifest, PartitionArchive, SnapshotRepository } from '../../core/snapshot/index.js';
-import type { PlannedPartition, RestorePlan } from './plan.js';
+import { prefixOf, type PlannedPartition, type RestorePlan } from './plan.js';
 import { readSnapshotSegments, readSnapshotStreams } from './snapshot-reader.js';
 
 export interface LostRecords {
@@ -99,12 +99,12 @@ export async function foreseeLosses(
   signal: AbortSignal,
 ): Promise<LostRecords[]> {
   if (snapshot === undefined) return [];
-  const archive = repository.partition(plan.sourceClusterId, id);
+  const archive = repository.partition(prefixOf(plan, snapshot), id);
   const manifest = await archive.read(snapshot.manifest, { signal });
   const sizes = await archive.sizesBelow(archive.prefixes.segments, { signal });
   const segments = await readSnapshotSegments(archive, manifest, signal);
   const absent = segments.filter(({ name, fileBytes }) => sizes.get(name) !== fileBytes);
-  const ids = new Set(absent.map((segment) => segment.id));
+  const ids = new Set(snapshot.survivor?.missingSegments ?? absent.map((segment) => segment.id));
   return lostRecordsOf(archive, manifest, { ids, givenUp: plan.allowMissing ? ids : new Set() }, signal);
 }
 

@@ -17,7 +17,7 @@ import type { Manifest, PartitionArchive, SnapshotRepository } from '../../core/
 import { restoreSalt } from '../../core/streams/index.js';
 import { replicationFactorOf, type Configuration } from '../config/index.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
-import { describeHistories, excludedHistory } from './histories.js';
+import { describeHistories, excludedHistory, takenBefore } from './histories.js';
 import type { PlannedPartition, RestorePlan, SkippedSnapshot } from './plan.js';
 import { readSnapshotSegments } from './snapshot-reader.js';
 
@@ -28,6 +28,10 @@ export interface PlanOptions {
   readonly without: readonly string[];
   /** Whether segments without an intact object are given up, and partitions without a usable snapshot begin empty. */
   readonly allowMissing: boolean;
+  /** Only snapshots that were complete before this time are used. */
+  readonly beforeUnixMs?: number | undefined;
+  /** This is awaited once the old cluster is known, and before anything is stored. */
+  readonly checkSource?: (sourceClusterId: string) => Promise<void>;
   readonly signal: AbortSignal;
 }
 
@@ -37,29 +41,44 @@ export interface PlanOptions {
  * ambiguous
  */
 export async function makePlan(
-  { clock, random }: Pick<Environment, 'clock' | 'random'>,
+  environment: Pick<Environment, 'clock' | 'random'>,
   repository: SnapshotRepository,
   configuration: Configuration,
   options: PlanOptions,
 ): Promise<RestorePlan> {
-  const { signal } = options;
+  const { allowMissing, beforeUnixMs, signal } = options;
   const sourceClusterId = options.sourceClusterId ?? (await onlyCluster(repository, signal));
-  const layout = await readLayout(repository, sourceClusterId, options);
+  await options.checkSource?.(sourceClusterId);
+  const layout = await readLayout(repository, sourceClusterId, { ...options, beforeUnixMs: undefined });
   const partitions = await planPartitions(repository, layout, configuration.partitions, options);
-  const hex = (): string => nextIdentity(random).toString(16).padStart(14, '0');
-  return {
-    clusterId: hex(),
+  return planOf(environment, configuration, {
+    clusterId: newIdentity(environment.random),
     sourceClusterId,
     repositoryId: repository.id,
+    partitions,
+    allowMissing,
+    ...(beforeUnixMs !== undefined && { beforeUnixMs }),
+  });
+}
+
+export const newIdentity = (random: Environment['random']): string =>
+  nextIdentity(random).toString(16).padStart(14, '0');
+
+/** Adds the new cluster's nodes to the chosen sources. */
+export function planOf(
+  { clock, random }: Pick<Environment, 'clock' | 'random'>,
+  configuration: Configuration,
+  sources: Omit<RestorePlan, 'createdUnixMs' | 'salt' | 'partitionCount' | 'replicationFactor' | 'nodes'>,
+): RestorePlan {
+  return {
+    ...sources,
     createdUnixMs: Math.floor(clock.wallMs()),
     salt: restoreSalt(clock.wallMs(), nextIdentity(random)),
     partitionCount: configuration.partitions,
     replicationFactor: replicationFactorOf(configuration),
     nodes: configuredNodes(configuration)
-      .map(({ id, linkAddress }) => ({ id: asNodeId(id), linkAddress, incarnation: hex() }))
+      .map(({ id, linkAddress }) => ({ id: asNodeId(id), linkAddress, incarnation: newIdentity(random) }))
       .toSorted((one, other) => one.id - other.id),
-    partitions,
-    allowMissing: options.allowMissing,
   };
 }
 
@@ -150,14 +169,14 @@ async function onlyCluster(repository: SnapshotRepository, signal: AbortSignal):
   );
 }
 
-interface Choice {
+export interface Choice {
   readonly chosen: { readonly name: string; readonly manifest: Manifest } | undefined;
   readonly skipped: readonly SkippedSnapshot[];
 }
 
-async function chooseSnapshot(
+export async function chooseSnapshot(
   archive: PartitionArchive,
-  { without, allowMissing, signal }: ChoiceOptions,
+  { without, allowMissing, beforeUnixMs, signal }: ChoiceOptions,
 ): Promise<Choice> {
   const confirmed = await archive.confirmations({ signal });
   const manifests = await archive.manifests({ signal });
@@ -171,7 +190,10 @@ async function chooseSnapshot(
     manifests.filter(({ name }) => confirmed.has(name)),
     { without, signal },
   );
-  for (const { name, lsn } of manifests) {
+  const own = manifests.filter(({ name }) => confirmed.has(name) && !excluded.has(name));
+  const wanted =
+    beforeUnixMs === undefined ? manifests : await takenBefore(archive, own, { beforeUnixMs, allowMissing, signal });
+  for (const { name, lsn } of wanted) {
     const skip = (problem: string): void => void skipped.push({ manifest: name, lsn, problem });
     if (without.includes(name)) skip('excluded by --without');
     else if (excluded.has(name)) skip('of the history that --without excludes');
@@ -184,7 +206,7 @@ async function chooseSnapshot(
           if (!isUnusableSnapshot(error)) throw error;
           return check();
         });
-        return { chosen: { name, manifest }, skipped };
+        if (manifest.createdUnixMs < (beforeUnixMs ?? Infinity)) return { chosen: { name, manifest }, skipped };
       } catch (error) {
         if (!isUnusableSnapshot(error)) throw error;
         skip(error.message);
@@ -214,7 +236,7 @@ async function readUsable(
   return manifest;
 }
 
-function factsOf({ name, manifest }: NonNullable<Choice['chosen']>): NonNullable<PlannedPartition['snapshot']> {
+export function factsOf({ name, manifest }: NonNullable<Choice['chosen']>): NonNullable<PlannedPartition['snapshot']> {
   const { lsn, term, createdUnixMs } = manifest;
   const bytes = snapshotBytes(manifest);
   const localBytes = localSnapshotBytes(manifest);
@@ -282,20 +304,24 @@ function readerOf(entries: readonly IndexEntry[], { lsn }: Manifest): StateReade
   };
 }
 
-function checkMissing(
+export function checkMissing(
   clusterId: string,
   partitions: readonly PlannedPartition[],
-  { allowMissing }: Pick<PlanOptions, 'allowMissing'>,
+  { allowMissing, beforeUnixMs }: ChoiceOptions,
 ): void {
   const missing = partitions.filter(({ snapshot }) => snapshot === undefined);
   if (missing.length === 0 || (allowMissing && missing.length < partitions.length)) return;
-  const which = missing.map(({ id, skipped }) => {
-    const [newest] = skipped;
-    return newest === undefined ? `${id}` : `${id} (LSN ${newest.lsn}: ${newest.problem})`;
+  const which = missing.map(({ id, skipped, survivorNotes = [] }) => {
+    const problems = [
+      ...skipped.slice(0, 1).map(({ lsn, problem }) => `LSN ${lsn}: ${problem}`),
+      ...survivorNotes.map(({ directory, note }) => `${directory}: ${note}`),
+    ];
+    return problems.length === 0 ? `${id}` : `${id} (${problems.join('; ')})`;
   });
+  const when = beforeUnixMs === undefined ? '' : ` from before ${new Date(beforeUnixMs).toISOString()}`;
   throw new LogboomError(
     'SNAPSHOT_NOT_FOUND',
-    `cluster ${clusterId} has no usable snapshot of partition ${which.join(', ')}. With ` +
+    `cluster ${clusterId} has no usable snapshot${when} of partition ${which.join(', ')}. With ` +
       '--allow-missing, a missing segment costs only its own records, and a partition without a snapshot is restored empty',
     { facts: { cluster: clusterId, partitions: missing.map(({ id }) => id).join(' ') } },
   );

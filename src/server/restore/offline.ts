@@ -14,12 +14,17 @@ import { ServerZstd } from '../../lib/zstd/server-zstd.js';
  * @param url in the format of the setting snapshots.repository
  * @param writes whether `use` writes to the repository; if not, it may be full or read-only.
  * A repository that lacks its id gets one only for writes
+ * @param isForSurvivors the location may then be empty. Snapshots have no deadline either, because no collector runs
  * @throws LogboomError CONFIGURATION_INVALID, SNAPSHOT_NOT_FOUND if there is no repository, REPOSITORY_UNAVAILABLE,
  * REPOSITORY_REFUSED
  */
 export async function withRepository<Result>(
   url: string,
-  { signal, writes }: { readonly signal: AbortSignal; readonly writes: boolean },
+  {
+    signal,
+    writes,
+    isForSurvivors = false,
+  }: { readonly signal: AbortSignal; readonly writes: boolean; readonly isForSurvivors?: boolean },
   use: (repository: SnapshotRepository, environment: Environment) => Promise<Result>,
 ): Promise<Result> {
   const location = parseObjectStoreLocation('snapshots.repository', url, process.cwd());
@@ -41,12 +46,15 @@ export async function withRepository<Result>(
   try {
     if (!writes)
       return await withStore(true, async (options) =>
-        use(await SnapshotRepository.find(options, { signal }), environment),
+        use(await SnapshotRepository.find(options, { signal, mayBeEmpty: isForSurvivors }), environment),
       );
     // Opening for writes creates directories and probes, which a mistyped location must not get.
-    await withStore(true, (options) => SnapshotRepository.find(options, { signal }));
+    await withStore(true, (options) => SnapshotRepository.find(options, { signal, mayBeEmpty: isForSurvivors }));
     return await withStore(false, async (options) =>
-      use(await SnapshotRepository.open(options, { signal }), environment),
+      use(
+        await SnapshotRepository.open({ ...options, ...(isForSurvivors && { graceMs: Infinity }) }, { signal }),
+        environment,
+      ),
     );
   } finally {
     await compressor.stop();

@@ -13,10 +13,24 @@ import { asLsn, asNodeId, asPartitionId, asTerm, type NodeId } from '../../lib/b
 import { supportedFeatureLevel } from '../../core/metadata/index.js';
 import type { FormationRecord } from '../cluster/common/formation-record.js';
 
-export const planVersion = 1;
+/** A plan with survivors has version 2, so that older builds reject it. Others keep version 1. */
+const planVersion = 2;
 
 const identity = z.string().regex(/^[0-9a-f]{14}$/);
 const lsn = z.int().min(1).transform(asLsn);
+
+const survivorSchema = z.object({
+  directory: z.string(),
+  nodeId: z.int(),
+  /** Without its store, the log was applied to a confirmed state. */
+  hasStore: z.boolean(),
+  hasLog: z.boolean(),
+  /** The number of entries at the log's end that the survivor did not know to be committed. */
+  uncommittedEntries: z.int(),
+  /** The time is 0 if nothing was ever appended. */
+  lastAppendUnixMs: z.number(),
+  missingSegments: z.array(z.int()),
+});
 
 const partitionSchema = z.object({
   id: z.int().min(1).transform(asPartitionId),
@@ -32,10 +46,14 @@ const partitionSchema = z.object({
       bytes: z.number(),
       /** The part of `bytes` that comes to the disk. Plans of release 0.3.0 lack this field. */
       localBytes: z.number().optional(),
+      /** This is set if the restore has made the snapshot from a survivor, under the new cluster's prefix. */
+      survivor: survivorSchema.optional(),
     })
     .optional(),
   /** Newer snapshots that cannot be used, and why. */
   skipped: z.array(z.object({ manifest: z.string(), lsn, problem: z.string() })),
+  /** Says why a survivor, or a part of it, was not used. */
+  survivorNotes: z.array(z.object({ directory: z.string(), note: z.string() })).optional(),
 });
 
 export const planSchema = z.object({
@@ -55,6 +73,8 @@ export const planSchema = z.object({
   partitions: z.array(partitionSchema),
   /** Whether every node gives up the segments that have no intact object. Plans of release 0.3.0 lack this field. */
   allowMissing: z.boolean().optional(),
+  survivors: z.array(z.string()).optional(),
+  beforeUnixMs: z.number().optional(),
 });
 
 export type RestorePlan = z.infer<typeof planSchema>;
@@ -62,8 +82,12 @@ export type PlannedPartition = RestorePlan['partitions'][number];
 export type PlannedSnapshot = NonNullable<PlannedPartition['snapshot']>;
 export type SkippedSnapshot = PlannedPartition['skipped'][number];
 
+/** Returns the prefix under which a snapshot of the plan is stored. */
+export const prefixOf = (plan: RestorePlan, { survivor }: PlannedSnapshot): string =>
+  survivor === undefined ? plan.sourceClusterId : plan.clusterId;
+
 export function encodePlan(plan: RestorePlan): Uint8Array {
-  const fields = { formatVersion: planVersion, ...plan };
+  const fields = { formatVersion: plan.survivors === undefined ? 1 : planVersion, ...plan };
   return new TextEncoder().encode(`${JSON.stringify({ ...fields, sha256: checksum(fields) }, undefined, 2)}\n`);
 }
 

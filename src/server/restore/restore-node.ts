@@ -26,7 +26,6 @@ import * as z from 'zod';
 import { assert } from '../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { asNodeId, asReplicaId, type NodeId, type PartitionId } from '../../lib/base/ids.js';
-import { nextIdentity } from '../../lib/base/ports/random.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { beginLogs, type ReplicaPlacement, type RestoredLog } from '../../core/partition/index.js';
 import { restorePlanName, type SnapshotProgress, type SnapshotRepository } from '../../core/snapshot/index.js';
@@ -35,21 +34,23 @@ import { initialCommand } from '../cluster/formation/cluster-start.js';
 import { writeFormationRecord } from '../cluster/common/formation-record.js';
 import { confStateOf } from '../cluster/common/own-replicas.js';
 import { replicationFactorOf, type Configuration } from '../config/index.js';
-import { lockForRestore, restoredFile, writeIdentity } from '../cluster/common/data-directory.js';
+import { lockForRestore, restoredFile, survivorsScratch, writeIdentity } from '../cluster/common/data-directory.js';
 import type { DataDirectoryOptions } from '../cluster/common/data-directory.js';
 import { partitionManagerOptions, type ManagerOptions } from '../cluster/common/partition-options.js';
 import { damaged, readChecksummedJson, writeChecksummedJson } from '../../lib/platform/checksummed-json.js';
 import { DiskSpace } from '../../core/disk-space/disk-space.js';
 import { floorsOf } from '../../core/disk-space/rule.js';
 import type { LostRecords } from './lost-segments.js';
-import { makePlan, configuredNodes, type PlanOptions } from './make-plan.js';
+import { makePlan, configuredNodes, newIdentity, type PlanOptions } from './make-plan.js';
 import { claimName, encodePlan, parsePlan, planSchema, formationRecordOf } from './plan.js';
 import type { PlannedPartition, PlannedSnapshot, RestorePlan } from './plan.js';
 import { restorePartition } from './restore-partition.js';
+import { planWithSurvivors, type SurvivorOptions } from './survivor-plan.js';
 
 export interface RestoreOptions extends PlanOptions {
   /** The id of the new cluster, when another node has made the plan. */
   readonly joinPlan: string | undefined;
+  readonly survivors?: SurvivorOptions | undefined;
   /** This is called once, before anything is restored. */
   readonly onPlan?: (plan: RestorePlan, isResumed: boolean) => Promise<void>;
   /** The progress covers all partitions of this node. */
@@ -79,7 +80,7 @@ interface Held {
 }
 
 /**
- * Returns the plan that a restore would follow, without changing the repository.
+ * Returns the plan that a restore would follow. Only survivors outside a dry run make it change the repository.
  *
  * @throws LogboomError as {@link makePlan} does; CONFIGURATION_INVALID if the node is configured to join a cluster
  */
@@ -89,16 +90,20 @@ export async function planRestore(
   configuration: Configuration,
   options: RestoreOptions,
 ): Promise<RestorePlan> {
-  const { joinPlan } = options;
+  const { joinPlan, survivors, signal } = options;
   if (joinPlan === undefined) {
     checkBegins(configuration);
-    return makePlan(environment, repository, configuration, options);
+    if (survivors === undefined) return makePlan(environment, repository, configuration, options);
+    const scratch = survivors.dryRun?.scratch ?? path.resolve(configuration.dataDir, survivorsScratch);
+    const workspace = { environment, sizing: sizingOf(environment, configuration, options, scratch), scratch, signal };
+    return planWithSurvivors(workspace, repository, configuration, { ...options, ...survivors });
   }
   const bytes = await repository.readDocument(joinPlan, restorePlanName, options).catch((error: unknown) => {
     throw isLogboomError(error, 'SNAPSHOT_NOT_FOUND') ? noPlan(repository, joinPlan) : error;
   });
   const plan = parsePlan(`${joinPlan}/${restorePlanName}`, bytes);
   checkConfiguration(configuration, plan);
+  await options.checkSource?.(plan.sourceClusterId);
   return plan;
 }
 
@@ -117,11 +122,12 @@ export async function restoreNode(
 ): Promise<RestorePlan> {
   const directory = path.resolve(configuration.dataDir);
   const { holder = { pid: process.pid, hostname: hostname() } } = options;
-  const lock = await lockForRestore(environment, { path: directory, holder });
+  const lock = await lockForRestore(environment, { path: directory, holder }, options.survivors !== undefined);
   try {
     const begun = await readHeld(environment, directory);
     const held = begun ?? (await begin(environment, repository, configuration, options, directory));
     checkResumed(held, configuration, options, directory);
+    if (held.plan.survivors !== undefined) await environment.disk.removeTree(`${directory}/${survivorsScratch}`);
     // The node may have been restored into another directory since the interruption.
     if (begun !== undefined) await checkClaim(repository, held, options.signal);
     await options.onPlan?.(held.plan, begun !== undefined);
@@ -152,7 +158,7 @@ async function begin(
   directory: string,
 ): Promise<Held> {
   const plan = await planRestore(environment, repository, configuration, options);
-  const mark = nextIdentity(environment.random).toString(16).padStart(14, '0');
+  const mark = newIdentity(environment.random);
   const held = { plan, nodeId: asNodeId(configuration.nodeId), mark };
   // Fail early if the node was already restored from this plan, before downloading any snapshot.
   await checkClaim(repository, held, options.signal);
@@ -163,11 +169,13 @@ async function begin(
 function checkResumed(
   { plan, nodeId }: Held,
   configuration: Configuration,
-  { joinPlan, sourceClusterId }: RestoreOptions,
+  { joinPlan, sourceClusterId, survivors, beforeUnixMs = Infinity }: RestoreOptions,
   directory: string,
 ): void {
   const isOther =
     nodeId !== configuration.nodeId ||
+    survivors?.directories.some((survivor) => plan.survivors?.includes(survivor) !== true) === true ||
+    plan.partitions.some(({ snapshot }) => (snapshot?.createdUnixMs ?? 0) >= beforeUnixMs) ||
     (joinPlan !== undefined && joinPlan !== plan.clusterId) ||
     (sourceClusterId !== undefined && sourceClusterId !== plan.sourceClusterId);
   if (isOther) {
@@ -188,7 +196,7 @@ function checkBegins({ nodeId, cluster }: Configuration): void {
     'CONFIGURATION_INVALID',
     `node ${nodeId} has cluster.join and no cluster.nodes: it would join an existing cluster, but a restore creates a new one. List the initial members in ` +
       'cluster.nodes, the same on all of them, or leave out cluster.join for a single node. When the cluster is running, start the others with empty ' +
-      'data directories and cluster.join',
+      'data directories and cluster.join. If the old cluster still serves, a lost node needs only `logboom cluster replace`',
     { facts: { node: nodeId, setting: 'cluster.join' } },
   );
 }
@@ -228,6 +236,21 @@ function checkConfiguration(configuration: Configuration, plan: RestorePlan): vo
   }
 }
 
+function sizingOf(
+  environment: Environment,
+  configuration: Configuration,
+  { adjust }: RestoreOptions,
+  directory: string,
+): ManagerOptions {
+  const storeProvider = new LevelDbProvider(environment);
+  const transport = { send: () => {}, ask: () => Promise.reject(new Error('a restore asks no other node')) };
+  const nobody = { replicas: [], transport, nodesKnown: () => 1, clusterId: '' };
+  const { disk, wal, nodeId } = configuration;
+  const space = new DiskSpace(environment, directory, floorsOf(disk.lowWaterMarkBytes, wal.segmentBytes));
+  const sizing = partitionManagerOptions(configuration, asNodeId(nodeId), { storeProvider, space }, () => {}, nobody);
+  return adjust?.(sizing) ?? sizing;
+}
+
 class NodeRestore {
   readonly #environment: Environment;
   readonly #repository: SnapshotRepository;
@@ -249,19 +272,7 @@ class NodeRestore {
     this.#options = parts.options;
     this.#directory = parts.directory;
     this.#held = parts.held;
-    const storeProvider = new LevelDbProvider(parts.environment);
-    const transport = { send: () => {}, ask: () => Promise.reject(new Error('a restore asks no other node')) };
-    const nobody = { replicas: [], transport, nodesKnown: () => 1, clusterId: this.#held.plan.clusterId };
-    const { disk, wal } = parts.configuration;
-    const space = new DiskSpace(parts.environment, parts.directory, floorsOf(disk.lowWaterMarkBytes, wal.segmentBytes));
-    const sizing = partitionManagerOptions(
-      parts.configuration,
-      parts.held.nodeId,
-      { storeProvider, space },
-      () => {},
-      nobody,
-    );
-    this.#sizing = parts.options.adjust?.(sizing) ?? sizing;
+    this.#sizing = sizingOf(parts.environment, parts.configuration, parts.options, parts.directory);
   }
 
   async run(): Promise<void> {

@@ -12,7 +12,7 @@ import { openStateStore } from '../../core/state-store/index.js';
 import { StreamsStateMachine } from '../../core/streams/index.js';
 import type { partitionManagerOptions } from '../cluster/common/partition-options.js';
 import { LossVerdict, lostRecordsOf, lostRecordsText, type LostRecords } from './lost-segments.js';
-import type { PlannedSnapshot, RestorePlan } from './plan.js';
+import { prefixOf, type PlannedSnapshot, type RestorePlan } from './plan.js';
 import { readSnapshotSegments } from './snapshot-reader.js';
 
 export interface PartitionRestoreParts {
@@ -39,7 +39,7 @@ export interface RestoredWithLosses extends RestoredReplica {
 /** Can be called again after an interruption. @throws LogboomError SNAPSHOT_CORRUPT, DISK_FULL, REPOSITORY_UNAVAILABLE, ... */
 export async function restorePartition(parts: PartitionRestoreParts): Promise<RestoredWithLosses> {
   const { environment, repository, plan, placement, snapshot, directory, signal } = parts;
-  const archive = repository.partition(plan.sourceClusterId, placement.partitionId);
+  const archive = repository.partition(prefixOf(plan, snapshot), placement.partitionId);
   const manifest = await archive.read(snapshot.manifest, { signal });
   if (manifestSha256(manifest) !== snapshot.manifestSha256) {
     throw new LogboomError('SNAPSHOT_CORRUPT', `${snapshot.manifest} is not the snapshot that the restore plan names`, {

@@ -7,7 +7,7 @@ import { nodeClock } from '../../../src/lib/platform/node-clock.js';
 import { runHere } from '../../cli/command-runner.js';
 import { eventually } from '../../support/patience.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
-import { firstTableOf, type TableRow } from '../support/doc-table.js';
+import { configurationOf, firstTableOf, type TableRow } from '../support/doc-table.js';
 import { FaultyDisk } from '../support/faulty-disk.js';
 import { copyOf, startLocalNode, type LocalNode } from '../support/local-node.js';
 import { S3Server, s3ServerBinary } from '../support/s3-server.js';
@@ -345,19 +345,17 @@ wayOut(
     'anything that',
     'not being applied',
     'STATE_DIVERGED',
-    'STATE_DISPUTED',
     'needs a snapshot',
     'NODE_RUNS_TWICE',
     'WAL_CORRUPT',
     'one node is',
   ],
-  async (anything, stalled, diverged, disputed, needsSnapshot, runsTwice, damaged, nodeLost) => {
+  async (anything, stalled, diverged, needsSnapshot, runsTwice, damaged, nodeLost) => {
     const { cluster, client, address } = await startCluster(newRepository());
     await write(client, 'ab');
     expect(await stalled.type({ address })).toMatch(/APPLIED +COMMIT/);
     expect(await diverged.type({ address })).toContain('partition 1');
-    for (const row of [disputed, needsSnapshot])
-      expect(await row.type({ address, words: partition })).toContain('archived up to');
+    expect(await needsSnapshot.type({ address, words: partition })).toContain('archived up to');
 
     const host = cluster.node(3);
     await host.process.stop();
@@ -493,7 +491,7 @@ wayOut(['DISK_ROLLED_BACK'], async (row) => {
   expect(await lettersOf(client)).toBe('abcd');
 });
 
-wayOut(['HISTORY_DIVERGED', 'most or all nodes'], async (diverged, allLost) => {
+wayOut(['HISTORY_DIVERGED', 'all nodes are'], async (diverged, allLost) => {
   const repository = newRepository();
   const { cluster, client, address } = await startCluster(repository);
   const original = path.join(repository, (await client.cluster.describe()).clusterId);
@@ -528,6 +526,52 @@ wayOut(['HISTORY_DIVERGED', 'most or all nodes'], async (diverged, allLost) => {
   for (const id of [2, 3]) await allLost.type({ host: cluster.node(id), words: { ID } });
   await cluster.start();
   expect(await lettersOf(cluster.client())).toBe('abcd');
+});
+
+wayOut(['most nodes are', 'STATE_DISPUTED'], async (majorityLost, disputed) => {
+  const { cluster, client } = await startCluster(newRepository());
+  const [first, second, third] = cluster.hosts as [ServerHost, ServerHost, ServerHost];
+  const restore = async (host: ServerHost, ...flags: string[]): Promise<string> => {
+    const { code, errors } = await runHere(['snapshot', 'restore', '--config', configurationOf(host), ...flags]);
+    return `${code} ${errors}`;
+  };
+  /** Node 3 has every record, because it is one of only two that run. It may not know that the last is committed. */
+  const keepOnlyThird = async (letter: string): Promise<string> => {
+    await cluster.client().append('app', [lineOf(letter)], { producer: { id: letter, firstRecordNumber: 0 } });
+    await Promise.all([second.process.kill(), third.process.kill()]);
+    const survivor = copyOf(third.dataDirectory);
+    for (const id of [1, 2, 3]) cluster.wipe(id);
+    return survivor;
+  };
+  const idIn = (report: string): string => /--join (\w+)/.exec(report)?.[1] ?? '';
+
+  await write(client, 'ab');
+  await limitLocally(client, cluster.hosts);
+  await write(client, 'cd');
+  await first.process.kill();
+  cluster.wipe(1);
+  expect(await restore(first)).toMatch(/^1 .*cluster replace 1/s);
+  expect(await restore(second, '--data-dir', temporaryDirectory())).toMatch(/^0 .*still runs/s);
+  expect(await restore(first, '--survivor', third.dataDirectory)).toMatch(/^1 .*is in use/s);
+  const ID = idIn(await majorityLost.type({ host: first, words: { DIR: await keepOnlyThird('e') } }));
+  await majorityLost.type({ host: second, words: { ID } });
+  await Promise.all([first, second].map((host) => host.spawn().logged('peer connected')));
+  expect(await restore(third, '--join', ID)).toMatch(/^0 /);
+  third.spawn();
+  await cluster.ready();
+  expect(await lettersOf(cluster.client())).toBe('abcde');
+
+  await cluster.client().cluster.createSnapshot(1);
+  await first.process.kill();
+  const DIR = await keepOnlyThird('f');
+  // A dispute takes a faulty build. This is what it leaves on the disk.
+  const fenced = [{ partition: 1, replica: 3, reason: 'STATE_DISPUTED', message: '' }];
+  writeFileSync(path.join(DIR, 'partitions/fenced.json'), JSON.stringify({ format: 1, fenced }));
+  const report = await disputed.type({ host: first, words: { DIR } });
+  expect(report).toContain('from the log of node 3');
+  for (const host of [second, third]) expect(await restore(host, '--join', idIn(report))).toMatch(/^0 /);
+  await cluster.start();
+  expect(await lettersOf(cluster.client())).toBe('abcdef');
 });
 
 test('every row of the table has a test', () => {

@@ -51,7 +51,7 @@ export class TableRow {
   }
 }
 
-function configurationOf({ directory, port, dataDirectory, settings }: ServerHost): string {
+export function configurationOf({ directory, port, dataDirectory, settings }: ServerHost): string {
   const file = path.join(directory, 'logboom.yaml');
   writeFileSync(file, JSON.stringify({ port, dataDir: dataDirectory, ...settings }));
   return file;

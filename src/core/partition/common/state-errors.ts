@@ -40,7 +40,7 @@ export function noMajority(partition: PartitionId, lsn: Lsn): LogboomError {
   return new LogboomError(
     'STATE_DISPUTED',
     `the replicas of partition ${partition} have different states at LSN ${lsn}, and no state has a majority, so ` +
-      'the partition stops. Restore from snapshots: see STATE_DISPUTED in docs/operate/recovery.md',
+      'the partition stops. Keep all data directories for `logboom snapshot restore --survivor DIR`: see STATE_DISPUTED in docs/operate/recovery.md',
     { facts: { partition, lsn } },
   );
 }

@@ -5,14 +5,14 @@
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { asLsn, asPartitionId, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
+import { asPartitionId, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
 import { isDiskError, replaceFile } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { noMetrics } from '../../../lib/base/ports/metrics.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
-import { ApplyTransaction, openStateStore, type StateStore } from '../../state-store/index.js';
+import { openStateStore, type StateStore } from '../../state-store/index.js';
 import type { PartitionLog } from '../../wal/types.js';
-import { isMachineCommand } from '../common/partition-command.js';
+import { applyRestOfLog } from '../apply/rest-of-log.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
 import { SegmentFiles, segmentsDirectory } from '../segments/segment-files.js';
 import { SegmentCache, SegmentReads } from '../segments/segment-reads.js';
@@ -34,7 +34,6 @@ export interface OpenState {
 /** A name is the partition's id. The replica's id follows if an earlier state has that name. */
 const namePattern = /^\d+(-\d+)?$/;
 const incompleteFile = 'incomplete';
-const replayBytes = 4 << 20;
 
 export const partitionOfState = (name: string): PartitionId => asPartitionId(Number.parseInt(name, 10));
 
@@ -69,8 +68,7 @@ export class DivergedStates {
   }
 
   /**
-   * Applies the rest of a stopped replica's log to its store, so that the store alone has every record. Entries above the
-   * commit LSN are included, because they may have been acknowledged.
+   * Applies the rest of a stopped replica's log to its store, so that the store alone has every record.
    *
    * @throws LogboomError DISK_FULL, STATE_STORE_FAILED; DiskError
    */
@@ -79,7 +77,9 @@ export class DivergedStates {
     // All that needs space happens while the log exists, because until then the removal can be put off.
     await this.#makeFolder();
     try {
-      await this.#withStore(log.partitionId, directory, (store, machine) => this.#replay(log, store, machine));
+      await this.#withStore(log.partitionId, directory, (store, machine) =>
+        applyRestOfLog(log, { store, machine }, this.#environment.crc32),
+      );
     } catch (error) {
       if (isDiskError(error) || (isLogboomError(error) && error.retryable)) throw error;
       // The fault that has made the replica diverge may also keep it from applying. Waiting would not help.
@@ -162,23 +162,6 @@ export class DivergedStates {
     const { disk } = this.#environment;
     const names = (await disk.exists(this.#folder)) ? await disk.list(this.#folder) : [];
     this.#names = names.filter((name) => namePattern.test(name));
-  }
-
-  async #replay(log: PartitionLog, store: StateStore, machine: StateMachine<unknown>): Promise<void> {
-    try {
-      while (store.appliedLsn < log.durableLsn) {
-        for (const entry of await log.read(asLsn(store.appliedLsn + 1), asLsn(log.durableLsn + 1), replayBytes)) {
-          const transaction = new ApplyTransaction(store, this.#environment.crc32);
-          transaction.begin(entry.lsn);
-          if (isMachineCommand(entry)) machine.apply(entry.lsn, entry.data, transaction);
-          transaction.end();
-          await store.write(transaction.finish(machine.localWrites?.(entry.lsn)));
-          machine.publish();
-        }
-      }
-    } finally {
-      await store.flush();
-    }
   }
 
   async #withStore<Value>(

@@ -52,6 +52,10 @@ export class FencedReplicas {
     return new LogboomError(fence.reason, fence.message, { facts: { partition: partitionId, replica: replicaId } });
   }
 
+  reasonOf(partitionId: PartitionId): FencingReason | undefined {
+    return this.#fences.get(partitionId)?.reason;
+  }
+
   /** Whether this replica has diverged from the majority, or an earlier one has whose files may remain. */
   hasDiverged(partitionId: PartitionId, replicaId: ReplicaId): boolean {
     const fence = this.#fences.get(partitionId);

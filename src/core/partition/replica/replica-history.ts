@@ -1,10 +1,11 @@
 /** Gives access to a replica's past states: a snapshot in the repository, or the empty state, and the entries that follow it. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
-import type { IndexEntry, PastState } from '../../../lib/base/state-machine.js';
-import { readIndexEntries, readRecordsEntries, unlessUnusable } from '../../snapshot/index.js';
+import type { IndexEntry, LogicalView, PastState } from '../../../lib/base/state-machine.js';
+import { indexPages, isLiveEntry, readIndexEntries, readRecordsEntries, unlessUnusable } from '../../snapshot/index.js';
 import type { Manifest, PartitionArchive } from '../../snapshot/index.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { StateSnapshot } from '../../state-store/index.js';
+import type { StoredEntries } from '../../wal/types.js';
 import { isMachineCommand } from '../common/partition-command.js';
 
 export interface PastStateRequest {
@@ -24,7 +25,7 @@ const readBytesMax = 2 ** 20;
  * @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED, REPOSITORY_MISMATCH
  */
 export async function pastState(
-  log: PartitionLog,
+  log: StoredEntries,
   archive: () => PartitionArchive | undefined,
   { lsn, belowLsn, signal }: PastStateRequest,
 ): Promise<PastState | undefined> {
@@ -50,8 +51,27 @@ export async function pastState(
   return undefined;
 }
 
+/** Like `pastState`, with a view of a store as its base. */
+export function pastStateFrom(
+  base: StateSnapshot,
+  view: LogicalView,
+  log: StoredEntries,
+  { lsn, signal }: PastStateRequest,
+): PastState {
+  async function* index(): AsyncIterable<IndexEntry[]> {
+    for await (const page of indexPages(base)) yield page.filter((entry) => isLiveEntry(view, entry));
+  }
+  return {
+    baseLsn: base.appliedLsn,
+    index: index(),
+    getRecords: async (wanted) =>
+      (await base.scanRecords({ from: wanted, to: asLsn(wanted + 1), limit: 1, maxBytes: readBytesMax }))[0]?.value,
+    commands: commandsOf(log, base.appliedLsn + 1, lsn + 1, signal),
+  };
+}
+
 /** Returns the command of an applied entry; undefined if the log is trimmed beyond it. @throws LogboomError WAL_CORRUPT, ... */
-export async function commandAt(log: PartitionLog, lsn: Lsn): Promise<Uint8Array | undefined> {
+export async function commandAt(log: StoredEntries, lsn: Lsn): Promise<Uint8Array | undefined> {
   return lsn < log.oldestLsn ? undefined : (await log.read(lsn, asLsn(lsn + 1), readBytesMax))[0]?.data;
 }
 
@@ -77,7 +97,7 @@ function baseOf(archive: PartitionArchive, manifest: Manifest, signal: AbortSign
 }
 
 async function* commandsOf(
-  log: PartitionLog,
+  log: StoredEntries,
   fromLsn: number,
   toLsn: number,
   signal: AbortSignal,

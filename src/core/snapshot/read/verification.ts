@@ -7,6 +7,7 @@
  */
 import { createHash } from 'node:crypto';
 import { linkAbort } from '../../../lib/async/abort.js';
+import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import { isMisplaced, lostManifests, unlessUnusable, type ArchivedObjects } from './archived-objects.js';
@@ -77,6 +78,13 @@ export async function verifyArchive(
   return new Verification(archive, options).run();
 }
 
+const manifestsAtOnce = 8;
+/**
+ * A digest takes another read of the whole index, and a partition may have thousands of snapshots. So only the newest get
+ * that check. The chunks of all are checked against their own hashes.
+ */
+const digestsMax = 8;
+
 class Verification {
   readonly #archive: ArchivedObjects;
   readonly #options: VerificationOptions;
@@ -89,6 +97,10 @@ class Verification {
   readonly #readSegments = new Map<string, string>();
   /** The segments of each sound page. */
   readonly #pages = new Map<string, readonly ManifestSegment[]>();
+  /** The problems of the segments in each list that was checked. Snapshots share the lists of their pages. */
+  readonly #listProblems = new Map<readonly ManifestSegment[], string[]>();
+  /** Manifests repeat most of their lines, and each is kept in memory once. */
+  readonly #lines = new Map<string, object>();
   #storedBytes = 0;
   #bytesDone = 0;
   #bytesTotal = 0;
@@ -123,11 +135,12 @@ class Verification {
     for (const page of manifests.flatMap((manifest) => pagesOf(manifest.chunks)))
       if (!this.#read.has(page.name)) await this.#contentOf(page);
     const lists = [...manifests.map((manifest) => manifest.segments), ...this.#pages.values()];
-    this.#estimate(manifests, lists);
+    const digested = new Set(manifests.slice(0, digestsMax));
+    this.#estimate(manifests, digested, lists);
     const snapshots: VerifiedSnapshot[] = [];
     for (const one of found) {
       if (one.manifest !== undefined) {
-        await this.#verify(one.manifest, one.problems);
+        await this.#verify(one.manifest, digested.has(one.manifest), one.problems);
         await this.#verifySegments(one.manifest, one.problems);
       }
       if (one.problems.length > 0 && !one.isLost && (await this.#isGone(one.name))) continue;
@@ -166,20 +179,29 @@ class Verification {
       const problems = [`${archive.prefixes.manifests}${entry.name} of the snapshot repository is missing`];
       return { ...entry, manifest: undefined, isConfirmed: true, problems, isLost: true };
     });
-    for (const entry of manifests) {
+    const stored = await inParallel(manifests, { ...this.#reading, width: manifestsAtOnce }, async (entry, signal) => {
       const problems: string[] = [];
       const isConfirmed = confirmed.has(entry.name);
       const read = await this.#attempt(problems, `${archive.prefixes.manifests}${entry.name}`, () =>
-        archive.read(entry.name, this.#reading),
+        archive.read(entry.name, { signal }),
       );
       if (read !== undefined && isConfirmed) {
         await this.#attempt(problems, `${archive.prefixes.confirmations}${entry.name}`, () =>
-          archive.requireConfirmed(read, entry.name, this.#reading),
+          archive.requireConfirmed(read, entry.name, { signal }),
         );
       }
-      found.push({ ...entry, manifest: read, isConfirmed, problems });
-    }
-    return found;
+      const manifest = read && { ...read, chunks: this.#shared(read.chunks), segments: this.#shared(read.segments) };
+      return { ...entry, manifest, isConfirmed, problems };
+    });
+    return [...found, ...stored];
+  }
+
+  #shared<Line extends object>(lines: readonly Line[]): Line[] {
+    return lines.map((line) => {
+      const key = JSON.stringify(line);
+      if (!this.#lines.has(key)) this.#lines.set(key, line);
+      return this.#lines.get(key) as Line;
+    });
   }
 
   /** Reads a corrupt or missing object twice, to rule out a transfer error. After two failures it returns undefined. */
@@ -195,20 +217,29 @@ class Verification {
     }
   }
 
-  #estimate(manifests: readonly Manifest[], lists: readonly (readonly ManifestSegment[])[]): void {
+  #estimate(
+    manifests: readonly Manifest[],
+    digested: ReadonlySet<Manifest>,
+    lists: readonly (readonly ManifestSegment[])[],
+  ): void {
     const shared = new Map<string, number>();
     for (const segments of lists) for (const { name, fileBytes } of segments) shared.set(name, fileBytes);
     for (const chunk of manifests.flatMap(({ chunks }) => chunks)) {
-      if (isInDigest(chunk)) this.#bytesTotal += chunk.bytes;
-      else if (chunk.kind !== 'segments') shared.set(chunk.name, chunk.bytes);
+      if (chunk.kind !== 'segments') shared.set(chunk.name, chunk.bytes);
+    }
+    for (const chunk of [...digested].flatMap(({ chunks }) => chunks.filter(isInDigest))) {
+      shared.delete(chunk.name);
+      this.#bytesTotal += chunk.bytes;
     }
     for (const bytes of shared.values()) this.#bytesTotal += bytes;
     this.#progress(0);
   }
 
-  async #verify(manifest: Manifest, problems: string[]): Promise<void> {
+  async #verify(manifest: Manifest, checksDigest: boolean, problems: string[]): Promise<void> {
     const digest = createHash('sha256');
-    const toRead = manifest.chunks.filter((chunk) => isInDigest(chunk) || !this.#read.has(chunk.name));
+    const toRead = manifest.chunks.filter(
+      (chunk) => (checksDigest && isInDigest(chunk)) || !this.#read.has(chunk.name),
+    );
     const contents = readAhead(
       toRead,
       ({ bytes }) => bytes,
@@ -224,12 +255,22 @@ class Verification {
     const own = manifest.chunks.flatMap(({ name }) => this.#read.get(name) || []);
     problems.push(...own);
     const isIndexWhole = indexChunksOf(manifest.chunks).every(({ name }) => this.#read.get(name) === '');
-    if (!isIndexWhole || digest.digest('hex') === manifest.digest) return;
+    if (!checksDigest || !isIndexWhole || digest.digest('hex') === manifest.digest) return;
     problems.push(`the digest of its index is not ${manifest.digest}, as its manifest says`);
   }
 
   async #verifySegments(manifest: Manifest, problems: string[]): Promise<void> {
-    const segments = manifest.segments.concat(manifest.chunks.flatMap(({ name }) => this.#pages.get(name) ?? []));
+    for (const list of [
+      manifest.segments,
+      ...pagesOf(manifest.chunks).map(({ name }) => this.#pages.get(name) ?? []),
+    ]) {
+      const found = this.#listProblems.get(list) ?? (await this.#problemsOf(list));
+      this.#listProblems.set(list, found);
+      for (const problem of found) problems.push(problem);
+    }
+  }
+
+  async #problemsOf(segments: readonly ManifestSegment[]): Promise<string[]> {
     const checked = readAhead(
       segments.filter(({ name }) => !this.#readSegments.has(name)),
       ({ fileBytes }) => fileBytes,
@@ -242,7 +283,7 @@ class Verification {
       this.#storedBytes += item.fileBytes;
       this.#progress(item.fileBytes);
     }
-    for (const problem of segments.flatMap(({ name }) => this.#readSegments.get(name) || [])) problems.push(problem);
+    return segments.flatMap(({ name }) => this.#readSegments.get(name) || []);
   }
 
   async #problemOf(segment: ManifestSegment): Promise<string> {

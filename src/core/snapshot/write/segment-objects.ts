@@ -30,6 +30,8 @@ export interface SegmentSources {
   readonly loadFromBeforeFork?: (segment: SegmentRef, signal: AbortSignal) => Promise<Uint8Array | 'lost' | undefined>;
   /** Whether this replica has a file of the segment, sound or not. */
   readonly hasFile?: (segment: SegmentRef) => boolean;
+  /** Whether a segment that could not be loaded is marked as missing, although it was never evicted. */
+  readonly mayLack?: (segment: SegmentRef) => boolean;
   /** This is told all evicted segments that the repository lacks, when the snapshot fails for one of them. */
   readonly onAbsent?: (ids: readonly number[]) => void;
 }
@@ -221,6 +223,7 @@ export async function keepSegment(
   try {
     bytes = await loadSegment(segment, signal);
   } catch (error) {
+    if (sources.mayLack?.(segment) === true) return 'missing';
     if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE') || !(wasEvicted || found.wasMissing)) throw error;
     if (found.wasMissing || found.wasHere) return 'missing';
     // A cluster may be restored from one repository and started with another, which then lacks the objects that the

@@ -68,6 +68,8 @@ type Parts = Pick<Environment, 'disk' | 'random' | 'clock' | 'crc32'>;
 
 /** The first file that a restore writes. If it exists without node.json, the restore is unfinished. */
 export const restoredFile = 'restored.json';
+/** A restore from survivors works in this folder until it has its plan. */
+export const survivorsScratch = 'survivors.tmp';
 
 /**
  * Locks the target directory of a restore. It must be absent, empty, or hold an interrupted restore.
@@ -77,10 +79,13 @@ export const restoredFile = 'restored.json';
 export async function lockForRestore(
   environment: Parts,
   { path, holder }: Pick<DataDirectoryOptions, 'path' | 'holder'>,
+  hasSurvivors = false,
 ): Promise<DiskLock> {
   const { disk } = environment;
+  // A restore that has begun with survivors must not go on without them.
+  const namesBeforePlan = [`${restoredFile}.new`, ...(hasSurvivors ? [survivorsScratch] : [])];
   await makeRoot(disk, path);
-  if (!(await disk.exists(`${path}/${restoredFile}`))) await checkUnused(disk, path, [`${restoredFile}.new`]);
+  if (!(await disk.exists(`${path}/${restoredFile}`))) await checkUnused(disk, path, namesBeforePlan);
   const lock = await takeLock(disk, path);
   try {
     const names = await disk.list(path);
@@ -92,7 +97,7 @@ export async function lockForRestore(
         { facts },
       );
     }
-    if (!names.includes(restoredFile)) checkEmpty(names, path, [`${restoredFile}.new`]);
+    if (!names.includes(restoredFile)) checkEmpty(names, path, namesBeforePlan);
     await writeHolder(environment, { path, holder });
     return lock;
   } catch (error) {
@@ -195,10 +200,10 @@ function checkEmpty(names: readonly string[], path: string, more: readonly strin
   const expected = new Set([...namesWithoutData, ...more]);
   const others = names.filter((name) => !expected.has(name));
   if (others.length === 0) return;
-  if (others.includes(restoredFile)) {
+  if (others.includes(restoredFile) || others.includes(survivorsScratch)) {
     throw new LogboomError(
       'DATA_DIRECTORY_MISMATCH',
-      `a restore into ${path} was not finished: run \`logboom snapshot restore\` again to resume it, or empty the ` +
+      `a restore into ${path} was not finished: run \`logboom snapshot restore\` again${others.includes(restoredFile) ? '' : ' with its --survivor'} to resume it, or empty the ` +
         'directory',
       { facts: { directory: path } },
     );
@@ -211,7 +216,7 @@ function checkEmpty(names: readonly string[], path: string, more: readonly strin
   );
 }
 
-async function readIdentity(environment: Parts, path: string): Promise<NodeIdentity | undefined> {
+export async function readIdentity(environment: Parts, path: string): Promise<NodeIdentity | undefined> {
   const file = `${path}/node.json`;
   const fields = await readChecksummedJson(environment, file, { versionMax: formatVersions.member, advice });
   if (fields === undefined) return undefined;
