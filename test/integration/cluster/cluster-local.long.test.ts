@@ -151,12 +151,12 @@ async function withoutMajority(cluster: RunningCluster, addresses: string): Prom
   const statusOf = async (...format: string[]): Promise<string> =>
     (await run(['status', ...format], addresses, 1)).toString();
   // The leader that is left takes a moment to find itself alone.
-  const notKnown = /^topics +not known: partition \d has no leader now$/m;
+  const notKnown = /^topics +not known: Node \d reaches no majority of any partition/m;
   await expect.poll(statusOf).toMatch(notKnown);
   const status = await statusOf();
   expect(status).toMatch(blocked);
   const shown = JSON.parse(await statusOf('--output', 'json')) as object;
-  expect(shown).toMatchObject({ streams_problem: expect.stringMatching(/has no leader now$/) as string });
+  expect(shown).toMatchObject({ streams_problem: expect.stringMatching(/reaches no majority/) as string });
   expect(shown).not.toHaveProperty('streams');
   expect(status).toMatch(/unreachable: it does not answer at 127\.0\.0\.1:\d+: connect ECONNREFUSED [\d.:]+\n/);
 }

@@ -26,6 +26,7 @@ test.each([
   ['the oldest replica', [replicaOf(5000, Infinity), replicaOf(8000, Infinity)], 8000],
   ['no command from the future', [replicaOf(900_000, -3_600_000)], 900_000],
   ['nothing if one replica has no proof', [replicaOf(5000, 1000), replicaOf(Infinity, Infinity)], undefined],
+  ['nothing if every replica is missing', [{ status: { appliedLsn: 0 } }], undefined],
 ])('the age follows from %s', (_, replicas, maxAgeMs) => {
   expect(stalenessOf(replicas).maxAgeMs).toBe(maxAgeMs);
 });

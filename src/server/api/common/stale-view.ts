@@ -39,9 +39,10 @@ export class StaleView {
     const { nodeId, clock } = this.#parts;
     const ageMs = Math.ceil(clock.monotonicMs() - this.#completeAtMs);
     const missing = [...this.#replicas].filter(([, replica]) => replica === undefined).map(([id]) => id);
+    const hasNone = missing.length > 0 && missing.length === this.#replicas.size;
     return {
       nodeId,
-      maxAgeMs: Number.isFinite(ageMs) ? ageMs : undefined,
+      maxAgeMs: Number.isFinite(ageMs) && !hasNone ? ageMs : undefined,
       missingPartitions: missing.sort((a, b) => a - b),
       unappliedEntries: this.#unappliedEntries,
     };
