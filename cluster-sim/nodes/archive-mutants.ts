@@ -99,6 +99,7 @@ function withOverrides(
     get pin() {
       return repository.pin;
     },
+    noteRead: (problem) => repository.noteRead(problem),
     noteOtherHistory: (archive) => repository.noteOtherHistory(archive),
     inherited: (partitionId) => repository.inherited(partitionId),
     takeSlot: (signal) => repository.takeSlot(signal),

@@ -91,6 +91,8 @@ export function connectRepository(
     problem: () => {
       if (connection.isConnecting && clock.monotonicMs() - startedMs < connectGraceMs) return undefined;
       if (connection.problem !== '') return connectionProblem(connection);
+      const { readProblem } = connection;
+      if (readProblem !== '') return { code: 'UNUSABLE', message: `a read failed: ${readProblem}`, details: {} };
       if (writes.problem !== '') return { code: 'UNUSABLE', message: writes.problem, details: { readable: 'true' } };
       if (pin?.().isPrivate === true) return { code: 'PRIVATE', message: notShared, details: {} };
       if (left.length > 0)

@@ -119,3 +119,29 @@ test('a new topic tells of the default that it got, and the HTTP API sets and re
   expect(config).toMatchObject({ local_bytes: 9 });
   expect(config).not.toHaveProperty('local_age_ms');
 });
+
+test('status fails from a read that misses the repository until one succeeds', async () => {
+  const { client, run, repository, files } = await start();
+  await run('topic create web --local-bytes 1B');
+  await client.append('web', ['a'.repeat(1000)]);
+  await client.append('web', ['b'.repeat(1000)]);
+  await eventually(async () => {
+    await run('snapshot create --all');
+    expect((await client.streams.get('web')).remoteBytes).toBeGreaterThan(0);
+    expect(files()).toEqual([]);
+  });
+  renameSync(repository, `${repository}.away`);
+  await eventually(async () => {
+    await run('read web');
+    for (const command of ['status', 'cluster status'])
+      expect(await run(command)).toMatchObject({
+        code: 1,
+        errors: expect.stringContaining('cannot be read now') as string,
+      });
+  });
+  renameSync(`${repository}.away`, repository);
+  await eventually(async () => {
+    expect(await run('read web')).toMatchObject({ code: 0 });
+    expect(await run('status')).toMatchObject({ code: 0 });
+  });
+});

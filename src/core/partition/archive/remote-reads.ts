@@ -43,12 +43,14 @@ export class RemoteReads implements RemoteSegments {
     const bytes = await this.#fromObject(segment, signal, (archive, object) =>
       archive.readSegmentRange(object, offset, length, signal),
     );
+    if (bytes !== undefined) this.#parts.repository?.noteRead('');
     return bytes ?? (await this.#fromAnywhere(segment, signal)).slice(offset, offset + length);
   }
 
   async readWhole(segment: PlacedSegment, signal: AbortSignal): Promise<Uint8Array> {
     const { archived } = this.#parts;
     const bytes = await this.#fromObject(segment, signal, (_, object) => archived.read(object, signal));
+    if (bytes !== undefined) this.#parts.repository?.noteRead('');
     return bytes ?? this.#fromAnywhere(segment, signal);
   }
 
@@ -138,6 +140,7 @@ export class RemoteReads implements RemoteSegments {
 
   unavailable(segment: PlacedSegment, problem: string, cause?: unknown): LogboomError {
     const { repository, partitionId } = this.#parts;
+    repository?.noteRead(problem);
     const where = ['the snapshot repository', repository?.location ?? []].flat().join(' ');
     return new LogboomError(
       'REPOSITORY_UNAVAILABLE',

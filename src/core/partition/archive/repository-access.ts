@@ -28,6 +28,8 @@ export interface RepositoryAccess {
   readonly recordableId: string;
   /** Records whether a check found the partition's archived snapshot in the repository. */
   noteArchived(partitionId: PartitionId, isThere: boolean): void;
+  /** Records for `logboom status` why a read of records has failed, or with an empty text that one has succeeded. */
+  noteRead(problem: string): void;
   /** The reason why the repository cannot be used now; empty if it can. */
   readonly problem: string;
   /** Resolves when the first check after the start has succeeded or failed. */
@@ -98,6 +100,9 @@ export function repositoryProblemOf(error: unknown): string {
 const otherHistoryIn = (location: string, prefix: string): string =>
   `${prefix}/ in the snapshot repository ${location} was written by another copy of this cluster: a backup was put back, or a clone has run`;
 
+/** A failed read is reported for this long, unless another succeeds. Clients retry sooner. */
+const readProblemMs = 20_000;
+
 export function historyDiverged({ clusterId, tools }: PartitionArchive): LogboomError {
   const { description } = tools.store;
   return new LogboomError('HISTORY_DIVERGED', otherHistoryIn(description, clusterId), {
@@ -121,6 +126,7 @@ export class RepositoryConnection implements RepositoryAccess {
   #otherHistory = '';
   #loggedMismatch = '';
   #reachedMs = 0;
+  #lastRead = { problem: '', atMs: 0 };
   #checking: Promise<boolean> | undefined;
   #loop: Promise<void> | undefined;
 
@@ -202,6 +208,16 @@ export class RepositoryConnection implements RepositoryAccess {
   noteArchived(partitionId: PartitionId, isThere: boolean): void {
     if (isThere) this.#missing.delete(partitionId);
     else this.#missing.add(partitionId);
+  }
+
+  noteRead(problem: string): void {
+    this.#lastRead = { problem: this.problem === '' ? problem : '', atMs: this.#environment.clock.monotonicMs() };
+  }
+
+  /** Why a recent read has failed although the last check succeeded; empty if none has. It stops no work. */
+  get readProblem(): string {
+    const { problem, atMs } = this.#lastRead;
+    return this.#environment.clock.monotonicMs() - atMs < readProblemMs ? problem : '';
   }
 
   get problem(): string {
@@ -293,6 +309,7 @@ export class RepositoryConnection implements RepositoryAccess {
         this.#repository = repository;
         this.#archives.clear();
         this.#missing.clear();
+        this.noteRead('');
       }
       if (this.#problem !== '') logger.info('snapshot repository reached', { repository: repository.id });
       this.#problem = '';
@@ -317,5 +334,6 @@ export class RepositoryConnection implements RepositoryAccess {
     // Log each problem once, because the check is retried indefinitely.
     if (problem !== this.#problem) this.#environment.logger.warn('the snapshot repository cannot be used', { problem });
     this.#problem = problem;
+    this.noteRead('');
   }
 }

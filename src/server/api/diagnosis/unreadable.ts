@@ -42,9 +42,13 @@ export function findUnreadable(
         // Clients wait out an ordinary election, so it must not fail a script.
         return affected.some((partition) => blocksElections || hasUnusableReplica(partition)) && notServed;
       case 'REPOSITORY_UNUSABLE':
-      case 'REPOSITORY_MISMATCH':
       case 'TIERING_WITHOUT_REPOSITORY':
         return readers.some(cannotReadRepository) && outOfReach;
+      case 'REPOSITORY_MISMATCH':
+        return (
+          readers.some(({ repositoryProblem }) => repositoryProblem?.code === 'MISMATCH') &&
+          'the records that have left the disks cannot be read, unless this repository is a copy of the right one'
+        );
       case 'HISTORY_DIVERGED':
         // No object is checked until the fork, so a loss would have no finding of its own.
         return (
@@ -66,6 +70,4 @@ const hasUnusableReplica = ({ replicas }: Partition): boolean =>
   replicas.some((replica) => !isSilent(replica) && (replica.fault !== '' || replica.bootstrap !== undefined));
 
 const cannotReadRepository = ({ lacksRepository, repositoryProblem: problem }: Node): boolean =>
-  lacksRepository ||
-  problem?.code === 'MISMATCH' ||
-  (problem?.code === 'UNUSABLE' && problem.details['readable'] !== 'true');
+  lacksRepository || (problem?.code === 'UNUSABLE' && problem.details['readable'] !== 'true');
