@@ -1,6 +1,6 @@
 /** Says how much a restore from snapshots would lose. */
 import type { NodeInfo, PartitionInfo } from '../../client/index.js';
-import { isMetadata, partitionsText, unarchivedAgeOf } from '../../server/api/diagnosis/reports.js';
+import { hasReported, isMetadata, partitionsText, unarchivedAgeOf } from '../../server/api/diagnosis/reports.js';
 import { formatDuration, plural } from '../common/format.js';
 
 const hasSnapshot = ({ replicas }: PartitionInfo): boolean => replicas.some(({ archivedLsn = 0 }) => archivedLsn > 0);
@@ -11,7 +11,7 @@ export function recoveryPointText(nodes: readonly NodeInfo[], partitions: readon
     return nodes.some((node) => node.lacksRepository)
       ? 'none: there is no backup until snapshots.repository is set'
       : 'not known';
-  if (nodes.every(({ repositoryProblem }) => repositoryProblem?.code === 'MISMATCH'))
+  if (nodes.filter(hasReported).every(({ repositoryProblem }) => repositoryProblem?.code === 'MISMATCH'))
     return 'not known: the repository is not the one that has the snapshots';
   // A restore can do without a snapshot of the metadata.
   const lacking = known.filter((partition) => !isMetadata(partition) && !hasSnapshot(partition));

@@ -30,8 +30,8 @@ const targetFraction = 0.98;
 const ageStepFraction = 1 / 24;
 /** The leaders have this many rounds to carry out a cutoff, before the node reports that they do not. */
 const patienceRounds = 6;
-/** While they do not, each search covers the same records again. It then takes at most this part of the time. */
-const searchTimeFraction = 0.05;
+/** While they do not, each search covers the same records again. So a pause follows it, which grows with its duration. */
+const searchPause = { factor: 20, msMax: 20_000 };
 
 export class DiskShare {
   /** The node asks for the deletion of what was appended before this time. It is 0 while the node asks for nothing. */
@@ -72,17 +72,21 @@ export class DiskShare {
     this.cutoffMs = 0;
     const obstacle = await this.#chooseCutoff(tasks, recordBytes, shareBytes);
     this.problem = obstacle && { obstacle, recordBytes, shareBytes };
-    this.#searchAtMs = startedMs + (clock.monotonicMs() - startedMs) / searchTimeFraction;
+    this.#searchAtMs = startedMs + Math.min(searchPause.factor * (clock.monotonicMs() - startedMs), searchPause.msMax);
   }
 
   /** A replica that cannot be read is left out, which can only make the node ask for less. */
   #measure(): { readonly tasks: readonly RetentionTask[]; readonly recordBytes: number } {
+    const nowMs = this.#parts.environment.clock.wallMs();
     const tasks: RetentionTask[] = [];
     let recordBytes = 0;
     for (const task of this.#parts.tasks()) {
       try {
         const { replica } = task;
-        recordBytes += [...replica.machine.streams()].reduce((sum, stream) => sum + diskBytesOf(replica, stream), 0);
+        recordBytes += [...replica.machine.streams()].reduce(
+          (sum, stream) => sum + diskBytesOf(replica, stream, nowMs),
+          0,
+        );
         tasks.push(task);
       } catch (error) {
         if (!isLogboomError(error)) throw error;

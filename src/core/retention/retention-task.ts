@@ -205,22 +205,20 @@ export class RetentionTask {
   }
 
   /** Carries out a cutoff of retention by disk share on the leader. A failure on one stream does not stop the others. */
-  async deleteBefore(cutoffMs: number, signal: AbortSignal): Promise<ShareDeletion[]> {
-    const deletions: ShareDeletion[] = [];
-    if (this.trustedTime() === undefined) return deletions;
+  async *deleteBefore(cutoffMs: number, signal: AbortSignal): AsyncGenerator<ShareDeletion, void> {
+    if (this.trustedTime() === undefined) return;
     let failure: LogboomError | undefined;
     for await (const streamId of this.#streamIds()) {
       if (signal.aborted) break;
       try {
         const deletion = await this.#cutOff(streamId, cutoffMs, signal);
-        if (deletion !== undefined) deletions.push(deletion);
+        if (deletion !== undefined) yield deletion;
       } catch (error) {
         if (!isLogboomError(error)) throw error;
         failure ??= error;
       }
     }
     if (failure !== undefined) this.#warn(failure);
-    return deletions;
   }
 
   async #cutOff(streamId: number, cutoffMs: number, signal: AbortSignal): Promise<ShareDeletion | undefined> {

@@ -44,5 +44,13 @@ test.each<[ReplicaFields[], RegExp]>([
   const partitions = leaders.map((leader, id) =>
     Partition.fromPartial({ id, replicas: [{ role: 'leader', ...leader }] }),
   );
-  expect(recoveryPointText([Node.fromPartial({})], partitions)).toMatch(expected);
+  expect(recoveryPointText([Node.fromPartial({ state: 'ok' })], partitions)).toMatch(expected);
+});
+
+test('a repository that was swapped gives no recovery point, also while a node is down', () => {
+  const nodes = [{ state: 'ok', ...repository('MISMATCH') }, { problem: { code: 'UNREACHABLE' } }].map((node) =>
+    Node.fromPartial(node),
+  );
+  const partition = Partition.fromPartial({ id: 1, replicas: [{ role: 'leader', ...saved }] });
+  expect(recoveryPointText(nodes, [partition])).toMatch(/^not known: /);
 });

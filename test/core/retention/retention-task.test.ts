@@ -11,7 +11,11 @@ import { DiskShare } from '../../../src/core/retention/disk-share.js';
 import { diskBytesOf } from '../../../src/core/retention/disk-usage.js';
 import { RetentionSchedule } from '../../../src/core/retention/retention-schedule.js';
 import { RetentionTask } from '../../../src/core/retention/retention-task.js';
-import type { RetainedReplica, RetentionTaskOptions } from '../../../src/core/retention/retention-task.js';
+import type {
+  RetainedReplica,
+  RetentionTaskOptions,
+  ShareDeletion,
+} from '../../../src/core/retention/retention-task.js';
 import { getProducer, type ConfigChange } from '../../../src/core/streams/index.js';
 import { keyStreamId } from '../../../src/core/streams/format/keys.js';
 import { MemoryTransaction } from '../streams/support/memory-store.js';
@@ -353,6 +357,12 @@ describe('retention by disk share', () => {
     partition = sealed;
   });
 
+  async function cutOff(task: RetentionTask, cutoffMs: number): Promise<ShareDeletion[]> {
+    const deletions: ShareDeletion[] = [];
+    for await (const deletion of task.deleteBefore(cutoffMs, signal)) deletions.push(deletion);
+    return deletions;
+  }
+
   function makeShare(
     shareBytes: number,
     { minAgeMs = 1, ...options }: Partial<RetentionTaskOptions> & { minAgeMs?: number } = {},
@@ -371,7 +381,7 @@ describe('retention by disk share', () => {
     });
     const enforce = async () => {
       await share.review();
-      return task.deleteBefore(share.cutoffMs, signal);
+      return cutOff(task, share.cutoffMs);
     };
     return { task, share, enforce };
   }
@@ -420,7 +430,7 @@ describe('retention by disk share', () => {
 
   test.each([
     // Under local limits, a merged file may wait on the disk among those that have left it.
-    { limits: { localAgeMs: 1 }, absent: 1, fileBytes: 500 },
+    { limits: { localAgeMs: 1000 }, absent: 1, fileBytes: 500 },
     { limits: {}, absent: 0, fileBytes: 600 },
   ])(
     'history in the repository neither counts nor goes, with the limits $limits',
@@ -431,8 +441,21 @@ describe('retention by disk share', () => {
       sealed.lacking.add(ids[absent]!);
       sealed.isRemote = absent === 0;
       const { task, enforce } = makeShare(10);
-      expect(diskBytesOf(task.replica, partition.view('s'))).toBe(fileBytes + 3 * batchBytes);
+      expect(diskBytesOf(task.replica, partition.view('s'), clock.nowMs)).toBe(fileBytes + 3 * batchBytes);
       expect(await enforce()).toEqual([]);
+    },
+  );
+
+  test.each([{ localAgeMs: 2 }, { localBytes: 100 }])(
+    'files that wait for the repository beyond %j cost no other records',
+    async (limits) => {
+      partition.create('other');
+      await fill('other', 2);
+      configure(partition.create('s').id, limits);
+      await fill('s', 6);
+      for (let count = 0; count < 3; count++) await seal('s', 2, 100);
+      expect(await makeShare(110).enforce()).toEqual([]);
+      expect(await makeShare(109).enforce()).toMatchObject([{ stream: 'other', records: 1 }]);
     },
   );
 
@@ -457,7 +480,7 @@ describe('retention by disk share', () => {
       configure(streamId, { protected: true });
       return [];
     };
-    expect(await makeShare(1, { holdsOf }).task.deleteBefore(clock.nowMs, signal)).toEqual([]);
+    expect(await cutOff(makeShare(1, { holdsOf }).task, clock.nowMs)).toEqual([]);
     expect(partition.view('s')).toMatchObject({ firstSeq: 0, config: { protected: true } });
   });
 
@@ -486,7 +509,7 @@ describe('retention by disk share', () => {
     clock.wallMs = () => clock.nowMs + 3_600_000;
     await share.review();
     expect(share).toMatchObject({ cutoffMs: 0, problem: { obstacle: 'CLOCK' } });
-    expect(await task.deleteBefore(clock.nowMs, signal)).toEqual([]);
+    expect(await cutOff(task, clock.nowMs)).toEqual([]);
   });
 
   test.each([

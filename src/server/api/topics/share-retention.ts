@@ -8,7 +8,7 @@
 import * as z from 'zod';
 import { majorityCutoffMs } from '../../../core/retention/cutoff.js';
 import { DiskShare, type ShareProblem } from '../../../core/retention/disk-share.js';
-import type { RetentionTask } from '../../../core/retention/retention-task.js';
+import type { RetentionTask, ShareDeletion } from '../../../core/retention/retention-task.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { InvariantViolation } from '../../../lib/base/assert.js';
@@ -22,7 +22,7 @@ import type { ClusterView } from '../../cluster/common/cluster-view.js';
 import type { PeerCalls } from '../../cluster/peers/cluster-links.js';
 import { serveJsonCall, type JsonCall } from '../../cluster/peers/json-call.js';
 import type { Configuration } from '../../config/index.js';
-import type { Audit } from './audit.js';
+import type { Audit, AuditEvent } from './audit.js';
 
 export interface ShareRetentionParts {
   readonly environment: Environment;
@@ -37,7 +37,7 @@ export interface ShareRetentionParts {
 
 /** A request stands for this many rounds, so that every leader acts on it, even if the first has freed enough. */
 const requestRounds = 3;
-const topicsPerEventMax = 100;
+const streamsPerEventMax = 100;
 
 export class ShareRetention {
   readonly #parts: ShareRetentionParts;
@@ -121,30 +121,42 @@ export class ShareRetention {
   }
 
   async #delete(task: RetentionTask, signal: AbortSignal): Promise<void> {
-    const { environment, audit } = this.#parts;
-    const nowMs = environment.clock.monotonicMs();
+    const { clock, logger } = this.#parts.environment;
+    const nowMs = clock.monotonicMs();
     const requests = this.#votersOf(task).map((voter) => this.#requests.get(voter));
     const cutoffMs = majorityCutoffMs(
       requests.map((request) => (request && nowMs < request.untilMs ? request.cutoffMs : 0)),
     );
     if (cutoffMs === 0) return;
-    const deletions = await task.deleteBefore(cutoffMs, signal);
-    while (deletions.length > 0) {
-      const some = deletions.splice(0, topicsPerEventMax);
-      const records = some.reduce((sum, deletion) => sum + deletion.records, 0);
-      this.#deletedRecords.add(records);
-      await audit.record(
-        {
-          action: 'delete-records',
-          topics: [...new Set(some.map(({ stream }) => topicOfStream(stream)))],
-          cause: 'disk-share',
-          before_seqs: Object.fromEntries(some.map(({ stream, firstSeq }) => [stream, firstSeq])),
-          records,
-          outcome: some.every(({ isConfirmed }) => isConfirmed) ? 'done' : 'unknown',
-        },
-        { caller: anyone },
-      );
+    const deletions: ShareDeletion[] = [];
+    try {
+      for await (const deletion of task.deleteBefore(cutoffMs, signal)) {
+        // A crash may come before the audit event, so the log gets a line with the first deletion.
+        if (deletions.length === 0)
+          logger.info('the oldest records are being deleted (retention.diskPercent)', {
+            partition: task.replica.partitionId,
+            cutoffMs,
+          });
+        deletions.push(deletion);
+        if (deletions.length === streamsPerEventMax) await this.#record(deletions.splice(0));
+      }
+    } finally {
+      if (deletions.length > 0) await this.#record(deletions);
     }
+  }
+
+  #record(deletions: readonly ShareDeletion[]): Promise<void> {
+    const records = deletions.reduce((sum, deletion) => sum + deletion.records, 0);
+    this.#deletedRecords.add(records);
+    const event: AuditEvent = {
+      action: 'delete-records',
+      topics: [...new Set(deletions.map(({ stream }) => topicOfStream(stream)))],
+      cause: 'disk-share',
+      before_seqs: Object.fromEntries(deletions.map(({ stream, firstSeq }) => [stream, firstSeq])),
+      records,
+      outcome: deletions.every(({ isConfirmed }) => isConfirmed) ? 'done' : 'unknown',
+    };
+    return this.#parts.audit.record(event, { caller: anyone });
   }
 
   #warn(error: unknown, stopping: AbortSignal): void {
