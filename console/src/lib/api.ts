@@ -107,7 +107,7 @@ async function send(path: string, options: RequestOptions, token?: string): Prom
     throw lostConnection(error);
   });
   isReachable.set(true);
-  noteStaleness(response, sentMs);
+  noteStaleness(path, response, sentMs);
   if (response.ok) return response;
   throw await errorOf(response);
 }

@@ -17,30 +17,23 @@ export const staleOption = (): Option =>
 export const staleOffer = 'Give --stale for an answer from one node’s own replicas, which may lack the newest records.';
 
 /**
- * Works like `withClient`, and reports the staleness of all answers at the end.
+ * Works like `withClient`, and reports the staleness of the answers.
  *
- * @param action may call `report` to have the answers so far reported sooner
+ * @param action may call `resetStaleness` to have the next answer's staleness printed in any case
  */
 export async function withQueryClient(
   io: CommandIo,
   options: StaleCommandOptions,
-  action: (client: LogboomClient, report: () => void) => Promise<void>,
+  action: (client: LogboomClient, resetStaleness: () => void) => Promise<void>,
 ): Promise<void> {
-  const byNode = new Map<number, Staleness>();
-  const onStaleness = (next: Staleness): void => {
-    byNode.set(next.nodeId, worstOf(byNode.get(next.nodeId) ?? next, next));
-  };
-  const report = (): void => {
-    for (const staleness of byNode.values())
-      io.stderr.write(options.output === 'json' ? toJsonLine({ staleness }) : stalenessText(staleness));
-    byNode.clear();
-  };
+  const report = new StalenessReport(io, options);
+  const onStaleness = (staleness: Staleness): void => report.add(staleness);
   const settings = {
     queryDefaults: { stale: options.stale, onStaleness },
     retry: { ...quickRetry(options), awaitsMajority: false },
   };
   try {
-    await withClient(options, (client) => action(client, report), settings);
+    await withClient(options, (client) => action(client, () => report.reset()), settings);
   } catch (error) {
     if (!isLogboomError(error) || hasOwnHint(error)) throw error;
     // Nodes that hang can use up the deadline before a sound one is asked.
@@ -49,8 +42,6 @@ export async function withQueryClient(
     const hint = staleHintOf(error, options);
     if (hint !== undefined) setHint(error, hint);
     throw error;
-  } finally {
-    report();
   }
 }
 
@@ -62,14 +53,39 @@ export function staleHintOf({ reason }: LogboomError, { stale }: StaleCommandOpt
   return `${staleOffer} \`logboom status\` shows which nodes are down.`;
 }
 
-function worstOf(one: Staleness, other: Staleness): Staleness {
-  const maxAgeMs = Math.max(one.maxAgeMs ?? Infinity, other.maxAgeMs ?? Infinity);
-  return {
-    nodeId: one.nodeId,
-    maxAgeMs: Number.isFinite(maxAgeMs) ? maxAgeMs : undefined,
-    missingPartitions: [...new Set([...one.missingPartitions, ...other.missingPartitions])].sort((a, b) => a - b),
-    unappliedEntries: Math.max(one.unappliedEntries, other.unappliedEntries),
-  };
+/** An age that has grown by less than this, beyond the time that has passed, is put down to a delayed message. */
+const delayMsMax = 1000;
+
+/** Prints the first staleness before any output, and a later one only if it is worse. */
+class StalenessReport {
+  readonly #io: CommandIo;
+  readonly #isJson: boolean;
+  #printed: (Staleness & { readonly completeAtMs: number })[] = [];
+
+  constructor(io: CommandIo, { output }: CommonOptions) {
+    this.#io = io;
+    this.#isJson = output === 'json';
+  }
+
+  add(staleness: Staleness): void {
+    const completeAtMs = performance.now() - (staleness.maxAgeMs ?? Infinity);
+    const isCovered = this.#printed.some(
+      (printed) =>
+        printed.nodeId === staleness.nodeId &&
+        printed.completeAtMs <= completeAtMs + delayMsMax &&
+        staleness.missingPartitions.every((partition) => printed.missingPartitions.includes(partition)),
+    );
+    if (isCovered) return;
+    this.#printed.push({ ...staleness, completeAtMs });
+    const { stderr } = this.#io;
+    // A progress bar may be on the line.
+    if (stderr.isTTY === true) stderr.write('\r\u001b[K');
+    stderr.write(this.#isJson ? toJsonLine({ staleness }) : stalenessText(staleness));
+  }
+
+  reset(): void {
+    this.#printed = [];
+  }
 }
 
 function stalenessText({ nodeId, maxAgeMs, missingPartitions, unappliedEntries }: Staleness): string {

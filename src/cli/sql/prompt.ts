@@ -89,5 +89,5 @@ async function runCommand(run: SqlRun, command: string): Promise<void> {
     lines.push(...formatFields(fields, 13));
   }
   await context.output.write(lines.map((line) => `${line}\n`).join(''));
-  run.reportStaleness();
+  run.resetStaleness();
 }

@@ -14,12 +14,12 @@ import { withQueryClient } from '../common/stale.js';
 export async function runSql(io: CommandIo, statement: string | undefined, options: SqlCommandOptions): Promise<void> {
   if (options.rawCsv && options.output !== 'csv') throw new UsageError('--raw-csv needs --output csv');
   const context = makeContext(io, options.output);
-  await withQueryClient(io, options, async (client, reportStaleness) => {
-    const run = { client, context, options, reportStaleness };
+  await withQueryClient(io, options, async (client, resetStaleness) => {
+    const run = { client, context, options, resetStaleness };
     if (statement === undefined && io.stdin.isTTY === true) {
       // This call detects an unreachable server or a refused token before the user types anything.
       await client.topics.list({ signal: context.signal }).next();
-      reportStaleness();
+      resetStaleness();
       return runPrompt(run);
     }
     try {

@@ -33,7 +33,7 @@ export interface SqlRun {
   readonly client: LogboomClient;
   readonly context: CommandContext;
   readonly options: SqlCommandOptions;
-  readonly reportStaleness: () => void;
+  readonly resetStaleness: () => void;
 }
 
 export async function runStatement(run: SqlRun, statement: string): Promise<void> {
@@ -63,7 +63,7 @@ export async function runStatement(run: SqlRun, statement: string): Promise<void
     throw error;
   }
   report(context, gaps, options.explain ? stats : undefined);
-  run.reportStaleness();
+  run.resetStaleness();
 }
 
 /** On a terminal, this escapes the control characters that CSV and JSON leave unescaped. */

@@ -272,7 +272,8 @@ export class Connection {
         if (!isRetryable(error, call.idempotent))
           throw ofAllAttempts(error, previous, this.clock.monotonicMs() - startedMs);
         previous = moreInformative(previous, error as Error);
-        if (retry.awaitsMajority === false && isLogboomError(error) && 'no_majority' in error.facts)
+        // A node waits for an election before it says NOT_LEADER.
+        if (retry.awaitsMajority === false && isLogboomError(error, 'NOT_LEADER') && 'no_majority' in error.facts)
           withoutMajority.push(route.address);
         if (failures >= retry.attemptsMax) throw previous;
         // Every address gets one attempt before any delay.

@@ -2,6 +2,7 @@
 import { LogboomError, type Reason } from '../../lib/base/errors.js';
 import type { NodeId } from '../../lib/base/ids.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
+import { shardName } from '../../lib/base/shards.js';
 import { allMethods, type Method } from '../../lib/proto/methods.js';
 import type { ClusterNodes } from './admin/cluster-nodes.js';
 import type { CallContext } from './common/context.js';
@@ -42,7 +43,8 @@ export class StaleCalls {
     if (!leaderlessReasons.has(error.reason) || !(takes(method, 'stale') || takes(method, 'bound'))) return error;
     const { nodes, nodeId } = this.#parts;
     const cutOff = nodes.partitions.filter(({ id }) => !nodes.reachesMajorityOf(id));
-    if (cutOff.length === 0) return error;
+    const failed = this.#partitionOf(error);
+    if (!cutOff.some(({ id }) => failed === undefined || id === failed)) return error;
     const isAll = cutOff.length === nodes.partitions.length;
     const { reason, facts, retryAfterMs, message: cause } = error;
     // The advice to allow partial results would not help.
@@ -55,10 +57,16 @@ export class StaleCalls {
       ...(retryAfterMs !== undefined && { retryAfterMs }),
     });
   }
+
+  #partitionOf({ facts: { partition, topic, shard } }: LogboomError): number | undefined {
+    if (partition !== undefined) return Number(partition);
+    if (topic === undefined || shard === undefined) return undefined;
+    return this.#parts.router.partitionOf(shardName(String(topic), Number(shard)));
+  }
 }
 
 /** Concatenated protobuf messages decode as one message with the fields of all. */
 export function withStaleness(method: Method, response: Buffer, { staleView }: CallContext): Buffer {
-  if (staleView === undefined) return response;
+  if (staleView?.isUsed !== true) return response;
   return Buffer.concat([response, encodeColdResponse(method, { staleness: staleView.staleness } as never)]);
 }

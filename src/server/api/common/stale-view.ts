@@ -31,15 +31,16 @@ export class StaleView {
     this.#completeAtMs = parts.clock.monotonicMs();
   }
 
-  get partitionIds(): readonly PartitionId[] {
-    return this.#parts.partitionIds;
+  /** Whether the call has needed any partition so far. */
+  get isUsed(): boolean {
+    return this.#replicas.size > 0;
   }
 
   get staleness(): Staleness {
     const { nodeId, clock } = this.#parts;
     const ageMs = Math.ceil(clock.monotonicMs() - this.#completeAtMs);
     const missing = [...this.#replicas].filter(([, replica]) => replica === undefined).map(([id]) => id);
-    const hasNone = missing.length > 0 && missing.length === this.#replicas.size;
+    const hasNone = missing.length === this.#replicas.size;
     return {
       nodeId,
       maxAgeMs: Number.isFinite(ageMs) && !hasNone ? ageMs : undefined,
@@ -52,6 +53,14 @@ export class StaleView {
   replica(partition: PartitionId): StreamsReplica | undefined {
     if (!this.#replicas.has(partition)) this.#replicas.set(partition, this.#open(partition));
     return this.#replicas.get(partition);
+  }
+
+  /** @throws LogboomError PARTITION_NOT_FOUND if none is usable, because an empty answer would say nothing */
+  replicas(isWanted: (partition: PartitionId) => boolean): StreamsReplica[] {
+    const wanted = this.#parts.partitionIds.filter(isWanted);
+    const usable = wanted.flatMap((partition) => this.replica(partition) ?? []);
+    if (usable.length === 0 && wanted[0] !== undefined) throw this.replicaMissing(wanted[0]);
+    return usable;
   }
 
   /** Returns undefined if the stream, or a usable replica of its partition, is not here. */

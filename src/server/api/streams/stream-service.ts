@@ -122,7 +122,7 @@ export class StreamMethods {
   ): Promise<messages.ListStreamsResponse> {
     const isRequested = (partitionId: number): boolean => isPartitionRequested(partitionId, request);
     const replicas = staleView
-      ? staleView.partitionIds.filter(isRequested).flatMap((id) => staleView.replica(id) ?? [])
+      ? staleView.replicas(isRequested)
       : [...this.#parts.router.replicas()].filter(({ partitionId }) => isRequested(partitionId));
     if (!staleView) await Promise.all(replicas.map((replica) => this.#parts.confirm(replica, signal)));
     const hidden = asksForUnlisted(request.prefix)

@@ -128,11 +128,11 @@ export class TopicCatalog {
   }
 }
 
-/** If the partition of a topic's first shard is missing, another of its shards stands for the topic. */
+/** If a topic's first shard is not here, another of its shards stands for the topic. */
 function firstsInView(streams: readonly Stream[], view: StaleView): Stream[] {
   return streams.filter(({ name }, at) => {
     const topic = topicOfStream(name);
-    return name === topic || (topic !== topicOfStream(streams[at - 1]?.name ?? '') && !view.hasReplicaOf(topic));
+    return name === topic || (topic !== topicOfStream(streams[at - 1]?.name ?? '') && !view.stream(topic));
   });
 }
 

@@ -135,6 +135,8 @@ class Lister {
   }
 
   isMissing(topic: string): boolean {
+    // A further shard shows that the topic exists, though the replica of the first is behind.
+    if (this.#context.staleView && this.#missed.has(topic)) return false;
     return this.#streams.get(topic)?.deleting ?? !this.#failed.has(this.#parts.services.router.partitionOf(topic));
   }
 

@@ -120,7 +120,10 @@ export class Tables {
   async #pin(topic: string): Promise<Table> {
     const query = { type: 'log', selector: [], stages: [] } as const;
     const { shards, gaps } = await listShards(this.#parts, { topics: [topic], query }, this.#context);
-    if (gaps[0] !== undefined && !this.#context.staleView) throw unreadable(gaps[0]);
+    const { staleView } = this.#context;
+    if (gaps[0] !== undefined && !staleView) throw unreadable(gaps[0]);
+    // A count of 0 would say nothing about a topic of which no shard is here.
+    if (staleView && shards.length === 0) throw staleView.shardMissing(topic);
     for (const gap of gaps) this.#gaps.set(JSON.stringify(gap), gap);
     return { shards };
   }

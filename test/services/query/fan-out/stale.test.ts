@@ -82,6 +82,7 @@ test('permissions and erasures hold without a majority, as they do for a stale r
     const { code, text, errors } = await run(...command);
     expect(code, errors).toBe(0);
     expect(text).toContain('after');
+    if (command[0] !== 'read') expect(errors).toMatch(/^stale: from the replicas of node 3/);
     expect(text).not.toMatch(/hunter2|private/);
   }
   for (const command of [...showing('inbox'), ['topic', 'describe', 'secret'], ['stream', 'describe', 'secret']])
@@ -123,6 +124,9 @@ test('the last of five nodes answers with the shards that it has, and names what
     .map(({ id }) => id);
   // The first shard has the topic's count of shards, so both cases must occur.
   expect(new Set(described.map(({ shards }) => lacking.includes(shards[0]!.partition))).size).toBe(2);
+  const singles = await Promise.all([...'fghijk'].map((name) => owner.streams.create(name, { ifNotExists: true })));
+  const elsewhere = singles.find(({ partition }) => lacking.includes(partition))!.name;
+  const singlesHere = singles.filter(({ partition }) => !lacking.includes(partition)).map(({ name }) => name);
   const run = await leaveLast(nodes, 'owner');
   const stoppedMs = performance.now();
 
@@ -147,9 +151,10 @@ test('the last of five nodes answers with the shards that it has, and names what
   await expect(owner.topics.list({ stale: true }).next()).rejects.toThrow('node 5 has no usable replica');
 
   const { text, errors } = await run('topic', 'list');
-  expect(text.match(/^\S+/gm)).toEqual(['NAME', ...topics]);
+  expect(text.match(/^\S+/gm)).toEqual(['NAME', ...topics, ...singlesHere]);
   expect(errors).toContain(`incomplete: node 5 has no usable replica of partitions ${lacking.join(', ')}`);
   expect((await run('search', '*', 'absent')).code).toBe(2);
+  await expect(stale.sql.query(`SELECT count(*) FROM ${elsewhere}`, { onGap: () => {} })).rejects.toThrow('no usable');
 });
 
 test('history in a repository that is down is a gap of a stale search or statement', async () => {
