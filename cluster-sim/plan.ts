@@ -116,6 +116,7 @@ export interface SnapshotPlan {
   readonly delayMs: number;
   readonly bootstrapHoldMs: number;
   readonly manifestsKept: number;
+  readonly recoverableMs?: number;
   readonly graceMs: number;
   readonly collectEveryMs: number;
   /** Each node reads the identity of the repository this often. */
@@ -412,6 +413,12 @@ export type Mistake =
   | { readonly kind: 'clone'; readonly erases: boolean }
   | { readonly kind: 'cloned-node' }
   | {
+      readonly kind: 'deletion';
+      readonly how: 'deleted' | 'shortened';
+      readonly shards: number;
+      readonly erases: 'never' | 'before' | 'after' | 'midway';
+    }
+  | {
       readonly kind: 'unmounted';
       readonly finds: 'nothing' | 'another repository' | 'a copy';
       readonly isOnAll: boolean;
@@ -424,7 +431,7 @@ export type Mistake =
   | { readonly kind: 'restore'; readonly nodes: number; readonly harms: 'nothing' | 'segments' | 'the snapshot' };
 
 export interface OperatorPlan {
-  /** They are made one after another. The last is a restore. */
+  /** They are made one after another. */
   readonly mistakes: readonly Mistake[];
   /** The share of the usual crashes, cuts and outages that go with them. */
   readonly faultShare: number;

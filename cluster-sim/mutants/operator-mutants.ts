@@ -24,6 +24,16 @@ export const operatorMutants = {
       replace(historyGuard, 'this.#isForeignClaim(stored) || this.#isForeignSnapshot(confirmedLsn)', 'false'),
     ],
   },
+  'recovery-starts-over': {
+    description: 'the recovery of a topic ignores what another run has copied since its plan',
+    provenBy: 'nothing-is-there-twice',
+    patches: [replace('src/services/recovery/copy.ts', 'difference(wanted, saved.copied)', '[wanted]')],
+  },
+  'recovery-ignores-erasures': {
+    description: 'the recovery of a topic does not name the erasures that came after its deletion',
+    provenBy: 'erased-records-are-hidden',
+    patches: [replace('src/services/recovery/snapshot-shard.ts', 'erasures.filter(isLater)', '[]')],
+  },
   'old-disks-vote': {
     description: 'a node ignores that a peer has seen a newer mark of its disk',
     provenBy: 'no-votes-from-the-past',

@@ -50,6 +50,7 @@ export function archivingOf(plan: SnapshotPlan): ArchivingOptions {
     compareMs,
     verifyAccessMs: 5000,
     manifestsKept: plan.manifestsKept,
+    recoverableMs: plan.recoverableMs ?? 0,
     collectEveryMs: plan.collectEveryMs,
     graceMs: plan.graceMs,
     trimMarginEntries: plan.marginEntries,

@@ -62,6 +62,7 @@ export function withOperator(drawn: Plan): Plan {
         ...mistakes,
         restore,
         ...drawLostMajority(new RandomStream(drawn.seed, 'lost majority'), restore.nodes),
+        ...drawDeletion(new RandomStream(drawn.seed, 'deletion')),
       ],
       faultShare,
     },
@@ -87,6 +88,13 @@ function forCopies(snapshots: SnapshotPlan): SnapshotPlan {
       misreadPerMillion: Math.min(500, objects.misreadPerMillion),
     },
   };
+}
+
+function drawDeletion(random: RandomStream): Mistake[] {
+  if (random.chance(0.4)) return [];
+  const how = random.pick(['deleted', 'shortened'] as const);
+  const erases = random.pick(['never', 'before', 'after', 'midway'] as const);
+  return [{ kind: 'deletion', how, shards: random.integer(1, 3), erases }];
 }
 
 function drawMistake(random: RandomStream, nodes: number): Mistake {

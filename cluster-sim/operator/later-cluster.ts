@@ -15,6 +15,7 @@ import { Nemesis } from '../faults/nemesis.js';
 import type { StoredObject } from '../memory-object-store.js';
 import { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
+import type { Plan } from '../plan.js';
 import { someOf } from './draw-operator.js';
 
 /** By partition. */
@@ -30,6 +31,7 @@ export interface LaterClusterParts {
   readonly origin: { readonly cluster: LaterCluster; readonly lsns: Lsns } | undefined;
   /** A clone gets addresses of its own, and a backup that is put back has those of its origin. */
   readonly isClone: boolean;
+  readonly changes?: Partial<Plan> | undefined;
 }
 
 export interface StreamSegment extends KnownSegment {
@@ -56,12 +58,13 @@ export class LaterCluster extends Cluster {
   #prefixes: readonly string[] = [];
   #periods = 0;
 
-  constructor({ earlier, number, nodes, bucket, origin, isClone }: LaterClusterParts) {
+  constructor({ earlier, number, nodes, bucket, origin, isClone, changes }: LaterClusterParts) {
     const { plan, verdict } = earlier;
     super({
       ...earlier.parts,
       plan: {
         ...plan,
+        ...changes,
         // No two clusters draw the same random numbers.
         seed: (plan.seed % 2 ** 32) + number * 2 ** 32,
         nodes,

@@ -8,6 +8,7 @@ import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { Mistake, OperatorPlan } from '../plan.js';
 import { Backup } from './backup.js';
 import { identityObject, objectsOf, type Bucket } from './bucket.js';
+import { DeletedTopic, forRecovery } from './deleted-topic.js';
 import { isTiered, keptStreams, lateMsMax } from './draw-operator.js';
 import { LaterCluster, type LaterClusterParts } from './later-cluster.js';
 import { loseEntries } from './lost-entries.js';
@@ -20,6 +21,8 @@ import { excuseIfGone, harmObject, harmSegment, holdersOf } from './segment-harm
 import { Survivors } from './survivors.js';
 
 type Of<Kind extends Mistake['kind']> = Extract<Mistake, { readonly kind: Kind }>;
+
+type SiteOptions = Partial<Pick<LaterClusterParts, 'isClone' | 'changes'>>;
 
 /** A cluster with the one who runs it and the one who watches it. */
 interface Site {
@@ -120,6 +123,8 @@ export class Mistakes {
         return this.#clone(mistake);
       case 'cloned-node':
         return this.#cloneOne();
+      case 'deletion':
+        return this.#delete(mistake);
       case 'unmounted':
         return this.#unmount(mistake);
       case 'new-repository':
@@ -213,6 +218,15 @@ export class Mistakes {
     await this.#pass(10_000);
     clone.operator.stop();
     cluster.count('clones of one node');
+  }
+
+  /** The nodes restart with the settings for a recovery. Their clocks may then be ahead of the plan's, so no other mistake can follow. */
+  async #delete(mistake: Of<'deletion'>): Promise<void> {
+    await this.#pause();
+    await this.#site.operator.awaitErasures();
+    await this.#switchOff();
+    this.#site = this.#start(this.#image(), { changes: forRecovery(this.#first.plan, this.#random) });
+    await new DeletedTopic(this.#site.operator, this.#random, mistake).run();
   }
 
   /** Something else lies in the place of the repository for a while, and the operator even tries to give up a segment. */
@@ -383,8 +397,8 @@ export class Mistakes {
     };
   }
 
-  #start({ backups, book, origin }: Image, { isClone = false } = {}): Site {
-    const site = this.#siteOf((origin?.cluster ?? this.#first).nodes.length, book, origin, isClone);
+  #start({ backups, book, origin }: Image, options: SiteOptions = {}): Site {
+    const site = this.#siteOf((origin?.cluster ?? this.#first).nodes.length, book, origin, options);
     for (const backup of backups) {
       const node = site.cluster.node(backup.nodeId) as SimulatedNode;
       backup.putOn(node);
@@ -394,7 +408,12 @@ export class Mistakes {
     return site;
   }
 
-  #siteOf(nodes: number, book: RecordBook, origin: Image['origin'], isClone = false): Site {
+  #siteOf(
+    nodes: number,
+    book: RecordBook,
+    origin: Image['origin'],
+    { isClone = false, changes }: SiteOptions = {},
+  ): Site {
     const cluster = new LaterCluster({
       earlier: this.#first,
       number: ++this.#clusters,
@@ -402,6 +421,7 @@ export class Mistakes {
       bucket: this.#bucket,
       origin,
       isClone,
+      changes,
     });
     return {
       cluster,
