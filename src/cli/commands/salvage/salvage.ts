@@ -24,6 +24,8 @@ interface KeptState extends DivergedStateName {
   readonly incomplete: boolean;
 }
 
+const countTimeoutMs = 10_000;
+
 export async function salvage(context: CommandContext, client: LogboomClient, options: SalvageOptions): Promise<void> {
   const states = await findStates(context, client, options);
   const target = options.topic ?? options.file;
@@ -33,7 +35,7 @@ export async function salvage(context: CommandContext, client: LogboomClient, op
   if (isDeleting) {
     if (target !== undefined) savedRecords = await save(context, client, states, options);
     else if (asksBeforeDeleting(context, options))
-      await confirmDeletion(context, plural(states.length, 'diverged state'));
+      await confirmDeletion(context, await dismissedText(client, states, context.signal));
     for (const state of states) await client.divergedStates.delete(state, { signal: context.signal });
   }
   if (context.format === 'json') {
@@ -80,6 +82,23 @@ async function findStates(
     }
   }
   return states;
+}
+
+async function dismissedText(
+  client: LogboomClient,
+  states: readonly KeptState[],
+  signal: AbortSignal,
+): Promise<string> {
+  const what = plural(states.length, 'diverged state');
+  try {
+    const compared = await Promise.all(
+      states.map((state) => client.divergedStates.compare(state, { signal, deadlineMs: countTimeoutMs })),
+    );
+    return `${what} with ${plural(recordsIn(compared.flatMap(({ ranges }) => ranges)), 'record')} that the cluster lacks`;
+  } catch {
+    signal.throwIfAborted();
+    return `${what}, whose records could not be counted`;
+  }
 }
 
 function statesText(states: readonly KeptState[]): string {
