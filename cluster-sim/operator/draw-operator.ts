@@ -93,7 +93,7 @@ function forCopies(snapshots: SnapshotPlan): SnapshotPlan {
 function drawDeletion(random: RandomStream): Mistake[] {
   if (random.chance(0.4)) return [];
   const how = random.pick(['deleted', 'shortened'] as const);
-  const erases = random.pick(['never', 'before', 'after', 'midway'] as const);
+  const erases = random.pick(['never', 'before', 'after', 'after', 'midway'] as const);
   return [{ kind: 'deletion', how, shards: random.integer(1, 3), erases }];
 }
 

@@ -76,6 +76,7 @@ export class Recovery {
         options.onProgress?.(progress);
       }
     }
+    await lastingCall(this.#connection, methods.RecoverRecords, { topic, into, acceptedErasures }, options);
     return progress;
   }
 

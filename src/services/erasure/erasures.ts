@@ -62,8 +62,8 @@ export class ErasureService implements NodeService<'ErasureService'> {
     this.methods = {
       erase: async (request, context) => {
         requireFeatureLevel('an erasure', thirdFeatureLevel, featureLevel());
-        if (request.dryRun) return erase(methodParts, request, context);
-        return this.copyLock.erasing(() => erase(methodParts, request, context));
+        const work = (): ReturnType<typeof erase> => erase(methodParts, request, context);
+        return request.dryRun ? this.copyLock.previewing(work) : this.copyLock.erasing(request.scopeToken, work);
       },
       listErasures: async (...call) => (featureLevel() < thirdFeatureLevel ? {} : listErasures(methodParts, ...call)),
     };

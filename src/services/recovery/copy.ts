@@ -35,7 +35,7 @@ export interface CopyStep extends RecoverRecordsResponse {
 }
 
 const copiedKey = 'copied';
-const copiedSchema = z.array(z.object({ fromSeq: z.number(), toSeq: z.number() }));
+const copiedSchema = z.array(z.tuple([z.number(), z.number()]));
 /** These mean that another run has appended since the progress was read. */
 const overtaken = ['PRODUCER_OVERLAP', 'PRODUCER_CONFLICT', 'CHECKPOINT_MISMATCH'] as const;
 
@@ -49,7 +49,8 @@ export async function readProgress(
   const producerId = `recovery/${source.forks[0]?.epoch ?? source.epoch}`;
   const saved = await api.call('ReadCheckpoint', { stream: target, producerId }, context);
   const entry = saved.entries.find(({ key }) => key === copiedKey);
-  const copied = entry === undefined ? [] : decodeMessage(producerId, copiedSchema, entry.value);
+  const pairs = entry === undefined ? [] : decodeMessage(producerId, copiedSchema, entry.value);
+  const copied = pairs.map(([fromSeq, toSeq]) => ({ fromSeq, toSeq }));
   return { producerId, nextRecordNumber: saved.nextRecordNumber, version: saved.version, copied };
 }
 
@@ -93,9 +94,10 @@ async function appendOf(
   after: Progress,
   compressor: Compressor,
 ): Promise<RequestInit<'Append'>> {
+  const pairs = after.copied.map(({ fromSeq, toSeq }) => [fromSeq, toSeq]);
   const request = {
     producer: { id: after.producerId, firstRecordNumber: after.nextRecordNumber - recordCount },
-    checkpoint: { version: after.version, set: [{ key: copiedKey, value: asBuffer(encodeMessage(after.copied)) }] },
+    checkpoint: { version: after.version, set: [{ key: copiedKey, value: asBuffer(encodeMessage(pairs)) }] },
     paced: true,
   };
   if (recordCount === 0) return request;

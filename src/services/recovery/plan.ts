@@ -1,6 +1,7 @@
 /** Implements PlanRecovery. */
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { formatBytes, formatDuration } from '../../lib/base/format.js';
+import { isTiered } from '../../lib/base/topic-settings.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/recovery.js';
 import type { StreamConfig } from '../../lib/proto/generated/logboom/v1/streams.js';
 import type { Topic } from '../../lib/proto/generated/logboom/v1/topics.js';
@@ -10,11 +11,12 @@ import type { StoredErasure } from '../erasure/common/table.js';
 import { readProgress } from './copy.js';
 import { PastTopic, type PastTopicParts } from './past-topic.js';
 import { countOf } from './seq-ranges.js';
-import { ShardPlan } from './shard-plan.js';
+import { damagedSnapshot, ShardPlan } from './shard-plan.js';
 
 export interface PlanParts extends PastTopicParts {
   readonly api: Api;
   readonly erasures: readonly StoredErasure[];
+  readonly diskPercent: number;
   readonly nowMs: number;
 }
 
@@ -34,7 +36,9 @@ export async function planRecovery(
   const known = shards.find((shard) => shard !== undefined);
   if (known === undefined || earlier?.wasDeleted === true) {
     const other = earlier ?? (await past.timeBeforeLoss(Infinity, []));
-    throw nothingFound(request, `no snapshot has topic ${topic}`, other?.unixMs);
+    const [problem] = (await past.timelineOf(0)).damage.values();
+    const subject = problem === undefined ? 'no snapshot' : `${problem}; no other snapshot`;
+    throw nothingFound(request, `${subject} has topic ${topic}`, other?.unixMs);
   }
 
   const target = await findTopic(api, into, context);
@@ -42,9 +46,16 @@ export async function planRecovery(
   const gaps: messages.RecoveryGap[] = [];
   for (const [shard, first] of shards.entries()) {
     const timeline = await past.timelineOf(shard);
-    const unknown = { shard, fromSeq: 0, toSeq: 0, damaged: false };
     if (first === undefined) {
-      gaps.push({ ...unknown, message: 'no snapshot of that time has the shard' });
+      gaps.push({
+        shard,
+        fromSeq: 0,
+        toSeq: 0,
+        message: 'it had any: no snapshot of that time has it',
+        damaged: false,
+      });
+      const [problem] = timeline.damage.values();
+      if (problem !== undefined) gaps.push(damagedSnapshot(shard, problem));
     } else {
       const live = target?.shards[shard];
       const copied = live === undefined ? [] : (await readProgress(api, first.stream, live.name, context)).copied;
@@ -53,8 +64,6 @@ export async function planRecovery(
       plans.push(plan);
       gaps.push(...plan.gaps);
     }
-    const [problem] = timeline.damage;
-    if (problem !== undefined) gaps.push({ ...unknown, message: `only a damaged snapshot has them (${problem})` });
   }
 
   const ranges = plans.flatMap((plan) => plan.ranges);
@@ -79,6 +88,7 @@ export async function planRecovery(
     laterErasures: [...new Set(plans.flatMap((plan) => [...plan.laterErasures]))],
     refusal: ranges.length === 0 ? '' : refusalOf({ into, target, config, nowMs }, plans),
     suggestedUnixMs: earlier?.unixMs,
+    warnings: ranges.length === 0 ? [] : warningsOf({ into, target, config, nowMs }, parts),
   };
 }
 
@@ -123,4 +133,18 @@ function refusalOf({ into, target, config, nowMs }: Destination, plans: readonly
   const neededBytes = Math.max(...sizes);
   if (neededBytes <= (retentionBytes || Infinity)) return '';
   return `${into} would keep only ${formatBytes(retentionBytes)} of a shard's ${formatBytes(neededBytes)}. First run \`${command} --retention-bytes SIZE\` with room to spare.`;
+}
+
+function warningsOf({ into, target, config }: Destination, { diskPercent }: PlanParts): string[] {
+  const warnings: string[] = [];
+  // The copies have new append times, so a limit of their age keeps them on the disks too.
+  if (isTiered(config) && !(target?.config ?? config).localBytes)
+    warnings.push(
+      `the whole history returns to the disks, unless you run \`logboom topic update ${into} --local-bytes SIZE\``,
+    );
+  if (diskPercent > 0)
+    warnings.push(
+      `if records then take over ${diskPercent}% of a disk, retention.diskPercent deletes the oldest of other topics`,
+    );
+  return warnings;
 }

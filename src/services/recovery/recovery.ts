@@ -36,7 +36,9 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
   readonly methods: ServiceMethods<'RecoveryService'> = {
     planRecovery: (request, context) => this.#inTurn(request, context, () => this.#plan(request, context)),
     recoverRecords: async (request, context) => {
-      const { throttleMs, ...step } = await this.#inTurn(request, context, () => this.#copy(request, context));
+      const { range } = request;
+      if (range === undefined) return this.#inTurn(request, context, () => this.#finish(request, context));
+      const { throttleMs, ...step } = await this.#inTurn(request, context, () => this.#copy(request, range, context));
       if (throttleMs > 0) await sleep(this.#parts.environment.clock, throttleMs, context.signal);
       return step;
     },
@@ -75,24 +77,29 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
     request: messages.PlanRecoveryRequest,
     { authorization, signal }: CallContext,
   ): Promise<messages.PlanRecoveryResponse> {
-    const { api, copyLock, services, environment } = this.#parts;
+    const { api, copyLock, services, environment, configuration } = this.#parts;
     if (request.beforeUnixMs <= 0 || Number.isNaN(new Date(request.beforeUnixMs).getTime()))
       throw invalid('before_unix_ms', 'a recovery needs a time after 1970');
     const parts = {
       api,
       erasures: await copyLock.copying(signal, (erasures) => erasures),
       nowMs: environment.clock.wallMs(),
+      diskPercent: configuration.retention.diskPercent,
       partitionOf: (stream: string): PartitionId => services.router.partitionOf(stream),
       sourceOf: (id: PartitionId): SnapshotSource => this.#sourceOf(id, signal),
     };
     return planRecovery(parts, request, { authorization, signal });
   }
 
-  async #copy(request: messages.RecoverRecordsRequest, context: CallContext): Promise<CopyStep> {
+  async #copy(
+    request: messages.RecoverRecordsRequest,
+    range: messages.RecoveryRange,
+    context: CallContext,
+  ): Promise<CopyStep> {
     const { api, copyLock, environment, configuration } = this.#parts;
-    const { topic, into, range, expectedEpoch } = request;
+    const { topic, into, expectedEpoch } = request;
     const { authorization, signal } = context;
-    if (range === undefined || range.shard >= topicShardsMax) throw invalid('range', 'give a range of a plan');
+    if (range.shard >= topicShardsMax) throw invalid('range', 'give a range of a plan');
     const erasures = await copyLock.copying(signal, (all) => requireAccepted(all, request));
     const source = await this.#openShard(shardName(topic, range.shard), range.manifest, erasures);
     const stream = shardName(into, range.shard);
@@ -107,6 +114,16 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
       });
     const { compressor } = environment;
     return copySome({ compressor, limits: streamsLimitsOf(configuration), source, append }, range, progress);
+  }
+
+  #finish(request: messages.RecoverRecordsRequest, { signal }: CallContext): Promise<object> {
+    const { copyLock } = this.#parts;
+    this.#close();
+    return copyLock.copying(signal, (erasures) => {
+      requireAccepted(erasures, request);
+      copyLock.noteFinishedRecovery();
+      return {};
+    });
   }
 
   async #audit(
@@ -156,6 +173,6 @@ function requireAccepted(
 ): readonly StoredErasure[] {
   const other = erasures.find(({ id }) => !acceptedErasures.includes(id));
   if (other === undefined) return erasures;
-  const message = `the recovery has stopped, because erasure ${other.id} may not have searched the remaining records`;
+  const message = `the recovery has stopped, because erasure ${other.id} may not have searched all of its records`;
   throw new LogboomError('ERASURE_PENDING', message, { facts: { erasure: other.id } });
 }

@@ -16,6 +16,14 @@ export interface ShardRequest {
   readonly erasures: readonly StoredErasure[];
 }
 
+export const damagedSnapshot = (shard: number, problem: string): RecoveryGap => ({
+  shard,
+  fromSeq: 0,
+  toSeq: 0,
+  message: `only a damaged snapshot has them (${problem})`,
+  damaged: true,
+});
+
 export class ShardPlan {
   readonly ranges: RecoveryRange[] = [];
   readonly gaps: RecoveryGap[] = [];
@@ -44,6 +52,8 @@ export class ShardPlan {
     const expired = 'they were deleted before any kept snapshot had them';
     let seq: number = first.stream.firstSeq;
     if (first.createdUnixMs >= beforeUnixMs) this.#addGap({ fromSeq: 0, toSeq: seq }, expired);
+    // No snapshot stands in for the damaged ones that come before the first version.
+    if (first.createdUnixMs >= beforeUnixMs && seq > 0) this.#addDamage(first.index - 1);
     let version = first;
     while (seq < (retainedSeq ?? Infinity)) {
       version = await timeline.lastWhere(version, ({ firstSeq }) => firstSeq <= seq);
@@ -51,10 +61,12 @@ export class ShardPlan {
       const { nextSeq, lastAppendMs } = source.stream;
       const toSeq = Math.min(nextSeq, retainedSeq ?? (await source.seqAt(beforeUnixMs)));
       await this.#addRange(source, version.manifest, { fromSeq: seq, toSeq });
-      if (retainedSeq === undefined && lastAppendMs >= beforeUnixMs) return;
+      if (retainedSeq === undefined && lastAppendMs >= beforeUnixMs) return this.#addLater(toSeq, version);
       seq = toSeq;
       const last = await timeline.lastWhere(version, (stream) => stream.nextSeq <= nextSeq);
       const next = await timeline.versionAt(last.index + 1, name);
+      const isContinued = seq === retainedSeq || (next?.stream.id === id && next.stream.firstSeq <= seq);
+      if (!isContinued) this.#addDamage(last.index);
       if (next?.stream.id !== id) return this.#addUnarchived(seq, last);
       const resumedSeq = Math.min(Math.max(seq, next.stream.firstSeq), retainedSeq ?? Infinity);
       this.#addGap({ fromSeq: seq, toSeq: resumedSeq }, expired);
@@ -78,6 +90,16 @@ export class ShardPlan {
         for (const id of source.laterErasures(this.#request.erasures)) this.laterErasures.add(id);
       }
     }
+  }
+
+  async #addLater(fromSeq: number, version: ShardVersion): Promise<void> {
+    const { nextSeq, lastAppendMs } = (await this.#request.timeline.lastWhere(version, () => true)).stream;
+    this.#addGap({ fromSeq, toSeq: nextSeq }, `they came later, before ${new Date(lastAppendMs + 1).toISOString()}`);
+  }
+
+  #addDamage(index: number): void {
+    const problem = this.#request.timeline.damage.get(index);
+    if (problem !== undefined) this.gaps.push(damagedSnapshot(this.shard, problem));
   }
 
   #addUnarchived(seq: number, last: ShardVersion): void {

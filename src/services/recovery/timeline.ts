@@ -1,5 +1,5 @@
 /** One topic's shards in the confirmed snapshots of one partition. There may be thousands, so they are searched and opened on demand. */
-import { isUnusable } from '../../core/snapshot/index.js';
+import { isUnusable, unlessUnusable } from '../../core/snapshot/index.js';
 import { outlineStreams, type StreamOutline } from '../../core/streams/index.js';
 import { asLsn } from '../../lib/base/ids.js';
 import { topicOfStream } from '../../lib/base/shards.js';
@@ -23,8 +23,8 @@ const stepGrowth = 1.2;
 
 export class Timeline {
   readonly source: SnapshotSource;
-  /** The problems of the snapshots that were passed over. */
-  readonly damage: string[] = [];
+  /** The problems of the snapshots that were passed over, by index. */
+  readonly damage: Map<number, string> = new Map();
   readonly #topic: string;
   readonly #manifests: readonly string[];
   readonly #opened = new Map<number, Snapshot | undefined>();
@@ -78,7 +78,8 @@ export class Timeline {
   ): Promise<ShardVersion | undefined> {
     const end = (await this.#indexBefore(timeMs)) + 1;
     for (let distance = 1; ; distance = Math.ceil(distance * stepGrowth)) {
-      const version = await this.versionAt(Math.max(0, end - distance), name);
+      // The oldest snapshots are the next to be collected, and a recovery does not depend on this search.
+      const version = await this.versionAt(Math.max(0, end - distance), name).catch(unlessUnusable);
       if (version !== undefined && version.index < end && holds(version.stream)) return this.lastWhere(version, holds);
       if (distance >= end) return undefined;
     }
@@ -120,7 +121,7 @@ export class Timeline {
       return { manifest: name, createdUnixMs: manifest.createdUnixMs, streams };
     } catch (error) {
       if (!isUnusable(error) || error.reason === 'SNAPSHOT_NOT_FOUND') throw error;
-      this.damage.push(error.message);
+      this.damage.set(index, error.message);
       return this.#at(index - 1);
     }
   }

@@ -329,7 +329,7 @@ wayOut(['by mistake'], async (row) => {
   await write(client, 'N');
   await client.cluster.createSnapshot(1);
   const commands = [...row.left];
-  expect(await row.type({ address, words })).toContain('recovered 5 records');
+  expect(await row.type({ address, words })).toMatch(/history returns to the disks[^]*recovered 5 records/);
   // Any node takes the command, and none copies a record again.
   for (const host of cluster.hosts) {
     row.left.push(...commands);

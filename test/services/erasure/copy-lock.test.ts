@@ -10,7 +10,7 @@ test('an erasure searches after the append in flight, and admits no other until 
   const count = (): Promise<number> => lock.copying(signal, ({ length }) => length);
   const order: string[] = [];
   const append = lock.copying(signal, () => setImmediate().then(() => order.push('append')));
-  const erasure = lock.erasing(async () => {
+  const erasure = lock.erasing('', async () => {
     order.push('search');
     await expect(count()).rejects.toMatchObject({ reason: 'ERASURE_PENDING' });
     entries.set('a', { id: 'a' });

@@ -141,7 +141,7 @@ test('the time chooses the topic and its last record, among many snapshots', asy
   }
   const opens = vi.spyOn(PartitionArchive.prototype, 'readConfirmed');
   onTestFinished(() => opens.mockRestore());
-  expect(await recover(0, earlyMs)).toContain('grow to 2 shards');
+  expect(await recover(0, earlyMs)).toMatch(/grow to 2 shards[^]*2 records of web from seq 2, because they came later/);
   expect(new Set(opens.mock.calls.map(([name]) => name)).size).toBeLessThan(8);
   expect(await texts()).toBe('Nab');
   expect(await recover(0, suggestedIn(await recover(1, Date.now())))).toContain('1 record of the maximum size');
@@ -195,7 +195,7 @@ test('damage costs its own records, until the objects are put back', async () =>
   const fileOf = (name: string): string => objects('manifests').find((file) => file.endsWith(name))!;
   const { chunks } = JSON.parse(readFileSync(fileOf(manifest), 'utf8')) as { chunks: Record<string, string>[] };
   const tail = objects('chunks').find((file) => file.endsWith(chunks.at(-1)!['name']!))!;
-  const saved = [...segments, { file: tail, bytes: readFileSync(tail) }];
+  const saved = [...segments, ...[tail, fileOf(newer.manifest)].map((file) => ({ file, bytes: readFileSync(file) }))];
   writeFileSync(fileOf(newer.manifest), 'rot');
   rmSync(tail);
   rmSync(segments[0]!.file);
@@ -208,7 +208,7 @@ test('damage costs its own records, until the objects are put back', async () =>
   expect(await texts()).toBe('efabcdg');
 
   const plan = await client.recovery.plan('web', { beforeUnixMs: beforeMs, into: 'late' });
-  for (const file of [fileOf(manifest), segments[0]!.file]) rmSync(file);
+  for (const file of [fileOf(newer.manifest), segments[0]!.file]) rmSync(file);
   await expect(client.recovery.run(plan)).rejects.toThrow('has overtaken the recovery');
 });
 
@@ -217,7 +217,9 @@ test('erased records stay erased, a later erasure stops a recovery, and a purge 
   await write(client, 'aXb');
   const beforeMs = await snapshot();
   const early = await client.recovery.plan('web', { beforeUnixMs: beforeMs, into: 'copy' });
+  const { scopeToken } = await client.erasures.preview('{} |= "X"');
   await client.recovery.run({ ...early, into: 'first' });
+  await expect(client.erasures.erase('{} |= "X"', { scopeToken })).rejects.toThrow('a topic was recovered since');
   const { id } = await client.erasures.erase('{} |= "X"');
   await expect(client.recovery.run(early)).rejects.toMatchObject({ reason: 'ERASURE_PENDING' });
   await erasuresEnd(client);

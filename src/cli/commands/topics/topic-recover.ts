@@ -69,6 +69,9 @@ async function recover(
   await print(planLines(plan));
   if (plan.refusal !== '') throw new CommandError('INVALID_ARGUMENT', 'nothing was recovered', plan.refusal);
   if (!despiteErasures) refuseLaterErasures(plan.laterErasures);
+  // A relative time will have moved, perhaps beyond the mistake, and a killed command cannot say so any more.
+  if (!dryRun && plan.records > 0)
+    context.note(`copying; if this is interrupted, run it again with --before ${formatTime(plan.beforeUnixMs)}`);
   const recovered = dryRun ? undefined : await copy(context, client, plan, despiteErasures);
   if (context.format === 'json') await context.output.write(toJsonLine({ plan, dryRun, recovered }));
   if (recovered === undefined) return context.note('nothing was changed: this was a dry run');
@@ -105,7 +108,7 @@ function planLines(plan: RecoveryPlan): string[] {
     lines.push(
       `  ${into} will ${targetShardCount === 0 ? 'be created with' : 'grow to'} ${plural(shardCount, 'shard')}`,
     );
-  lines.push(...gapLines(topic, plan.gaps));
+  lines.push(...gapLines(topic, plan.gaps), ...plan.warnings.map((warning) => `  warning: ${warning}`));
   if (suggestedUnixMs !== undefined)
     lines.push(`  other records were already deleted by then: --before ${formatTime(suggestedUnixMs)} finds those`);
   return lines;

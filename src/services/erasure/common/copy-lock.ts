@@ -1,7 +1,9 @@
 /**
  * Keeps erasures and the appends of recoveries apart, on the node that coordinates both. A recovered batch is therefore either
- * stored before an erasure begins to search, or not stored without the knowledge of that erasure.
+ * stored before an erasure begins to search, or not stored without the knowledge of that erasure. An append can outlast
+ * this node's leadership, so a recovery looks for erasures once more at its end.
  */
+import { LruCache } from '../../../lib/base/caching/lru-cache.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { erasuresOf, isOpen, type ErasureTable, type StoredErasure } from './table.js';
 
@@ -10,15 +12,36 @@ export class CopyLock {
   readonly #copies = new Set<Promise<unknown>>();
   /** An erasure is stored only after its search, so the table does not show these. */
   #searches = 0;
+  #finishedRecoveries = 0;
+  /** The number of finished recoveries when each recent dry run began, by its scope token. */
+  readonly #previews = new LruCache<number>(2 ** 22);
 
   constructor(table: Pick<ErasureTable, 'read'>) {
     this.#table = table;
   }
 
-  async erasing<Result>(work: () => Promise<Result>): Promise<Result> {
+  noteFinishedRecovery(): void {
+    this.#finishedRecoveries += 1;
+  }
+
+  async previewing<Result extends { readonly scopeToken?: string | undefined }>(
+    work: () => Promise<Result>,
+  ): Promise<Result> {
+    const finished = this.#finishedRecoveries;
+    const result = await work();
+    if (result.scopeToken) this.#previews.set(result.scopeToken, finished, 64);
+    return result;
+  }
+
+  /** A scope leaves out later copies. A recovery that still runs stops and says so, but one that has finished would tell nobody. */
+  async erasing<Result>(scopeToken: string, work: () => Promise<Result>): Promise<Result> {
     this.#searches += 1;
     try {
       if (this.#copies.size > 0) await Promise.allSettled(this.#copies);
+      if ((this.#previews.get(scopeToken) ?? Infinity) < this.#finishedRecoveries) {
+        const message = 'Nothing was erased, because a topic was recovered since the matches were counted. Ask again.';
+        throw new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'scope_token' } });
+      }
       return await work();
     } finally {
       this.#searches -= 1;

@@ -52,12 +52,17 @@ export interface PlanRecoveryResponse {
   /** Why the target would not keep the records, and what to do. Empty if it would. */
   readonly refusal: string;
   /** An earlier time with records that were already deleted at this one. */
-  readonly suggestedUnixMs?: number | undefined;
+  readonly suggestedUnixMs?:
+    | number
+    | undefined;
+  /** What the copies may do to the disks, as sentences. */
+  readonly warnings: readonly string[];
 }
 
 export interface RecoverRecordsRequest {
   readonly topic: string;
   readonly into: string;
+  /** The last call has none, and only checks that no erasure has come between. */
   readonly range:
     | RecoveryRange
     | undefined;
@@ -366,6 +371,7 @@ function createBasePlanRecoveryResponse(): PlanRecoveryResponse {
     laterErasures: [],
     refusal: "",
     suggestedUnixMs: undefined,
+    warnings: [],
   };
 }
 
@@ -406,6 +412,9 @@ export const PlanRecoveryResponse: MessageFns<PlanRecoveryResponse> = {
     }
     if (message.suggestedUnixMs !== undefined) {
       writer.uint32(96).int64(message.suggestedUnixMs);
+    }
+    for (const v of message.warnings) {
+      writer.uint32(106).string(v!);
     }
     return writer;
   },
@@ -519,6 +528,14 @@ export const PlanRecoveryResponse: MessageFns<PlanRecoveryResponse> = {
             message.suggestedUnixMs = longToNumber(reader.int64());
             continue;
           }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.warnings.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -550,6 +567,7 @@ export const PlanRecoveryResponse: MessageFns<PlanRecoveryResponse> = {
     message.laterErasures = object.laterErasures?.map((e) => e) || [];
     message.refusal = object.refusal ?? "";
     message.suggestedUnixMs = object.suggestedUnixMs ?? undefined;
+    message.warnings = object.warnings?.map((e) => e) || [];
     return message;
   },
 };
