@@ -3,6 +3,7 @@ import { RandomStream } from '../engine/random.js';
 import { withTiering } from '../faults/draw-sealing.js';
 import { streamPlan } from '../faults/draw-weather.js';
 import type { Action, ActionKind, Mistake, Plan, SnapshotPlan, StreamPlan } from '../plan.js';
+import { storedSeeds } from '../seeds/seeds.js';
 import { placedByName } from '../stream-places.js';
 
 /** These faults destroy nothing, so whatever is lost was lost by the operator or the server. */
@@ -62,7 +63,7 @@ export function withOperator(drawn: Plan): Plan {
         ...mistakes,
         restore,
         ...drawLostMajority(new RandomStream(drawn.seed, 'lost majority'), restore.nodes),
-        ...drawDeletion(new RandomStream(drawn.seed, 'deletion')),
+        ...drawDeletion(drawn),
       ],
       faultShare,
     },
@@ -90,8 +91,10 @@ function forCopies(snapshots: SnapshotPlan): SnapshotPlan {
   };
 }
 
-function drawDeletion(random: RandomStream): Mistake[] {
-  if (random.chance(0.4)) return [];
+function drawDeletion({ seed, profile }: Plan): Mistake[] {
+  const random = new RandomStream(seed, 'deletion');
+  const stored = storedSeeds.find((each) => each.seed === seed && each.profile === profile);
+  if ((stored !== undefined && stored.deletes !== true) || random.chance(0.4)) return [];
   const how = random.pick(['deleted', 'shortened'] as const);
   const erases = random.pick(['never', 'before', 'after', 'after', 'midway'] as const);
   return [{ kind: 'deletion', how, shards: random.integer(1, 3), erases }];

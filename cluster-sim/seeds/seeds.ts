@@ -14,6 +14,8 @@ export interface StoredSeed {
   readonly reindexes?: true;
   /** It was found while segments were merged. */
   readonly merges?: true;
+  /** Without this, its operator deletes and recovers no topic. */
+  readonly deletes?: true;
   readonly found: string;
 }
 
