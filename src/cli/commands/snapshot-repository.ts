@@ -465,7 +465,7 @@ function rethrowWithRestoreAdvice(error: unknown, { dryRun }: RestoreCommandOpti
   else if (reason === 'DATA_DIRECTORY_MISMATCH')
     setHint(
       error,
-      'Check that this is the node that you mean to restore, and move its directory aside. --survivor takes in its records from there.',
+      'Check that this is the node that you mean to restore, and move its directory aside. If it was a member, --survivor takes in its records from there.',
     );
   rethrowWithoutNodeAdvice(error);
 }

@@ -1,5 +1,5 @@
 /** Gives a restore its access to survivors on a real file system. */
-import { mkdir, mkdtemp, realpath, symlink } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, realpath, stat, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { LogboomError } from '../../lib/base/errors.js';
@@ -67,6 +67,7 @@ async function lock(directory: string, scratch: string): Promise<DiskLock> {
   const none = { release: () => Promise.resolve() };
   const original = `${directory}/lock/LOCK`;
   if (!(await disk.exists(original))) return none;
+  if (await isListedAsLocked(original)) throw stillRuns(directory);
   await disk.removeTree(scratch);
   await disk.makeDirectory(scratch);
   await symlink(original, `${scratch}/LOCK`);
@@ -76,4 +77,14 @@ async function lock(directory: string, scratch: string): Promise<DiskLock> {
     if (isDiskError(error, 'EACCES')) return none;
     throw isDiskError(error, 'EBUSY') ? stillRuns(directory) : error;
   }
+}
+
+/** Linux lists the locks of this machine, which helps where a read-only mount keeps this process from trying one. */
+async function isListedAsLocked(file: string): Promise<boolean> {
+  const { dev, ino } = await stat(file, { bigint: true });
+  const major = (dev >> 8n) & 0xfffn;
+  const minor = (dev & 0xffn) | ((dev >> 12n) & 0xfff00n);
+  const device = [major, minor].map((number) => number.toString(16).padStart(2, '0')).join(':');
+  const locks = await readFile('/proc/locks', 'utf8').catch(() => '');
+  return locks.includes(` ${device}:${ino} `);
 }

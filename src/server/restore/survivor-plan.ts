@@ -54,7 +54,7 @@ export async function planWithSurvivors(
       survivors.push(await openSurvivor(environment, directory));
     }
     const plan = await planFrom(workspace, repository, configuration, { ...options, survivors });
-    // No lock can be taken through a read-only mount, behind which the node may still run.
+    // No lock can be taken through a read-only mount, behind which the node may still run on another machine.
     for (const [directory, stamp] of stamps) if ((await stampOf(disk, directory)) !== stamp) throw stillRuns(directory);
     return plan;
   } finally {
