@@ -83,7 +83,10 @@ function survivorLines(survivor: NonNullable<PlannedSnapshot['survivor']>): stri
 export function adviceOnSkips({ partitions }: RestorePlan): string[] {
   const skipsFor = (cause: RegExp): boolean =>
     partitions.some(({ skipped }) => skipped.some(({ problem }) => cause.test(problem)));
+  const short = partitions.filter(({ survivorMayHaveMore }) => survivorMayHaveMore).map(({ id }) => id);
+  const shortAdvice = `WARNING: a survivor may have newer records of partition ${short.join(', ')}, which could not be used. Keep its directory, and read the causes above before you start any node.`;
   return [
+    ...(short.length > 0 ? [shortAdvice] : []),
     ...(skipsFor(/of the snapshot repository/) ? [incompleteCopyAdvice] : []),
     ...(skipsFor(/\/segments\//) ? [spareSegmentAdvice] : []),
   ];

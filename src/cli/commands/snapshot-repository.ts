@@ -277,7 +277,7 @@ export function addRestoreCommand(snapshot: Command, io: CommandIo): void {
       'data directory of a stopped node, which is only read; repeatable',
       (directory: string, earlier: string[] | undefined) => [...(earlier ?? []), directory],
     )
-    .option('--trust <dir>', 'the survivor whose state counts where it is disputed')
+    .option('--trust <dir>', 'the survivor whose state counts where it is disputed or has diverged')
     .option('--before <time>', 'take the newest snapshots from before this time, or this long ago', timeArgument)
     .option('--allow-missing', 'give up damaged segments, and partitions that have no snapshot')
     .option('--without <manifest...>', 'snapshots to exclude')
@@ -349,6 +349,7 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
       directories: options.survivor.map((directory) => expandHome(directory, io.env)),
       trusted: options.trust && expandHome(options.trust, io.env),
       dataDirectory: configuration.dataDir,
+      repositoryUrl: configuration.snapshots.repository,
       isDryRun: options.dryRun === true,
       signal: context.signal,
       onStep: note,

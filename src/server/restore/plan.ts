@@ -54,6 +54,8 @@ const partitionSchema = z.object({
   skipped: z.array(z.object({ manifest: z.string(), lsn, problem: z.string() })),
   /** Says why a survivor, or a part of it, was not used. */
   survivorNotes: z.array(z.object({ directory: z.string(), note: z.string() })).optional(),
+  /** Whether a newer source than the chosen one, or an unreadable log, had to be passed over. */
+  survivorMayHaveMore: z.boolean().optional(),
 });
 
 export const planSchema = z.object({
@@ -74,6 +76,7 @@ export const planSchema = z.object({
   /** Whether every node gives up the segments that have no intact object. Plans of release 0.3.0 lack this field. */
   allowMissing: z.boolean().optional(),
   survivors: z.array(z.string()).optional(),
+  trusted: z.string().optional(),
   beforeUnixMs: z.number().optional(),
 });
 

@@ -127,6 +127,7 @@ export async function restoreNode(
     const begun = await readHeld(environment, directory);
     const held = begun ?? (await begin(environment, repository, configuration, options, directory));
     checkResumed(held, configuration, options, directory);
+    if (options.joinPlan === undefined) checkSameSources(held.plan, options, directory, environment.clock.wallMs());
     if (held.plan.survivors !== undefined) await environment.disk.removeTree(`${directory}/${survivorsScratch}`);
     // The node may have been restored into another directory since the interruption.
     if (begun !== undefined) await checkClaim(repository, held, options.signal);
@@ -169,13 +170,11 @@ async function begin(
 function checkResumed(
   { plan, nodeId }: Held,
   configuration: Configuration,
-  { joinPlan, sourceClusterId, survivors, beforeUnixMs = Infinity }: RestoreOptions,
+  { joinPlan, sourceClusterId }: RestoreOptions,
   directory: string,
 ): void {
   const isOther =
     nodeId !== configuration.nodeId ||
-    survivors?.directories.some((survivor) => plan.survivors?.includes(survivor) !== true) === true ||
-    plan.partitions.some(({ snapshot }) => (snapshot?.createdUnixMs ?? 0) >= beforeUnixMs) ||
     (joinPlan !== undefined && joinPlan !== plan.clusterId) ||
     (sourceClusterId !== undefined && sourceClusterId !== plan.sourceClusterId);
   if (isOther) {
@@ -187,6 +186,36 @@ function checkResumed(
     );
   }
   checkConfiguration(configuration, plan);
+}
+
+/** Planning takes time, between the reading of `--before` and the plan's own time. */
+const planningMsMax = 60_000;
+
+/** An interrupted restore must not go on with other sources than the command names now. */
+function checkSameSources(
+  plan: RestorePlan,
+  { survivors, beforeUnixMs }: RestoreOptions,
+  directory: string,
+  nowMs: number,
+): void {
+  const hasSameSurvivors =
+    survivors === undefined ||
+    (survivors.directories.toSorted().join() === plan.survivors?.toSorted().join() &&
+      survivors.trusted === plan.trusted);
+  // A time such as "2h" moves on with the clock.
+  const shiftMs = (beforeUnixMs ?? 0) - (plan.beforeUnixMs ?? 0);
+  const hasSameTime = shiftMs === 0 || (shiftMs > 0 && shiftMs <= nowMs - plan.createdUnixMs + planningMsMax);
+  if (hasSameSurvivors && hasSameTime) return;
+  const flags = [
+    ...(plan.survivors ?? []).map((survivor) => `--survivor ${survivor}`),
+    ...(plan.trusted === undefined ? [] : [`--trust ${plan.trusted}`]),
+    ...(plan.beforeUnixMs === undefined ? [] : [`--before ${new Date(plan.beforeUnixMs).toISOString()}`]),
+  ];
+  throw new LogboomError(
+    'DATA_DIRECTORY_MISMATCH',
+    `${directory} holds an unfinished restore with ${flags.join(' ') || 'neither --survivor nor --before'}: resume that restore, or empty the directory`,
+    { facts: { directory, cluster: plan.clusterId } },
+  );
 }
 
 /** Rejects a node configured with only cluster.join, which would be restored as a separate cluster. */

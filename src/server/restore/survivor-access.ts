@@ -6,6 +6,7 @@ import { LogboomError } from '../../lib/base/errors.js';
 import { isDiskError, type DiskLock } from '../../lib/base/ports/disk.js';
 import { nodeEnvironmentParts } from '../../lib/platform/node-environment.js';
 import { packageVersion } from '../../lib/platform/package-files.js';
+import { parseObjectStoreLocation } from '../../core/object-store/index.js';
 import { withRepository } from './offline.js';
 import { stillRuns, type SurvivorOptions } from './survivor-plan.js';
 
@@ -13,6 +14,7 @@ const { disk } = nodeEnvironmentParts;
 
 export interface SurvivorRequest extends Omit<SurvivorOptions, 'lock' | 'dryRun' | 'softwareVersion'> {
   readonly dataDirectory: string;
+  readonly repositoryUrl: string;
   readonly isDryRun: boolean;
   readonly signal: AbortSignal;
 }
@@ -25,10 +27,13 @@ export async function withSurvivorAccess<Result>(
   const directories = [...new Set(await Promise.all(request.directories.map(resolved)))];
   const trusted = request.trusted && (await resolved(request.trusted));
   const options = { ...request, directories, trusted, lock, softwareVersion: packageVersion() };
-  if (!request.isDryRun) {
-    for (const directory of directories) checkApart(directory, await resolved(request.dataDirectory));
-    return use(options);
+  const location = parseObjectStoreLocation('snapshots.repository', request.repositoryUrl, process.cwd());
+  const written = request.isDryRun ? [tmpdir()] : location.kind === 'file' ? [location.directory] : [];
+  for (const directory of directories) {
+    if (!request.isDryRun) checkApart(directory, await resolved(request.dataDirectory));
+    for (const other of written) checkOutside(directory, await resolved(other));
   }
+  if (!request.isDryRun) return use(options);
   const folder = await mkdtemp(path.join(tmpdir(), 'logboom-restore-'));
   try {
     await mkdir(`${folder}/repository`);
@@ -47,6 +52,12 @@ async function resolved(given: string): Promise<string> {
   return realpath(absolute).catch(async () =>
     path.join(await resolved(path.dirname(absolute)), path.basename(absolute)),
   );
+}
+
+function checkOutside(survivor: string, written: string): void {
+  if (!`${written}/`.startsWith(`${survivor}/`)) return;
+  const message = `the restore writes to ${written}, and must leave the survivor ${survivor} as it is: use a copy outside of it`;
+  throw new LogboomError('DATA_DIRECTORY_MISMATCH', message, { facts: { survivor } });
 }
 
 function checkApart(survivor: string, dataDirectory: string): void {

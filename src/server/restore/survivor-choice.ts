@@ -20,7 +20,7 @@ interface ChoiceParts extends Omit<SurvivorSnapshotParts, 'source' | 'term' | 'f
   readonly survivors: readonly Survivor[];
   /** The repository's newest usable snapshot. */
   readonly archived: Choice;
-  /** The directory whose store counts in a dispute. */
+  /** The directory whose store counts although it is disputed or has diverged. */
   readonly trusted: string | undefined;
   readonly allowMissing: boolean;
   readonly onStep: (step: string) => void;
@@ -40,41 +40,50 @@ export class SourceChoice {
   readonly #isDisputed: boolean;
   readonly #candidates: Candidate[] = [];
   readonly #notes: NonNullable<PlannedPartition['survivorNotes']> = [];
+  /** The end of the newest source that was worth trying. */
+  #newestLsn = 0;
+  #hasUnreadLog = false;
 
   constructor(parts: ChoiceParts) {
     this.#parts = parts;
     this.#isDisputed = parts.survivors.some(({ fenced }) => fenced.reasonOf(parts.partitionId) === 'STATE_DISPUTED');
   }
 
+  /** Call `gather` first. */
   async run(): Promise<PlannedPartition> {
     const { partitionId: id, archived, target, signal } = this.#parts;
-    await this.#gather();
     const newer = await this.#writeNewest();
     if (newer === undefined) await discardAttempts(target, undefined, signal);
+    const snapshot = newer ?? (archived.chosen && factsOf(archived.chosen));
     return {
       id,
-      snapshot: newer ?? (archived.chosen && factsOf(archived.chosen)),
+      snapshot,
       skipped: archived.skipped.filter(({ lsn }) => lsn > (newer?.lsn ?? 0)),
       survivorNotes: this.#notes,
+      survivorMayHaveMore: this.#hasUnreadLog || this.#newestLsn > (snapshot?.lsn ?? 0),
     };
   }
 
-  async #gather(): Promise<void> {
-    const { environment, survivors, partitionId } = this.#parts;
+  /** Finds the sources, and stores nothing. Returns the partition as an empty one if it has none. */
+  async gather(): Promise<PlannedPartition | undefined> {
+    const { environment, archived, survivors, partitionId, trusted } = this.#parts;
     const withoutLog: Survivor[] = [];
     for (const survivor of survivors) {
       const log = survivor.wal?.logs.get(partitionId);
-      if (survivor.fenced.reasonOf(partitionId) === 'STATE_DIVERGED')
-        this.#note(survivor, 'not used, because it had diverged from the majority');
+      if (survivor.fenced.reasonOf(partitionId) === 'STATE_DIVERGED' && survivor.directory !== trusted)
+        this.#note(survivor, 'it had diverged from the majority, and is not used without --trust');
       else if (log?.lastLsn === 0) this.#note(survivor, 'its replica has received nothing yet');
       else if (log !== undefined) this.#candidates.push({ survivor, log, term: log.lastTerm, lsn: log.lastLsn });
       else if (await environment.disk.exists(storeOf(survivor, partitionId))) withoutLog.push(survivor);
       else this.#note(survivor, 'has no replica');
     }
     for (const survivor of withoutLog) {
+      this.#hasUnreadLog = true;
       this.#note(survivor, `its log cannot be used: ${survivor.walProblem ?? 'it is gone'}`);
       await this.#addStoreAlone(survivor);
     }
+    if (this.#candidates.length > 0 || archived.chosen !== undefined) return undefined;
+    return { id: partitionId, skipped: [...archived.skipped], survivorNotes: this.#notes };
   }
 
   /** A store has only committed entries, and knows no term. It gets one that ranks it above all that end before it. */
@@ -97,17 +106,35 @@ export class SourceChoice {
     for (;;) {
       const candidate = this.#candidates.sort(newestFirst).shift();
       if (candidate === undefined) return undefined;
-      const { survivor, log, lsn, term } = candidate;
+      const { survivor, lsn, term } = candidate;
       if (snapshot !== undefined && newestFirst(candidate, snapshot) >= 0) {
         this.#note(survivor, `not newer than the snapshot: it ends at LSN ${lsn} of term ${term}`);
         continue;
       }
-      for (const base of this.#basesOf(candidate)) {
-        const written = await this.#write(candidate, base).catch((error: unknown) => this.#noteDamage(survivor, error));
-        if (written !== undefined) return written;
-      }
-      if (log !== undefined) await this.#addStoreAlone(survivor);
+      this.#newestLsn ||= lsn;
+      const written = await this.#writeAny(this.#surerThan(candidate) ?? candidate);
+      if (written !== undefined) return written;
     }
+  }
+
+  /** A log's uncommitted end may be a deposed leader's. So a store that is committed further goes first, and the log waits. */
+  #surerThan(candidate: Candidate): Candidate | undefined {
+    if (candidate.log === undefined) return undefined;
+    const sureLsn = Math.max(candidate.log.hardState.commit, this.#parts.archived.chosen?.manifest.lsn ?? 0);
+    const at = this.#candidates.findIndex(({ log, lsn }) => log === undefined && lsn > sureLsn);
+    if (at < 0) return undefined;
+    this.#note(candidate.survivor, 'another store has more entries that are known to be committed');
+    return this.#candidates.splice(at, 1, candidate)[0];
+  }
+
+  async #writeAny(candidate: Candidate): Promise<PlannedSnapshot | undefined> {
+    const { survivor, log } = candidate;
+    for (const base of this.#basesOf(candidate)) {
+      const written = await this.#write(candidate, base).catch((error: unknown) => this.#noteDamage(survivor, error));
+      if (written !== undefined) return written;
+    }
+    if (log !== undefined) await this.#addStoreAlone(survivor);
+    return undefined;
   }
 
   /** Disputed states have come from one log. Applying it again to a state that a majority has confirmed prefers none of them. */

@@ -55,10 +55,11 @@ export async function historyOfSurvivors(
       `does not know the fork ${fork} in the repository: choose a history with --cluster ${prefix} or --cluster ${fork}`,
     );
   const pins = [...tables.values()].map(repositoryOfCluster).filter((id) => id !== '');
-  if (stored.length === 0 && pins.length > 0 && !pins.includes(repository.id) && !allowMissing) {
+  const mayBeAnother = tables.size === 0 || (pins.length > 0 && !pins.includes(repository.id));
+  if (stored.length === 0 && mayBeAnother && !allowMissing) {
     throw new LogboomError(
       'SNAPSHOT_NOT_FOUND',
-      `${repository.description} is not the repository of cluster ${prefix}: mount or name the right one. If that is lost, ` +
+      `${repository.description} is not the repository of cluster ${prefix}: mount or name the right one. If that is lost, or there was none, ` +
         'add --allow-missing to restore from the survivors alone',
       { facts: { survivor: first.directory, repository: repository.description } },
     );

@@ -15,7 +15,7 @@ import type { Workspace } from './survivor-state.js';
 export interface SurvivorOptions {
   /** The paths are absolute. There is at least one. */
   readonly directories: readonly string[];
-  /** The one whose store counts in a dispute. */
+  /** The one whose store counts although it is disputed or has diverged. */
   readonly trusted: string | undefined;
   readonly softwareVersion: string;
   readonly codec: SegmentCodec;
@@ -82,7 +82,8 @@ async function planFrom(
   await options.checkSource?.(prefix);
   const clusterId = await keptClusterId(workspace);
   const histories = (await repository.clusters(options)).length === 0 ? [] : [prefix, ...earlier];
-  const partitions: PlannedPartition[] = [];
+  const choices: SourceChoice[] = [];
+  const sourceless: PlannedPartition[] = [];
   for (let number = 1; number <= configuration.partitions; number++) {
     const partitionId = asPartitionId(number);
     const choice = new SourceChoice({
@@ -97,8 +98,19 @@ async function planFrom(
         : { chosen: undefined, skipped: [] },
       target: (dryRun?.repository ?? repository).partition(clusterId, partitionId),
     });
-    partitions.push(await choice.run());
+    choices.push(choice);
+    const empty = await choice.gather();
+    if (empty !== undefined) sourceless.push(empty);
   }
+  if (!options.allowMissing) checkMissing(prefix, sourceless, options);
+  if (dryRun === undefined) {
+    await replaceFile(workspace.environment.disk, idFileOf(workspace), new TextEncoder().encode(clusterId));
+    options.onStep(
+      `the survivors' records go to ${clusterId}/ in the repository; that folder is yours to delete if you abandon this restore`,
+    );
+  }
+  const partitions: PlannedPartition[] = [];
+  for (const choice of choices) partitions.push(await choice.run());
   checkMissing(prefix, partitions, options);
   return planOf(workspace.environment, configuration, {
     clusterId,
@@ -107,6 +119,7 @@ async function planFrom(
     partitions,
     allowMissing: options.allowMissing,
     survivors: [...options.directories],
+    ...(options.trusted !== undefined && { trusted: options.trusted }),
   });
 }
 
@@ -126,6 +139,6 @@ const idFileOf = ({ scratch }: Workspace): string => `${scratch}/cluster-id`;
 async function keptClusterId(workspace: Workspace): Promise<string> {
   const { disk, random } = workspace.environment;
   const file = idFileOf(workspace);
-  if (!(await disk.exists(file))) await replaceFile(disk, file, new TextEncoder().encode(newIdentity(random)));
+  if (!(await disk.exists(file))) return newIdentity(random);
   return new TextDecoder().decode(await disk.readFile(file));
 }

@@ -1,7 +1,7 @@
 /** Builds a replica's last state in a scratch directory, from a copy of its store or from a snapshot, and its log. */
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { PartitionId } from '../../lib/base/ids.js';
-import { isDiskError, type Disk } from '../../lib/base/ports/disk.js';
+import { DiskError, isDiskError, type Disk } from '../../lib/base/ports/disk.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { StateMachine } from '../../lib/base/state-machine.js';
 import { applyRestOfLog } from '../../core/partition/index.js';
@@ -67,6 +67,8 @@ export async function withLastState<Machine extends StateMachine<unknown>, Resul
     }
     return await use({ store, machine, before });
   } catch (error) {
+    if (isOfThisMachine(error, scratch))
+      throw new DiskError('EOTHER', scratch, (error as Error).message, { cause: error });
     const isShort = isLogboomError(error, 'STATE_STORE_FAILED') && (await disk.freeBytes(scratch)) < spareBytes;
     if (!isShort && !isDiskError(error, 'ENOSPC')) throw error;
     const message = `${scratch} has no room for a copy of ${storeOf(source.survivor, source.partitionId)}`;
@@ -76,6 +78,15 @@ export async function withLastState<Machine extends StateMachine<unknown>, Resul
     await store?.close({ flush: false });
     await disk.removeTree(directory);
   }
+}
+
+/** Such a failure must not pass for damage in the survivor. LevelDB reports the system's error text, and not its errno. */
+function isOfThisMachine(error: unknown, scratch: string): boolean {
+  if (isDiskError(error, 'EIO')) return error.path.startsWith(scratch);
+  return (
+    isLogboomError(error, 'STATE_STORE_FAILED') &&
+    /too many open|quota|input\/output|i\/o error|denied|allocate/i.test(error.message)
+  );
 }
 
 function checkFit({ oldestLsn, lastLsn }: StoppedLog, { appliedLsn }: StateStore): void {

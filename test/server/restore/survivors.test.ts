@@ -72,7 +72,7 @@ async function site({ hasRepository = true } = {}) {
     const started = await start(data);
     const read = await command(started, 'read', 's', '-o', 'raw', '--partial');
     await started.stop();
-    return [text, read.text.replaceAll('\n', '')];
+    return [text + errors, read.text.replaceAll('\n', '')];
   };
   const copy = (name: string): string => {
     cpSync(old, `${root}/${name}`, { recursive: true });
@@ -101,7 +101,8 @@ test('a survivor gives its newer records, and neither it nor the old history cha
   expect(contentsOf(root)).toEqual(all);
   for (const inside of [old, `${old}/new`, root])
     expect((await restore('--survivor', old, `--data-dir=${inside}`)).errors).toContain('Move the survivor');
-  expect((await restore('--survivor', repository)).errors).toContain('holds no member');
+  expect((await restore('--survivor', `${root}/typo`)).errors).toContain('holds no member');
+  expect((await restore('--survivor', repository)).errors).toContain('use a copy outside');
   expect((await restore('--survivor', old, '--cluster', 'another')).errors).toContain(
     `belongs to cluster ${clusterId}`,
   );
@@ -129,7 +130,7 @@ test('damage in a survivor costs only the records that nothing else has', async 
   expect(await restored(harmed('store', /\.(ldb|seg)$/))).toEqual([says('from the log of node 1'), 'abcde']);
   expect(await restored(harmed('log', /\.wal$/))).toEqual([says('from the store of node 1'), 'abcde']);
   expect(await restored(harmed('both', /\.(wal|ldb)$/))).toEqual([
-    expect.stringMatching(/from the repository.*damaged/s),
+    expect.stringMatching(/from the repository.*damaged.*WARNING/s),
     'ab',
   ]);
 });
@@ -183,7 +184,7 @@ test('a lost repository, and the history that only it had, take --allow-missing'
 });
 
 test('--before takes the newest earlier snapshot, and names an erasure that it undoes', async () => {
-  const { root, repository, node, restore, restored } = await site();
+  const { root, repository, data, node, restore, restored } = await site();
   await write(node, 'c');
   await snapshot(node);
   await write(node, 'd');
@@ -195,6 +196,11 @@ test('--before takes the newest earlier snapshot, and names an erasure that it u
   // An erasure that is not finished has not deleted the earlier snapshots yet.
   cpSync(`${root}/earlier`, repository, { recursive: true });
   expect(await restored('--before', time)).toEqual([says('ERASURE_ROLLED_BACK'), 'abc']);
+
+  // A restore writes this file last, so without it the restore counts as interrupted.
+  rmSync(`${data}/node.json`);
+  for (const other of [[], ['--before', '2d']])
+    expect((await restore(...other)).errors).toContain(`unfinished restore with --before ${time}`);
 });
 
 test('a restore reads few of thousands of manifests', async () => {
