@@ -31,7 +31,9 @@ const step = new RegExp(
 );
 const mayDestroy = new RegExp(destructive, 'i');
 
-const beginsByDestroying = (message: string): boolean => step.exec(message)?.[1] !== undefined;
+/** A leading question asks before a deletion, and is no advice. */
+const beginsByDestroying = (message: string): boolean =>
+  step.exec(message.replace(/^[^.?]+\? ?/, ''))?.[1] !== undefined;
 
 /** Returns the text of a string or a concatenation, with X for each computed part. */
 function textOf(node: ts.Node): string | undefined {
@@ -69,6 +71,8 @@ test.each([
   ['`${path} is damaged: ` + "empty the directory"', true],
   ['"If it is lost, run `logboom cluster replace 2`. Otherwise restart it."', true],
   [`'Retention will delete these records.'`, false],
+  [`'Delete topic web?'`, false],
+  [`'Is the disk full? Delete a topic.'`, true],
   [`command.description('delete a topic')`, false],
 ])('the check itself judges %s', (source, isUnsafe) => {
   expect(messagesIn(source).some(beginsByDestroying)).toBe(isUnsafe);

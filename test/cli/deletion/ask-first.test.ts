@@ -5,6 +5,7 @@ import path from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
 import { Cluster } from '../../../src/client/admin/cluster.js';
+import { Erasures } from '../../../src/client/admin/erasures.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import type { CommandResult } from '../command-runner.js';
 import { ServedCommands } from '../served-commands.js';
@@ -41,7 +42,7 @@ async function fill(name: string, shards = 1): Promise<void> {
 test.each([
   ['topic delete NAME', 'with 1 shard and 3 records'],
   ['stream delete NAME', 'with 3 records'],
-  ['topic update NAME --retention-age 30s', 'delete all 3 records'],
+  ['topic update NAME --retention-age 30m', 'delete all 3 records'],
   ['stream update NAME --retention-bytes 1', 'about 3 of 3 records'],
   ['topic update NAME --local-bytes 1', 'About 3 records'],
 ])('%s counts, and a no changes nothing', async (template, count) => {
@@ -89,7 +90,9 @@ test.each(['PERMISSION_DENIED', 'DISK_FULL'] as const)(
     expect((await typed(`topic delete ${reason}`, 'y', 'n')).errors).toMatch(
       /the cause.\n.*lost for good.\nDelete them/,
     );
+    const startedMs = Date.now();
     const { code, errors } = await script(`topic delete ${reason}`);
+    expect(Date.parse(/--before (\S+)/.exec(errors)![1]!)).toBeGreaterThanOrEqual(startedMs);
     expect([code, errors]).toEqual([0, expect.stringContaining('lost for good')]);
   },
 );
@@ -132,6 +135,17 @@ test('an interrupt during the snapshot deletes nothing', async () => {
   const options = { signal: interrupt.signal, onError: () => interrupt.abort() };
   expect((await served.run(['topic', 'delete', 'spared'], options)).code).not.toBe(0);
   expect((await served.client.streams.get('spared')).nextSeq).toBe(3);
+});
+
+test('an open erasure takes the place of the promise', async () => {
+  await fill('doomed');
+  vi.spyOn(Erasures.prototype, 'list').mockResolvedValue([{ id: 'e1', finishedUnixMs: 0 }] as never);
+  expect((await typed('topic delete doomed', 'n')).errors).toMatch(/^Erasure e1 is under way.*\nDelete topic/);
+});
+
+test('a shard of a topic is refused without a question', async () => {
+  await fill('pair', 2);
+  expect((await typed('stream delete pair#1')).code).not.toBe(0);
 });
 
 test('an older server promises no recovery', async () => {

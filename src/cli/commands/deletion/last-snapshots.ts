@@ -7,7 +7,7 @@ import { describeFailure } from '../../common/failure.js';
 import { formatDuration } from '../../common/format.js';
 import { withSnapshotProgress } from '../../output/snapshot-progress.js';
 
-const listWaitMs = 5000;
+export const listWaitMs = 5000;
 const snapshotWaitMs = 20_000;
 const clockWaitMsMax = 5000;
 const pollMs = 50;

@@ -7,7 +7,7 @@ import type { CommandContext } from '../../common/context.js';
 import { CommandError } from '../../common/failure.js';
 import { formatTime } from '../../common/format.js';
 import { recordsIn } from './forecast.js';
-import { findSnapshots, takeSnapshots, timeAfter, type LastSnapshot } from './last-snapshots.js';
+import { findSnapshots, listWaitMs, takeSnapshots, timeAfter, type LastSnapshot } from './last-snapshots.js';
 
 export interface Deletion {
   /** The question says how many records go. Without one, none go yet, and a failed snapshot is not mentioned. */
@@ -38,21 +38,31 @@ export async function prepareDeletion(
     if (asks) await confirm(context, question);
     return [];
   }
-  const found = await findSnapshots(client, [...new Set(shards.map(({ partition }) => partition))], context.signal);
-  const expected = warningOf(found);
+  const [found, removal] = await Promise.all([
+    findSnapshots(client, [...new Set(shards.map(({ partition }) => partition))], context.signal),
+    openErasureWarning(client, context.signal),
+  ]);
+  const expected = warningOf(found) ?? removal;
   const promise = `A snapshot is taken first, which keeps the records for ${formatDurationMs(recoverableMsOf(found))}.`;
   if (asks) await confirm(context, `${expected ?? promise}\n${question}`);
 
   // The snapshot follows the answer, so that it has the records that arrive while the person thinks.
   const taken = await takeSnapshots(client, context, found);
   if (context.signal.aborted) throw new CommandError('INTERRUPTED', 'interrupted: nothing was deleted');
-  const warning = warningOf(taken);
+  const warning = warningOf(taken) ?? removal;
   if (asks && warning !== undefined && warning !== expected) await confirm(context, `${warning}\nDelete them anyway?`);
 
   const wayBack = recoveryNotes(taken, [...new Set(shards.map(({ name }) => topicOfStream(name)))]);
   if (warning === undefined) return wayBack;
   if (question === undefined) return [];
   return asks ? wayBack : [warning, ...wayBack];
+}
+
+/** A token that may not list erasures gets no warning. */
+async function openErasureWarning(client: LogboomClient, signal: AbortSignal): Promise<string | undefined> {
+  const erasures = await client.erasures.list({ signal, deadlineMs: listWaitMs }).catch(() => []);
+  const open = erasures.find(({ finishedUnixMs }) => finishedUnixMs === 0);
+  return open && `Erasure ${open.id} is under way, and may delete the snapshots that have these records.`;
 }
 
 const recoverableMsOf = (snapshots: readonly LastSnapshot[]): number =>
@@ -71,8 +81,10 @@ function warningOf(snapshots: readonly LastSnapshot[]): string | undefined {
   const cause = failed[0]?.failure?.message.replace(/\.$/, '');
   if (cause === undefined) {
     if (!isOlderServer(snapshots)) return undefined;
-    return 'This server cannot recover a topic: only a restore of the whole cluster brings the records back, and only for some hours.';
+    return 'Below feature level 5, only a restore of the whole cluster brings the records back, and only for some hours.';
   }
+  if (failed.every(({ failure, recoverableMs }) => failure?.reason === 'PERMISSION_DENIED' && recoverableMs === 0))
+    return 'This token may neither list nor take snapshots. Records that no automatic snapshot has will be lost for good.';
   const oldestMs = Math.min(...failed.map(({ createdUnixMs }) => createdUnixMs));
   const lost =
     oldestMs > 0
@@ -89,5 +101,8 @@ function recoveryNotes(snapshots: readonly LastSnapshot[], topics: readonly stri
   if (known.length === 0)
     return ["If a snapshot has some, this recovers them (the time is this machine's):", ...commands(Date.now())];
   const until = formatTime(Date.now() + recoverableMsOf(known));
-  return [`The records up to the snapshot can be recovered until ${until}:`, ...commands(timeAfter(known))];
+  // A snapshot that was too slow may still be completed, so the time must not exclude its records.
+  const isComplete = snapshots.every(({ failure }) => failure === undefined);
+  const beforeMs = Math.max(timeAfter(known), isComplete ? 0 : Date.now());
+  return [`The records up to the snapshot can be recovered until ${until}:`, ...commands(beforeMs)];
 }

@@ -25,8 +25,8 @@ import { changeNotes, changesLocalLimits } from './stream-tiers.js';
 
 type Info = StreamInfo | TopicInfo;
 
-/** A retention of at most this age empties a topic before anybody can correct it, even if no record is that old yet. */
-const imminentMs = 60_000;
+/** A retention of at most this age empties a topic before anybody notices, even if no record is that old yet. */
+const imminentMs = 3_600_000;
 
 interface SettingsChange<Changed extends Info> {
   readonly settings: TopicSettings;
@@ -118,7 +118,7 @@ function retentionQuestion(
 ): string | undefined {
   const total = recordsIn(shardsOf(before));
   if (total > 0 && retentionAgeMs && retentionAgeMs <= imminentMs)
-    return `A retention of ${formatDurationMs(retentionAgeMs)} will delete all ${plural(total, 'record')} of ${before.name}. Continue?`;
+    return `A retention of ${formatDurationMs(retentionAgeMs)} will delete all ${plural(total, 'record')} of ${before.name} within that time. Continue?`;
   return deletes?.records === 0 ? undefined : `Retention will delete ${text}. Continue?`;
 }
 

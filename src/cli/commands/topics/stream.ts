@@ -28,7 +28,7 @@ import {
   settingsFromFlags,
   withSettingFlags,
 } from './topic-setting-flags.js';
-import { topicOfStream } from '../../../lib/base/shards.js';
+import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import { CommandError } from '../../common/failure.js';
 import { staleOption, withQueryClient, type StaleCommandOptions } from '../../common/stale.js';
 
@@ -307,7 +307,10 @@ async function remove(
   const { signal } = context;
   const info = await findStream(client, name, signal);
   // A further shard that a restore has left without its topic can be deleted, even if that topic was protected.
-  const isDeletable = info !== undefined && (info.shardCount === 0 || (info.shardCount === 1 && !info.protected));
+  const isOrphan =
+    info?.shardCount === 0 &&
+    shardIndexOf(name) >= ((await findStream(client, topicOfStream(name), signal))?.shardCount ?? 0);
+  const isDeletable = info !== undefined && (isOrphan || (info.shardCount === 1 && !info.protected));
   const shards = isDeletable ? [info] : [];
   const deletion = { question: `Delete stream ${name} with ${plural(recordsIn(shards), 'record')}?`, shards };
   const notes = isDeletable ? await prepareDeletion(client, context, options, deletion) : [];

@@ -22,10 +22,10 @@ export interface SnapshotParts {
   readonly recoverableMs?: () => number;
 }
 
-/** Returns for how long deleted records stay in the repository. A leader that runs 0.4.0 waits only for the grace period. */
+/** Returns for how long deleted records can be recovered. A leader that runs 0.4.0 would not keep them, so nothing is promised then. */
 export function recoverableMsAt(featureLevel: number, configuration: Configuration): number {
   const { collectGraceMs } = configuration.snapshots;
-  return featureLevel < fifthFeatureLevel ? collectGraceMs : Math.max(collectGraceMs, recoverableMsOf(configuration));
+  return featureLevel < fifthFeatureLevel ? 0 : Math.max(collectGraceMs, recoverableMsOf(configuration));
 }
 
 /**

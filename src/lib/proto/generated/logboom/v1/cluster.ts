@@ -247,7 +247,7 @@ export interface ListSnapshotsResponse {
   readonly repositoryId: string;
   /**
    * Records that a snapshot has stay in the repository for at least this long after their deletion, unless an erasure or a purge
-   * deletes the snapshot. It is 0 up to release 0.4.0.
+   * deletes the snapshot. It is 0 below feature level 5.
    */
   readonly recoverableMs: number;
 }
