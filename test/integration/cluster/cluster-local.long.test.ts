@@ -133,7 +133,7 @@ const json = (output: Buffer): unknown => JSON.parse(output.toString());
 async function withoutMajority(cluster: RunningCluster, addresses: string): Promise<void> {
   for (const name of ['n1', 'n2']) await cluster.act('kill', name);
   const isLeaderless = async (): Promise<boolean> => {
-    const seen = json(await run(['cluster', 'status', '--output', 'json'], addresses, 1)) as Status;
+    const seen = json(await run(['cluster', 'status', '--output', 'json'], addresses)) as Status;
     return seen.findings.some(({ what }) =>
       /^partition 0 \(metadata\): a majority .* nodes cannot join or leave/.test(what),
     );
@@ -141,7 +141,7 @@ async function withoutMajority(cluster: RunningCluster, addresses: string): Prom
   await expect.poll(isLeaderless).toBe(true);
   const blocked =
     /blocked: all partitions: a majority of the replicas does not answer.*\n {2}Start enough of (n1, n2|node 1, node 2) /;
-  expect((await run(['cluster', 'status'], addresses, 1)).toString()).toMatch(blocked);
+  expect((await run(['cluster', 'status'], addresses)).toString()).toMatch(blocked);
   expect((await run(['partition', 'list'], addresses)).toString()).toMatch(blocked);
   for (const command of ['drain', 'replace']) {
     await expect(run(['cluster', command, '3'], addresses)).rejects.toThrow(

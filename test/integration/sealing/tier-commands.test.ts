@@ -133,11 +133,10 @@ test('status fails from a read that misses the repository until one succeeds', a
   renameSync(repository, `${repository}.away`);
   await eventually(async () => {
     await run('read web');
-    for (const command of ['status', 'cluster status'])
-      expect(await run(command)).toMatchObject({
-        code: 1,
-        errors: expect.stringContaining('cannot be read now') as string,
-      });
+    expect(await run('status')).toMatchObject({
+      code: 1,
+      errors: expect.stringContaining('cannot be read now') as string,
+    });
   });
   renameSync(`${repository}.away`, repository);
   await eventually(async () => {

@@ -28,8 +28,7 @@ import { addMemberCommands } from './cluster-members.js';
 const statusExamples = `
 Shows each node's state and the partitions that it leads. For each partition,
 shows the leader, the nodes with replicas, and the lag of the slowest replica in
-entries. Problems are listed with their cause and what to do. The exit code is 1
-while some records cannot be read.
+entries. Problems are listed with their cause and what to do.
 
 Examples:
   logboom cluster status
@@ -66,12 +65,10 @@ async function showStatus(io: CommandIo, options: CommonOptions): Promise<void> 
   const context = makeContext(io, options.output);
   await withClient(options, async (client) => {
     const diagnosis = await diagnoseCluster(client, options, context.signal);
+    if (options.output === 'text') return context.output.write(statusText(context, diagnosis));
     const { cluster, ...more } = diagnosis;
     const { limits: _limits, ...shown } = cluster;
-    await context.output.write(
-      options.output === 'text' ? statusText(context, diagnosis) : toJsonLine({ ...shown, ...more }),
-    );
-    requireReadable(diagnosis);
+    await context.output.write(toJsonLine({ ...shown, ...more }));
   });
 }
 
