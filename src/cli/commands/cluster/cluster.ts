@@ -9,13 +9,7 @@ import {
   replicaLag,
 } from '../../../server/api/diagnosis/reports.js';
 import type { Diagnosis, NodeInfo, PartitionInfo } from '../../../client/index.js';
-import {
-  diagnoseCluster,
-  findingsText,
-  oddNodesOf,
-  requireReadable,
-  verdictText,
-} from '../../output/cluster-status.js';
+import { diagnoseCluster, findingsText, oddNodesOf, verdictText } from '../../output/cluster-status.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
 import type { CommandContext, CommonOptions } from '../../common/context.js';
 import { formatDuration, formatTable, plural } from '../../common/format.js';
