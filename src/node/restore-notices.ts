@@ -1,6 +1,6 @@
 /**
  * Each partition is restored as of its own snapshot, and the world outside is not restored at all. These are the cases in which
- * somebody would skip, repeat or lose records because of that. docs/operate/recovery.md describes the codes.
+ * somebody would skip, repeat or lose records because of that. docs/operate/restore.md describes the codes.
  */
 import { formatBytes, plural } from '../lib/base/format.js';
 import { isUnlisted, shardIndexOf, shardName, systemStreams, topicOfStream } from '../lib/base/shards.js';

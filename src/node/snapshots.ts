@@ -53,7 +53,7 @@ export function connectRepository(
     // A warning must not keep the repository from being used. The next check looks again.
     others = await otherClusters(repository, clusterId, signal).catch(() => undefined);
     if (others?.isNew !== true || others.ids.length === 0) return;
-    logger.warn(`${besideOthers}; if you meant to restore one, see "All nodes are lost" in docs/operate/recovery.md`, {
+    logger.warn(`${besideOthers}; if you meant to restore one, see "All nodes are lost" in docs/operate/restore.md`, {
       clusters: others.ids,
     });
   };

@@ -97,7 +97,7 @@ const incompleteCopyAdvice = `${copyAdvice} A restore from the whole one, into a
 /** All snapshots since a segment was sealed share it, so one object can cost hours that one file would bring back. */
 const spareSegmentAdvice =
   'Newer snapshots were skipped because a segment is missing or cut short. An old node or a backup may have its file, which ' +
-  'brings their records back. With --allow-missing, only the records of that segment are lost. Before you start any node, see "If a restore fails" in docs/operate/recovery.md.';
+  'brings their records back. With --allow-missing, only the records of that segment are lost. Before you start any node, see "If a restore fails" in docs/operate/restore.md.';
 
 const noticesShownMax = 10;
 

@@ -452,9 +452,9 @@ async function runRestore(run: RestoreRun, survivors: SurvivorOptions | undefine
 function rethrowWithRestoreAdvice(error: unknown, { dryRun }: RestoreCommandOptions): never {
   if (!isLogboomError(error)) throw error;
   const { reason, message, facts } = error;
-  const see = (section: string): string => `See "${section}" in docs/operate/recovery.md.`;
+  const see = (section: string, page = 'restore'): string => `See "${section}" in docs/operate/${page}.md.`;
   if ('survivor' in facts) setHint(error, see('A majority is lost'));
-  else if ('running' in facts) setHint(error, see('A node is lost'));
+  else if ('running' in facts) setHint(error, see('A node is lost', 'recovery'));
   else if ('oldest_unix_ms' in facts) setHint(error, see('An earlier time'));
   else if (reason.startsWith('SNAPSHOT_') && !isOfIdentity(error))
     throw new CommandError(reason, message, `${copyAdvice} ${see('All nodes are lost')}`);

@@ -72,7 +72,8 @@ const hints: Readonly<Record<string, string>> = {
   FENCING_TOKEN_MISMATCH:
     'Give the stream’s current token: --fencing-token to append, --expected-fencing-token to update. `logboom stream describe` shows it.',
   SEQ_MISMATCH: 'Another writer appended in the meantime. See `logboom stream describe NAME` for the position.',
-  NOT_LEADER: 'An election takes about a second. Try again; if this persists, see `logboom cluster status`.',
+  NOT_LEADER:
+    'An election takes about a second. Try again; if this persists, start the nodes that `logboom cluster status` shows as down.',
   LEADERSHIP_LOST: 'Run the command again; if this persists, see `logboom cluster status`.',
   NODE_HAS_NO_REPLICA: 'See `logboom partition list` for the nodes that have a replica.',
   REPLICA_IS_LEARNER:
@@ -189,6 +190,7 @@ export const hasOwnHint = (error: LogboomError): boolean => ownHints.has(error);
 
 /** Returns the advice for an error. For some reasons it depends on the error's details. */
 function hintOf({ reason, facts }: LogboomError): string | undefined {
+  if ('no_majority' in facts) return 'Start the nodes that `logboom cluster status` shows as down.';
   if (reason === 'FENCING_TOKEN_MISMATCH' && facts['has_fencing_token'] === 'false')
     return 'Leave the token out: the stream has none. `logboom stream update NAME --fencing-token TOKEN` gives it one.';
   if (reason === 'RECORD_TRIMMED' && facts['archive'] !== undefined)
@@ -206,7 +208,7 @@ function hintOf({ reason, facts }: LogboomError): string | undefined {
     return 'See docs/operate/security.md for the format of the tokens file; `logboom token list FILE` checks it.';
   if (reason === 'QUEUE_FULL' && ['rate_limit', 'concurrent_queries'].includes(String(facts['limit'])))
     return 'Try again later, or have the limit raised; see docs/operate/limits.md.';
-  // A protected topic is refused to every token.
+  // A reserved topic is refused to every token.
   if (reason === 'PERMISSION_DENIED' && Object.keys(facts).join() === 'stream')
     return 'See "The audit topic" in docs/operate/audit.md.';
   return hints[reason];

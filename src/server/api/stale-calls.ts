@@ -68,5 +68,5 @@ export class StaleCalls {
 /** Concatenated protobuf messages decode as one message with the fields of all. */
 export function withStaleness(method: Method, response: Buffer, { staleView }: CallContext): Buffer {
   if (staleView?.isUsed !== true) return response;
-  return Buffer.concat([response, encodeColdResponse(method, { staleness: staleView.staleness } as never)]);
+  return Buffer.concat([response, encodeColdResponse(method, { staleness: staleView.staleness })]);
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { recoveryPointText } from '../../../src/cli/output/recovery-point.js';
-import { Node, Partition, Replica } from '../../../src/lib/proto/generated/logboom/v1/cluster.js';
+import { Node, Partition, type Replica } from '../../../src/lib/proto/generated/logboom/v1/cluster.js';
 import { clusterFindings } from '../../../src/server/api/diagnosis/cluster-findings.js';
 import { findUnreadable } from '../../../src/server/api/diagnosis/unreadable.js';
 

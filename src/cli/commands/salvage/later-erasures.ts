@@ -5,7 +5,7 @@ export function refuseLaterErasures(ids: readonly string[]): void {
   if (ids.length === 0) return;
   throw new CommandError(
     'NOT_CONFIRMED',
-    `nothing was saved, because erasure ${ids.join(', ')} may not have searched these records`,
-    'See `logboom erase list`. Save the records into a topic with --despite-erasures, and repeat each erasure there.',
+    `nothing was copied, because erasure ${ids.join(', ')} may not have searched these records`,
+    'See `logboom erase list`. Copy the records into a topic with --despite-erasures, and repeat each erasure there.',
   );
 }

@@ -88,10 +88,14 @@ async function prepare(
     await confirmLocalLimits(client, context, before, settings);
   const notes = tierNotes(before, settings);
   if (!hasAnySetting(settings, retentionNames)) return { notes };
-  const forecast = await forecastRetention(client, before, settings, context.signal).catch(unknownForecast);
+  const count = (): Promise<Partial<RetentionForecast>> =>
+    forecastRetention(client, before, settings, context.signal).catch(unknownForecast);
+  const forecast = await count();
   if (!shortensRetention(before, settings)) return { forecast, notes };
   const question = retentionQuestion(before, settings, forecast);
-  return { forecast, notes: [...notes, ...(await prepareDeletion(client, context, options, { question, shards }))] };
+  const wayBack = await prepareDeletion(client, context, options, { question, shards });
+  // The records have aged during the question and the snapshot.
+  return { forecast: await count(), notes: [...notes, ...wayBack] };
 }
 
 /** A topic that lacks a shard cannot be described, and the update mends that. */
@@ -118,7 +122,10 @@ function retentionQuestion(
 ): string | undefined {
   const total = recordsIn(shardsOf(before));
   if (total > 0 && retentionAgeMs && retentionAgeMs <= imminentMs)
-    return `A retention of ${formatDurationMs(retentionAgeMs)} will delete all ${plural(total, 'record')} of ${before.name} within that time. Continue?`;
+    return (
+      `A retention of ${formatDurationMs(retentionAgeMs)} will delete all ${plural(total, 'record')} of ${before.name} within that time.\n` +
+      'Later records may expire before a snapshot has them. Continue?'
+    );
   return deletes?.records === 0 ? undefined : `Retention will delete ${text}. Continue?`;
 }
 

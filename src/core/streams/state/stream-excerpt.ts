@@ -35,8 +35,8 @@ export async function narrowToStream(reader: StateReader, streamId: number): Pro
     getIndex: (key) => (key[0] === Keyspace.segment ? descriptors.get(keyEndSeq(key)) : reader.getIndex(key)),
     scanIndex(range) {
       const own = streamRange(range.from[0] as Parameters<typeof streamRange>[0], streamId);
-      const from = Buffer.compare(range.from, own.from) > 0 ? range.from : own.from;
-      const to = Buffer.compare(range.to, own.to) < 0 ? range.to : own.to;
+      const from = sortsBefore(own.from, range.from) ? range.from : own.from;
+      const to = sortsBefore(range.to, own.to) ? range.to : own.to;
       return reader.scanIndex({ ...range, from, to });
     },
   };
@@ -44,4 +44,9 @@ export async function narrowToStream(reader: StateReader, streamId: number): Pro
     for (const { key, value } of entries) descriptors.set(keyEndSeq(key), value);
   });
   return narrowed;
+}
+
+function sortsBefore(key: Uint8Array, other: Uint8Array): boolean {
+  const at = other.findIndex((byte, index) => byte !== key[index]);
+  return at >= 0 && (key[at] ?? -1) < (other[at] as number);
 }

@@ -70,7 +70,7 @@ function leaderFindings(nodes: readonly Node[], partitions: readonly Partition[]
         action:
           `Start enough of ${silentNames(nodes, withoutQuorum)} for a majority of each partition. ` +
           (mayBeCutOff(nodes) ? 'If they are running, ask one of them: the node that you asked is cut off. ' : '') +
-          'If their data is permanently lost, `logboom snapshot restore --survivor DIR` makes a new cluster from the other nodes: see docs/operate/recovery.md.',
+          'If their data is permanently lost, `logboom snapshot restore --survivor DIR` makes a new cluster from the other nodes: see docs/operate/restore.md.',
         nodes: silentVoters(nodes, withoutQuorum),
         partitions: idsOf(withoutQuorum),
       }),

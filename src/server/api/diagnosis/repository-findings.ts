@@ -79,7 +79,7 @@ function findingOf({ code, message, details }: Cause, reporters: readonly Node[]
         severity: 'note',
         what: `${message}: ${details['clusters'] ?? ''}`,
         action:
-          'If you meant to restore one, stop the nodes and see "All nodes are lost" in docs/operate/recovery.md. ' +
+          'If you meant to restore one, stop the nodes and see "All nodes are lost" in docs/operate/restore.md. ' +
           'Otherwise do nothing: clusters can share a repository.',
         nodes,
         details,

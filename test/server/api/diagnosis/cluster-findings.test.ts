@@ -216,7 +216,7 @@ describe('what a cluster lacks', () => {
     const lost = partition(2, replica(1, 'pre-candidate'), silent(2), silent(3));
     expect(findingsText(diagnose([], [whole, lost]), [], makePalette(false))).toBe(
       'blocked: partition 2: a majority of the replicas does not answer, so appends and reads wait\n' +
-        '  Start enough of node 2, node 3 for a majority of each partition. If their data is permanently lost, `logboom snapshot restore --survivor DIR` makes a new cluster from the other nodes: see docs/operate/recovery.md.\n',
+        '  Start enough of node 2, node 3 for a majority of each partition. If their data is permanently lost, `logboom snapshot restore --survivor DIR` makes a new cluster from the other nodes: see docs/operate/restore.md.\n',
     );
   });
 
