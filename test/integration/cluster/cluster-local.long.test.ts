@@ -145,7 +145,7 @@ async function withoutMajority(cluster: RunningCluster, addresses: string): Prom
   expect((await run(['partition', 'list'], addresses)).toString()).toMatch(blocked);
   for (const command of ['drain', 'replace']) {
     await expect(run(['cluster', command, '3'], addresses)).rejects.toThrow(
-      /error: partition 0 \(metadata\): a majority .* does not answer.*\nStart enough of n1, n2 .*docs\/operate\/recovery\.md/,
+      /error: partition 0 \(metadata\): a majority .* does not answer.*\nStart enough of n1, n2 .*docs\/operate\/restore\.md/,
     );
   }
   const statusOf = async (...format: string[]): Promise<string> =>

@@ -231,7 +231,7 @@ describe('what a cluster lacks', () => {
       details: {},
       severity: 'blocked',
       what: 'partition 0 (metadata): a majority of the replicas does not answer, so nodes cannot join or leave, and replicas cannot move',
-      action: expect.stringMatching(/^Start enough of n2, n3 for a majority.*docs\/operate\/recovery\.md/) as string,
+      action: expect.stringMatching(/^Start enough of n2, n3 for a majority.*docs\/operate\/restore\.md/) as string,
     });
     expect(diagnose(nodes, [metadata, whole])[0]).toEqual(block);
     expect(metadataBlock(nodes, [partition(0, replica(1, 'leader')), whole])).toBeUndefined();
