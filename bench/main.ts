@@ -6,6 +6,7 @@ const benchmarks: readonly Benchmark[] = [
   ['day', () => import('./day/main.js'), 'a steady load and one open dashboard, beside VictoriaLogs'],
   ['fleet', () => import('./fleet/main.js'), 'small requests of 400 pods, then a dashboard, beside VictoriaLogs'],
   ['questions', () => import('./questions/main.js'), 'everyday queries on two data sets, beside VictoriaLogs'],
+  ['month', () => import('./month/main.js'), 'searches, counts and SQL over 10 GB, beside VictoriaLogs'],
   ['search', () => import('./search/main.js'), 'look-ups and counts in plain text, beside VictoriaLogs'],
   ['ingest', () => import('./ingest/main.js'), 'large requests of each protocol, beside VictoriaLogs'],
   ['peers', () => import('./peers/main.js'), 'appends, reads and failover, beside Kafka, JetStream and etcd'],

@@ -120,6 +120,7 @@ export async function startVictoriaLogs(dataDirectory: string): Promise<System> 
     `-httpListenAddr=${address}`,
     `-storageDataPath=${dataDirectory}`,
     '-loggerLevel=ERROR',
+    '-retentionPeriod=1y',
     '-search.maxQueryDuration=5m',
   ];
   const server = new LaunchedProcess([requireProgram('victoria-logs'), ...flags], { showsLog: true });

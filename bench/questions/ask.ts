@@ -2,7 +2,7 @@
 import { linesMax, lokiAnswer } from '../driver/answers.js';
 import { call, type System } from '../driver/systems.js';
 import { stepMs } from '../fleet/fleet.js';
-import { spreadOf, timed } from '../support/statistics.js';
+import { medianMsOf } from '../support/statistics.js';
 import type { Facts } from './data-sets.js';
 import { route, wholeRange, type Question } from './question.js';
 
@@ -10,11 +10,6 @@ interface LokiAnswer {
   readonly entries?: number;
   readonly data?: unknown[] | { readonly resultType: string };
 }
-
-const warmUpRounds = 2;
-/** Times of a few milliseconds vary most, so a quick question is asked more often than a slow one. */
-const wantsMore = (rounds: number, elapsedMs: number): boolean =>
-  rounds < 2 || (rounds < 5 && elapsedMs < 1500) || (rounds < 23 && elapsedMs < 400);
 
 function urlOf({ node, queryUrl }: System, { logql, logsql }: Question, { startMs, endMs }: Facts): string {
   if (!node) return queryUrl + (logsql.startsWith('/') ? logsql : route('/query', { query: logsql }));
@@ -35,16 +30,13 @@ async function answerAt(url: string): Promise<number> {
   return lokiAnswer(response, { kind: data.resultType === 'streams' ? 'lines' : 'graph' }).get('') ?? 0;
 }
 
-/** Throws if Logboom's answer differs from the oracle's. */
-export async function medianMsOf(system: System, question: Question, facts: Facts): Promise<number> {
+/** Returns the median time in milliseconds. Throws if Logboom's answer differs from the oracle's. */
+export async function checkAndTime(system: System, question: Question, facts: Facts): Promise<number> {
   const url = urlOf(system, question, facts);
   const expected = facts.answers[question.logql];
   if (system.node && expected !== undefined) {
     const answer = await answerAt(url);
     if (answer !== expected) throw new Error(`the answer is ${answer}, not ${expected}`);
   }
-  const timesMs: number[] = [];
-  const startedMs = performance.now();
-  while (wantsMore(timesMs.length, performance.now() - startedMs)) await timed(timesMs, () => call(url));
-  return spreadOf(timesMs.slice(Math.min(warmUpRounds, timesMs.length - 1))).median;
+  return medianMsOf(() => call(url));
 }

@@ -1,24 +1,17 @@
 /** Everyday questions on two data sets, beside VictoriaLogs: docs/overview/benchmarks.md has the method. */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { InvalidArgumentError, Option } from 'commander';
+import { Option } from 'commander';
 import { unlessWrong } from '../driver/answers.js';
 import { Comparison, comparisonCommand, type ComparisonFlags, type SystemName } from '../driver/comparison.js';
 import { call, type System } from '../driver/systems.js';
-import { decimalArgument, positiveArgument } from '../support/flags.js';
+import { decimalArgument, expressionArgument, positiveArgument } from '../support/flags.js';
 import { scratchDirectory } from '../support/scratch.js';
+import { geometricMean } from '../support/statistics.js';
 import { cpuSecondsWhenQuiet, diskBytesOf } from '../support/usage.js';
-import { medianMsOf } from './ask.js';
+import { checkAndTime } from './ask.js';
 import { dataSets, prepare, pushesIn, workOutAnswers, type DataSet } from './data-sets.js';
 import { kinds } from './question.js';
-
-function expressionArgument(text: string): RegExp {
-  try {
-    return new RegExp(text);
-  } catch (error) {
-    throw new InvalidArgumentError((error as Error).message);
-  }
-}
 
 const flags = comparisonCommand('questions')
   .addOption(new Option('--data <name>', 'only this data set').choices(Object.keys(dataSets)))
@@ -51,9 +44,6 @@ async function startWithLines(name: SystemName, directory: string): Promise<Syst
   return system;
 }
 
-const geometricMean = (values: readonly number[]): number =>
-  Math.exp(values.reduce((sum, value) => sum + Math.log(value), 0) / values.length);
-
 async function measure(name: string, dataSet: DataSet, directory: string): Promise<void> {
   const facts = await prepare(directory, dataSet, Math.ceil(dataSet.lines * flags.scale), flags.seed);
   const sets = Object.entries(dataSet.questions).map(([set, questionsOf]) => ({
@@ -76,7 +66,7 @@ async function measure(name: string, dataSet: DataSet, directory: string): Promi
         const timesMs: number[] = [];
         for (const question of own) {
           const what = `${system.title}, ${set}: ${question.name}`;
-          const medianMs = await unlessWrong(what, () => medianMsOf(system, question, facts));
+          const medianMs = await unlessWrong(what, () => checkAndTime(system, question, facts));
           timesMs.push(medianMs);
           console.log(`${what}, ${medianMs.toFixed(1)} ms`);
           comparison.report.add(system.title, { [`  ${set}: ${question.name}, ms`]: medianMs });

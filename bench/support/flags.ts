@@ -56,3 +56,11 @@ export function directoryArgument(text: string): string {
     throw new InvalidArgumentError('it is not a directory');
   return text;
 }
+
+export function expressionArgument(text: string): RegExp {
+  try {
+    return new RegExp(text);
+  } catch (error) {
+    throw new InvalidArgumentError((error as Error).message);
+  }
+}

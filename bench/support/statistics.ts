@@ -36,3 +36,18 @@ export async function timed<Result>(timesMs: number[], work: () => Promise<Resul
   timesMs.push(performance.now() - startedMs);
   return result;
 }
+
+export const geometricMean = (values: readonly number[]): number =>
+  Math.exp(values.reduce((sum, value) => sum + Math.log(value), 0) / values.length);
+
+const warmUpRounds = 2;
+/** Times of a few milliseconds vary most, so a quick question is asked more often than a slow one. */
+const wantsMore = (rounds: number, elapsedMs: number): boolean =>
+  rounds < 2 || (rounds < 5 && elapsedMs < 1500) || (rounds < 23 && elapsedMs < 400);
+
+export async function medianMsOf(ask: () => Promise<unknown>): Promise<number> {
+  const timesMs: number[] = [];
+  const startedMs = performance.now();
+  while (wantsMore(timesMs.length, performance.now() - startedMs)) await timed(timesMs, ask);
+  return spreadOf(timesMs.slice(Math.min(warmUpRounds, timesMs.length - 1))).median;
+}
