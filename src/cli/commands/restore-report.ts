@@ -39,6 +39,7 @@ export function lossText({ partitions, survivors, beforeUnixMs }: RestorePlan): 
     lines.push('Records that were erased or purged later may be back: repeat those erasures.');
   const empty = partitions.filter(({ snapshot }) => snapshot === undefined).map(({ id }) => id);
   if (empty.length > 0) lines.push(`All streams of partition ${empty.join(', ')} are lost: there is no snapshot.`);
+  lines.push('`logboom topic recover` will not reach back before this restore; a restore with --before does.');
   return `${lines.join('\n')}\n`;
 }
 

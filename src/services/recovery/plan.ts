@@ -9,7 +9,7 @@ import type { Api, RequestContext } from '../../server/api/api.js';
 import { configMessage } from '../../server/api/streams/stream-message.js';
 import type { StoredErasure } from '../erasure/common/table.js';
 import { readProgress } from './copy.js';
-import { PastTopic, type PastTopicParts } from './past-topic.js';
+import { PastTopic, type PastShards, type PastTopicParts } from './past-topic.js';
 import { countOf } from './seq-ranges.js';
 import { damagedSnapshot, ShardPlan } from './shard-plan.js';
 
@@ -88,7 +88,7 @@ export async function planRecovery(
     laterErasures: [...new Set(plans.flatMap((plan) => [...plan.laterErasures]))],
     refusal: ranges.length === 0 ? '' : refusalOf({ into, target, config, nowMs }, plans),
     suggestedUnixMs: earlier?.unixMs,
-    warnings: ranges.length === 0 ? [] : warningsOf({ into, target, config, nowMs }, parts),
+    warnings: ranges.length === 0 ? [] : warningsOf({ into, target, config, nowMs }, shards, parts),
   };
 }
 
@@ -135,8 +135,18 @@ function refusalOf({ into, target, config, nowMs }: Destination, plans: readonly
   return `${into} would keep only ${formatBytes(retentionBytes)} of a shard's ${formatBytes(neededBytes)}. First run \`${command} --retention-bytes SIZE\` with room to spare.`;
 }
 
-function warningsOf({ into, target, config }: Destination, { diskPercent }: PlanParts): string[] {
+function warningsOf({ into, target, config }: Destination, shards: PastShards, { diskPercent }: PlanParts): string[] {
   const warnings: string[] = [];
+  const missing = [...shards.keys()].filter((shard) => shards[shard] === undefined);
+  if (missing.length > 0)
+    warnings.push(
+      `nothing comes back of shard ${missing.join(', ')}: it was too new for a snapshot, or an erasure has deleted the snapshots`,
+    );
+  const isSameTopic = shards.some((past, shard) => past && past.stream.epoch === target?.shards[shard]?.epoch);
+  if (target !== undefined && !isSameTopic && target.config?.retentionAgeMs !== config.retentionAgeMs)
+    warnings.push(
+      `${into} keeps its own settings, and so another retention than the records had; \`-o json\` shows the old settings`,
+    );
   // The copies have new append times, so a limit of their age keeps them on the disks too.
   if (isTiered(config) && !(target?.config ?? config).localBytes)
     warnings.push(

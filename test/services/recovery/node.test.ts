@@ -151,6 +151,19 @@ test('the time chooses the topic and its last record, among many snapshots', asy
   expect(suggestedIn(await recover(1, earlyMs - 3_600_000))).toBeGreaterThan(earlyMs);
 });
 
+test('the plan warns of a shard without a snapshot, and of a retention that does not come back', async () => {
+  const { client, snapshot, recover } = await start({}, 2);
+  await client.topics.update('web', { retentionAgeMs: 86_400_000 });
+  await write(client, 'a');
+  await snapshot();
+  await client.topics.update('web', { shards: 3 });
+  await client.cluster.createSnapshot((await client.streams.get('web')).partition);
+  const beforeMs = await moment();
+  await client.topics.delete('web');
+  await client.topics.ensure('web');
+  expect(await recover(0, beforeMs)).toMatch(/nothing comes back of shard [12][^]*web keeps its own settings/);
+});
+
 test('a shortened topic gets back what it lacks, once its retention would keep that', async () => {
   const { client, node, snapshot, recover, texts } = await start();
   const deleteBefore = (deleteBeforeSeq: number): Promise<unknown> =>

@@ -35,7 +35,9 @@ function unreachableAction(node: Node, { details }: Cause, runs: boolean): strin
     return runs ? `${check} Until then, the node that you asked cannot forward requests to it.` : check;
   }
   if (details['failure'] === 'CLUSTER_MISMATCH' || details['failure'] === 'NODE_MISMATCH') {
-    return `Set advertisedAddresses of ${node.name} to an address that leads to it, and start it again. The other nodes forward nothing to ${address} meanwhile.`;
+    const readdress = `Set advertisedAddresses of ${node.name} to an address that leads to it, and start it again. The other nodes forward nothing to ${address} meanwhile.`;
+    if (runs || details['failure'] === 'NODE_MISMATCH') return readdress;
+    return `${readdress} But if a restore has made the cluster at that address, the node that you asked belongs to the old one: stop it.`;
   }
   if (runs) {
     return (
