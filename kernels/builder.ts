@@ -14,7 +14,7 @@ export {
   writeColumn,
 } from './columns/column';
 export { writeOutlinedColumn, writeOutlineGaps } from './columns/outline';
-export { gramKeys, indexCompound, traitsOfBlock, valueKeys } from './index/block-index';
+export { gramKeys, idKeys, indexCompound, traitsOfBlock, valueKeys } from './index/block-index';
 export { filterBits } from './index/bloom';
 export { letterKeys } from './index/letters';
 export { listBlockWords, writeWordBlocks, writeWords } from './index/word-list';

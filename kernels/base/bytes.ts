@@ -31,6 +31,7 @@ export const enum Ascii {
   LowerE = 0x65,
   LowerU = 0x75,
   LowerX = 0x78,
+  LowerZ = 0x7a,
   OpenBrace = 0x7b,
   Bar = 0x7c,
   CloseBrace = 0x7d,

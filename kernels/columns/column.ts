@@ -3,6 +3,8 @@ import { areEqual, Ascii, byteAt, type Bytes, endOfDigits, isDigit, newResult, w
 import { Dictionary } from '../base/dictionary';
 import * as host from '../base/host';
 import { allocateZeros, create, Lifetime } from '../base/memory';
+import { derivedVersion } from '../base/version';
+import { isHash } from '../index/value-keys';
 
 const noCode = 0;
 const unknownCode = 1;
@@ -13,6 +15,7 @@ const byteCodes = 256;
 /** Nobody groups by a longer value, and a filter on it gains little over parsing the line. */
 const valueBytesMax = 256;
 const dictionaryBytesMax = 1 << 19;
+const ownHashesMax = 2048;
 /** Numbers, durations, sizes and IPv4 addresses are short, and are worth a column however many there are. */
 const figureBytesMax = 15;
 /** Fractions with all the digits of a double are worth a column too. */
@@ -31,6 +34,8 @@ export class Column {
   private values: i32;
   /** The number of entries that are not numeric. */
   private texts: i32;
+  /** The number of entries that are hexadecimal hashes, from derived version 3 on. */
+  private hashes: i32;
   private lastEntry: i32;
   private repeats: boolean;
   private isJudged: boolean;
@@ -126,7 +131,10 @@ export class Column {
 
   private noteEntry(start: i32, end: i32): void {
     if (!isFigure(start, end)) this.texts++;
-    if (this.dictionary.content.length > dictionaryBytesMax) giveUpColumn(this);
+    if (derivedVersion >= 3 && isHash(start, end)) this.hashes++;
+    // Nobody groups by a hash that each row has for itself, and the filter of ids finds it.
+    const hasOwnHashes = this.hashes > ownHashesMax && 5 * this.hashes > 4 * this.values;
+    if (hasOwnHashes || this.dictionary.content.length > dictionaryBytesMax) giveUpColumn(this);
     else if (!this.isJudged && this.hasDistinctTexts(1024, 0.9)) {
       // Giving up a column of ids early saves the work for the rest of them.
       this.isJudged = true;

@@ -1,9 +1,11 @@
 /** Gathers the keys of a block's filters, and its words, from its lines, labels and attributes. */
 import { Ascii, byteAt, Bytes, copy, findByte, isAscii } from '../base/bytes';
 import { unset } from '../base/memory';
+import { derivedVersion } from '../base/version';
 import { changedEnd, changedStart, decodeEscapes, isFinal } from '../text/escapes';
 import { toFolded, wordGaps } from '../text/scan';
 import { addFieldKeys, addGrams, windowReachBytes } from './grams';
+import { addIdsAndGrams } from './ids';
 import { KeySet } from './key-set';
 import { addKeyOfOtherValues, addValueKeys, seedOf } from './value-keys';
 import { beginWordList, clearBlockWords } from './word-list';
@@ -23,6 +25,7 @@ export let blockNumber = 0;
 export let hasWordsAndValues = false;
 export let values = unset<KeySet>();
 let grams = unset<KeySet>();
+let ids = unset<KeySet>();
 let traits = 0;
 let textEnd = 0;
 let nextBackslash = 0;
@@ -34,6 +37,7 @@ export function beginIndex(): void {
   beginWordList();
   beginWords();
   grams = KeySet.create();
+  ids = KeySet.create();
   values = KeySet.create();
   fieldText = Bytes.create();
   decodedOnce = Bytes.create();
@@ -46,7 +50,8 @@ export function beginBlockIndex(start: i32, end: i32, withWordsAndValues: boolea
   hasWordsAndValues = withWordsAndValues;
   traits = nextBackslash = 0;
   textEnd = end;
-  grams.clear(min((end - start) >> 1, 1 << 17));
+  grams.clear(min((end - start) >> 3, 1 << 16));
+  ids.clear(min((end - start) >> 1, 1 << 18));
   values.clear(min((end - start) >> 4, 1 << 15));
   clearBlockWords();
   forgetWords();
@@ -64,6 +69,10 @@ export function gramKeys(): Bytes | null {
   return grams.finish();
 }
 
+export function idKeys(): Bytes | null {
+  return derivedVersion >= 3 ? ids.finish() : null;
+}
+
 export function valueKeys(): Bytes | null {
   return hasWordsAndValues ? values.finish() : null;
 }
@@ -75,7 +84,7 @@ export function indexCompound(seed: u32): void {
 
 /** Lines must be scanned, and come in their order. */
 export function indexLine(start: i32, end: i32): void {
-  addGrams(grams, start, end);
+  indexGrams(start, end);
   if (hasWordsAndValues) addWords(start, end, toFolded, wordGaps);
   if (nextBackslash < start) nextBackslash = findByte(Ascii.Backslash, start, textEnd);
   if (nextBackslash < end) indexDecoded(start, end, decodedOnce);
@@ -108,12 +117,17 @@ function indexDecoded(sourceStart: i32, sourceEnd: i32, buffer: Bytes): void {
 
 function indexText(start: i32, end: i32, gramsStart: i32, gramsEnd: i32): void {
   store<u8>(end, 0);
-  addGrams(grams, gramsStart, gramsEnd);
+  indexGrams(gramsStart, gramsEnd);
   if (hasWordsAndValues) addUnscannedWords(start, end);
   if (isAscii(gramsStart, gramsEnd)) return;
   // These are the last two bytes of U+212A and of U+017F.
   if (hasPair(0x84, 0xaa, gramsStart, gramsEnd) || hasPair(0xc5, 0xbf, gramsStart, gramsEnd))
     addTrait(Trait.FoldingLetters);
+}
+
+function indexGrams(start: i32, end: i32): void {
+  if (derivedVersion >= 3) addIdsAndGrams(ids, grams, start, end);
+  else addGrams(grams, start, end);
 }
 
 function hasPair(first: i32, second: i32, at: i32, end: i32): boolean {

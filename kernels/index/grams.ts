@@ -3,7 +3,7 @@ import { byteAt } from '../base/bytes';
 import { characterAt, characterBytes, utf16Length } from '../text/utf8';
 import { type KeySet, waitingMax } from './key-set';
 
-const gramBytes = 8;
+export const gramBytes = 8;
 const windowGrams = 9;
 /** A window that contains a given byte extends at most this far to each side of it. */
 export const windowReachBytes = 15;
@@ -30,6 +30,12 @@ export function addGrams(keys: KeySet, start: i32, end: i32): void {
   }
 }
 
+/** Takes the two halves of the gram. @inline */
+export function hashOfGram(first: u32, second: u32): u32 {
+  const head = (first | caseBits) * firstFactor;
+  return ((head ^ (head >> 15) ^ (second | caseBits)) * secondFactor) >> 1;
+}
+
 const window = i32(memory.data(4 * windowGrams));
 
 /** Writes the keys of the grams that begin in the range, some more than once, and returns where they end. */
@@ -37,8 +43,7 @@ function sample(at: i32, end: i32, out: i32): i32 {
   // The window begins as zeros, which keeps incomplete windows out.
   memory.fill(window, 0, 4 * windowGrams);
   for (let least: u32 = 0; at < end; at++) {
-    const head = (load<u32>(at) | caseBits) * firstFactor;
-    const hash = ((head ^ (head >> 15) ^ (load<u32>(at, 4) | caseBits)) * secondFactor) >> 1;
+    const hash = hashOfGram(load<u32>(at), load<u32>(at, 4));
     const slot = window + 4 * (at % windowGrams);
     const before = least;
     const isLeaving = load<u32>(slot) === before;

@@ -1,5 +1,6 @@
 /** Makes the keys of a block's filter of values. The twin, src/services/query/filter/value-keys.ts, defines them. */
 import { Ascii, byteAt, endOfDigits } from '../base/bytes';
+import { derivedVersion } from '../base/version';
 import { hexDigitOf } from '../text/escapes';
 import type { KeySet } from './key-set';
 
@@ -39,6 +40,7 @@ export function addKeyOfOtherValues(keys: KeySet, seed: u32): void {
 
 function addKeyOfValue(keys: KeySet, seed: u32, start: i32, end: i32): void {
   if (end - start >= 20 && (isTimestamp(start) || isRandomId(start, end))) return;
+  if (derivedVersion >= 3 && isHash(start, end)) return;
   const headEnd = min(end, start + endBytes);
   keys.add(mixAll(mixAll(mix(seed, (end - start) << 8), start, headEnd), max(headEnd, end - endBytes), end) >> 1);
 }
@@ -57,6 +59,14 @@ function isRandomId(start: i32, end: i32): boolean {
   let digits = 0;
   for (let at = start; at < start + 32 && digits >= 0; at++) digits |= load<i32>(hexBits + 4 * byteAt(at));
   return digits > 0 && popcnt(digits) >= 11;
+}
+
+export function isHash(start: i32, end: i32): boolean {
+  if (end - start < 12) return false;
+  let digits = 0;
+  for (let at = start; at < end && digits >= 0; at++)
+    digits |= byteAt(at) === Ascii.Minus ? -1 : load<i32>(hexBits + 4 * byteAt(at));
+  return digits >= 1 << 10 && popcnt(digits) >= 7;
 }
 
 function endOfPlainDecimal(start: i32, end: i32): i32 {

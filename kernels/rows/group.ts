@@ -2,6 +2,7 @@
 import { Ascii, byteAt, Bytes, copy, findByte, newResult } from '../base/bytes';
 import { Dictionary } from '../base/dictionary';
 import { freeGroup, Lifetime, unset } from '../base/memory';
+import { derivedVersion, setDerivedVersion } from '../base/version';
 import type { Column } from '../columns/column';
 import { KeyedColumns } from '../columns/keyed-columns';
 import { beginOutline, beginOutlinedLine, endOutlinedLine, giveUpOutline, hasOutline } from '../columns/outline';
@@ -34,7 +35,6 @@ import { StoredFields } from './stored-fields';
 const keyBytesFactor = 8;
 
 // These belong to the segment.
-let isVersion2 = false;
 let topic = unset<Bytes>();
 let topicName = unset<Dictionary>();
 let notAnObjectError = unset<Bytes>();
@@ -56,8 +56,8 @@ let isRandom = false;
 let lineEnd = 0;
 let nextEquals = 0;
 
-export function beginGroups(topicStart: i32, topicEnd: i32, derivedVersion: i32): void {
-  isVersion2 = derivedVersion >= 2;
+export function beginGroups(topicStart: i32, topicEnd: i32, version: i32): void {
+  setDerivedVersion(version);
   topic = Bytes.create();
   topic.raw(topicStart, topicEnd);
   const name = Bytes.create().ascii('topic');
@@ -79,7 +79,7 @@ export function beginGroup(from: i32): void {
   firstRow = from;
   runs = Bytes.create(Lifetime.Group);
   lastMinMs = 0;
-  beginOutline(isVersion2);
+  beginOutline(derivedVersion >= 2);
 }
 
 /** The kind is an index of `fieldKinds` in src/services/query/segment/field-list.ts. */
@@ -98,7 +98,7 @@ export function runsOfGroup(): Bytes {
 export function addBlock(from: i32, to: i32, looksRandom: boolean): Bytes {
   isRandom = looksRandom;
   beginText(text.end);
-  beginBlockIndex(text.start, text.end, isVersion2 && !isRandom);
+  beginBlockIndex(text.start, text.end, derivedVersion >= 2 && !isRandom);
   lineEnd = text.start;
   nextEquals = 0;
   let runCount = 0;

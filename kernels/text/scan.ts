@@ -163,7 +163,7 @@ function foldVector(at: i32, distance: i32, bytes: v128, letters: v128, digits: 
 }
 
 /** @inline */
-function splat(byte: i32): v128 {
+export function splat(byte: i32): v128 {
   return v128.load(splats + 16 * byte);
 }
 
@@ -173,7 +173,7 @@ function are(bytes: v128, byte: i32): v128 {
 }
 
 /** The addition moves the range to the lowest signed values, so that one comparison is enough. @inline */
-function areInRange(bytes: v128, first: i32, count: i32): v128 {
+export function areInRange(bytes: v128, first: i32, count: i32): v128 {
   return i8x16.lt_s(i8x16.add(bytes, splat(0x80 - first)), splat(0x80 + count));
 }
 

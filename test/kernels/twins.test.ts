@@ -4,11 +4,13 @@ import { expect, it } from 'vitest';
 import { Codec } from '../../src/lib/base/ports/compressor.js';
 import { RecordReader } from '../../src/lib/records/reader.js';
 import { someDecoded } from '../../src/services/query/common/searched-text.js';
-import { stripeCounts, stripeOf, type FilterShape } from '../../src/services/query/filter/bloom.js';
+import { stripeCounts, stripeOf, type FilterKind, type FilterShape } from '../../src/services/query/filter/bloom.js';
 import { findProbe } from '../../src/services/query/filter/byte-probe.js';
-import { addGramKeys, keysOfField } from '../../src/services/query/filter/keys.js';
+import { addGramKeysBetweenIds, addIdKeys } from '../../src/services/query/filter/id-keys.js';
+import { keysOfField } from '../../src/services/query/filter/keys.js';
 import {
   endOfPlainDecimal,
+  isHash,
   keyOfOtherValues,
   keyOfValue,
   seedOf,
@@ -26,7 +28,8 @@ import { readFieldList, type FieldKind } from '../../src/services/query/segment/
 import { bytesInMemory, PartFile } from '../../src/services/query/segment/part-file.js';
 import { readValues, unknownCode } from '../../src/services/query/segment/values.js';
 import { encodeSegment } from '../../src/services/query/segment/write/encode.js';
-import { SeededRandom } from '../integration/support/random.js';
+import { SeededRandom, testSeed } from '../integration/support/random.js';
+import { textOfIds } from '../services/query/filter/id-texts.js';
 import { batchOfBytes } from '../services/query/records/batches.js';
 import { batchOf, contentOf, field, randomHex, storedOf, type Line } from '../services/query/segment/support.js';
 import { rounds } from '../support/rounds.js';
@@ -143,7 +146,7 @@ function bloomBits(keys: Iterable<number>, stripes: number, { stripeBytes, probe
   return bits.toString('hex');
 }
 
-function expectFilter({ file, directory, block }: Built, kind: 'grams' | 'values', keys: Iterable<number>): void {
+function expectFilter({ file, directory, block }: Built, kind: FilterKind, keys: Iterable<number>): void {
   const bits = Buffer.concat(directory.stripes[kind].map((part) => file.bytesOf(part)));
   expect(bits.toString('hex')).toBe(bloomBits(keys, stripeCounts[kind], block[kind]));
 }
@@ -158,18 +161,29 @@ const searchedTexts = ({ records, stored }: Built): Buffer[] =>
 
 function expectGrams(built: Built): void {
   const keys = new Set(built.stored.flatMap(([name, value]) => [...keysOfField(name, value)]));
-  for (const text of searchedTexts(built)) addGramKeys(keys, text);
+  const ids = new Set<number>();
+  for (const text of searchedTexts(built)) {
+    addGramKeysBetweenIds(keys, text);
+    addIdKeys(ids, text);
+  }
+  expectFilter(built, 'ids', ids);
   expectFilter(built, 'grams', keys);
 }
 
 it('has the grams of each text, and none that reach into its neighbours', () => forAnyLines(expectGrams));
+
+it('has the grams of ids, wherever they lie in a line', () => {
+  const random = new SeededRandom(testSeed());
+  for (let round = 0; round < rounds(100, 2000); round += 1)
+    expectGrams(build([{ value: textOfIds(random, 12) }, { value: textOfIds(random, 2) }]));
+});
 
 it('keeps the grams while their table grows', () => expectGrams(build([{ value: randomHex(1)(60_000) }])));
 
 it('gives the filter up above two million grams, and the next build works', () => {
   const small = anyLines(new SeededRandom(1), 10);
   const { bytes } = build(small);
-  expect(build([{ value: new SeededRandom(1).bytes(9_000_000).toString('base64') }]).block.grams.stripeBytes).toBe(0);
+  expect(build([{ value: new SeededRandom(1).bytes(4_000_000).toString('base64') }]).block.ids.stripeBytes).toBe(0);
   expect(build(small).bytes.equals(bytes)).toBe(true);
 });
 
@@ -191,7 +205,7 @@ function expectValueKeys(built: Built): void {
     if (isCompound) keys.add(keyOfOtherValues(seed));
     if (value.length === 0) continue;
     const plainEnd = endOfPlainDecimal(value, 0, value.length);
-    keys.add(keyOfValue(seed, value, 0, value.length));
+    if (!isHash(value.toString())) keys.add(keyOfValue(seed, value, 0, value.length));
     keys.add(plainEnd < 0 ? keyOfOtherValues(seed) : keyOfValue(seed, value, 0, plainEnd));
   }
   keys.delete(-1);

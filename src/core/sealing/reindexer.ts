@@ -11,6 +11,7 @@ import { fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-
 import { topicOfStream } from '../../lib/base/shards.js';
 import { someId, type SegmentSummary } from '../streams/index.js';
 import type { Rewriter } from './rewriter.js';
+import { wantedSearchVersion } from './seal.js';
 import { factsOf, type FileFacts } from './tiers.js';
 import type { ReplicaSealingParts } from './types.js';
 import { UnarchivedFiles } from './unarchived-files.js';
@@ -99,7 +100,7 @@ export class Reindexer {
    */
   async round(): Promise<void> {
     const { replica, environment, featureLevel } = this.#parts;
-    // A node of an earlier release cannot search by the new index.
+    // A node of release 0.3.0 can search only by the first version of the index.
     if (!replica.isLeader || featureLevel() < fourthFeatureLevel) return;
     for (const signal = this.#leadingSignal(); !signal.aborted;) {
       const nowMs = environment.clock.monotonicMs();
@@ -161,7 +162,7 @@ export class Reindexer {
   #outdated(detail: 'each' | 'remote-runs'): OutdatedSegment[] {
     const { machine, segments } = this.#parts.replica;
     const damaged = new Set(segments.files.damaged.map(({ segment }) => segment.id));
-    const isOld = (version: number): boolean => version < segments.codec.searchVersion;
+    const isOld = (version: number): boolean => version < wantedSearchVersion(this.#parts);
     const isRemote = (span: SegmentSummary): boolean =>
       segments.remote.holds(factsOf(span)) && !someId(span, (id) => segments.files.hasId(id) && !damaged.has(id));
     const isAlike = (run: SegmentSummary): boolean =>

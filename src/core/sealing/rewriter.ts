@@ -12,7 +12,16 @@ import type { SegmentLayout } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import { markedSegment, requireStreamById, type SealedSegment } from '../streams/index.js';
 import { loadOldBatches, type OldBatches, type OldFile } from './old-batches.js';
-import { beginSegment, buildSegment, commitMerge, commitSegment, copyToQuorum, type SealIntent } from './seal.js';
+import {
+  beginSegment,
+  buildSegment,
+  commitMerge,
+  commitSegment,
+  copyToQuorum,
+  heldSearchVersion,
+  wantedSearchVersion,
+  type SealIntent,
+} from './seal.js';
 import type { RangeDescriptor } from './segment-loader.js';
 import type { ReplicaSealingParts } from './types.js';
 import { UnarchivedFiles } from './unarchived-files.js';
@@ -133,7 +142,7 @@ export class Rewriter {
     return this.#inTurn(signal, async () => {
       const { machine, segments } = this.#parts.replica;
       if (machine.segments.byId(old.id) === undefined) return undefined;
-      const { searchVersion } = segments.codec;
+      const searchVersion = wantedSearchVersion(this.#parts);
       const layout = { blockBytes: old.search?.blockBytes, searchVersion };
       const segment = await this.#build([{ old, source: segments.reads }], layout, signal);
       if (segment.search?.version !== searchVersion)
@@ -198,7 +207,11 @@ export class Rewriter {
       if (source.isRemote(old)) await source.payloads(old, { indexes: [0], isCompact: true }, signal);
     return builds.run(async () => {
       const { name, erasures } = requireStreamById(replica.machine, facts.streamId);
-      const draft = replica.segments.codec.draft({ topic: topicOfStream(name), ...layout });
+      const draft = replica.segments.codec.draft({
+        topic: topicOfStream(name),
+        searchVersion: heldSearchVersion(parts),
+        ...layout,
+      });
       for (const file of olds)
         await loadOldBatches(parts.environment, { ...file, marks: erasures.marks }, draft, signal);
       const intent: SealIntent = { id: undefined, afterLsn: replica.lsns.applied };

@@ -1,6 +1,7 @@
 /** The leader's steps for one segment: begin it, build it, have a quorum copy it, and seal it. */
 import { assert, InvariantViolation } from '../../lib/base/assert.js';
 import { LogboomError } from '../../lib/base/errors.js';
+import { fifthFeatureLevel } from '../../lib/base/feature-level.js';
 import type { ReplicaId } from '../../lib/base/ids.js';
 import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
 import { isQuorum, membersOf } from '../raft/index.js';
@@ -111,3 +112,14 @@ export async function commitMerge(
 ): Promise<void> {
   expectResult(await propose(parts, { type: 'merge-segments', segment, partIds }), 'segment-sealed');
 }
+
+/**
+ * Returns the version of the index that new files get, or undefined for the newest. Below feature level 5 a node of
+ * release 0.4.0 may hold a file, and it can search by version 2 at most.
+ */
+export const heldSearchVersion = ({ featureLevel }: ReplicaSealingParts): number | undefined =>
+  featureLevel() < fifthFeatureLevel ? 2 : undefined;
+
+/** A file with an earlier version of the index than this is outdated. */
+export const wantedSearchVersion = (parts: ReplicaSealingParts): number =>
+  heldSearchVersion(parts) ?? parts.replica.segments.codec.searchVersion;

@@ -27,7 +27,15 @@ import {
   type DueTail,
   type SizedTail,
 } from './seal-choice.js';
-import { beginSegment, buildSegment, commitSegment, copyToQuorum, propose, type SealIntent } from './seal.js';
+import {
+  beginSegment,
+  buildSegment,
+  commitSegment,
+  copyToQuorum,
+  heldSearchVersion,
+  propose,
+  type SealIntent,
+} from './seal.js';
 import { TailRepair } from './tail-repair.js';
 import { Takeover } from './takeover.js';
 import { TailSizes, type UnsealedTail } from './tail-sizes.js';
@@ -329,6 +337,7 @@ export class Sealer {
     const draft = replica.segments.codec.draft({
       topic: topicOfStream(stream.name),
       blockBytes: isPlain ? undefined : options.blockBytes,
+      searchVersion: heldSearchVersion(this.#parts),
     });
     const bounds = {
       ...tail,

@@ -10,7 +10,7 @@ import { readTailBatches, requireStreamById, scanStoredBatches } from '../stream
 import type { BatchEntry, SealedSegment } from '../streams/index.js';
 import { BatchCopies } from './batch-copies.js';
 import { tailOf } from './seal-choice.js';
-import { beginSegment, buildSegment, commitSegment, copyToQuorum, type SealIntent } from './seal.js';
+import { beginSegment, buildSegment, commitSegment, copyToQuorum, heldSearchVersion, type SealIntent } from './seal.js';
 import { describeRange, loadSegmentRange } from './segment-loader.js';
 import type { ExaminedSegment, GiveUpRequest, ReplicaSealingParts } from './types.js';
 
@@ -111,7 +111,11 @@ export class TailRepair {
       const bounds = { streamId, fromSeq, toSeq, ...sizes, marks: erasures.marks };
       try {
         await builds.run(async () => {
-          const draft = replica.segments.codec.draft({ topic: topicOfStream(name), blockBytes });
+          const draft = replica.segments.codec.draft({
+            topic: topicOfStream(name),
+            blockBytes,
+            searchVersion: heldSearchVersion(parts),
+          });
           const { facts } = await loadSegmentRange({ replica: { reader }, environment }, bounds, draft, signal);
           await this.#seal(streamId, erasures.lastLsn, async (id) => {
             const segment = await buildSegment(parts, id, { draft, facts }, signal);

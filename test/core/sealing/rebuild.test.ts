@@ -17,7 +17,7 @@ async function reindexed() {
   const node = await SealingNode.start();
   const { partition, codec, segments } = node;
   const draft = codec.draft.bind(codec);
-  codec.draft = (layout) => draft({ searchVersion: 1, ...layout });
+  codec.draft = (layout) => draft({ ...layout, searchVersion: 1 });
   const { id: streamId } = partition.create('app');
   await node.archive();
   for (const line of sent) await partition.mustAppend('app', [line]);
@@ -25,6 +25,7 @@ async function reindexed() {
   await partition.release();
   await node.archive();
   const old = node.sealed[0]!;
+  codec.draft = draft;
   node.featureLevel = partition.featureLevel = 4;
   await node.tick(5);
   expect(node.sealed).toMatchObject([{ generation: 1, search: { version: 2 } }]);

@@ -50,6 +50,21 @@ async function upgraded(segments: number, options: Partial<SealingOptions> = {})
   return { node, partition, streamId, sent, versions, read, step, buildWith, leaveDisk };
 }
 
+test('new and reindexed segments get version 3 only from feature level 5 on', async () => {
+  const { node, partition, versions } = await upgraded(1);
+  const sealAnother = async (): Promise<void> => {
+    for (const line of ['one', 'two']) await partition.mustAppend('app', [line]);
+    await node.tick(40);
+  };
+  await sealAnother();
+  expect(versions()).toEqual([2, 2]);
+
+  node.featureLevel = 5;
+  await sealAnother();
+  expect(versions()).toEqual([3, 3, 3]);
+  expect(node.sealed.map(({ generation }) => generation)).toEqual([2, 1, 0]);
+});
+
 test('local segments are reindexed with the same batches, and their old files go', async () => {
   const { node, partition, streamId, sent, versions, read } = await upgraded(3);
   const headers = () =>

@@ -77,7 +77,7 @@ export interface SegmentLayout {
   readonly topic: string;
   /** Undefined requests a plain file, which holds the unchanged payloads and no searchable columns. */
   readonly blockBytes: number | undefined;
-  /** The `version` of the search facts, to build an existing file again. The newest by default. */
+  /** The `version` of the search facts, to build an existing file again or one that older nodes can search. The newest by default. */
   readonly searchVersion?: number | undefined;
 }
 

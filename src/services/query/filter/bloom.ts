@@ -3,10 +3,10 @@
  * keeps the same stripe of all its blocks together, so that a look-up reads a small part of it.
  */
 
-/** A block has filters of its sampled 8-grams, of its fields' values, and of the letters of its unlisted words. */
-export type FilterKind = 'grams' | 'values' | 'letters';
+/** A block has filters of its sampled 8-grams, of its ids, of its fields' values, and of the letters of its unlisted words. */
+export type FilterKind = 'grams' | 'ids' | 'values' | 'letters';
 
-export const stripeCounts: Readonly<Record<FilterKind, number>> = { grams: 64, values: 16, letters: 64 };
+export const stripeCounts: Readonly<Record<FilterKind, number>> = { grams: 64, ids: 64, values: 16, letters: 64 };
 
 export interface FilterShape {
   /** The value 0 means that the block has no filter, and may hold anything. */
@@ -35,18 +35,31 @@ export interface FilterSizing {
   readonly stripeBytesMin: number;
 }
 
-export const sizings: Readonly<Record<FilterKind | 'gramsOfVersion1' | 'sketch', FilterSizing>> = {
+export const sizings: Readonly<Record<FilterKind | 'gramsOfVersion1' | 'gramsOfVersion2' | 'sketch', FilterSizing>> = {
   gramsOfVersion1: {
     stripes: stripeCounts.grams,
     share: { usual: 0.22, most: 0.35 },
     bitsPerKey: { least: 1.5, enough: 8, most: 16 },
     stripeBytesMin: 4,
   },
-  grams: {
+  gramsOfVersion2: {
     stripes: stripeCounts.grams,
     share: { usual: 0.15, most: 0.3 },
     bitsPerKey: { least: 1.5, enough: 7, most: 16 },
     stripeBytesMin: 4,
+  },
+  grams: {
+    stripes: stripeCounts.grams,
+    share: { usual: 0.05, most: 0.3 },
+    bitsPerKey: { least: 1.5, enough: 7, most: 16 },
+    stripeBytesMin: 4,
+  },
+  // An id of six characters has two keys or more, whose false positives multiply.
+  ids: {
+    stripes: stripeCounts.ids,
+    share: { usual: 0.12, most: 0.33 },
+    bitsPerKey: { least: 0.5, enough: 4, most: 12 },
+    stripeBytesMin: 1,
   },
   // A look-up has one key to test, and many for letters.
   values: {

@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: a0742944f802725ef403676f42683c61
+// `npm run generate` compiles this from kernels/. Digest of the sources: 81252ab14489634c3ce0ec95e90ade59
 
 export interface KernelFunctions {
   readonly probe: (at: number, end: number, fold: number, a: number, b: number, c: number, toB: number, toC: number) => number;

@@ -8,7 +8,7 @@
  */
 import { viewOf } from '../../../lib/base/byte-buffer.js';
 
-const gramBytes = 8;
+export const gramBytes = 8;
 const windowGrams = 9;
 /** These bits make ASCII letters lower case. That other bytes fall together as well only costs a little precision. */
 const caseBits = 0x20202020;
@@ -17,12 +17,17 @@ const lowHash = 2 ** 28;
 const firstFactor = 0x9e3779b1 | 0;
 const secondFactor = 0x85ebca6b | 0;
 
+/** Takes the two halves of the gram. */
+export function hashOfGram(first: number, second: number): number {
+  const head = Math.imul(first | caseBits, firstFactor);
+  return Math.imul(head ^ (head >>> 15) ^ (second | caseBits), secondFactor) >>> 1;
+}
+
 export function addGramKeys(keys: Set<number>, bytes: Uint8Array): void {
   const view = viewOf(bytes);
   const window: number[] = [];
   for (let at = 0; at + gramBytes <= bytes.length; at += 1) {
-    const head = Math.imul(view.getInt32(at, true) | caseBits, firstFactor);
-    const hash = Math.imul(head ^ (head >>> 15) ^ (view.getInt32(at + 4, true) | caseBits), secondFactor) >>> 1;
+    const hash = hashOfGram(view.getInt32(at, true), view.getInt32(at + 4, true));
     window[at % windowGrams] = hash;
     if (hash < lowHash) keys.add(hash);
     else if (window.length === windowGrams) keys.add(Math.min(...window));

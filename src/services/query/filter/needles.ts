@@ -1,14 +1,23 @@
 /** Converts the conditions of a query into what is looked up in the index. */
 import type { IndexCondition, Literal } from '../common/records.js';
+import { addGramKeysBetweenIds, addIdKeys } from './id-keys.js';
 import { addGramKeys, keysOfField } from './keys.js';
-import { endOfPlainDecimal, keyOfOtherValues, keyOfValue, seedOf } from './value-keys.js';
+import { endOfPlainDecimal, isHash, keyOfOtherValues, keyOfValue, seedOf } from './value-keys.js';
 import { alphabets, hasLetters, wordsOf, type NeedleWord } from './words.js';
+
+/** The keys of a literal in the filters of these names. */
+interface TextKeys {
+  readonly grams: Int32Array;
+  readonly ids: Int32Array;
+  /** These take the place of both before derived version 3. */
+  readonly olderGrams: Int32Array;
+}
 
 /** A block that has a literal has all of these. */
 interface Needle {
-  readonly grams: Int32Array;
-  /** These take the place of `grams` in a block with folding letters. */
-  readonly foldingGrams: Int32Array;
+  readonly keys: TextKeys;
+  /** These take the place of `keys` in a block with folding letters. */
+  readonly foldingKeys: TextKeys;
   /** Each word comes with the keys to test in a filter of letters. */
   readonly words: readonly { readonly word: NeedleWord; readonly letters: Int32Array }[];
 }
@@ -23,17 +32,18 @@ function remembered<Key extends object, Value>(make: (key: Key) => Value): (key:
 
 /** Each key of a filter of letters costs a read. */
 const letterKeysMax = 12;
-/** A word of this length has sampled grams, which rule out more than its letters do. */
+/** A word of this length has sampled grams or those of ids, which rule out more than its letters do. */
 const sampledBytesMin = 18;
 
-export const needleOf: (literal: Literal) => Needle = remembered((literal) => ({
-  grams: gramsOf(literal, false),
-  foldingGrams: gramsOf(literal, true),
-  words: wordsOf(literal).map((word) => {
+export const needleOf: (literal: Literal) => Needle = remembered((literal) => {
+  const keys = textKeysOf([literal.bytes]);
+  const parts = partsWithoutFolding(literal);
+  const words = wordsOf(literal).map((word) => {
     const isSampled = word.bytes.length >= sampledBytesMin && (word.alphabet & alphabets.beyondAscii) === 0;
     return { word, letters: word.grams.subarray(0, isSampled ? 0 : letterKeysMax) };
-  }),
-}));
+  });
+  return { keys, foldingKeys: parts.length === 1 ? keys : textKeysOf(parts), words };
+});
 
 export const keysOfStored: (field: IndexCondition & { readonly type: 'stored' }) => Int32Array = remembered(
   ({ name, value }) => keysOfField(name, value),
@@ -50,30 +60,55 @@ export const keysOfValue: (condition: IndexCondition & { readonly type: 'value' 
     return keys.includes(-1) ? undefined : type === 'number' ? [...keys, ...seeds.map(keyOfOtherValues)] : keys;
   });
 
+export const asksForHash: (condition: IndexCondition & { readonly type: 'value' }) => boolean = remembered(
+  ({ value }) => isHash(value),
+);
+
 /** Whether the condition can rule out a block by its text. A word of digits alone is in nearly every block. */
-export function usesIndex(condition: IndexCondition, hasWordList: boolean): boolean {
-  const uses = (part: IndexCondition): boolean => usesIndex(part, hasWordList);
+export function usesIndex(condition: IndexCondition, derivedVersion: number): boolean {
+  const uses = (part: IndexCondition): boolean => usesIndex(part, derivedVersion);
+  const hasWordList = derivedVersion >= 2;
   if (condition.type === 'all') return condition.parts.some(uses);
   if (condition.type === 'any') return condition.parts.every(uses);
   if (condition.type !== 'text') return hasWordList;
-  const { grams, words } = needleOf(condition.literal);
-  return grams.length > 0 || (hasWordList && words.some(({ word }) => hasLetters(word)));
+  const { keys, words } = needleOf(condition.literal);
+  const keyCount = derivedVersion >= 3 ? keys.grams.length + keys.ids.length : keys.olderGrams.length;
+  return keyCount > 0 || (hasWordList && words.some(({ word }) => hasLetters(word)));
 }
 
 const letterK = 0x6b;
 const letterS = 0x73;
 
 /** Where a `k` or an `s` may be another letter in the block, only the substrings between them are certain to be there. */
-function gramsOf({ bytes, ignoresCase }: Literal, hasFoldingLetters: boolean): Int32Array {
-  const keys = new Set<number>();
+function partsWithoutFolding({ bytes, ignoresCase }: Literal): Uint8Array[] {
+  const parts: Uint8Array[] = [];
   let start = 0;
-  if (ignoresCase && hasFoldingLetters) {
-    for (const [at, byte] of bytes.entries()) {
-      if (byte !== letterK && byte !== letterS) continue;
-      addGramKeys(keys, bytes.subarray(start, at));
-      start = at + 1;
-    }
+  for (const [at, byte] of bytes.entries()) {
+    if (!ignoresCase || (byte !== letterK && byte !== letterS)) continue;
+    parts.push(bytes.subarray(start, at));
+    start = at + 1;
   }
-  addGramKeys(keys, bytes.subarray(start));
-  return Int32Array.from(keys);
+  return [...parts, bytes.subarray(start)];
+}
+
+function textKeysOf(parts: readonly Uint8Array[]): TextKeys {
+  const keysBy = (add: typeof addGramKeys): Int32Array => {
+    const keys = new Set<number>();
+    for (const part of parts) add(keys, part);
+    return Int32Array.from(keys);
+  };
+  return {
+    grams: keysBy(addGramKeysBetweenIds),
+    ids: chosenIdKeys(keysBy(addIdKeys)),
+    olderGrams: keysBy(addGramKeys),
+  };
+}
+
+/** Each key costs a read, so only this many from the end of a needle are tested, and this many from the rest. */
+const idKeysMax = { last: 4, others: 12 };
+
+/** The last keys come first, because counters and addresses differ most at their ends. */
+function chosenIdKeys(keys: Int32Array): Int32Array {
+  const step = Math.ceil((keys.length - idKeysMax.last) / idKeysMax.others);
+  return keys.toReversed().filter((_, at) => at < idKeysMax.last || at % step === 0);
 }

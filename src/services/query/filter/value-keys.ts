@@ -58,6 +58,10 @@ function isRandomId(bytes: Uint8Array, start: number, end: number): boolean {
   return count >= 11;
 }
 
+/** From derived version 3 on, such a value has no key, because it has eight or more in the filter of ids. */
+export const isHash = (value: string): boolean =>
+  /^(?=\d*[a-f])[\da-f]{12,}$/i.test(value) && new Set(value.toLowerCase()).size >= 7;
+
 /**
  * Returns where a plain decimal ends without the zeros that end its fraction, or -1 for any other text. What is left is
  * the only such spelling of its number.

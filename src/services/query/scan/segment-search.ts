@@ -176,9 +176,8 @@ class SegmentSearch {
   }
 
   #searchFile(file: SegmentFile, blocks: SegmentBlocks, given: readonly number[] | undefined): LeftBlocks[] {
-    const hasWordList = file.directory.words !== undefined;
     this.#hasUnindexedNeedle = this.#compiled.pipeline.requirements.needles.some(
-      (each) => !usesIndex(each, hasWordList),
+      (each) => !usesIndex(each, file.directory.derivedVersion),
     );
     const counted = given === undefined ? this.#countWhole(file, blocks) : undefined;
     if (counted !== undefined) {

@@ -1,7 +1,7 @@
 /** Tests the blocks of a segment against a query's condition. A part of the index is read when it is first needed. */
 import type { IndexCondition, Literal } from '../common/records.js';
-import { mayHold, stripeOf, type FilterKind } from '../filter/bloom.js';
-import { keysOfStored, keysOfValue, needleOf } from '../filter/needles.js';
+import { mayHold, stripeOf, type FilterKind, type FilterShape } from '../filter/bloom.js';
+import { asksForHash, keysOfStored, keysOfValue, needleOf } from '../filter/needles.js';
 import { blockTraits } from '../filter/traits.js';
 import type { Block, Directory } from './directory.js';
 import { unreadable, type Part } from './part.js';
@@ -12,14 +12,16 @@ export class BlockFilters {
   readonly #file: SegmentFile;
   readonly #blocks: readonly Block[];
   readonly #filters: Partial<Record<FilterKind, StripedFilters>> = {};
+  readonly #hasIds: boolean;
   readonly #words: WordList | undefined;
   readonly #mayHaveAttribute: (block: number, name: string) => boolean;
 
   /** @param blocks all those of the file. A block's number is its index there. */
   constructor(file: SegmentFile, blocks: readonly Block[], mayHaveAttribute: (block: number, name: string) => boolean) {
-    const { words } = file.directory;
+    const { words, derivedVersion } = file.directory;
     this.#file = file;
     this.#blocks = blocks;
+    this.#hasIds = derivedVersion >= 3;
     this.#words = words && new WordList(file, words, blocks.length);
     this.#mayHaveAttribute = mayHaveAttribute;
   }
@@ -41,13 +43,16 @@ export class BlockFilters {
         return this.#filtersOf('grams').mayHoldAll(block, keysOfStored(condition));
       case 'attribute':
         return this.#mayHaveAttribute(block, condition.name);
-      case 'value':
+      case 'value': {
+        const keys = this.#hasIds && asksForHash(condition) ? undefined : keysOfValue(condition);
+        const mayHaveValue = this.#mayHaveValue(block, keys);
         // The words of a value tell less than its key, and take longer to read.
         return (
-          this.#mayHaveValue(block, keysOfValue(condition)) !== false &&
+          mayHaveValue !== false &&
           this.#mayHaveGrams(block, condition.literal) &&
-          (this.#mayHaveValue(block, keysOfValue(condition)) ?? this.#mayHaveWords(block, condition.literal))
+          (mayHaveValue ?? this.#mayHaveWords(block, condition.literal))
         );
+      }
       case 'number':
         return this.#mayHaveValue(block, keysOfValue(condition)) ?? true;
       case 'trait':
@@ -60,8 +65,10 @@ export class BlockFilters {
   }
 
   #mayHaveGrams(block: number, literal: Literal): boolean {
-    const { grams, foldingGrams } = needleOf(literal);
-    return this.#filtersOf('grams').mayHoldAll(block, this.#has(block, 'foldingLetters') ? foldingGrams : grams);
+    const { keys, foldingKeys } = needleOf(literal);
+    const { grams, ids, olderGrams } = this.#has(block, 'foldingLetters') ? foldingKeys : keys;
+    if (!this.#hasIds) return this.#filtersOf('grams').mayHoldAll(block, olderGrams);
+    return this.#filtersOf('ids').mayHoldAll(block, ids) && this.#filtersOf('grams').mayHoldAll(block, grams);
   }
 
   #mayHaveWords(block: number, literal: Literal): boolean {
@@ -71,10 +78,7 @@ export class BlockFilters {
     for (const { word, letters } of needleOf(literal).words) {
       if (list.has(block, word)) continue;
       if ((word.alphabet & ~unlistedAlphabet) !== 0) return false;
-      const filters = this.#filtersOf('letters');
-      // One key rules out few blocks, so the others will be needed too.
-      filters.require(block, letters);
-      if (!filters.mayHoldAll(block, letters)) return false;
+      if (!this.#filtersOf('letters').mayHoldAll(block, letters)) return false;
     }
     return true;
   }
@@ -82,9 +86,7 @@ export class BlockFilters {
   /** Returns undefined if the filter of values cannot tell. */
   #mayHaveValue(block: number, keys: readonly number[] | undefined): boolean | undefined {
     if (keys === undefined || this.#has(block, 'unkeyedValues')) return undefined;
-    const filters = this.#filtersOf('values');
-    filters.require(block, keys);
-    return keys.some((key) => filters.mayHold(block, key));
+    return this.#filtersOf('values').mayHoldAny(block, keys);
   }
 
   #filtersOf(kind: FilterKind): StripedFilters {
@@ -92,53 +94,57 @@ export class BlockFilters {
   }
 }
 
-/** One key seldom rules out all blocks of a segment, so this many are fetched in the first round. */
-const firstKeys = 2;
+/** One key seldom rules out all blocks of a segment, so the stripes of this many are fetched together. */
+const keysPerRound: Readonly<Record<FilterKind, number>> = { grams: 2, ids: 4, values: Infinity, letters: Infinity };
 
 /** The filters of one kind, of all blocks. */
 class StripedFilters {
   readonly #file: SegmentFile;
-  readonly #blocks: readonly Block[];
-  readonly #kind: FilterKind;
+  readonly #shapes: readonly FilterShape[];
+  readonly #keysPerRound: number;
   readonly #parts: Directory['stripes'][FilterKind];
   readonly #stripes: (Buffer | undefined)[] = [];
   /** The offset of each block within a stripe, followed by the size of a stripe. */
   readonly #starts = [0];
-  readonly #required = new Set<object>();
 
   constructor(file: SegmentFile, blocks: readonly Block[], kind: FilterKind) {
     this.#file = file;
-    this.#blocks = blocks;
-    this.#kind = kind;
+    this.#shapes = blocks.map((block) => block[kind]);
+    this.#keysPerRound = keysPerRound[kind];
     this.#parts = file.directory.stripes[kind];
     let start = 0;
-    for (const block of blocks) this.#starts.push((start += block[kind].stripeBytes));
+    for (const { stripeBytes } of this.#shapes) this.#starts.push((start += stripeBytes));
   }
 
-  /** Announces that the first `count` keys are about to be tested, so that their stripes are fetched together. */
-  require(block: number, keys: ArrayLike<number> & object, count = keys.length): void {
-    if (this.#required.has(keys) || (this.#blocks[block] as Block)[this.#kind].stripeBytes === 0) return;
-    const first = Array.from(keys).slice(0, count);
-    this.#file.require(first.map((key) => this.#partAt(stripeOf(key, this.#parts.length))));
-    this.#required.add(keys);
-  }
-
-  mayHoldAll(block: number, keys: Int32Array): boolean {
-    this.require(block, keys, firstKeys);
-    for (let at = 0; at < keys.length; at += 1) if (!this.mayHold(block, keys[at] as number)) return false;
+  mayHoldAll(block: number, keys: ArrayLike<number>): boolean {
+    for (let at = 0; at < keys.length; at += 1) if (!this.#mayHold(block, keys, at)) return false;
     return true;
   }
 
-  mayHold(block: number, key: number): boolean {
-    const shape = (this.#blocks[block] as Block)[this.#kind];
+  mayHoldAny(block: number, keys: ArrayLike<number>): boolean {
+    for (let at = 0; at < keys.length; at += 1) if (this.#mayHold(block, keys, at)) return true;
+    return false;
+  }
+
+  #mayHold(block: number, keys: ArrayLike<number>, at: number): boolean {
+    const shape = this.#shapes[block] as FilterShape;
     if (shape.stripeBytes === 0) return true;
-    const index = stripeOf(key, this.#parts.length);
-    const stripe = (this.#stripes[index] ??= this.#file.indexBytes(this.#partAt(index)));
+    const key = keys[at] as number;
+    const stripe = (this.#stripes[stripeOf(key, this.#parts.length)] ??= this.#readStripe(keys, at));
     return mayHold(shape, stripe, this.#starts[block] as number, key);
   }
 
-  #partAt(index: number): Part {
-    const part = this.#parts[index];
+  /** Reads the stripe of the key at this place, and announces the others of its round. */
+  #readStripe(keys: ArrayLike<number>, at: number): Buffer {
+    const end = Math.min(keys.length, at - (at % this.#keysPerRound) + this.#keysPerRound);
+    const parts: Part[] = [];
+    for (let next = at; next < end; next += 1) parts.push(this.#partOf(keys[next] as number));
+    this.#file.require(parts);
+    return this.#file.indexBytes(parts[0] as Part);
+  }
+
+  #partOf(key: number): Part {
+    const part = this.#parts[stripeOf(key, this.#parts.length)];
     if (part === undefined || part.size !== this.#starts.at(-1)) throw unreadable('a stripe does not fit the blocks');
     return part;
   }

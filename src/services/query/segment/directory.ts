@@ -16,7 +16,7 @@ export const formatVersion = 3;
  * The version of the derived parts. It changes with the filters, and with the rules for a record's event time, level or
  * fields.
  */
-export const derivedVersion = 2;
+export const derivedVersion = 3;
 /**
  * Sealed files keep the version that they were built with, so an earlier one stays searchable. It can also still be
  * written, because a lost file is only accepted from a rebuild that gives the same bytes.
@@ -125,9 +125,10 @@ export function writeDirectory(out: PartWriter, directory: Contents | Directory)
   const { stripes, words } = directory;
   for (const stripe of stripes.grams) out.part(stripe);
   if (words !== undefined) writeWordsAndValues(out, stripes, words);
+  if (directory.derivedVersion >= 3) writeStripes(out, stripes.ids);
   for (const { blocks, parts } of directory.groups) {
     out.part(parts.fields);
-    for (const block of blocks) writeBlockFacts(out, block, words !== undefined);
+    for (const block of blocks) writeBlockFacts(out, block, directory.derivedVersion);
   }
 }
 
@@ -162,14 +163,17 @@ function writeWordsAndValues(
   stripes: Directory['stripes'],
   { text, blocks, sketch }: WordListParts,
 ): void {
-  for (const parts of [stripes.values, stripes.letters]) {
-    out.number(Number(parts.length > 0));
-    for (const part of parts) out.part(part);
-  }
+  writeStripes(out, stripes.values);
+  writeStripes(out, stripes.letters);
   out.part(text);
   out.part(blocks);
   writeShape(out, sketch);
   out.raw(sketch.bits);
+}
+
+function writeStripes(out: PartWriter, parts: readonly Part[]): void {
+  out.number(Number(parts.length > 0));
+  for (const part of parts) out.part(part);
 }
 
 function writeShape(out: PartWriter, { stripeBytes, probes }: FilterShape): void {
@@ -177,7 +181,8 @@ function writeShape(out: PartWriter, { stripeBytes, probes }: FilterShape): void
   out.number(probes);
 }
 
-function writeBlockFacts(out: PartWriter, block: BlockFacts, hasWords: boolean): void {
+function writeBlockFacts(out: PartWriter, block: BlockFacts, version: number): void {
+  const hasWords = version >= 2;
   out.signed(block.minMs);
   out.number(block.minNanos);
   out.signed(block.maxMs);
@@ -188,6 +193,7 @@ function writeBlockFacts(out: PartWriter, block: BlockFacts, hasWords: boolean):
   writeShape(out, block.values);
   writeShape(out, block.letters);
   out.number(block.unlistedAlphabet);
+  if (version >= 3) writeShape(out, block.ids);
 }
 
 /** This limit is far above any real segment. It keeps a damaged count from allocating gigabytes. */
@@ -244,11 +250,12 @@ export function readDirectory(input: PartReader): Directory {
       : [];
   const stripes = { grams: stripesOf('grams'), values: stripesOf('values'), letters: stripesOf('letters') };
   const words = hasWords ? { text: input.part(), blocks: input.part(), sketch: readSketch(input) } : undefined;
+  const ids = version >= 3 ? stripesOf('ids') : [];
   const groups = contents.groups.map(({ parts, blocks }) => ({
     parts: { ...parts, fields: input.part() },
-    blocks: blocks.map((block) => withFacts(block, input, hasWords)),
+    blocks: blocks.map((block) => withFacts(block, input, version)),
   }));
-  return { ...contents, derivedVersion: version, summary, groups, stripes, words };
+  return { ...contents, derivedVersion: version, summary, groups, stripes: { ...stripes, ids }, words };
 }
 
 const probesMax = 32;
@@ -270,7 +277,7 @@ const laterTraits = blockTraits.unkeyedValues | blockTraits.oddEscapes | blockTr
 const withFacts = (
   { rowCount, runCount, fromSeq, toSeq, text }: StoredBlock,
   input: PartReader,
-  hasWords: boolean,
+  version: number,
 ): Block => ({
   rowCount,
   runCount,
@@ -281,11 +288,12 @@ const withFacts = (
   minNanos: input.atMost(nanosPerMs - 1),
   maxMs: input.signed(),
   maxNanos: input.atMost(nanosPerMs - 1),
-  traits: hasWords ? input.atMost(laterTraits | blockTraits.foldingLetters) : input.atMost(1) | laterTraits,
+  traits: version >= 2 ? input.atMost(laterTraits | blockTraits.foldingLetters) : input.atMost(1) | laterTraits,
   grams: readShape(input),
-  values: hasWords ? readShape(input) : noFilter,
-  letters: hasWords ? readShape(input) : noFilter,
-  unlistedAlphabet: hasWords ? input.atMost(alphabets.all) : alphabets.all,
+  values: version >= 2 ? readShape(input) : noFilter,
+  letters: version >= 2 ? readShape(input) : noFilter,
+  unlistedAlphabet: version >= 2 ? input.atMost(alphabets.all) : alphabets.all,
+  ids: version >= 3 ? readShape(input) : noFilter,
 });
 
 /** @throws SegmentUnreadable if the directory is that of another file */

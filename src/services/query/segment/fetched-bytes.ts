@@ -28,7 +28,8 @@ export function readFailureOf(error: unknown): ReadFailure {
 }
 
 /** Slightly generous estimates of a directory's size. An estimate that is too low costs one more request. */
-const directoryBytes = { fixed: 256, stripe: 13, group: 96, block: 52 };
+const directoryBytes = { fixed: 256, stripe: 13, group: 96, block: 55 };
+const stripeCount = Object.values(stripeCounts).reduce((sum, count) => sum + count);
 const groupBlocks = 12;
 
 export class FetchedBytes implements FileBytes {
@@ -55,8 +56,7 @@ export class FetchedBytes implements FileBytes {
   requireEnd({ blockCount, fromSeq, toSeq }: SearchSegment): void {
     const { fixed, stripe, group, block } = directoryBytes;
     const groups = Math.ceil(blockCount / groupBlocks + (toSeq - fromSeq) / groupRowsMax);
-    const index =
-      (stripeCounts.grams + stripeCounts.values + stripeCounts.letters) * stripe + sketchBytesMax(blockCount);
+    const index = stripeCount * stripe + sketchBytesMax(blockCount);
     const length = Math.min(this.size, fixed + index + groups * group + blockCount * block);
     this.require([{ offset: this.size - length, length }]);
   }

@@ -52,7 +52,7 @@ it('folds all cases of each letter that a needle may have to the same bytes', ()
 
 it('has the words and keys that derived version 2 has', () => {
   const value = '{"msg":"Retry3 to 10.9.8.7: ОШИБКА","user":"u4711","n":{"took":1.50}}';
-  const { segment } = writeLines(folder, [{ value }, { value: randomHex(1)(600) }]);
+  const { segment } = writeLines(folder, [{ value }, { value: randomHex(1)(600) }], { derivedVersion: 2 });
   const index = withSegmentFile(segment, (file) => {
     const { words, stripes } = file.directory;
     const crcOf = (parts: readonly Part[]): number => crc32(Buffer.concat(parts.map((part) => file.bytesOf(part))));

@@ -10,6 +10,7 @@ import { finalWeightOf } from '../../../../src/services/query/index/build-choice
 import { encodeSegment, type EncodeOptions } from '../../../../src/services/query/segment/write/encode.js';
 import { packStored, type BatchFacts, type StoredBatch } from '../../../../src/services/query/segment/batch-facts.js';
 import { BlockFilters } from '../../../../src/services/query/segment/block-filters.js';
+import { derivedVersion as newestVersion } from '../../../../src/services/query/segment/directory.js';
 import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
 
 export interface Line {
@@ -91,12 +92,13 @@ export interface Written {
 
 /** Writes a file of one shard, with that shard's seqs. */
 export function writeStored(folder: string, batches: readonly StoredBatch[], rest?: Partial<EncodeOptions>): Written {
-  const { topic = 'web', blockBytes = 2 ** 20 } = rest ?? {};
+  const { topic = 'web', blockBytes = 2 ** 20, derivedVersion = newestVersion } = rest ?? {};
   const whole = batches.map(({ facts, payload }) => ({ facts, content: contentOf({ ...facts, payload }) }));
   const nameOf = (facts: object): string => `${Object.values(facts).join('_')}.seg`;
   const { facts, name, bytes } = encodeSegment(whole, {
     topic,
     blockBytes,
+    derivedVersion,
     textlessWeightMin: finalWeightOf(blockBytes),
     nameOf,
   });

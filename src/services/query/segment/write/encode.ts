@@ -74,7 +74,16 @@ function writeFile(
 
   const fromSeq = batches[0]?.facts.firstSeq ?? 0;
   const { rowCount, groups: places } = groupRows(kernels, topic, blockBytes);
-  const draft = { kernels, file, staged, fromSeq, hasText, isVersion2, filters: [], attributeNames: new Set<string>() };
+  const draft = {
+    kernels,
+    file,
+    staged,
+    fromSeq,
+    hasText,
+    derivedVersion,
+    filters: [],
+    attributeNames: new Set<string>(),
+  };
   call.beginGroups(...kernels.pass(Buffer.from(topic)), derivedVersion);
   const groups =
     staged === file
@@ -107,6 +116,7 @@ function writeFile(
     erased: rowCount === recordCount ? noPart : file.storeBytes(kernels.bytes(call.writeErased(recordCount))),
     summary: file.store((out) => writeSummary(out, draft, rowCount)),
     stripes: {
+      ids: storeStripes(draft, 'ids'),
       grams: storeStripes(draft, 'grams'),
       letters: storeStripes(draft, 'letters'),
       values: storeStripes(draft, 'values'),

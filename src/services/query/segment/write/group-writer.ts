@@ -20,8 +20,7 @@ export interface SegmentWriteState {
   readonly staged: SegmentFileWriter;
   readonly fromSeq: number;
   readonly hasText: boolean;
-  /** Derived version 1 has no list of words, and no filters of values and letters. */
-  readonly isVersion2: boolean;
+  readonly derivedVersion: number;
   /** The filters of the blocks written so far. */
   readonly filters: Readonly<Record<FilterKind, BloomFilter>>[];
   /** The attribute names of the groups written so far. The set includes `otherFields` if a group has too many to list. */
@@ -43,7 +42,7 @@ export function writeGroup(draft: SegmentWriteState, places: readonly RowRange[]
   const from = places[0]?.from ?? 0;
   const to = places.at(-1)?.to ?? 0;
   call.beginGroup(from);
-  const columns = new FieldColumns(kernels, to - from, draft.isVersion2);
+  const columns = new FieldColumns(kernels, to - from, draft.derivedVersion >= 2);
   const blocks = places.map((place) => writeBlock(draft, place));
   const spareBytes = blocks.reduce(
     (sum, { text }) => sum + Math.min(optionalShares.ofSize * text.size, optionalShares.ofStored * text.length),
@@ -66,7 +65,7 @@ export function writeGroup(draft: SegmentWriteState, places: readonly RowRange[]
 }
 
 function writeBlock(
-  { kernels, file, fromSeq, hasText, isVersion2, filters }: SegmentWriteState,
+  { kernels, file, fromSeq, hasText, derivedVersion, filters }: SegmentWriteState,
   { from, to }: RowRange,
 ): Block {
   const { call } = kernels;
@@ -78,12 +77,13 @@ function writeBlock(
 
   const totals = new PartReader(Buffer.from(kernels.bytes(call.addBlock(from, to, isRandom))));
   const storedBytes = (hasText ? part.length : part.size) + totals.number() / fieldCompression;
-  const gramSizing = isVersion2 ? sizings.grams : sizings.gramsOfVersion1;
+  const gramSizing = [sizings.gramsOfVersion1, sizings.gramsOfVersion2][derivedVersion - 1] ?? sizings.grams;
   const grams = isRandom ? noFilter : kernels.filter(call.gramKeys(), storedBytes, gramSizing);
+  const ids = isRandom ? noFilter : kernels.filter(call.idKeys(), storedBytes, sizings.ids);
   const values = kernels.filter(call.valueKeys(), storedBytes, sizings.values);
   const alphabet = call.listBlockWords();
   const letters = alphabet === 0 ? noFilter : kernels.filter(call.letterKeys(), storedBytes, sizings.letters);
-  filters.push({ grams, values, letters });
+  filters.push({ grams, ids, values, letters });
   return {
     rowCount: to - from,
     runCount: totals.number(),
@@ -95,6 +95,7 @@ function writeBlock(
     maxNanos: totals.number(),
     traits: textTraits | call.traitsOfBlock() | (values === noFilter ? blockTraits.unkeyedValues : 0),
     grams,
+    ids,
     values,
     letters,
     unlistedAlphabet: isRandom ? alphabets.all : alphabet,
