@@ -231,14 +231,14 @@ function rewritten(segment: SearchSegment, choice: number, change: (bytes: Buffe
         parts: Object.fromEntries(copies) as typeof parts,
       };
     });
-    const [grams, values, letters] = (['grams', 'values', 'letters'] as const).map((kind) =>
+    const [grams, ids, values, letters] = (['grams', 'ids', 'values', 'letters'] as const).map((kind) =>
       directory.stripes[kind].map((part) => out.storeAsIs(file.bytesOf(part))),
-    ) as [Part[], Part[], Part[]];
+    ) as [Part[], Part[], Part[], Part[]];
     const words = directory.words!;
     const changed = {
       ...directory,
       groups,
-      stripes: { grams, values, letters },
+      stripes: { grams, ids, values, letters },
       words: { ...words, text: copy(file.bytesOf(words.text)), blocks: copy(file.bytesOf(words.blocks)) },
       headers: copy(file.bytesOf(directory.headers)),
       frames: copy(file.bytesOf(directory.frames)),
