@@ -10,6 +10,7 @@ const shortcuts = [
   [['j', 'k'], 'Next and previous record; in the list also ↓ and ↑'],
   [['c'], 'Show the record in its context'],
   [['l'], 'Start, pause or resume the live tail'],
+  [['s'], 'Stop or continue a long search'],
   [['w'], 'Wrap lines'],
   [['z'], 'Zoom out'],
   [['Esc'], 'Close, or leave the search box'],

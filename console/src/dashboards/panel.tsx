@@ -2,13 +2,15 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { Bars } from '../explore/bars.js';
 import { compile } from '../explore/compile.js';
+import { loadHistogram } from '../explore/counts/count.js';
 import { GraphChart, loadGraph } from '../explore/fields/field-graph.js';
 import { Gaps } from '../explore/gaps.js';
 import { HitList } from '../explore/hit-list.js';
 import { placeOf } from '../explore/hits.js';
 import { logQueryOf, markOf } from '../explore/logql.js';
 import { seriesOf } from '../explore/metric-view.js';
-import { loadHistogram, loadHits, loadMetric, type Gap, type Run } from '../explore/queries.js';
+import { backgroundJob } from '../explore/progress/jobs.js';
+import { loadHits, loadMetric, type Gap, type Run } from '../explore/queries.js';
 import { rangeOf, type Span, type TimeRange } from '../explore/time-range.js';
 import { hrefOfView, type View } from '../explore/view.js';
 import { api, asApiError } from '../lib/api.js';
@@ -73,7 +75,7 @@ async function loadContent(run: Run, show: string, zoom: (span: Span) => void, s
 }
 
 async function loadMetricChart(run: Run, zoom: (span: Span) => void, signal: AbortSignal): Promise<Content> {
-  const answer = await loadMetric(run, signal);
+  const answer = await loadMetric(run, backgroundJob(signal));
   const { xs, gaps } = answer;
   const all = seriesOf(answer);
   const select = (first: number, last: number): void => {
@@ -91,7 +93,7 @@ async function loadMetricChart(run: Run, zoom: (span: Span) => void, signal: Abo
 
 async function loadList(run: Run, mark: RegExp | undefined, signal: AbortSignal): Promise<Content> {
   const { view } = run;
-  const { hits, gaps, next_page_token: next } = await loadHits(run, { limit: linesMax }, signal);
+  const { hits, gaps, next_page_token: next } = await loadHits(run, linesMax, backgroundJob(signal));
   const body = hits.length > 0 && (
     <div class="panel-list">
       <HitList

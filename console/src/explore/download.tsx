@@ -2,11 +2,11 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { asApiError, type ApiError } from '../lib/api.js';
-import { counted, formatBytes, formatTime } from '../lib/format.js';
+import { counted, formatBytes, formatShare, formatTime } from '../lib/format.js';
 import { Button, Dialog } from '../ui/controls.js';
 import { ErrorNotice, Notice, Spinner } from '../ui/states.js';
 import { bytesOf, type Hit } from './hits.js';
-import { loadHits, type Run } from './queries.js';
+import { loadHitsPage, type Run } from './queries.js';
 
 /** The browser holds the file until it is whole. */
 export const fileBytesMax = 512 * 1024 * 1024;
@@ -29,6 +29,8 @@ export function save(parts: BlobPart[], name: string, extension: string): void {
 interface Progress {
   readonly records: number;
   readonly bytes: number;
+  /** The share of the records that is searched. */
+  readonly share?: number | undefined;
   readonly end?: 'all' | 'limit' | 'gaps';
   readonly error?: ApiError;
 }
@@ -44,15 +46,16 @@ async function download(
   const parts: Blob[] = [];
   let [records, bytes, gaps, pageToken] = [0, 0, 0, ''];
   try {
+    tell({ records, bytes });
     do {
-      tell({ records, bytes });
-      const page = await loadHits({ view, nowMs }, { limit: 10_000, pageToken }, signal);
+      const page = await loadHitsPage({ view, nowMs }, { limit: 10_000, pageToken }, signal);
       const part = new Blob(page.hits.flatMap((hit) => [formats[format](hit), '\n']));
       parts.push(part);
       records += page.hits.length;
       bytes += part.size;
       gaps += page.gaps.length;
       pageToken = page.next_page_token;
+      tell({ records, bytes, share: page.searched?.share });
     } while (pageToken !== '' && bytes < fileBytesMax);
     const end = pageToken !== '' ? 'limit' : gaps > 0 ? 'gaps' : 'all';
     save(parts, `${view.topic || 'logs'}${end === 'all' ? '' : '-incomplete'}`, format);
@@ -70,7 +73,7 @@ export function Download({ run, onClose }: { readonly run: Run; readonly onClose
     if (job !== undefined) void download(run, job.format, controller.signal, setProgress);
     return () => controller.abort();
   }, [job]);
-  const { records = 0, bytes = 0, end, error } = progress ?? {};
+  const { records = 0, bytes = 0, share, end, error } = progress ?? {};
   const amount = `${counted(records, 'record')}, ${formatBytes(bytes)}`;
   return (
     <Dialog title="Download" onClose={onClose}>
@@ -86,7 +89,9 @@ export function Download({ run, onClose }: { readonly run: Run; readonly onClose
           JSON Lines
         </Button>
       </div>
-      {progress !== undefined && end === undefined && error === undefined && <Spinner label={amount} />}
+      {progress !== undefined && end === undefined && error === undefined && (
+        <Spinner label={share === undefined ? amount : `${amount}, ${formatShare(share)} searched`} />
+      )}
       {error !== undefined && <ErrorNotice error={error} />}
       {end === 'all' && <Notice tone="good">Saved {amount}.</Notice>}
       {end === 'gaps' && <Notice tone="warn">Saved {amount}. Some shards could not be searched completely.</Notice>}

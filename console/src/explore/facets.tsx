@@ -2,37 +2,42 @@
 import type { JSX } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { formatCompact, formatCount } from '../lib/format.js';
+import { useStore } from '../lib/store.js';
 import { useLoad } from '../lib/use-load.js';
 import { Button } from '../ui/controls.js';
 import { Icon } from '../ui/icon.js';
 import { ErrorNotice, Spinner } from '../ui/states.js';
 import { Text, visible } from '../ui/text.js';
+import { valueCountsOf, type ValueCount } from './counts/series.js';
+import { useFacetCounts, type Counts } from './counts/use-counts.js';
 import { FieldTools } from './fields/field-tools.js';
-import { fieldsOf, labelsOf, levelField, sampled, type Hit, type Sampled } from './hits.js';
+import { fieldsOf, labelsOf, levelField, sampled, type Sampled } from './hits.js';
 import type { Field } from './logql.js';
-import { loadCounts, loadLabelNames, type Run, type ValueCount } from './queries.js';
-import { toggleFilter, type View } from './view.js';
+import { loadLabelNames } from './queries.js';
+import { toggleFilter } from './view.js';
 
 /** Names of fields are taken from so many hits. */
 const sampleMax = 500;
 const namesMax = 200;
 const valuesAtFirst = 6;
-/** Each open name costs the node a query. */
+/** Each open name adds to the node's work. */
 const openAtFirst = 3;
-const liveRefreshMs = 15_000;
 
 /** What the user has opened or closed; it outlasts a search. */
 const chosen = new Map<string, boolean>();
 
 interface FacetsProps {
-  readonly run: Run;
-  readonly view: View;
-  readonly hits: readonly Hit[];
+  readonly counts: Counts;
 }
 
-export function Facets({ run, view, hits }: FacetsProps): JSX.Element {
+export function Facets({ counts }: FacetsProps): JSX.Element {
+  const { view, results } = counts.search;
+  const { hits, hasFirstHits } = results;
   // Not for every event of a live tail: the names would jump.
-  const sample = useMemo(() => hits.slice(0, sampleMax), [Math.ceil(Math.log2(Math.min(hits.length, sampleMax) + 1))]);
+  const sample = useMemo(
+    () => hits.slice(0, sampleMax),
+    [hasFirstHits, Math.ceil(Math.log2(Math.min(hits.length, sampleMax) + 1))],
+  );
   // The errors of stages cannot be counted.
   const fields = useMemo(
     () =>
@@ -42,7 +47,7 @@ export function Facets({ run, view, hits }: FacetsProps): JSX.Element {
     [sample],
   );
   const ofSample = useMemo(() => sampled(sample.map(labelsOf)).slice(0, namesMax), [sample]);
-  const names = useLoad((signal) => loadLabelNames(run, signal), []).data ?? [];
+  const names = useLoad((signal) => loadLabelNames(counts.search, signal), []).data ?? [];
   const rare = names.filter((name) => !ofSample.some((label) => label.name === name));
   const labels = [...ofSample, ...rare.slice(0, namesMax).map((name) => ({ name, counts: new Map(), hits: 0 }))].filter(
     ({ name }) => name !== levelField && (name !== 'topic' || view.topic === ''),
@@ -50,7 +55,7 @@ export function Facets({ run, view, hits }: FacetsProps): JSX.Element {
   const rank = ({ name }: Field): number => (name === 'topic' ? 0 : name.startsWith('service') ? 1 : 2);
   labels.sort((a, b) => rank(a) - rank(b) || a.name.localeCompare(b.name));
   const facetOf = (field: Sampled, isOpen: boolean): JSX.Element => (
-    <Facet key={field.name} {...{ run, view, field }} isOpenAtFirst={isOpen} sampleSize={sample.length} />
+    <Facet key={field.name} {...{ counts, field }} isOpenAtFirst={isOpen} sampleSize={sample.length} />
   );
   return (
     <div class="facets">
@@ -64,7 +69,7 @@ export function Facets({ run, view, hits }: FacetsProps): JSX.Element {
   );
 }
 
-interface FacetProps extends Omit<FacetsProps, 'hits'> {
+interface FacetProps extends FacetsProps {
   readonly field: Sampled;
   readonly sampleSize: number;
 }
@@ -85,33 +90,32 @@ function Facet({ isOpenAtFirst, ...props }: FacetProps & { readonly isOpenAtFirs
           <Icon name={isOpen ? 'down' : 'right'} />
           <span class="ellipsis">{name}</span>
         </button>
-        <FieldTools view={props.view} name={name} values={values} />
+        <FieldTools view={props.counts.search.view} name={name} values={values} />
       </div>
       {isOpen && <Values {...props} />}
     </section>
   );
 }
 
-function Values({ run, view, field, sampleSize }: FacetProps): JSX.Element {
+function Values({ counts: all, field, sampleSize }: FacetProps): JSX.Element {
   const [shown, setShown] = useState(valuesAtFirst);
-  const isLive = view.live === 'on';
-  const { data, error } = useLoad(
-    (signal) => loadCounts(view.live === 'off' ? run : { ...run, nowMs: Date.now() }, field, signal),
-    [],
-    { refreshMs: isLive ? liveRefreshMs : undefined },
-  );
+  const { view, jobs } = all.search;
+  const { tally, error } = useFacetCounts(all, field);
+  const jobStates = useStore(jobs.states);
+  const isFinal = tally !== undefined && tally.pending === undefined;
   // An id has more values than a query may have series.
-  const isSample = data === undefined && error?.reason === 'QUERY_LIMIT_EXCEEDED';
+  const isSample = !isFinal && error?.reason === 'QUERY_LIMIT_EXCEEDED';
+  const isPartial = !isFinal && !isSample;
   const counts = useMemo(
-    (): ValueCount[] | undefined => (isSample ? [...field.counts] : data)?.toSorted((a, b) => b[1] - a[1]),
-    [data, isSample],
+    (): ValueCount[] | undefined =>
+      isSample ? [...field.counts].sort((a, b) => b[1] - a[1]) : tally && valueCountsOf(tally.series, field.name),
+    [tally, isSample],
   );
-  if (counts === undefined)
-    return (
-      <div class="facet-note">
-        {error === undefined || error.retryable ? <Spinner label="Counting" /> : <ErrorNotice error={error} />}
-      </div>
-    );
+  if (counts === undefined) {
+    const isStopped = jobStates.length > 0 && jobStates.every((job) => job.isStopped);
+    const waiting = isStopped ? 'Not counted yet.' : <Spinner label="Counting" />;
+    return <div class="facet-note">{error === undefined ? waiting : <ErrorNotice error={error} />}</div>;
+  }
   const { name, isInLine } = field;
   const filterOf = (value: string): boolean | undefined =>
     view.filters.find((filter) => filter.name === name && filter.value === value)?.isExcluded;
@@ -121,14 +125,17 @@ function Values({ run, view, field, sampleSize }: FacetProps): JSX.Element {
         <li key={value} class={filterOf(value) === true ? 'facet-value excluded' : 'facet-value'}>
           <button
             aria-pressed={filterOf(value) === false}
-            title={`${visible(value)}: ${formatCount(count)}`}
+            title={`${visible(value)}: ${isPartial ? 'at least ' : ''}${formatCount(count)}`}
             onClick={() => toggleFilter(view, { name, isInLine, value, isExcluded: false })}
           >
             <span class="share" style={{ width: `${(100 * count) / (counts[0]?.[1] ?? 1)}%` }} />
             <span class="grow ellipsis">
               <Text value={value} max={80} />
             </span>
-            <span class="number faint">{count < 100_000 ? formatCount(count) : formatCompact(count)}</span>
+            <span class="number faint">
+              {count < 100_000 ? formatCount(count) : formatCompact(count)}
+              {isPartial && '+'}
+            </span>
           </button>
           <Button
             kind="quiet"
@@ -139,7 +146,7 @@ function Values({ run, view, field, sampleSize }: FacetProps): JSX.Element {
           />
         </li>
       ))}
-      {counts.length === 0 && <li class="facet-note">No record here has it.</li>}
+      {counts.length === 0 && <li class="facet-note">{isPartial ? 'None so far.' : 'No record here has it.'}</li>}
       {counts.length > shown && (
         <li class="facet-note">
           <button class="link" onClick={() => setShown(shown + 30)}>

@@ -60,17 +60,22 @@ export function logQueryOf(compiled: Compiled, filters: readonly Filter[], parse
   return `{${ofLabels.join(', ')}${comma}${query.slice(1)}${stages}`;
 }
 
-/** Counts the hits over `lengthMs`, by the values of a field if one is given. */
+/** Counts the hits over `lengthMs`, by the values of the fields. */
 export function countQueryOf(
   compiled: Compiled,
   filters: readonly Filter[],
-  field: Field | undefined,
+  fields: readonly Field[],
   lengthMs: number,
 ): string {
   // The list has the records that a stage failed on, so they are counted too.
   const tolerant = compiled.mode === 'logql' ? ' | drop __error__' : '';
-  const log = logQueryOf(compiled, filters, field?.isInLine);
-  return `sum${field ? ` by (${field.name}) ` : ''}(count_over_time(${log}${tolerant} [${lengthMs}ms]))`;
+  const log = logQueryOf(
+    compiled,
+    filters,
+    fields.some(({ isInLine }) => isInLine),
+  );
+  const names = [...new Set(fields.map(({ name }) => name))].join(', ');
+  return `sum${names === '' ? '' : ` by (${names}) `}(count_over_time(${log}${tolerant} [${lengthMs}ms]))`;
 }
 
 /** Matches the text also where a line has its characters as escapes. A backslash has one form, so nothing is tried twice. */

@@ -4,14 +4,16 @@ import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import { counted, formatCount } from '../lib/format.js';
 import { useKeys } from '../lib/keys.js';
 import { useStore } from '../lib/store.js';
-import { useLoad } from '../lib/use-load.js';
+import { sumOf } from '../lib/sum.js';
 import { Swatch } from '../ui/chart.js';
 import { Button, Dialog } from '../ui/controls.js';
 import { Badge } from '../ui/layout.js';
-import { Spinner } from '../ui/states.js';
+import { Empty, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
 import { Bars } from './bars.js';
 import { shownHits } from './box/use-candidates.js';
+import { histogramOf, type Histogram } from './counts/tally.js';
+import { useCounts } from './counts/use-counts.js';
 import { Details } from './details.js';
 import { Download } from './download.js';
 import { Facets } from './facets.js';
@@ -22,18 +24,23 @@ import { HitList } from './hit-list.js';
 import { colorOfLevel, levelField, placeOf } from './hits.js';
 import { markOf, type Compiled } from './logql.js';
 import { NoHits } from './no-hits.js';
-import { loadHistogram, type Histogram } from './queries.js';
-import { Results } from './results.js';
+import { ProgressBar, useSlowJob } from './progress/progress-bar.js';
+import { Results, type ResultsState } from './results.js';
 import { rangeOf, type Span } from './time-range.js';
 import { adjust, search, toggleColumn, toggleFilter, type View } from './view.js';
 
-const liveRefreshMs = 3000;
 const levelsMax = 12;
 
 export function LogsView({ view, compiled }: { readonly view: View; readonly compiled: Compiled }): JSX.Element {
   const [run] = useState(() => ({ view, nowMs: Date.now() }));
   const [results] = useState(() => new Results(run));
-  const { hits, added, paging, pageError, tailError, gaps } = useStore(results.state);
+  const state = useStore(results.state);
+  const { hits, added, paging, pageError, tailError, gaps } = state;
+  const { jobs } = results;
+  const slowJob = useSlowJob(jobs);
+  const jobStates = useStore(jobs.states);
+  const jobError = jobStates.find((job) => job.error !== undefined)?.error;
+  const isListStopped = jobStates.some((job) => job.activity === 'Searching' && job.isStopped);
   const [dialog, setDialog] = useState<'download' | 'facets'>();
   const mark = useMemo(() => markOf(compiled), []);
   const toggleWrap = (): void => adjust(view, { wraps: !view.wraps });
@@ -56,41 +63,32 @@ export function LogsView({ view, compiled }: { readonly view: View; readonly com
     if (isLive) void results.follow(controller.signal);
     return () => controller.abort();
   }, [isLive]);
-  const histogram = useLoad(
-    (signal) => loadHistogram(view.live === 'off' ? run : { view, nowMs: Date.now() }, signal),
-    [],
-    {
-      refreshMs: isLive ? liveRefreshMs : undefined,
-    },
-  );
+  const counts = useCounts({ view, nowMs: run.nowMs, compiled, results: state, jobs }, slowJob !== undefined);
+  const histogram = useMemo(() => counts.tally && histogramOf(counts.tally), [counts.tally]);
   const openHit = useMemo(
     () => (view.record === '' ? undefined : hits.find((hit) => placeOf(hit) === view.record)),
     [view.record, hits.length === 0],
   );
   const isEmpty = hits.length === 0;
-  const error =
-    pageError ?? (isLive ? tailError : undefined) ?? (isEmpty && paging !== 'end' ? undefined : histogram.error);
-  const total = histogram.data?.levels.reduce((sum, level) => sum + level.total, 0);
+  const error = pageError ?? jobError ?? (isLive ? tailError : undefined) ?? counts.error;
   return (
     <div class={view.record === '' ? 'logs' : 'logs with-details'}>
       <aside class="side" aria-label="Labels and fields">
-        {!isEmpty && <Facets run={run} view={view} hits={hits} />}
+        {!isEmpty && <Facets counts={counts} />}
       </aside>
-      <section class="results" aria-label="Results" aria-busy={isEmpty && paging === 'loading'}>
+      <section
+        class="results"
+        aria-label="Results"
+        aria-busy={isEmpty && paging === 'loading' && slowJob === undefined}
+      >
         <div class="problems">
           {error !== undefined && <SearchError view={view} error={error} />}
-          <Gaps gaps={[...gaps, ...(histogram.data?.gaps ?? [])]} />
+          <Gaps gaps={[...gaps, ...(histogram?.gaps ?? [])]} />
         </div>
         {!isEmpty && (
           <div class="overview">
             <div class="row summary">
-              <strong class="nowrap total">
-                {paging === 'end' && view.live === 'off'
-                  ? counted(hits.length, 'record')
-                  : total === undefined
-                    ? 'Records'
-                    : counted(total, 'record')}
-              </strong>
+              <strong class="nowrap total">{totalOf(view, state, histogram)}</strong>
               {view.live !== 'off' && (
                 <Badge tone={isLive && tailError === undefined ? 'good' : 'warn'}>
                   {!isLive
@@ -102,7 +100,7 @@ export function LogsView({ view, compiled }: { readonly view: View; readonly com
                         : 'Stopped'}
                 </Badge>
               )}
-              {histogram.data && <Levels view={view} histogram={histogram.data} />}
+              {histogram && <Levels view={view} histogram={histogram} />}
               <span class="grow" />
               {view.to !== '' && (
                 <span class="wide-only">
@@ -137,8 +135,8 @@ export function LogsView({ view, compiled }: { readonly view: View; readonly com
             </div>
             {view.graph === '' ? (
               <div class="histogram">
-                {histogram.data && <Bars histogram={histogram.data} onSelect={zoom} />}
-                {histogram.isLoading && <Spinner label="Counting" />}
+                {histogram && <Bars histogram={histogram} onSelect={zoom} />}
+                {histogram === undefined && counts.error === undefined && <Spinner label="Counting" />}
               </div>
             ) : (
               <div class="field-graph">
@@ -158,9 +156,10 @@ export function LogsView({ view, compiled }: { readonly view: View; readonly com
           </div>
         )}
         {isEmpty && paging === 'end' && <NoHits view={view} nowMs={run.nowMs} />}
-        {isEmpty && paging === 'loading' && (
+        {isEmpty && isListStopped && <Empty icon="pause" title="No records so far" />}
+        {isEmpty && paging === 'loading' && !isListStopped && (
           <div class="empty">
-            <Spinner label={pageError === undefined ? 'Searching' : 'Trying again'} />
+            <Spinner label={jobError === undefined ? 'Searching' : 'Trying again'} />
           </div>
         )}
         {(!isEmpty || paging === 'more') && (
@@ -174,19 +173,23 @@ export function LogsView({ view, compiled }: { readonly view: View; readonly com
             onNearEnd={() => void results.more()}
           >
             <div class="list-end">
-              {(paging === 'loading' || paging === 'more') && <Spinner label={`${formatCount(hits.length)} loaded`} />}
+              {isListStopped && 'The search is stopped. There may be more records.'}
+              {(paging === 'loading' || paging === 'more') && !isListStopped && (
+                <Spinner label={`${formatCount(hits.length)} loaded`} />
+              )}
               {paging === 'end' && 'No more records in this time range'}
               {paging === 'failed' && 'The next records could not be loaded'}
               {paging === 'full' && `The page is full at ${counted(hits.length, 'record')}. Zoom in, or download them.`}
             </div>
           </HitList>
         )}
+        <ProgressBar jobs={jobs} job={slowJob} />
       </section>
       {view.record !== '' && <Details view={view} hit={openHit} mark={mark} />}
       {dialog === 'download' && <Download run={run} onClose={() => setDialog(undefined)} />}
       {dialog === 'facets' && (
         <Dialog title="Labels and fields" onClose={() => setDialog(undefined)}>
-          <Facets run={run} view={view} hits={hits} />
+          <Facets counts={counts} />
         </Dialog>
       )}
       {view.top !== '' && !isEmpty && (
@@ -197,6 +200,14 @@ export function LogsView({ view, compiled }: { readonly view: View; readonly com
       )}
     </div>
   );
+}
+
+function totalOf(view: View, { hits, paging }: ResultsState, histogram: Histogram | undefined): string {
+  if (paging === 'end' && view.live === 'off') return counted(hits.length, 'record');
+  if (histogram === undefined) return 'Records';
+  const total = sumOf(histogram.levels, (level) => level.total);
+  if (histogram.pending === undefined) return counted(total, 'record');
+  return `At least ${counted(Math.max(total, hits.length), 'record')}`;
 }
 
 interface HistogramProps {
@@ -214,7 +225,11 @@ function Levels({ view, histogram }: HistogramProps): JSX.Element {
           onClick={() => toggleFilter(view, { name: levelField, value: level, isExcluded: false })}
         >
           <Swatch color={colorOfLevel(level)} />
-          <Text value={level || 'none'} max={20} /> <span class="faint">{formatCount(total)}</span>
+          <Text value={level || 'none'} max={20} />{' '}
+          <span class="faint">
+            {formatCount(total)}
+            {histogram.pending && '+'}
+          </span>
         </button>
       ))}
     </div>

@@ -1,12 +1,14 @@
 /** The answer to a metric query of LogQL. It is made anew for each search. */
 import type { JSX } from 'preact';
-import { useMemo } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
 import { formatCount, formatNumber } from '../lib/format.js';
 import { useLoad } from '../lib/use-load.js';
 import { Chart, Swatch, type ChartSeries } from '../ui/chart.js';
 import { Empty, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
 import { Gaps, SearchError } from './gaps.js';
+import { backgroundJob, type Progress } from './progress/jobs.js';
+import { Share } from './progress/progress-bar.js';
 import { loadMetric, type MetricAnswer } from './queries.js';
 import { rangeOf } from './time-range.js';
 import { search, type View } from './view.js';
@@ -42,9 +44,13 @@ export function seriesOf({ series, xs }: MetricAnswer & { readonly xs: readonly 
 
 export function MetricView({ view }: { readonly view: View }): JSX.Element {
   const refreshMs = view.live === 'on' ? 3000 : undefined;
-  const { data, error, isLoading } = useLoad((signal) => loadMetric({ view, nowMs: Date.now() }, signal), [], {
-    refreshMs,
-  });
+  const [share, setShare] = useState<number>();
+  const report = (progress: Progress | undefined): void => setShare(progress?.share);
+  const { data, error, isLoading } = useLoad(
+    (signal) => loadMetric({ view, nowMs: Date.now() }, { ...backgroundJob(signal), report }),
+    [],
+    { refreshMs },
+  );
   const { xs = [], gaps = [] } = data ?? {};
   const all = useMemo(() => (data === undefined ? [] : seriesOf(data)), [data]);
   const series = useMemo(
@@ -61,6 +67,7 @@ export function MetricView({ view }: { readonly view: View }): JSX.Element {
       {isLoading && (
         <div class="empty">
           <Spinner label="Computing" />
+          {share !== undefined && <Share share={share} />}
         </div>
       )}
       {data !== undefined && series.length === 0 && <Empty title="The query has no values in this time range" />}

@@ -1,9 +1,21 @@
 /** The requests of Explore. */
-import { api, ApiError, lostConnection, request, textOf, type ErrorJson } from '../lib/api.js';
+import {
+  api,
+  ApiError,
+  asApiError,
+  lostConnection,
+  refusesOneOf,
+  request,
+  textOf,
+  type ErrorJson,
+} from '../lib/api.js';
 import { searchParamsOf, type Params } from '../lib/router.js';
+import { sumOf } from '../lib/sum.js';
 import { compile } from './compile.js';
-import { levelField, levels, timeMsOf, type Hit } from './hits.js';
+import { timeMsOf, type Hit } from './hits.js';
 import { countQueryOf, logQueryOf, stagesOf, type Field } from './logql.js';
+import { backgroundJob, type Job, type Progress } from './progress/jobs.js';
+import { addSeries, valueCountsOf, type Series, type ValueCount } from './counts/series.js';
 import { boundsOf, nanosOf, spanAround, spanOf, stepMsFor, type Span } from './time-range.js';
 import type { View } from './view.js';
 
@@ -14,7 +26,14 @@ export interface Gap {
   readonly message: string;
 }
 
-export interface HitsPage {
+interface Page {
+  /** It is empty or absent on the last page. */
+  readonly next_page_token?: string;
+  /** A node that ignores the time budget leaves it out. */
+  readonly searched?: { readonly share: number; readonly time_unix_nanos?: string };
+}
+
+export interface HitsPage extends Page {
   readonly hits: Hit[];
   readonly next_page_token: string;
   readonly tail_token: string;
@@ -22,12 +41,7 @@ export interface HitsPage {
 }
 
 export interface MetricAnswer {
-  readonly series: readonly {
-    readonly labels: Readonly<Record<string, string>>;
-    readonly times_unix_ms: readonly number[];
-    /** NaN and the infinities are strings. */
-    readonly values: readonly (number | string)[];
-  }[];
+  readonly series: readonly Series[];
   readonly gaps: readonly Gap[];
 }
 
@@ -40,10 +54,38 @@ export interface Run {
 export const nanosText = (timeMs: number | undefined, less = 0n): string | undefined =>
   timeMs === undefined ? undefined : String(nanosOf(timeMs) - less);
 
-/** By POST, because page tokens can outgrow the URL that a proxy takes. */
-function query<Answer>({ topic, allowsPartial }: View, params: Params, signal: AbortSignal): Promise<Answer> {
-  const body = searchParamsOf({ topic, allow_partial: allowsPartial || undefined, ...params });
-  return api('/v1/query', { body, signal });
+/** After this time the node ends a page with what it has found. */
+const budget = '500ms';
+
+/**
+ * By POST, because page tokens can outgrow the URL that a proxy takes.
+ *
+ * @param optional parameters that are left out if the node does not know them
+ */
+async function post<Answer>(path: string, params: Params, optional: Params, signal: AbortSignal): Promise<Answer> {
+  try {
+    return await api(path, { body: searchParamsOf({ ...params, ...optional }), signal });
+  } catch (error) {
+    if (!refusesOneOf(optional, error)) throw error;
+  }
+  try {
+    return await api(path, { body: searchParamsOf(params), signal });
+  } catch (error) {
+    const { status, reason } = asApiError(error);
+    if (!params['page_token'] || !['PAGE_TOKEN_INVALID', 'INVALID_ARGUMENT'].includes(reason)) throw error;
+    const message = 'A node of an older release cannot continue this search. Wait for another node, or search again.';
+    throw new ApiError(status, { reason, message, retryable: true });
+  }
+}
+
+function query<Answer>({ topic, allowsPartial }: View, params: Params, signal: AbortSignal): Promise<Answer & Page> {
+  return post('/v1/query', { topic, allow_partial: allowsPartial || undefined, ...params }, { budget }, signal);
+}
+
+export function progressOf({ searched }: Page): Progress | undefined {
+  if (searched === undefined) return undefined;
+  const { share, time_unix_nanos: nanos } = searched;
+  return { share, reachedMs: nanos === undefined ? undefined : Number(BigInt(nanos) / 1_000_000n) };
 }
 
 export const loadLogQuery = async ({ text, filters }: View, signal: AbortSignal): Promise<string> =>
@@ -57,7 +99,8 @@ interface PageRequest {
 /** `query.hits` of the node, once it has refused a page. */
 let hitsMax = Infinity;
 
-export async function loadHits(run: Run, page: PageRequest, signal: AbortSignal): Promise<HitsPage> {
+/** The page may end at the time budget, with fewer hits than the limit or with none. */
+export async function loadHitsPage(run: Run, page: PageRequest, signal: AbortSignal): Promise<HitsPage> {
   const { view, nowMs } = run;
   const { fromMs, toMs } = boundsOf(view, nowMs);
   const limit = Math.min(page.limit, hitsMax);
@@ -70,45 +113,60 @@ export async function loadHits(run: Run, page: PageRequest, signal: AbortSignal)
     page_token: page.pageToken,
   };
   try {
-    return await query(view, params, signal);
+    return await query<HitsPage>(view, params, signal);
   } catch (error) {
     const facts = error instanceof ApiError ? error.facts : {};
     if (facts['limit'] !== 'query.hits' || !(Number(facts['max']) < limit)) throw error;
     hitsMax = Number(facts['max']);
-    return loadHits(run, page, signal);
+    return loadHitsPage(run, page, signal);
   }
 }
 
-/** For all time, that from the first hit to the last; undefined if there is none. */
-export async function loadSpan({ view, nowMs }: Run, signal: AbortSignal): Promise<Span | undefined> {
+/** Answers the first `limit` hits, however many pages that takes. */
+export async function loadHits(run: Run, limit: number, job: Job): Promise<HitsPage> {
+  const hits: Hit[] = [];
+  const gaps: Gap[] = [];
+  for (let pageToken = ''; ;) {
+    const page = await job.send((signal) => loadHitsPage(run, { limit: limit - hits.length, pageToken }, signal));
+    hits.push(...page.hits);
+    gaps.push(...page.gaps);
+    pageToken = page.next_page_token;
+    if (pageToken === '' || hits.length >= limit) return { ...page, hits, gaps };
+  }
+}
+
+/**
+ * For all time, that from the first hit to the last; undefined if there is none.
+ *
+ * @param top the first hit in the view's order, if the caller has it
+ */
+export async function loadSpan({ view, nowMs }: Run, job: Job, top?: Hit): Promise<Span | undefined> {
   if (view.from !== 'all') return spanOf(view, nowMs);
-  const all = (await compile(view.text, signal)).mode === 'metric' ? { text: '', filters: [] } : {};
+  const { mode } = await job.send((signal) => compile(view.text, signal));
+  const all = mode === 'metric' ? { text: '', filters: [] } : {};
   const endAt = async (isOldestFirst: boolean): Promise<Hit | undefined> =>
-    (await loadHits({ view: { ...view, ...all, isOldestFirst }, nowMs }, { limit: 1 }, signal)).hits[0];
-  const [first, last] = await Promise.all([endAt(true), endAt(false)]);
-  return first && last && spanAround(timeMsOf(first), timeMsOf(last));
+    (await loadHits({ view: { ...view, ...all, isOldestFirst }, nowMs }, 1, job)).hits[0];
+  const first = top ?? (await endAt(view.isOldestFirst));
+  const last = first && (await endAt(!view.isOldestFirst));
+  return first && last && spanOfHits([first, last]);
+}
+
+/** Answers the whole buckets from the first hit to the last, which may be in either order. */
+export function spanOfHits(hits: readonly Hit[]): Span | undefined {
+  const ends = [...hits.slice(0, 1), ...hits.slice(-1)].map(timeMsOf);
+  return ends.length === 0 ? undefined : spanAround(Math.min(...ends), Math.max(...ends));
 }
 
 /** Makes a metric query with windows of this length. */
 type QueryOver = (lengthMs: number) => string;
 
 /** A window of LogQL has its end and lacks its start. One nanosecond earlier, it covers just what a search does. */
-function loadWindow(view: View, { fromMs, toMs }: Span, over: QueryOver, signal: AbortSignal): Promise<MetricAnswer> {
-  return query(view, { query: over(toMs - fromMs), until_unix_nanos: nanosText(toMs, 1n) }, signal);
+export function windowQuery({ fromMs, toMs }: Span, over: QueryOver): Params {
+  return { query: over(toMs - fromMs), until_unix_nanos: nanosText(toMs, 1n) };
 }
 
-export interface Buckets extends Span {
-  readonly stepMs: number;
-  /** The start of each bucket. The last one may be shorter than a step. */
-  readonly xs: readonly number[];
-  /** The key is the value of the series' only label, or empty. */
-  readonly series: ReadonlyMap<string, (number | null)[]>;
-  readonly gaps: readonly Gap[];
-}
-
-export async function loadBuckets(view: View, span: Span, over: QueryOver, signal: AbortSignal): Promise<Buckets> {
-  const { fromMs, toMs } = span;
-  const stepMs = stepMsFor(toMs - fromMs);
+/** A last bucket that is shorter than a step needs a query of its own. */
+export function bucketQueries({ fromMs, toMs }: Span, stepMs: number, over: QueryOver): Params[] {
   const wholeEndMs = toMs - ((toMs - fromMs) % stepMs);
   const whole = {
     query: over(stepMs),
@@ -116,58 +174,79 @@ export async function loadBuckets(view: View, span: Span, over: QueryOver, signa
     until_unix_nanos: nanosText(wholeEndMs, 1n),
     step: `${stepMs}ms`,
   };
-  const answers = await Promise.all([
-    query<MetricAnswer>(view, whole, signal),
-    ...(wholeEndMs < toMs ? [loadWindow(view, { fromMs: wholeEndMs, toMs }, over, signal)] : []),
-  ]);
+  return [
+    ...(fromMs < wholeEndMs ? [whole] : []),
+    ...(wholeEndMs < toMs ? [windowQuery({ fromMs: wholeEndMs, toMs }, over)] : []),
+  ];
+}
+
+/**
+ * Adds up all pages of some metric queries. Only counts have more than one page.
+ *
+ * @param queries they cover adjacent times, the oldest and longest first
+ * @param onPartial is called with the sum so far, while pages remain
+ */
+export async function loadSeries(
+  view: View,
+  queries: readonly Params[],
+  job: Job,
+  onPartial?: (soFar: MetricAnswer, progress: Progress) => void,
+): Promise<MetricAnswer> {
+  let sum: MetricAnswer = { series: [], gaps: [] };
+  for (let open = queries; ;) {
+    const pages = await job.send((signal) =>
+      Promise.all(open.map((params) => query<MetricAnswer>(view, params, signal))),
+    );
+    for (const { series, gaps } of pages) sum = { series: addSeries(sum.series, series), gaps: [...sum.gaps, ...gaps] };
+    open = open
+      .map((params, at) => ({ ...params, page_token: pages[at]?.next_page_token }))
+      .filter((next) => next.page_token);
+    if (open.length === 0) return sum;
+    const unfinished = pages.filter((page) => page.next_page_token).map(progressOf);
+    onPartial?.(sum, { share: unfinished[0]?.share ?? 0, reachedMs: unfinished.at(-1)?.reachedMs });
+  }
+}
+
+export interface Buckets extends Span {
+  readonly stepMs: number;
+  /** The start of each bucket. The last one may be shorter than a step. */
+  readonly xs: readonly number[];
+  /** The key is the value of a label, or empty. */
+  readonly series: ReadonlyMap<string, (number | null)[]>;
+  readonly gaps: readonly Gap[];
+}
+
+/** Adds up the series that have the same value of `label`. */
+export function bucketsOf(span: Span, answer: MetricAnswer, label = ''): Buckets {
+  const { fromMs, toMs } = span;
+  const stepMs = stepMsFor(toMs - fromMs);
   const xs = Array.from({ length: Math.ceil((toMs - fromMs) / stepMs) }, (_, at) => fromMs + at * stepMs);
   const series = new Map<string, (number | null)[]>();
-  for (const { labels, times_unix_ms: times, values } of answers.flatMap((answer) => answer.series)) {
-    const [key = ''] = Object.values(labels);
+  for (const { labels, times_unix_ms: times, values } of answer.series) {
+    const key = labels[label] ?? '';
     const buckets = series.get(key) ?? xs.map(() => null);
     series.set(key, buckets);
-    for (const [at, value] of values.entries())
-      if (typeof value === 'number') buckets[Math.floor(((times[at] ?? 0) - fromMs) / stepMs)] = value;
+    for (const [at, value] of values.entries()) {
+      const bucket = Math.floor(((times[at] ?? 0) - fromMs) / stepMs);
+      if (typeof value === 'number') buckets[bucket] = (buckets[bucket] ?? 0) + value;
+    }
   }
-  return { ...span, stepMs, xs, series, gaps: answers.flatMap(({ gaps }) => gaps) };
+  return { ...span, stepMs, xs, series, gaps: answer.gaps };
 }
 
-export interface Histogram extends Omit<Buckets, 'series'> {
-  readonly levels: readonly { readonly level: string; readonly total: number; readonly values: (number | null)[] }[];
+export async function loadBuckets(view: View, span: Span, over: QueryOver, signal: AbortSignal): Promise<Buckets> {
+  const queries = bucketQueries(span, stepMsFor(span.toMs - span.fromMs), over);
+  return bucketsOf(span, await loadSeries(view, queries, backgroundJob(signal)));
 }
 
-async function counting(view: View, field: Field | undefined, signal: AbortSignal): Promise<QueryOver> {
+export async function counting(view: View, fields: readonly Field[], signal: AbortSignal): Promise<QueryOver> {
   const compiled = await compile(view.text, signal);
-  return (lengthMs) => countQueryOf(compiled, view.filters, field, lengthMs);
+  return (lengthMs) => countQueryOf(compiled, view.filters, fields, lengthMs);
 }
 
-export async function loadHistogram(run: Run, signal: AbortSignal): Promise<Histogram | null> {
-  const span = await loadSpan(run, signal);
-  if (span === undefined) return null;
-  const over = await counting(run.view, { name: levelField }, signal);
-  const { series, ...buckets } = await loadBuckets(run.view, span, over, signal);
-  const rank = (level: string): number => (levels.includes(level) ? levels.indexOf(level) : levels.length);
-  const byLevel = [...series]
-    .map(([level, values]) => ({ level, values, total: values.reduce<number>((sum, count) => sum + (count ?? 0), 0) }))
-    .sort((a, b) => rank(a.level) - rank(b.level));
-  return { ...buckets, levels: byLevel };
-}
-
-export type ValueCount = readonly [value: string, count: number];
-
-function loadWhole({ view, nowMs }: Run, over: QueryOver, signal: AbortSignal): Promise<MetricAnswer> {
-  // Nanoseconds in 64 bits reach from 1677 to 2262.
-  return loadWindow(view, spanOf(view, nowMs) ?? { fromMs: -9_223_372_036_854, toMs: 9_223_372_036_854 }, over, signal);
-}
-
-const countsOf = ({ series }: MetricAnswer): ValueCount[] =>
-  series.flatMap(({ labels, values }) => Object.values(labels).map((value) => [value, Number(values[0])] as const));
-
-/** Of all hits, as if the field's own filters were not there, so that its other values can be chosen. */
-export async function loadCounts(run: Run, field: Field, signal: AbortSignal): Promise<ValueCount[]> {
-  const wider = { ...run.view, filters: run.view.filters.filter(({ name }) => name !== field.name) };
-  return countsOf(await loadWhole(run, await counting(wider, field, signal), signal));
-}
+/** All time is what nanoseconds in 64 bits can hold, from 1677 to 2262. */
+export const wholeSpanOf = ({ view, nowMs }: Run): Span =>
+  spanOf(view, nowMs) ?? { fromMs: -9_223_372_036_854, toMs: 9_223_372_036_854 };
 
 /** Narrows a view to the records that have the field. */
 export const having = (view: View, field: Field): View => ({
@@ -175,21 +254,34 @@ export const having = (view: View, field: Field): View => ({
   filters: [...view.filters, { ...field, isExcluded: true, value: '' }],
 });
 
-/** The most frequent come first. `topk` may take in many more series than an answer may have. */
-export async function loadTopValues(run: Run, field: Field, limit: number, signal: AbortSignal): Promise<ValueCount[]> {
-  const over = await counting(having(run.view, field), field, signal);
-  const answer = await loadWhole(run, (lengthMs) => `topk(${limit}, ${over(lengthMs)})`, signal);
-  return countsOf(answer).sort((a, b) => b[1] - a[1]);
+interface TopValues {
+  /** The most frequent come first. */
+  readonly counts: ValueCount[];
+  /** The number of hits that have the field. */
+  readonly total: number;
+  readonly gaps: readonly Gap[];
 }
 
-/** Counts the hits that have the field. */
-export async function loadCountWith(
-  run: Run,
-  field: Field,
-  signal: AbortSignal,
-): Promise<{ readonly total: number; readonly gaps: readonly Gap[] }> {
-  const { series, gaps } = await loadWhole(run, await counting(having(run.view, field), undefined, signal), signal);
-  return { total: Number(series[0]?.values[0] ?? 0), gaps };
+export async function loadTopValues(run: Run, field: Field, limit: number, signal: AbortSignal): Promise<TopValues> {
+  const view = having(run.view, field);
+  const load = (over: QueryOver): Promise<MetricAnswer> =>
+    loadSeries(view, [windowQuery(wholeSpanOf(run), over)], backgroundJob(signal));
+  const topValuesOf = (top: MetricAnswer, all: MetricAnswer): TopValues => ({
+    counts: valueCountsOf(top.series, field.name).slice(0, limit),
+    total: sumOf(all.series, ({ values }) => Number(values[0])),
+    gaps: all.gaps,
+  });
+  const byValue = await counting(view, [field], signal);
+  try {
+    const all = await load(byValue);
+    return topValuesOf(all, all);
+  } catch (error) {
+    if (asApiError(error).reason !== 'QUERY_LIMIT_EXCEEDED') throw error;
+  }
+  // `topk` has no pages, but it may take in many more series than an answer may have.
+  const inAll = await counting(view, [], signal);
+  const [top, all] = await Promise.all([load((lengthMs) => `topk(${limit}, ${byValue(lengthMs)})`), load(inAll)]);
+  return topValuesOf(top, all);
 }
 
 export interface WhyEmpty {
@@ -206,15 +298,15 @@ export interface WhyEmpty {
 
 export function loadWhyEmpty({ view, nowMs }: Run, signal: AbortSignal): Promise<WhyEmpty> {
   const { fromMs, toMs } = boundsOf(view, nowMs);
-  const body = searchParamsOf({
+  const params = {
     search: view.text,
     filter: view.filters.map(stagesOf),
     topic: view.topic,
     since_unix_nanos: nanosText(fromMs),
     until_unix_nanos: nanosText(toMs),
     allow_partial: view.allowsPartial || undefined,
-  });
-  return api('/v1/query/why-empty', { body, signal });
+  };
+  return post('/v1/query/why-empty', params, { known_empty: true }, signal);
 }
 
 export async function loadLabelNames({ view, nowMs }: Run, signal: AbortSignal): Promise<string[]> {
@@ -224,13 +316,15 @@ export async function loadLabelNames({ view, nowMs }: Run, signal: AbortSignal):
   return (await api<{ label_names: string[] }>('/v1/query/sources', { params, signal })).label_names;
 }
 
-export async function loadMetric(run: Run, signal: AbortSignal): Promise<MetricAnswer & { readonly xs: number[] }> {
-  const { fromMs, toMs: endMs } = (await loadSpan(run, signal)) ?? spanAround(run.nowMs, run.nowMs);
+export async function loadMetric(run: Run, job: Job): Promise<MetricAnswer & { readonly xs: number[] }> {
+  const { fromMs, toMs: endMs } = (await loadSpan(run, job)) ?? spanAround(run.nowMs, run.nowMs);
   const stepMs = stepMsFor(endMs - fromMs);
   // A window that ends in the future is not full yet, and would look like a drop.
   const toMs = run.view.from === 'all' || run.view.to !== '' ? endMs : run.nowMs;
   const times = { since_unix_nanos: nanosText(fromMs), until_unix_nanos: nanosText(toMs), step: `${stepMs}ms` };
-  const answer = await query<MetricAnswer>(run.view, { query: run.view.text, ...times }, signal);
+  const answer = await loadSeries(run.view, [{ query: run.view.text, ...times }], job, (_, progress) =>
+    job.report(progress),
+  );
   const xs = Array.from({ length: Math.floor((toMs - fromMs) / stepMs) + 1 }, (_, at) => fromMs + at * stepMs);
   return { ...answer, xs };
 }

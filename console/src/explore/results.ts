@@ -2,11 +2,14 @@
 import { asApiError, backOff, pause, type ApiError } from '../lib/api.js';
 import { Store } from '../lib/store.js';
 import type { Hit } from './hits.js';
-import { loadHits, tail, type Gap, type Run } from './queries.js';
+import { Jobs, type Job, type Progress } from './progress/jobs.js';
+import { loadHitsPage, progressOf, tail, type Gap, type Run } from './queries.js';
 
 /** Browsers limit the height of an element, Firefox to 17 million pixels; and a tab has a few gigabytes. */
 const rowsMax = 250_000;
 const charactersMax = 256 * 1024 * 1024;
+/** Long lines end one load before it has all its rows. */
+const loadCharactersMax = 16 * 1024 * 1024;
 const gapsMax = 100;
 /** Of a tail that has not even had a keep-alive: a laptop has slept, or the node's machine is gone. */
 const silenceMsMax = 90_000;
@@ -17,6 +20,9 @@ export interface ResultsState {
   readonly added: number;
   /** `full`: there are older hits, for which the page has no room. */
   readonly paging: 'loading' | 'more' | 'failed' | 'end' | 'full';
+  /** Whether the first load has ended, with enough hits to fill the list or with all that there are. */
+  readonly hasFirstHits: boolean;
+  readonly progress: Progress | undefined;
   readonly pageError: ApiError | undefined;
   readonly tailError: ApiError | undefined;
   readonly gaps: readonly Gap[];
@@ -33,10 +39,13 @@ export class Results {
     hits: [],
     added: 0,
     paging: 'more',
+    hasFirstHits: false,
+    progress: undefined,
     pageError: undefined,
     tailError: undefined,
     gaps: [],
   });
+  readonly jobs = new Jobs();
   readonly #run: Run;
   readonly #closed = new AbortController();
   #pageToken = '';
@@ -51,31 +60,38 @@ export class Results {
     this.#closed.abort();
   }
 
-  /** Loads the next page, if there is one and none is being loaded. It waits for a node that is down. */
+  /** Loads the next hits, if there are any and none are being loaded. It waits for a node that is down. */
   async more(): Promise<void> {
     const { signal } = this.#closed;
     if (this.state.value.paging !== 'more') return;
     this.#update({ paging: 'loading' });
+    try {
+      await this.jobs.run('Searching', signal, (job) => this.#load(job));
+    } catch (thrown) {
+      if (!signal.aborted && !this.#isFull) this.#update({ pageError: asApiError(thrown), paging: 'failed' });
+    }
+  }
+
+  /** Shows each page at once, and goes on after those that the time budget has ended. */
+  async #load(job: Job): Promise<void> {
     // A small page shows soon. Who scrolls far gets larger ones.
-    const limit = Math.min(5000, Math.max(500, this.state.value.hits.length));
-    for (let failures = 1; !signal.aborted; failures++) {
-      try {
-        const page = await loadHits(this.#run, { limit, pageToken: this.#pageToken }, signal);
-        // Meanwhile the tail has dropped the rows that this page would follow.
-        if (this.#isFull) return;
-        this.#pageToken = page.next_page_token;
-        this.#tailToken ??= page.tail_token;
-        for (const hit of page.hits) this.#characters += sizeOf(hit);
-        const hits = this.state.value.hits.concat(page.hits);
-        const paging = this.#pageToken === '' ? 'end' : this.#hasRoom(hits.length + 1) ? 'more' : 'full';
-        return this.#update({ hits, paging, pageError: undefined }, page.gaps);
-      } catch (thrown) {
-        if (signal.aborted || this.#isFull) return;
-        const pageError = asApiError(thrown);
-        if (!pageError.retryable) return this.#update({ pageError, paging: 'failed' });
-        this.#update({ pageError });
-        await backOff(failures, signal);
-      }
+    let limit = Math.min(5000, Math.max(500, this.state.value.hits.length));
+    const charactersBefore = this.#characters;
+    for (let goesOn = true; goesOn;) {
+      job.report(this.state.value.progress);
+      const page = await job.send((signal) => loadHitsPage(this.#run, { limit, pageToken: this.#pageToken }, signal));
+      // Meanwhile the tail has dropped the rows that this page would follow.
+      if (this.#isFull) return;
+      this.#pageToken = page.next_page_token;
+      this.#tailToken ??= page.tail_token;
+      for (const hit of page.hits) this.#characters += sizeOf(hit);
+      limit -= page.hits.length;
+      const hits = this.state.value.hits.concat(page.hits);
+      const progress = progressOf(page);
+      const paging = this.#pageToken === '' ? 'end' : this.#hasRoom(hits.length + 1) ? 'more' : 'full';
+      const hasEnough = limit <= 0 || this.#characters - charactersBefore > loadCharactersMax;
+      goesOn = paging === 'more' && progress !== undefined && !hasEnough;
+      this.#update({ hits, progress, ...(!goesOn && { paging, hasFirstHits: true }) }, page.gaps);
     }
   }
 
@@ -126,7 +142,7 @@ export class Results {
     for (const hit of fresh) this.#characters += sizeOf(hit);
     const byTime = fresh.toSorted((a, b) => (a.time < b.time ? -1 : a.time > b.time ? 1 : 0));
     const hits = byTime.reverse().concat(before);
-    const full = { paging: 'full', pageError: undefined } as const;
+    const full = { paging: 'full', hasFirstHits: true, pageError: undefined } as const;
     const isFull = !this.#hasRoom(hits.length);
     while (!this.#hasRoom(hits.length)) this.#characters -= sizeOf(hits.pop() as Hit);
     this.#update({ hits, added: added + fresh.length, tailError: undefined, ...(isFull && full) }, gaps);

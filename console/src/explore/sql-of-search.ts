@@ -31,7 +31,7 @@ export async function statementOf(run: Run, signal: AbortSignal): Promise<string
   if (compiled.mode === 'metric')
     throw new Error('A metric query has no records to begin from. Search for lines in the Logs tab first.');
   const whole = { view: { ...view, allowsPartial: false }, nowMs };
-  const topics = (await loadTopValues(whole, { name: 'topic' }, topicsMax + 1, signal)).map(([topic]) => topic);
+  const topics = (await loadTopValues(whole, { name: 'topic' }, topicsMax + 1, signal)).counts.map(([topic]) => topic);
   if (topics.length === 0) throw new Error('The search has no hits to begin from. Change it in the Logs tab.');
   const query = withoutTopics(logQueryOf(compiled, view.filters).trim());
   const { fromMs, toMs } = boundsOf(view, nowMs);

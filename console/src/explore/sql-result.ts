@@ -1,6 +1,7 @@
 /** The first rows of a statement's result, and the chart that its columns suggest. */
-import { ApiError, lostConnection, request, textOf, type ErrorJson } from '../lib/api.js';
+import { ApiError, lostConnection, refusesOneOf, request, textOf, type ErrorJson } from '../lib/api.js';
 import { formatBytes } from '../lib/format.js';
+import type { Params } from '../lib/router.js';
 import type { ChartProps } from '../ui/chart.js';
 import { parseKeepingNumbers } from './hits.js';
 import type { Gap } from './queries.js';
@@ -25,18 +26,52 @@ export interface SqlResult {
   readonly gaps?: readonly Gap[] | undefined;
 }
 
+const errorIn = (line: string): ApiError => new ApiError(200, (JSON.parse(line) as { error: ErrorJson }).error);
+
 async function* answerOf(statement: string, format: 'json' | 'csv', signal: AbortSignal): AsyncGenerator<string> {
   let end = '';
   // A statement that fails late writes its error as a last line, and the connection is cut.
   const failure = (error: unknown): Error => {
     const [, line] = /\n(\{"error":.*)\n$/.exec(end) ?? [];
-    if (line === undefined) return lostConnection(error);
-    return new ApiError(200, (JSON.parse(line) as { error: ErrorJson }).error);
+    return line === undefined ? lostConnection(error) : errorIn(line);
   };
-  const response = await request('/v1/sql', { params: { format }, json: { statement }, signal });
+  const send = (params: Params): Promise<Response> => request('/v1/sql', { params, json: { statement }, signal });
+  const optional = format === 'json' ? { progress: true } : {};
+  const response = await send({ format, ...optional }).catch((error: unknown) => {
+    if (!refusesOneOf(optional, error)) throw error;
+    return send({ format });
+  });
   for await (const text of textOf(response, failure)) {
     end = (end + text).slice(-100_000);
     yield text;
+  }
+}
+
+type OnProgress = (share: number) => void;
+
+interface ProgressLine {
+  readonly progress?: { readonly records_done: number; readonly records_total: number };
+}
+
+/** Takes out the lines that come before the result: those of progress, and the error that may follow them. */
+async function* afterProgress(texts: AsyncIterable<string>, onProgress?: OnProgress): AsyncGenerator<string> {
+  let start: string | undefined = '';
+  for await (const text of texts) {
+    if (start === undefined) {
+      yield text;
+      continue;
+    }
+    start += text;
+    while (!start.startsWith('{"columns"') && start.includes('\n')) {
+      const line: string = start.slice(0, start.indexOf('\n'));
+      start = start.slice(line.length + 1);
+      const { progress } = JSON.parse(line) as ProgressLine;
+      if (progress === undefined) throw errorIn(line);
+      onProgress?.(progress.records_done / Math.max(1, progress.records_total));
+    }
+    if (!start.startsWith('{"columns"')) continue;
+    yield start;
+    start = undefined;
   }
 }
 
@@ -55,10 +90,10 @@ export async function loadCsv(statement: string, bytesMax: number, signal: Abort
 }
 
 /** Reads the answer until it has enough rows, and then hangs up, which ends the statement. */
-export async function runSql(statement: string, signal: AbortSignal): Promise<SqlResult> {
+export async function runSql(statement: string, signal: AbortSignal, onProgress?: OnProgress): Promise<SqlResult> {
   let text = '';
   let [depth, lists, rows, isInString, isEscaped] = [0, 0, 0, false, false];
-  for await (const value of answerOf(statement, 'json', signal)) {
+  for await (const value of afterProgress(answerOf(statement, 'json', signal), onProgress)) {
     // The answer is {"columns":[...],"rows":[{...},{...}],...}: a comma of the second list stands between rows.
     for (let at = 0; at < value.length; at++) {
       const character = value[at];

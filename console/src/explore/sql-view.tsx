@@ -7,11 +7,12 @@ import { useAction } from '../lib/use-action.js';
 import { useLoad } from '../lib/use-load.js';
 import { Chart } from '../ui/chart.js';
 import { Button } from '../ui/controls.js';
-import { Await, Empty, ErrorNotice, Spinner } from '../ui/states.js';
+import { Await, Empty, ErrorNotice, Notice, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
 import { fileBytesMax, save } from './download.js';
 import { identifierOf, statementOf } from './sql-of-search.js';
 import { Gaps } from './gaps.js';
+import { Share } from './progress/progress-bar.js';
 import { chartOf, isNumeric, loadCsv, runSql, type SqlResult } from './sql-result.js';
 import { ViewTabs } from './toolbar.js';
 import { search, type View } from './view.js';
@@ -106,18 +107,31 @@ export function SqlView({ view, topics }: { readonly view: View; readonly topics
 }
 
 function Answer({ statement }: { readonly statement: string }): JSX.Element {
+  const [share, setShare] = useState<number>();
+  const [isStopped, setStopped] = useState(false);
   const loaded = useLoad(
     async (signal) => {
+      if (isStopped) return undefined;
       const startMs = performance.now();
-      return { ...(await runSql(statement, signal)), elapsedMs: performance.now() - startMs };
+      return { ...(await runSql(statement, signal, setShare)), elapsedMs: performance.now() - startMs };
     },
-    [],
+    [isStopped],
     // A statement can cost minutes, so it is the user who repeats it.
     { retries: false },
   );
+  const isSlow = loaded.isLoading && share !== undefined && !isStopped;
   return (
     <div class="answer">
-      <Await loaded={loaded}>{(result) => <Result statement={statement} result={result} />}</Await>
+      {isStopped && <Notice tone="info">The statement was stopped.</Notice>}
+      {isSlow ? (
+        <div class="empty">
+          <Spinner label="Running" />
+          <Share share={share} />
+          <Button onClick={() => setStopped(true)}>Stop</Button>
+        </div>
+      ) : (
+        <Await loaded={loaded}>{(result) => result && <Result statement={statement} result={result} />}</Await>
+      )}
     </div>
   );
 }

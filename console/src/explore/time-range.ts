@@ -80,6 +80,11 @@ export function boundsOf(range: TimeRange, nowMs: number): Bounds {
   return { fromMs: span?.fromMs, toMs: span && span.toMs + (range.to === '' ? clockSlackMs : 0) };
 }
 
+export function overlapOf(a: Span, b: Span): Span | undefined {
+  const both = { fromMs: Math.max(a.fromMs, b.fromMs), toMs: Math.min(a.toMs, b.toMs) };
+  return both.fromMs < both.toMs ? both : undefined;
+}
+
 export function rangeOf({ fromMs, toMs }: Span): TimeRange {
   return { from: new Date(fromMs).toISOString(), to: new Date(toMs).toISOString() };
 }

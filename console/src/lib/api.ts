@@ -54,6 +54,10 @@ export function asApiError(error: unknown): ApiError {
   });
 }
 
+/** A node refuses the parameters of later releases. During an upgrade, a load balancer may choose such a node. */
+export const refusesOneOf = (params: Params, error: unknown): boolean =>
+  Object.hasOwn(params, asApiError(error).facts['parameter'] ?? '');
+
 /** For what `fetch` and the reading of a body throw. */
 export function lostConnection(error: unknown): Error {
   if (isAbort(error)) return error as Error;

@@ -12,6 +12,9 @@ export const formatNumber = (value: number): string =>
 /** `0.25`, `1.2K`, `34M` */
 export const formatCompact = (value: number): string => compact.format(value);
 
+/** `37%`. It rounds down, so that only the whole is `100%`. */
+export const formatShare = (share: number): string => `${Math.floor(100 * share)}%`;
+
 /** `1 shard`, `1,204 shards` */
 export const counted = (count: number, noun: string): string =>
   `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;

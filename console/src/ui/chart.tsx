@@ -33,6 +33,8 @@ export interface ChartProps {
   readonly note?: string;
   /** A time to highlight. */
   readonly marked?: { readonly fromMs: number; readonly toMs: number } | undefined;
+  /** A time whose values are not complete. It is hatched, so that it does not look like zero. */
+  readonly pending?: ChartProps['marked'];
   /** Called with the first and last index that the user has dragged over, or clicked. */
   readonly onSelect?: (first: number, last: number) => void;
 }
@@ -146,6 +148,7 @@ function Tooltip({
   series,
   stepMs = 1000,
   format = formatNumber,
+  pending,
   at,
 }: ChartProps & { readonly at: number }): JSX.Element {
   const x = xs[at] ?? '';
@@ -158,6 +161,7 @@ function Tooltip({
   return (
     <>
       <strong>{typeof x === 'string' ? <Text value={x} max={80} /> : formatTime(x, { withMs: stepMs < 1000 })}</strong>
+      {pending !== undefined && Number(x) >= pending.fromMs && Number(x) < pending.toMs && <div>Not fully counted</div>}
       {rows.slice(0, tooltipRowsMax).map(({ label, color, value }, index) => (
         <div key={index} class="row">
           <Swatch color={color} />
@@ -215,6 +219,27 @@ function drawMark(plot: uPlot, { marked }: ChartProps): void {
   ctx.restore();
 }
 
+function drawPending(plot: uPlot, { pending }: ChartProps): void {
+  if (pending === undefined) return;
+  const { ctx } = plot;
+  const { top, height } = plot.bbox;
+  const left = plot.valToPos(pending.fromMs, 'x', true);
+  const right = plot.valToPos(pending.toMs, 'x', true);
+  ctx.save();
+  ctx.beginPath();
+  ctx.rect(left, top, right - left, height);
+  ctx.clip();
+  ctx.beginPath();
+  for (let x = left - height; x < right; x += 8 * uPlot.pxRatio) {
+    ctx.moveTo(x, top + height);
+    ctx.lineTo(x + height, top);
+  }
+  ctx.lineWidth = uPlot.pxRatio;
+  ctx.strokeStyle = colorOf('--border-strong');
+  ctx.stroke();
+  ctx.restore();
+}
+
 /** A value without a neighbour has no line, so it needs a point also where uPlot finds the points too close. */
 function lonePoints({ data }: uPlot, series: number, showsAll: boolean): number[] | null {
   const has = (at: number): boolean => typeof data[series]?.[at] === 'number';
@@ -251,7 +276,7 @@ function optionsOf(current: () => ChartProps): Omit<uPlot.Options, 'width' | 'he
     padding: [8, 12, 0, 0],
     cursor: { show: false },
     legend: { show: false },
-    hooks: { drawClear: [(plot) => drawMark(plot, current())] },
+    hooks: { drawClear: [(plot) => drawMark(plot, current()), (plot) => drawPending(plot, current())] },
     scales: {
       x: {
         time: !areNames(xs),

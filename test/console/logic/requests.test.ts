@@ -106,6 +106,27 @@ test('a statement that fails late does so in the words of the API', async () => 
   await expect(loadCsv('', 1024, signal)).rejects.toMatchObject(error);
 });
 
+test.each([1, 7, 1000])('SQL reports progress before a result or an error, in pieces of %i bytes', async (bytes) => {
+  const progress = [1, 3].map((done) => `{"progress":{"records_done":${done},"records_total":4}}\n`).join('');
+  const shares: number[] = [];
+  vi.stubGlobal('fetch', () => Promise.resolve(answer(`${progress}${columns}{"a":"b"}]}\n`, bytes, 'ends')));
+  expect(await runSql('', signal, (share) => shares.push(share))).toMatchObject({ rows: [['b']] });
+  expect(shares).toEqual([0.25, 0.75]);
+  const error = { reason: 'SQL_FAILED', message: 'cannot convert', retryable: false };
+  vi.stubGlobal('fetch', () => Promise.resolve(answer(`${progress}${JSON.stringify({ error })}\n`, bytes, 'ends')));
+  await expect(runSql('', signal)).rejects.toMatchObject(error);
+});
+
+test('SQL runs on a node that knows no progress', async () => {
+  const error = { reason: 'INVALID_ARGUMENT', message: 'unknown', facts: { parameter: 'progress' } };
+  vi.stubGlobal('fetch', ({ searchParams }: URL) =>
+    Promise.resolve(
+      searchParams.has('progress') ? Response.json({ error }, { status: 400 }) : new Response(`${columns}{"a":"b"}]}`),
+    ),
+  );
+  expect(await runSql('', signal)).toMatchObject({ rows: [['b']] });
+});
+
 test('a refresh waits as long as a slow answer took, and ends at a limit of the node', async () => {
   useFakeTime();
   const startMs = performance.now();

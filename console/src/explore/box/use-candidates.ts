@@ -2,6 +2,7 @@
 import { Store } from '../../lib/store.js';
 import { useLoad } from '../../lib/use-load.js';
 import { fieldsOf, labelsOf, levelField, levels, logqlName, sampled, type Hit, type Sampled } from '../hits.js';
+import { backgroundJob } from '../progress/jobs.js';
 import { loadHits, loadLabelNames, loadTopValues, type Run } from '../queries.js';
 import type { View } from '../view.js';
 
@@ -12,7 +13,7 @@ const valuesMax = 1000;
 export const shownHits = new Store<readonly Hit[]>([]);
 
 async function loadFields(run: Run, signal: AbortSignal): Promise<Sampled[]> {
-  const newest = await loadHits(run, { limit: sampleSize }, signal);
+  const newest = await loadHits(run, sampleSize, backgroundJob(signal));
   const hits = [...shownHits.value.slice(0, sampleSize), ...newest.hits];
   return sampled(hits.map((hit) => [...labelsOf(hit), ...fieldsOf(hit)]));
 }
@@ -37,7 +38,8 @@ export function useCandidates(view: View, name: string | undefined, isWanted: bo
   // Only a label is counted. For a field, a key press would have the node parse every line of the time range.
   const label = labels.find((each) => each === known);
   const counts = useList(
-    async (signal) => (label === undefined ? [] : loadTopValues(run, { name: label }, valuesMax, signal)),
+    async (signal) =>
+      label === undefined ? [] : (await loadTopValues(run, { name: label }, valuesMax, signal)).counts,
     label,
   );
   if (name === undefined) return ['level', ...names];

@@ -9,6 +9,7 @@ import { compile } from '../compile.js';
 import { Gaps } from '../gaps.js';
 import { valueOf } from '../hits.js';
 import { logQueryOf } from '../logql.js';
+import { backgroundJob } from '../progress/jobs.js';
 import { having, loadBuckets, loadHits, loadSpan, type Buckets, type Run } from '../queries.js';
 import type { Span } from '../time-range.js';
 import { unitOf, type Unit } from './values.js';
@@ -37,8 +38,8 @@ export async function loadGraph(run: Run, signal: AbortSignal): Promise<Graph | 
   const view = having(run.view, { name, isInLine: true });
   const log = logQueryOf(await compile(view.text, signal), run.view.filters, true);
   const [span, { hits }] = await Promise.all([
-    loadSpan(run, signal),
-    loadHits({ ...run, view }, { limit: sampleSize }, signal),
+    loadSpan(run, backgroundJob(signal)),
+    loadHits({ ...run, view }, sampleSize, backgroundJob(signal)),
   ]);
   const sample = hits.map((hit) => valueOf(hit, name)).filter((value) => /\d/.test(value));
   const unit = unitOf(sample);

@@ -7,21 +7,18 @@ import { Await } from '../../ui/states.js';
 import { Text, visible } from '../../ui/text.js';
 import { Gaps } from '../gaps.js';
 import type { Field } from '../logql.js';
-import { loadCountWith, loadTopValues, type Run } from '../queries.js';
+import { loadTopValues, type Run } from '../queries.js';
 import { adjust, toggleFilter } from '../view.js';
 
 const shownMax = 50;
 
 export function TopValues({ run, field }: { readonly run: Run; readonly field: Field }): JSX.Element {
   const { view } = run;
-  const loaded = useLoad(
-    (signal) => Promise.all([loadTopValues(run, field, shownMax, signal), loadCountWith(run, field, signal)]),
-    [field.name],
-  );
+  const loaded = useLoad((signal) => loadTopValues(run, field, shownMax, signal), [field.name]);
   return (
     <Dialog title={`Top values of ${visible(field.name, 30)}`} onClose={() => adjust(view, { top: '' })}>
       <Await loaded={loaded}>
-        {([counts, { total, gaps }]) => (
+        {({ counts, total, gaps }) => (
           <>
             <Gaps gaps={gaps} />
             <p class="muted">
