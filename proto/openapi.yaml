@@ -261,6 +261,12 @@ paths:
           in: query
           description: Continues a query. Send the same query, topics, times and reverse as before.
           schema: { type: string }
+        - name: budget
+          in: query
+          description: >-
+            A duration such as `1s`, after which the page ends with the hits so far, `searched` and a token. A sum of
+            count_over_time or bytes_over_time then has pages too, whose values add up.
+          schema: { type: string }
         - name: follow
           in: query
           description: 'Streams hits in new records, like `Accept: text/event-stream`. Only query, topic, format and tail_token apply.'
@@ -436,6 +442,10 @@ paths:
             description: 'A search such as `timeout status>=500`, or LogQL.',
             schema: { type: string },
           }
+        - name: known_empty
+          in: query
+          description: The caller has searched the whole range without a hit, so that search is not repeated.
+          schema: { type: boolean, default: false }
         - name: filter
           in: query
           description: Stages of LogQL that were added to the search, such as `| host="web-1"`.
@@ -1683,6 +1693,15 @@ components:
               next_page_token: { type: string, description: Empty after the last page. }
               tail_token:
                 { type: string, description: Start follow here to get exactly the records appended after the query. }
+              searched:
+                type: object
+                description: How far the pages with a budget have got together.
+                required: [share]
+                properties:
+                  share: { type: number, description: An estimate from 0 to 1. }
+                  time_unix_nanos:
+                    type: string
+                    description: The result is complete before this time, or with reverse and for counts after it.
               gaps: { $ref: '#/components/schemas/Gaps' }
               staleness: { $ref: '#/components/schemas/Staleness' }
               stats: { $ref: '#/components/schemas/QueryStats' }
@@ -1691,7 +1710,8 @@ components:
             type: string
             description: >-
               Each line and a line feed. A page has the headers X-Logboom-Next-Page-Token, X-Logboom-Tail-Token and
-              X-Logboom-Gaps, the number of its gaps.
+              X-Logboom-Gaps, the number of its gaps. A budget adds X-Logboom-Searched-Share and
+              X-Logboom-Searched-Time-Unix-Nanos.
         text/event-stream:
           schema:
             type: string

@@ -160,6 +160,36 @@ export interface ShardGap extends SeqRange {
   readonly message: string;
 }
 
+/** A page token holds at most this many hits that were found before their turn. */
+export const heldHitsMax = 64;
+
+/** The records that earlier pages have left, in joint seqs. */
+export interface ShardBacklog {
+  /** The ranges are ascending. */
+  readonly unsearched: readonly SeqRange[];
+  /** The hits outside those ranges that are yet to be returned. */
+  readonly held: readonly HitKey[];
+}
+
+/** The times are those of the monotonic clock. */
+export interface ShardBudget {
+  /** From this time on, the search begins no further segment. */
+  readonly endMs: number;
+  /** The search goes on until this time if it would otherwise drop most of its hits. */
+  readonly overtimeEndMs: number;
+  /** Without a backlog, all records are searched. */
+  readonly backlog?: ShardBacklog | undefined;
+}
+
+/** The records that a search with a budget has left, although they could change its result. */
+export interface ShardRest extends Pick<ShardBacklog, 'unsearched'> {
+  /** Neither they nor the held hits that were not read come before this key. It is undefined if nothing is left. */
+  readonly next: HitKey | undefined;
+  /** These two estimate the records that later pages must search, and all in the time range. */
+  readonly recordsLeft: number;
+  readonly recordsTotal: number;
+}
+
 /** The result of several shards has joint seqs. */
 export interface ShardResult {
   /** The hits are ordered in the search's direction. */
@@ -177,6 +207,8 @@ export interface ShardResult {
   /** Parts of the range that retention deleted before they were searched. */
   readonly trimmed: readonly SeqRange[];
   readonly gaps: readonly ShardGap[];
+  /** Only a search with a budget has this. */
+  readonly rest?: ShardRest | undefined;
 }
 
 export interface ShardSearchOptions {
@@ -189,6 +221,7 @@ export interface ShardSearchOptions {
   readonly untilNanos?: (() => bigint | undefined) | undefined;
   /** The time range that a search for samples needs. Without it, the search learns the range from its first task. */
   readonly time?: TimeRange | undefined;
+  readonly budget?: ShardBudget | undefined;
   /** The search calls this before each wait for the repository. */
   readonly onRemote?: () => void;
   /** A sealed segment that cannot be read for one of these reasons is a gap. Any other reason fails the search. */

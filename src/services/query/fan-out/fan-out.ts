@@ -13,6 +13,7 @@ import { encodeHits, inMessages } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
 import type { ShardSearcher } from '../common/shard-search.js';
 import { Admission } from './admission.js';
+import { countPage, isCount } from './count-page.js';
 import { LocalSearches } from './local-searches.js';
 import { logPage } from './log-page.js';
 import { metricResult, type MetricParts } from './metric-result.js';
@@ -60,16 +61,18 @@ async function serveQuery(
     { clock: parts.environment.clock, signal },
     () => write({ type: expected, stats: run.stats, done: false }),
     () =>
-      run.attempt(() =>
-        query.type === 'log' ? logPage(parts, run, request, query) : metricResult(parts, run, request, query),
-      ),
+      run.attempt(() => {
+        if (query.type === 'log') return logPage(parts, run, request, query);
+        const hasPages = request.budgetMs !== undefined && isCount(query);
+        return (hasPages ? countPage : metricResult)(parts, run, request, query);
+      }),
   );
-  const { type, hits = [], messages, nextPageToken = '', tailToken = '' } = result;
+  const { type, hits = [], messages, nextPageToken = '', tailToken = '', searched } = result;
   let head: Buffer | undefined;
   const headOf = (): Buffer => (head ??= encodeColdResponse(methods.Query, { type, stats: run.stats, done: false }));
   for (const some of inMessages(hits)) await write(encodeHits(some, headOf()));
   for (const message of messages) await write(Buffer.concat([headOf(), message]));
-  await write({ type, stats: run.stats, done: true, nextPageToken, tailToken, gaps: run.gaps });
+  await write({ type, stats: run.stats, done: true, nextPageToken, tailToken, searched, gaps: run.gaps });
 }
 
 export class QueryRuns {
@@ -122,7 +125,13 @@ export class QueryRuns {
     try {
       return await withTimeLimit(this.#parts, outer, (context) =>
         this.#admission.run(context.signal, async (permit) => {
-          const run = new QueryRun(this.#searches, { clock, threads }, context, permit, allowPartial);
+          const run = new QueryRun(
+            this.#searches,
+            { clock, threads, receivedMs: startMs },
+            context,
+            permit,
+            allowPartial,
+          );
           try {
             return await work(run);
           } finally {

@@ -20,7 +20,7 @@ export type RankedHit = EncodedHit & PageKey;
 
 export class HitMerge {
   readonly #limits: PageLimits;
-  readonly #sign: number;
+  readonly #compare: (left: PageKey, right: PageKey) => number;
   #hits: RankedHit[] = [];
   /**
    * This key is set once a further hit may follow it. The page must not go beyond the key, or that hit would be
@@ -30,9 +30,11 @@ export class HitMerge {
   /** Each shard's `restFromSeq`, by its rank. */
   readonly #restFromSeqs = new Map<number, number>();
 
-  constructor(limits: PageLimits) {
+  /** @param end is a key that the page must not go beyond */
+  constructor(limits: PageLimits, end?: PageKey) {
     this.#limits = limits;
-    this.#sign = limits.direction === 'forward' ? 1 : -1;
+    this.#compare = pageKeyOrder(limits.direction);
+    this.#end = end;
   }
 
   get hits(): readonly RankedHit[] {
@@ -57,9 +59,9 @@ export class HitMerge {
     ranks.forEach((rank, at) =>
       this.#restFromSeqs.set(rank, (restFromSeqs[at] as number) - (joint.starts[at] as number)),
     );
-    const hits = result.hits.map(({ timeNanos, seq, bytes }) => {
-      const at = shardAt(joint, seq);
-      return { timeNanos, seq: seq - (joint.starts[at] as number), rank: ranks[at] as number, bytes };
+    const hits = result.hits.map((hit) => {
+      const { timeNanos, seq, rank } = pageKeyOf(hit, { ranks, joint });
+      return { timeNanos, seq, rank, bytes: hit.bytes };
     });
     const last = hits.at(-1);
     if (last === undefined) return;
@@ -68,11 +70,24 @@ export class HitMerge {
     // The array consists of two sorted runs, which the sort merges in linear time.
     const all = [...this.#hits, ...hits];
     all.sort((left, right) => this.#compare(left, right));
+    this.#keep(all);
+  }
+
+  /** Ends the page at an earlier key, and returns the hits that come after it. */
+  endAt(end: PageKey): RankedHit[] {
+    this.#end = end;
+    return this.#keep(this.#hits);
+  }
+
+  /** Returns the hits that do not fit. */
+  #keep(all: readonly RankedHit[]): RankedHit[] {
     this.#hits = detached(this.#cut(all));
-    if (this.#hits.length < all.length) this.#end = this.#hits.at(-1);
-    for (const hit of all.slice(this.#hits.length)) {
+    const dropped = all.slice(this.#hits.length);
+    if (dropped[0] !== undefined && !this.#isBeyondEnd(dropped[0])) this.#end = this.#hits.at(-1);
+    for (const hit of dropped) {
       if (hit.seq < (this.#restFromSeqs.get(hit.rank) ?? 0)) this.#restFromSeqs.set(hit.rank, hit.seq);
     }
+    return dropped;
   }
 
   #cut(hits: readonly RankedHit[]): RankedHit[] {
@@ -80,17 +95,31 @@ export class HitMerge {
     let count = 0;
     let bytes = 0;
     for (const hit of hits) {
-      if (count === limit || bytes >= bytesMax || (this.#end !== undefined && this.#compare(hit, this.#end) > 0)) break;
+      if (count === limit || bytes >= bytesMax || this.#isBeyondEnd(hit)) break;
       count += 1;
       bytes += hit.bytes.length;
     }
     return hits.slice(0, count);
   }
 
-  #compare(left: PageKey, right: PageKey): number {
-    if (left.timeNanos !== right.timeNanos) return left.timeNanos < right.timeNanos ? -this.#sign : this.#sign;
-    return this.#sign * (left.rank - right.rank || left.seq - right.seq);
+  #isBeyondEnd(key: PageKey): boolean {
+    return this.#end !== undefined && this.#compare(key, this.#end) > 0;
   }
+}
+
+/** Returns a comparator that is negative if its first key comes first. */
+export function pageKeyOrder(direction: Direction): (left: PageKey, right: PageKey) => number {
+  const sign = direction === 'forward' ? 1 : -1;
+  return (left, right) => {
+    if (left.timeNanos !== right.timeNanos) return left.timeNanos < right.timeNanos ? -sign : sign;
+    return sign * (left.rank - right.rank || left.seq - right.seq);
+  };
+}
+
+/** Translates the key of a record from a group's joint seqs. */
+export function pageKeyOf({ timeNanos, seq }: HitKey, { ranks, joint }: Pick<ShardGroup, 'ranks' | 'joint'>): PageKey {
+  const at = shardAt(joint, seq);
+  return { timeNanos, seq: seq - (joint.starts[at] as number), rank: ranks[at] as number };
 }
 
 /**

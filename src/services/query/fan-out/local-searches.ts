@@ -25,7 +25,7 @@ import { holdsShard, openShards } from './open-shard.js';
 import { parseInWorker } from './plan.js';
 import { withProgress } from './progress.js';
 import { invalidField } from './requests.js';
-import { pinnedShardsOf, shardResponsesOf, shardSearchOf } from './shard-messages.js';
+import { pinnedShardsOf, shardBudgetOf, shardResponsesOf, shardSearchOf } from './shard-messages.js';
 import { shardsAtOnce } from './shard-searches.js';
 import type { PinnedShard } from './shards.js';
 import { withTimeLimit } from './time-limit.js';
@@ -36,7 +36,7 @@ import { timeOfLeaf } from '../metrics/windows.js';
 
 export interface AdmittedSearch extends Pick<
   ShardSearchOptions,
-  'signal' | 'onProgress' | 'gapReasons' | 'untilNanos'
+  'signal' | 'onProgress' | 'gapReasons' | 'untilNanos' | 'budget'
 > {
   readonly permit: QueryPermit;
   /** The search awaits this before it takes much memory. Without it, the search does not wait. */
@@ -74,7 +74,7 @@ export class LocalSearches {
   }
 
   async search(shards: readonly PinnedShard[], search: ShardSearch, options: AdmittedSearch): Promise<ShardResult> {
-    const { signal, onProgress, gapReasons = [], permit, awaitSlot, untilNanos } = options;
+    const { signal, onProgress, gapReasons = [], permit, awaitSlot, untilNanos, budget } = options;
     const { workers, onRemote } = permit;
     const time = search.type === 'samples' ? await timeOfSamples(search, permit, signal) : undefined;
     const local = this.#loads.allQueued(await openShards(this.#parts, shards, signal), permit, signal, awaitSlot);
@@ -88,6 +88,7 @@ export class LocalSearches {
         workers,
         onRemote,
         untilNanos,
+        budget,
       });
     } finally {
       this.#runningGauge.set((this.#running -= shards.length));
@@ -108,6 +109,7 @@ export class LocalSearches {
         outer.onRead?.(stream);
       }
       const search = shardSearchOf(request, configuration.query);
+      const budget = shardBudgetOf(request, environment.clock.monotonicMs());
       const write = (message: Init<ResponseOf<'SearchShard'>>): Promise<void> =>
         orAborted(sink.write(methods.SearchShard.response.encode(message)), signal);
       let stats = noSearchStats;
@@ -127,7 +129,13 @@ export class LocalSearches {
             permit.attempt(async (attempt) => {
               await this.#check(search, permit, attempt);
               for (const shard of shards) this.#requireReplica(shard);
-              const found = await this.search(shards, search, { signal: attempt, onProgress, gapReasons, permit });
+              const found = await this.search(shards, search, {
+                signal: attempt,
+                onProgress,
+                gapReasons,
+                permit,
+                budget,
+              });
               if (search.type !== 'samples' || request.samples?.packedSums === true) return found;
               const asJson = request.samples?.binary === true ? ('sums' as const) : true;
               const input = { ...search, limits: configuration.query, partials: [found.partial], asJson };

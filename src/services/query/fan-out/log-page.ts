@@ -1,21 +1,19 @@
 /** One page of a log query. */
-import { LogboomError } from '../../../lib/base/errors.js';
 import { ResultType, type QueryRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { QueryParts } from '../common/parts.js';
 import type { SeqRange } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
 import { HitMerge, keyInGroup } from './hit-merge.js';
-import { decodeQueryPageToken, encodeQueryPageToken, type PagePosition, type PageScope } from './page-token.js';
-import { matchingShards } from './plan.js';
+import { pageBudgetOf } from './page-budget.js';
+import { endPage, type PageEnd } from './page-end.js';
+import { pageStartOf } from './page-start.js';
+import { encodeQueryPageToken } from './page-token.js';
 import type { QueryOutput, QueryRun, JointJob } from './query-run.js';
 import { directionOf, limitOf, timeOf } from './requests.js';
-import { readPermission } from './shard-listing.js';
-import { gapOf, rangeInShard, shardOf } from './shards.js';
+import { rangeInShard } from './shards.js';
 import { encodeTailToken } from './tail-token.js';
 
 const defaultLimit = 100;
-
-type Start = Omit<PagePosition, 'last'> & Partial<PagePosition>;
 
 export async function logPage(
   parts: QueryParts,
@@ -24,18 +22,21 @@ export async function logPage(
   log: LogQuery,
 ): Promise<QueryOutput> {
   const { hits: hitsMax, resultBytes: bytesMax } = parts.configuration.query;
-  const { query, topics, pageToken } = request;
+  const { query, topics } = request;
   const limit = limitOf(request.limit ?? Math.min(defaultLimit, hitsMax), 'query.hits', hitsMax);
   const time = timeOf(request);
   const direction = directionOf(request.direction);
   const scope = { query, topics, time, direction };
-  const { shards, isPartial, last } =
-    pageToken === '' ? await firstStart(parts, run, request, log) : laterStart(run, scope, request);
+  const start = await pageStartOf(parts, run, request, { query: log, scope });
+  const { shards, isPartial, last } = start;
+  const budget = pageBudgetOf(parts, run, request, { direction, progress: start.progress });
+  const horizon = start.progress?.backlog?.horizon;
 
-  const merge = new HitMerge({ direction, limit, bytesMax });
+  const merge = new HitMerge({ direction, limit, bytesMax }, horizon);
   const trimmed = new Map<number, readonly SeqRange[]>();
   const job: JointJob = {
     shards,
+    budget,
     search: (group) => {
       const after = last && keyInGroup(last, group);
       return { type: 'hits', query, time, direction, after, untilNanos: merge.next?.timeNanos, limit, bytesMax };
@@ -51,13 +52,16 @@ export async function logPage(
   };
   await run.searchTogether([job]);
 
-  const { next } = merge;
+  const { next, backlog }: PageEnd = budget === undefined ? merge : endPage(merge, budget, start, direction);
+  const progress = budget && { ...budget.records, backlog };
   const lowestHits = new Map<number, number>();
   for (const { rank, seq } of merge.hits) lowestHits.set(rank, Math.min(seq, lowestHits.get(rank) ?? seq));
   // Each range advances past the records that were returned or ruled out. Later pages skip those, and retention may
   // delete them without a gap.
   const rest = shards.map((shard, rank) => {
-    const restFromSeq = run.isDeleted(shard) ? shard.nextSeq : (merge.restFromSeq(rank) ?? shard.firstSeq);
+    // The records outside a backlog may have hits beyond its horizon, of which the shard knows nothing.
+    const reported = horizon === undefined ? merge.restFromSeq(rank) : undefined;
+    const restFromSeq = run.isDeleted(shard) ? shard.nextSeq : (reported ?? shard.firstSeq);
     const lost = trimmed.get(rank);
     const { stream, topic, index, epoch, nextSeq, erasedLsn } = shard;
     if (lost === undefined) return { stream, topic, index, epoch, firstSeq: restFromSeq, nextSeq, erasedLsn };
@@ -78,34 +82,9 @@ export async function logPage(
     type: ResultType.RESULT_TYPE_HITS,
     hits: merge.hits,
     messages: [],
-    nextPageToken: next === undefined ? '' : encodeQueryPageToken(scope, { shards: rest, isPartial, last: next }),
+    nextPageToken:
+      next === undefined ? '' : encodeQueryPageToken(scope, { shards: rest, isPartial, last: next, progress }),
+    searched: budget?.searched(next, time),
     tailToken: encodeTailToken(shards.map(({ stream, epoch, nextSeq }) => ({ stream, epoch, seq: nextSeq }))),
   };
-}
-
-async function firstStart(parts: QueryParts, run: QueryRun, request: QueryRequest, query: LogQuery): Promise<Start> {
-  const { shards, gaps } = await matchingShards(
-    { ...parts, ...run.permit },
-    { ...request, text: request.query, query },
-    run.context,
-  );
-  for (const gap of gaps) run.miss(gap);
-  return { shards, isPartial: gaps.length > 0 };
-}
-
-function laterStart(run: QueryRun, scope: PageScope, { pageToken, allowPartial, stale }: QueryRequest): Start {
-  const position = decodeQueryPageToken(scope, pageToken);
-  // The token may be another caller's.
-  for (const topic of new Set(position.shards.map((shard) => shard.topic))) {
-    run.context.caller.require(readPermission, topic);
-    run.context.onRead?.(topic, true);
-  }
-  if (!position.isPartial) return position;
-  if (!allowPartial && !stale) {
-    const message = 'The page token is of a partial result. Allow partial results, or begin without a token.';
-    throw new LogboomError('PAGE_TOKEN_INVALID', message);
-  }
-  const message = 'the shards that the first page could not reach are missing from every page';
-  run.miss(gapOf(shardOf(''), { reason: 'NODE_UNREACHABLE', message }));
-  return position;
 }

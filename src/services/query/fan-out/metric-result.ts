@@ -28,7 +28,7 @@ export interface MetricParts extends QueryParts {
   readonly largeEvaluations: Semaphore;
 }
 
-interface Pass extends Pick<MetricParts, 'largeEvaluations'> {
+interface Pass extends Pick<MetricParts, 'largeEvaluations'>, Pick<JointJob, 'budget'> {
   readonly query: string;
   readonly isInstant: boolean;
   readonly limits: SampleLimits;
@@ -41,11 +41,10 @@ export async function metricResult(
   request: QueryRequest,
   parsed: MetricQuery,
 ): Promise<QueryOutput> {
-  const { configuration, environment } = parts;
   const { query } = request;
-  if (request.pageToken !== '') throw invalidField('page_token', 'is for log queries; a metric query has no pages');
-  const steps = stepsOf(request, environment.clock.wallMs());
-  const limits = { series: configuration.query.series, resultBytes: configuration.query.resultBytes };
+  if (request.pageToken !== '')
+    throw invalidField('page_token', 'is for log queries, and for counts with a time budget; this query has no pages');
+  const steps = stepsOf(request, parts.environment.clock.wallMs());
   const { byLeaf, gaps } = await matchingShards(
     { ...parts, ...run.permit },
     { ...request, text: query, query: parsed },
@@ -53,10 +52,19 @@ export async function metricResult(
   );
   for (const gap of gaps) run.miss(gap);
 
-  const pass = { query, isInstant: request.stepMs === 0, limits, byLeaf, largeEvaluations: parts.largeEvaluations };
+  const pass = passOf(parts, request, byLeaf);
   return pushedDown(parsed).some(({ range }) => range.isReduced)
     ? inPasses(run, pass, steps)
     : overSteps(run, pass, steps);
+}
+
+export function passOf(
+  { configuration, largeEvaluations }: MetricParts,
+  { query, stepMs }: QueryRequest,
+  byLeaf: Pass['byLeaf'],
+): Pass {
+  const { series, resultBytes } = configuration.query;
+  return { query, isInstant: stepMs === 0, limits: { series, resultBytes }, byLeaf, largeEvaluations };
 }
 
 /** The samples behind a small result, such as that of `topk`, need not fit into memory at once: no step depends on another. */
@@ -86,7 +94,7 @@ async function inPasses(run: QueryRun, pass: Pass, steps: EvaluationSteps): Prom
   return { type: ResultType.RESULT_TYPE_MATRIX, messages };
 }
 
-async function overSteps(run: QueryRun, pass: Pass, steps: EvaluationSteps): Promise<QueryOutput> {
+export async function overSteps(run: QueryRun, pass: Pass, steps: EvaluationSteps): Promise<QueryOutput> {
   const { query, isInstant, limits, byLeaf, largeEvaluations } = pass;
   const { workers } = run.permit;
   const { signal } = run.context;
@@ -97,6 +105,7 @@ async function overSteps(run: QueryRun, pass: Pass, steps: EvaluationSteps): Pro
     const held = partialsOf(workers, { search, limits }, signal, Math.max(mib, (8 * mib) / byLeaf.length));
     const job: JointJob = {
       shards,
+      budget: pass.budget,
       search: () => search,
       async take({ partial }, { ranks }) {
         await held.add(ranks[0] as number, partial);

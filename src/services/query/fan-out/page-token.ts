@@ -2,12 +2,14 @@
  * A page token holds the position at which a log query continues. After its kind (token-bytes.ts) a token has: the
  * direction, a hash of the query's scope, the last hit's time, shard and seq, flags, and for each shard its name,
  * epoch, first seq and count of records, and with a flag its last erasure.
+ *
+ * A page with a time budget adds its progress after the flags: see `writeProgress`.
  */
 import { createHash } from 'node:crypto';
 import { requireDirection, type Direction } from '../../../core/streams/index.js';
-import type { TimeRange } from '../common/records.js';
-import type { HitKey } from '../common/shard-search.js';
-import { shardOf, type PinnedShard } from './shards.js';
+import type { SeqRange, TimeRange } from '../common/records.js';
+import { heldHitsMax, type HitKey } from '../common/shard-search.js';
+import { shardOf, shardsMax, type PinnedShard } from './shards.js';
 import { TokenReader, TokenWriter } from './token-bytes.js';
 import { compareShards } from '../common/joint-seqs.js';
 
@@ -25,25 +27,51 @@ export interface PageKey extends HitKey {
   readonly rank: number;
 }
 
-export interface PagePosition {
+/** Up to its horizon, a backlog has every hit that is yet to be returned, so a page reads nothing else. */
+export interface Backlog {
+  /** The ascending ranges of each shard, by its rank. */
+  readonly unsearched: readonly (readonly SeqRange[])[];
+  /** The hits that were found, but that an unsearched record may precede. */
+  readonly held: readonly PageKey[];
+  /** The horizon is undefined if the backlog holds to the end of the query. */
+  readonly horizon: PageKey | undefined;
+}
+
+export interface PageProgress {
+  readonly recordsTotal: number;
+  readonly recordsLeft: number;
+  readonly backlog: Backlog | undefined;
+}
+
+interface PagePosition {
   /** The shards are sorted. A shard without further hits has an empty range. */
   readonly shards: readonly PinnedShard[];
   /** Some shards could not be pinned. */
   readonly isPartial: boolean;
   readonly last: PageKey;
+  /** Only pages with a time budget have this. */
+  readonly progress?: PageProgress | undefined;
 }
+
+/** The first page has no `last`. */
+export type PageStart = Omit<PagePosition, 'last'> & Partial<PagePosition>;
 
 const directions = ['forward', 'backward'] as const;
 /** A token has no erasures while its shards have none, so nodes of earlier releases can read it. */
-const flag = { isPartial: 1, hasErasures: 2 } as const;
+const flag = { isPartial: 1, hasErasures: 2, hasProgress: 4, isBeforeShard: 8 } as const;
 
-export function encodeQueryPageToken(scope: PageScope, { shards, isPartial, last }: PagePosition): string {
+export function encodeQueryPageToken(scope: PageScope, { shards, isPartial, last, progress }: PagePosition): string {
   const writer = new TokenWriter('page');
-  const time = BigInt.asUintN(64, last.timeNanos);
-  writer.numbers(directions.indexOf(scope.direction), hashOf(scope));
+  writer.numbers(directions.indexOf(scope.direction), hashOf(scope, progress !== undefined));
   const hasErasures = shards.some(({ erasedLsn = 0 }) => erasedLsn > 0);
-  const flags = (isPartial ? flag.isPartial : 0) | (hasErasures ? flag.hasErasures : 0);
-  writer.numbers(Number(time >> 32n), Number(time & 0xffff_ffffn), last.rank, last.seq, flags);
+  const flags =
+    (isPartial ? flag.isPartial : 0) |
+    (hasErasures ? flag.hasErasures : 0) |
+    (progress === undefined ? 0 : flag.hasProgress) |
+    (last.seq < 0 ? flag.isBeforeShard : 0);
+  writeKey(writer, { ...last, seq: Math.max(0, last.seq) });
+  writer.numbers(flags);
+  if (progress !== undefined) writeProgress(writer, progress);
   for (const { stream, epoch, firstSeq, nextSeq, erasedLsn = 0 } of shards) {
     writer.name(stream);
     writer.numbers(epoch, firstSeq, nextSeq - firstSeq);
@@ -56,11 +84,14 @@ export function encodeQueryPageToken(scope: PageScope, { shards, isPartial, last
 export function decodeQueryPageToken(scope: PageScope, token: string): PagePosition {
   const reader = new TokenReader('page', token);
   requireDirection(directions[reader.number()], scope.direction);
-  if (reader.number() !== hashOf(scope))
-    throw reader.invalid('it belongs to another query, other topics or other times');
-  const timeNanos = BigInt.asIntN(64, (BigInt(reader.number()) << 32n) | BigInt(reader.number()));
-  const last = { timeNanos, rank: reader.number(), seq: reader.number() };
+  const hash = reader.number();
+  const key = readKey(reader);
   const flags = reader.number();
+  const hasProgress = (flags & flag.hasProgress) !== 0;
+  if (hash !== hashOf(scope, hasProgress))
+    throw reader.invalid('it belongs to another query, other topics or other times');
+  const last = (flags & flag.isBeforeShard) === 0 ? key : { ...key, seq: -1 };
+  const progress = hasProgress ? readProgress(reader) : undefined;
   const isPartial = (flags & flag.isPartial) !== 0;
   const shards: PinnedShard[] = [];
   while (reader.hasMore) {
@@ -75,10 +106,57 @@ export function decodeQueryPageToken(scope: PageScope, token: string): PagePosit
     const erasure = (flags & flag.hasErasures) === 0 ? {} : { erasedLsn: reader.number() };
     shards.push({ ...name, epoch, firstSeq, nextSeq, ...erasure });
   }
-  return { shards, isPartial, last };
+  if (progress?.backlog?.unsearched.some((ranges, rank) => (ranges.at(-1)?.toSeq ?? 0) > (shards[rank]?.nextSeq ?? 0)))
+    throw reader.invalid('its content is impossible');
+  return { shards, isPartial, last, progress };
 }
 
-function hashOf({ query, topics, time }: PageScope): number {
+function writeKey(writer: TokenWriter, { timeNanos, rank, seq }: PageKey): void {
+  const time = BigInt.asUintN(64, timeNanos);
+  writer.numbers(Number(time >> 32n), Number(time & 0xffff_ffffn), rank, seq);
+}
+
+function readKey(reader: TokenReader): PageKey {
+  const timeNanos = BigInt.asIntN(64, (BigInt(reader.number()) << 32n) | BigInt(reader.number()));
+  return { timeNanos, rank: reader.number(), seq: reader.number() };
+}
+
+/**
+ * Writes `| records in all | records left | has a backlog | each shard's ranges | held keys | no or one horizon |`. A range is
+ * its distance from the one before and its length.
+ */
+function writeProgress(writer: TokenWriter, { recordsTotal, recordsLeft, backlog }: PageProgress): void {
+  writer.numbers(recordsTotal, recordsLeft, backlog === undefined ? 0 : 1);
+  if (backlog === undefined) return;
+  writer.list(backlog.unsearched, (ranges) =>
+    writer.list(ranges, ({ fromSeq, toSeq }, at) =>
+      writer.numbers(fromSeq - (ranges[at - 1]?.toSeq ?? 0), toSeq - fromSeq),
+    ),
+  );
+  writer.list(backlog.held, (key) => writeKey(writer, key));
+  writer.list(backlog.horizon === undefined ? [] : [backlog.horizon], (key) => writeKey(writer, key));
+}
+
+function readProgress(reader: TokenReader): PageProgress {
+  const records = { recordsTotal: reader.number(), recordsLeft: reader.number() };
+  if (reader.number() === 0) return { ...records, backlog: undefined };
+  const unsearched = reader.list(shardsMax, () => {
+    let toSeq = 0;
+    return reader.list(Infinity, () => {
+      const fromSeq = toSeq + reader.number();
+      toSeq = fromSeq + reader.number();
+      if (toSeq === fromSeq) throw reader.invalid('it has an empty range');
+      return { fromSeq, toSeq };
+    });
+  });
+  const held = reader.list(heldHitsMax, () => readKey(reader));
+  const [horizon] = reader.list(1, () => readKey(reader));
+  return { ...records, backlog: { unsearched, held, horizon } };
+}
+
+/** Release 0.4.0 ignores unknown flags. A token with progress has another hash, so that it refuses the token instead. */
+function hashOf({ query, topics, time }: PageScope, hasProgress: boolean): number {
   const scope = [query, [...new Set(topics)].toSorted(), String(time.startNanos), String(time.endNanos)];
+  if (hasProgress) scope.push('progress');
   return createHash('sha256').update(JSON.stringify(scope)).digest().readUIntBE(0, 6);
 }

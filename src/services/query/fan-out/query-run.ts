@@ -6,9 +6,15 @@ import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
-import type { Gap, QueryStats, ResultType } from '../../../lib/proto/generated/logboom/v1/query.js';
+import type { Gap, QueryStats, ResultType, Searched } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { EncodedHit, SeqRange } from '../common/records.js';
-import { noSearchStats, type ShardResult, type ShardSearch } from '../common/shard-search.js';
+import {
+  noSearchStats,
+  type ShardBudget,
+  type ShardRest,
+  type ShardResult,
+  type ShardSearch,
+} from '../common/shard-search.js';
 import type { QueryPermit } from './admission.js';
 import { Tally } from './progress.js';
 import type { RoutedSearches } from './routed-searches.js';
@@ -37,6 +43,9 @@ export interface ShardJob {
 /** A search of sorted shards, of which each node takes its own together. The methods are called for each such group. */
 export interface JointJob extends Pick<ShardJob, 'untilNanos'> {
   readonly shards: readonly PinnedShard[];
+  /** The time budget of the job's page, which learns what each group has left. */
+  readonly budget?:
+    { of(group: ShardGroup): ShardBudget; add(group: ShardGroup, rest: ShardRest | undefined): void } | undefined;
   search(group: ShardGroup): ShardSearch;
   take(result: ShardResult, group: ShardGroup): void | Promise<void>;
 }
@@ -54,6 +63,7 @@ export interface QueryOutput {
   readonly messages: Iterable<Uint8Array>;
   readonly nextPageToken?: string;
   readonly tailToken?: string;
+  readonly searched?: Searched | undefined;
 }
 
 /**
@@ -73,6 +83,8 @@ const recordsOf = ({ shards }: ShardGroup): number =>
 
 export class QueryRun {
   readonly permit: QueryPermit;
+  /** The time limit counts from this monotonic time, which is before the wait for a permit. */
+  readonly receivedMs: number;
   #context: CallContext;
   readonly #searches: RoutedSearches;
   readonly #clock: Clock;
@@ -88,12 +100,13 @@ export class QueryRun {
 
   constructor(
     searches: RoutedSearches,
-    { clock, threads }: { readonly clock: Clock; readonly threads: number },
+    { clock, threads, receivedMs }: { readonly clock: Clock; readonly threads: number; readonly receivedMs: number },
     context: CallContext,
     permit: QueryPermit,
     allowsPartial: boolean,
   ) {
     this.permit = permit;
+    this.receivedMs = receivedMs;
     this.#context = context;
     this.#searches = searches;
     this.#clock = clock;
@@ -201,6 +214,7 @@ export class QueryRun {
       deadlineUnixMs,
       staleView,
       untilNanos: job.untilNanos,
+      budget: job.budget?.of(group),
       gapReasons: this.#allowsPartial ? segmentReasons : [],
     };
     const call = {
@@ -237,6 +251,7 @@ export class QueryRun {
       const { shard, ...range } = rangeInShard(group, trimmed);
       if (range.fromSeq > shard.firstSeq) this.lose(shard, range);
     }
+    job.budget?.add(group, result.rest);
     await job.take(result, group);
     return [];
   }

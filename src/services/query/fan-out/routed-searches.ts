@@ -16,7 +16,7 @@ import type { QueryParts } from '../common/parts.js';
 import type { ShardResult, ShardSearch, SearchStats } from '../common/shard-search.js';
 import { isUnreadable } from '../../../core/streams/index.js';
 import type { LocalSearches, AdmittedSearch } from './local-searches.js';
-import { shardRequestOf, ShardResponses } from './shard-messages.js';
+import { budgetMessageOf, shardRequestOf, ShardResponses } from './shard-messages.js';
 import { isUnreachable, finalErrorOf, type PinnedShard, type ShardGroup } from './shards.js';
 
 export interface RoutedSearch
@@ -189,7 +189,12 @@ export class RoutedSearches {
     // The replica has the range whoever leads, so a change of leaders ends no search.
     const how = { path, partitionId, isIdempotent: true, outlivesLeadership: true, authorization, deadlineUnixMs };
     try {
-      const bytes = request.encode({ ...shardRequestOf(call.shards, search), gapReasons: call.gapReasons ?? [] });
+      const budget = call.budget && budgetMessageOf(call.budget, environment.clock.monotonicMs());
+      const bytes = request.encode({
+        ...shardRequestOf(call.shards, search),
+        budget,
+        gapReasons: call.gapReasons ?? [],
+      });
       await cluster.remote.stream(node, { ...how, signal: controller.signal }, bytes, { write });
     } finally {
       silence.cancel();
@@ -199,6 +204,9 @@ export class RoutedSearches {
     // Leadership may have passed to a node of an earlier release, which has searched only the first shard.
     if (responses.result.restFromSeqs.length !== call.shards.length)
       throw new LogboomError('UNIMPLEMENTED', `node ${node.nodeId} searches only one shard at a time`);
+    // Such a node also ignores a backlog, and has counted records again that earlier pages had.
+    if (search.type === 'samples' && call.budget?.backlog !== undefined && responses.result.rest === undefined)
+      throw new LogboomError('UNIMPLEMENTED', `node ${node.nodeId} cannot continue a count until it is upgraded`);
     return responses.result;
   }
 }

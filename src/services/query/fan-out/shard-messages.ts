@@ -1,10 +1,23 @@
 /** The messages of SearchShard. */
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import type { Init } from '../../../lib/proto/codec.js';
-import type { SearchShardRequest, SearchShardResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
+import type {
+  SearchShardRequest,
+  SearchShardResponse,
+  ShardKey,
+  ShardTimeBudget,
+} from '../../../lib/proto/generated/logboom/v1/query.js';
 import { allTime, type EncodedHit, type SeqRange, type TimeRange } from '../common/records.js';
 import { inMessages, resultMessageBytes } from '../common/messages.js';
-import { noSearchStats, type ShardResult, type ShardSearch, type SearchStats } from '../common/shard-search.js';
+import {
+  heldHitsMax,
+  noSearchStats,
+  type HitKey,
+  type ShardBudget,
+  type ShardResult,
+  type ShardSearch,
+  type SearchStats,
+} from '../common/shard-search.js';
 import { byOf, directionOf, invalidField, nanosPerMs, stepsMax, timeOf } from './requests.js';
 import { shardOf, shardsMax, type PinnedShard } from './shards.js';
 import { compareShards } from '../common/joint-seqs.js';
@@ -126,6 +139,32 @@ export function shardSearchOf(
   };
 }
 
+const keyMessageOf = ({ timeNanos, seq }: HitKey): ShardKey => ({ timeUnixNanos: String(timeNanos), seq });
+const keyOf = ({ timeUnixNanos, seq }: ShardKey): HitKey => ({ timeNanos: BigInt(timeUnixNanos), seq });
+
+/** The message has durations, because each node has its own clock. */
+export function budgetMessageOf({ endMs, overtimeEndMs, backlog }: ShardBudget, nowMs: number): Init<ShardTimeBudget> {
+  return {
+    leftMs: endMs - nowMs,
+    overtimeLeftMs: overtimeEndMs - nowMs,
+    backlog: backlog && { unsearched: backlog.unsearched, held: backlog.held.map(keyMessageOf) },
+  };
+}
+
+/** @throws LogboomError INVALID_ARGUMENT */
+export function shardBudgetOf({ budget }: Pick<SearchShardRequest, 'budget'>, nowMs: number): ShardBudget | undefined {
+  if (budget === undefined) return undefined;
+  const times = { endMs: nowMs + budget.leftMs, overtimeEndMs: nowMs + budget.overtimeLeftMs };
+  if (budget.backlog === undefined) return times;
+  const { unsearched, held } = budget.backlog;
+  const isAscending = unsearched.every(
+    ({ fromSeq, toSeq }, at) => fromSeq < toSeq && fromSeq >= (unsearched[at - 1]?.toSeq ?? 0),
+  );
+  if (!isAscending || held.length > heldHitsMax)
+    throw invalidField('backlog', `must have ascending ranges, and at most ${heldHitsMax} held hits`);
+  return { ...times, backlog: { unsearched, held: held.map(keyOf) } };
+}
+
 export function* shardResponsesOf(result: ShardResult): Generator<Init<SearchShardResponse>> {
   const { partial, hasMore, trimmed, gaps, work } = result;
   const [restFromSeq = 0, ...furtherRestFromSeqs] = result.restFromSeqs;
@@ -136,7 +175,8 @@ export function* shardResponsesOf(result: ShardResult): Generator<Init<SearchSha
   }
   for (let at = 0; at < partial.length; at += resultMessageBytes)
     yield { partial: asBuffer(partial.subarray(at, at + resultMessageBytes)) };
-  yield { done: true, hasMore, restFromSeq, furtherRestFromSeqs, trimmed, gaps, stats: work };
+  const rest = result.rest && { ...result.rest, next: result.rest.next && keyMessageOf(result.rest.next) };
+  yield { done: true, rest, hasMore, restFromSeq, furtherRestFromSeqs, trimmed, gaps, stats: work };
 }
 
 /** Puts a result together from its messages. */
@@ -157,6 +197,7 @@ export class ShardResponses {
     furtherRestFromSeqs,
     trimmed,
     gaps,
+    rest,
   }: SearchShardResponse): void {
     for (const { timeUnixNanos, seq, hit } of hits)
       this.#hits.push({ timeNanos: BigInt(timeUnixNanos), seq, bytes: hit });
@@ -171,6 +212,7 @@ export class ShardResponses {
       work: this.work,
       trimmed,
       gaps,
+      rest: rest && { ...rest, next: rest.next && keyOf(rest.next) },
     };
   }
 }

@@ -11,7 +11,9 @@ interface TimeLimit {
 }
 
 function limitOfSearch(timeoutMs: number): TimeLimit {
-  const advice = 'Narrow the time range, the topics or the labels, add a line filter, or raise the setting.';
+  const advice =
+    'Narrow the time range, the topics or the labels, add a line filter, or raise the setting. ' +
+    'A search or a sum of count_over_time can cover any range in pages with a time budget: set budget_ms, or budget=1s over HTTP.';
   return { timeoutMs, exceeded: () => limitExceeded('query.timeoutMs', timeoutMs, 'The query took too long', advice) };
 }
 

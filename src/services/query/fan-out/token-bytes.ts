@@ -30,6 +30,12 @@ export class TokenWriter {
     for (const value of values) this.#length = writeVarint(this.#bytes, this.#length, value);
   }
 
+  /** A list begins with its length. */
+  list<Item>(items: readonly Item[], write: (item: Item, at: number) => void): void {
+    this.numbers(items.length);
+    items.forEach(write);
+  }
+
   /** The prefix shared with the previous name is omitted, so the shards of a topic cost a few bytes each. */
   name(text: string): void {
     const before = this.#name;
@@ -89,6 +95,12 @@ export class TokenReader {
     const value = readVarint(this.#bytes, this.#position, (problem) => this.invalid(problem));
     this.#position += varintBytes(value);
     return value;
+  }
+
+  list<Item>(lengthMax: number, read: () => Item): Item[] {
+    const length = this.number();
+    if (length > Math.min(lengthMax, this.#bytes.length)) throw this.invalid('it has an impossible list');
+    return Array.from({ length }, read);
   }
 
   name(): string {

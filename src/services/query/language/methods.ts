@@ -71,7 +71,9 @@ class EmptySearch {
       ...steps.map((step) => step.query),
       ...filters.map((_, at) => this.#filtered(query, at + 1)),
     ];
-    const firstEmpty = (): Promise<number | undefined> => this.#within('cause', () => this.#firstEmpty(queries));
+    // The last query is the caller's own, whose scan may have taken minutes.
+    const unknowns = this.#request.knownEmpty ? queries.slice(0, -1) : queries;
+    const firstEmpty = (): Promise<number | undefined> => this.#within('cause', () => this.#firstEmpty(unknowns));
     let emptyAt = await firstEmpty();
     if (emptyAt === undefined || emptyAt === queries.length) return unknown;
 

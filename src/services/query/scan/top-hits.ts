@@ -117,10 +117,10 @@ const lowest = (span: RecordSpan): HitKey => ({ timeNanos: span.minNanos, seq: s
 const highest = (span: RecordSpan): HitKey => ({ timeNanos: span.maxNanos, seq: span.toSeq - 1 });
 
 /** Returns a key that no record of the span comes before. */
-export const firstKey = (span: RecordSpan, { direction }: HitsSearch): HitKey =>
+export const firstKey = (span: RecordSpan, { direction }: Pick<HitsSearch, 'direction'>): HitKey =>
   direction === 'forward' ? lowest(span) : highest(span);
 
 /** Whether earlier pages have covered the whole span. */
-export function isBehind(span: RecordSpan, { direction, after }: HitsSearch): boolean {
+export function isBehind(span: RecordSpan, { direction, after }: Pick<HitsSearch, 'direction' | 'after'>): boolean {
   return after !== undefined && keyOrder(direction)(direction === 'forward' ? highest(span) : lowest(span), after) <= 0;
 }

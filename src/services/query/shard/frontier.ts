@@ -1,20 +1,31 @@
 /** A priority queue of the parts that remain to be searched, with the most promising first. */
-import type { RecordSpan } from '../common/segments.js';
-import type { ShardSearch } from '../common/shard-search.js';
+import type { HitsSearch, ShardSearch } from '../common/shard-search.js';
 import { recordsIn } from '../common/spans.js';
 import { firstKey, keyOrder } from '../scan/top-hits.js';
 import type { ShardPart, SegmentPart } from './parts.js';
 
+/** A count in pages goes from the newest records to the oldest. */
+export const directionOfSearch = (search: ShardSearch): HitsSearch['direction'] =>
+  search.type === 'hits' ? search.direction : 'backward';
+
+export const isBegun = (part: ShardPart): boolean => part.type === 'segment' && part.blocks !== undefined;
+
 export class Frontier {
   /** The next part is at the end of the array. */
   #parts: ShardPart[] = [];
-  readonly #order: (a: RecordSpan, b: RecordSpan) => number;
+  readonly #order: (a: ShardPart, b: ShardPart) => number;
 
-  constructor(search: ShardSearch) {
-    if (search.type === 'hits') {
-      const order = keyOrder(search.direction);
-      this.#order = (a, b) => order(firstKey(a, search), firstKey(b, search));
-    } else this.#order = (a, b) => b.toSeq - a.toSeq;
+  /** With a time budget, begun segments come first, so that few remain to be finished at its end. */
+  constructor(search: ShardSearch, hasBudget: boolean) {
+    const direction = directionOfSearch(search);
+    const byKey = (a: ShardPart, b: ShardPart): number =>
+      keyOrder(direction)(firstKey(a, { direction }), firstKey(b, { direction }));
+    if (hasBudget) this.#order = (a, b) => Number(isBegun(b)) - Number(isBegun(a)) || byKey(a, b);
+    else this.#order = search.type === 'hits' ? byKey : (a, b) => b.toSeq - a.toSeq;
+  }
+
+  get parts(): readonly ShardPart[] {
+    return this.#parts;
   }
 
   get next(): ShardPart | undefined {

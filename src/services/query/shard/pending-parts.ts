@@ -14,6 +14,7 @@ import { inLoads, isShort } from '../common/short-ranges.js';
 import { batchesInstead, jointPartsOf } from './joint-parts.js';
 import type { MemberWalks } from './member-walks.js';
 import type { PassContext } from './pass-context.js';
+import { resumedParts } from './resumed-parts.js';
 import type { ResultBuilder } from './result-builder.js';
 
 /**
@@ -44,6 +45,8 @@ export class PendingParts {
   shortLoads: BatchesPart[][] = [];
   /** The seqs to search in the first shard, without those that retention has deleted. */
   range: SeqRange = { fromSeq: 0, toSeq: 0 };
+  /** All parts of the shards, including those that earlier pages have searched. */
+  listed: readonly ShardPart[] = [];
   readonly #context: PassContext;
   readonly #walks: MemberWalks;
   readonly #result: ResultBuilder;
@@ -54,7 +57,7 @@ export class PendingParts {
     this.#walks = walks;
     this.#result = result;
     this.#policy = policy;
-    this.frontier = new Frontier(context.taskInput.search);
+    this.frontier = new Frontier(context.taskInput.search, context.caller.budget !== undefined);
   }
 
   async list(): Promise<void> {
@@ -65,13 +68,17 @@ export class PendingParts {
       return { ...member, range: shifted(this.#result.retained(shifted(range, start)), -start) };
     });
     this.range = (members[0] as ShardMember).range;
-    const parts = await orAborted(jointPartsOf(this.#context.index, members, this.#result.time), this.#context.signal);
+    this.listed = await orAborted(jointPartsOf(this.#context.index, members, this.#result.time), this.#context.signal);
+    const backlog = this.#context.caller.budget?.backlog;
+    const filter = { time: this.#result.time };
+    const parts =
+      backlog === undefined ? this.listed : this.listed.flatMap((part) => resumedParts(part, backlog, filter));
     this.#result.stats.recordsDone = parts.reduce(
       (left, { records }) => left - records,
       this.#result.stats.recordsTotal,
     );
     const isEnd = (part: ShardPart): part is BatchesPart =>
-      members.length > 1 && part.type === 'batches' && isShort(part) && !isRuledOut(part, { time: this.#result.time });
+      members.length > 1 && part.type === 'batches' && isShort(part) && !isRuledOut(part, filter) && !this.isHeld(part);
     this.shortLoads = inLoads(parts.filter(isEnd));
     this.addWanted(parts.filter((part) => !isEnd(part)));
   }
@@ -94,12 +101,21 @@ export class PendingParts {
 
   scanInstead(part: SegmentPart, why: SegmentFailed['why']): void {
     if (part.blocks !== undefined) throw new SegmentFailed(part.segment, why);
-    // The times of a sealed file are in its descriptor, and stay true whatever has happened to the file.
-    const known = why === 'textless' ? part : part.segment.isSealed ? { ...part, blockCount: 0 } : undefined;
+    // The times of a sealed file are in its descriptor, and that of a held hit in the token. Both outlast the file.
+    const hasTimes = part.segment.isSealed === true || this.isHeld(part);
+    const known = why === 'textless' ? part : hasTimes ? { ...part, blockCount: 0 } : undefined;
     const parts = batchesInstead(part, known);
     const together = new Set(parts.length > 1 ? parts.filter(isShort) : []);
     this.shortLoads.push(...inLoads([...together]));
     this.frontier.add(parts.filter((each) => !together.has(each)));
+  }
+
+  /** Whether the part is a hit that an earlier page has found. */
+  isHeld(part: ShardPart): boolean {
+    return (
+      recordsIn(part) === 1 &&
+      this.#context.caller.budget?.backlog?.held.some(({ seq }) => seq === part.fromSeq) === true
+    );
   }
 
   /** Returns the skipped parts. */

@@ -27,6 +27,8 @@ export class ResultBuilder {
   readonly failures: Failures;
   /** The time range of the search. If the caller gives none, a task may report it. */
   time: TimeRange | undefined;
+  /** Whether a task has succeeded. */
+  hasOutput = false;
   readonly #context: PassContext;
   readonly #walks: MemberWalks;
   readonly #page: TopHits | undefined;
@@ -50,6 +52,10 @@ export class ResultBuilder {
     return this.#page?.bound;
   }
 
+  get hits(): readonly HitKey[] {
+    return this.#page?.settle() ?? [];
+  }
+
   get statsSoFar(): SearchStats {
     return { ...this.stats, ...remoteWorkOf(this.#walks.usage) };
   }
@@ -58,8 +64,12 @@ export class ResultBuilder {
     return this.#comesBefore(part, this.bound);
   }
 
+  needs(part: ShardPart): boolean {
+    return this.mayImprovePage(part) && !this.#comesAfterFailure(part);
+  }
+
   /** Whether the part sorts after a fatally failed part. Its hits then cannot fill the page before the failure matters. */
-  comesAfterFailure(part: ShardPart): boolean {
+  #comesAfterFailure(part: ShardPart): boolean {
     const { search } = this.#context.taskInput;
     return (
       search.type === 'hits' && this.failures.fatal.some((failed) => !this.#comesBefore(part, firstKey(failed, search)))
@@ -67,6 +77,7 @@ export class ResultBuilder {
   }
 
   addHits({ hits, restFromSeqs }: Pick<ScanOutput, 'hits' | 'restFromSeqs'>): void {
+    this.hasOutput = true;
     this.#page?.add(unpackHits(hits));
     this.#page?.settle();
     this.#page?.leaveOutRest(restFromSeqs);

@@ -6,6 +6,7 @@ import type { ShardResult } from '../common/shard-search.js';
 import type { BatchesPart, ShardPart, SegmentPart } from './parts.js';
 import { BatchJobs } from './batch-jobs.js';
 import { MemberWalks } from './member-walks.js';
+import { PassBudget } from './pass-budget.js';
 import type { PassContext } from './pass-context.js';
 import { PendingParts, type SegmentPolicy } from './pending-parts.js';
 import { ResultBuilder } from './result-builder.js';
@@ -23,6 +24,7 @@ export class SearchPass {
   readonly #pending: PendingParts;
   readonly #segments: SegmentJobs;
   readonly #batches: BatchJobs;
+  readonly #budget: PassBudget | undefined;
   readonly #wantsHits: boolean;
   #jobs = 0;
   /** These jobs are not counted in `#jobs`. */
@@ -39,6 +41,8 @@ export class SearchPass {
     this.#pending = new PendingParts(context, this.#walks, this.#result, policy);
     this.#segments = new SegmentJobs(context, this.#walks, this.#result, this.#pending);
     this.#batches = new BatchJobs(context, this.#walks, this.#result, this.#pending);
+    const { budget } = context.caller;
+    this.#budget = budget && new PassBudget(context, budget, this.#result, this.#pending);
     this.#wantsHits = context.taskInput.search.type === 'hits';
   }
 
@@ -50,7 +54,8 @@ export class SearchPass {
       this.#startJobs();
     });
     this.#context.signal.throwIfAborted();
-    return this.#result.finish(this.#pending.skip(() => true));
+    const skipped = [...this.#pending.skip(() => true), ...(this.#budget?.finish() ?? [])];
+    return { ...(await this.#result.finish(skipped)), rest: this.#budget?.restOf(skipped) };
   }
 
   /**
@@ -58,7 +63,9 @@ export class SearchPass {
    * time, and takes more and larger ones as this grows.
    */
   get #effort(): number {
-    return this.#wantsHits ? this.#segments.finished + this.#batches.finished : Infinity;
+    if (!this.#wantsHits) return Infinity;
+    // The first task to succeed must be that of the first part, or a page could end at its budget without progress.
+    return this.#result.hasOutput ? this.#segments.finished + this.#batches.finished : 0;
   }
 
   /**
@@ -85,8 +92,9 @@ export class SearchPass {
         );
         continue;
       }
+      this.#budget?.enforce();
       const { next } = this.#pending.frontier;
-      if (next === undefined || !this.#result.mayImprovePage(next) || this.#result.comesAfterFailure(next)) break;
+      if (next === undefined || !this.#result.needs(next)) break;
       const isRemote = this.#walks.isRemote(next);
       const { outage } = this.#result.failures;
       if (isRemote && outage !== undefined)

@@ -154,6 +154,47 @@ export class Comparison {
     }
   }
 
+  /** Reads so many log queries and their counts in the shortest pages there are. Returns how many pages the budget has ended. */
+  async runInPages(count: number): Promise<{ hits: number; counts: number }> {
+    const random = new SeededRandom(testSeed());
+    const cut = { hits: 0, counts: 0 };
+    const pagesOf = async (request: object, kind: keyof typeof cut): Promise<Answer[]> => {
+      const pages = [await this.#ask({ ...request, budgetMs: 0 }).catch(explained(request))];
+      for (let last = pages[0]!; last.nextPageToken !== ''; pages.push(last)) {
+        last = await this.#ask({ ...request, budgetMs: 0, pageToken: last.nextPageToken }).catch(explained(request));
+        cut[kind] += 1;
+      }
+      return pages;
+    };
+    for (let round = 0; round < count; round += 1) {
+      const scope = this.#scope(random);
+      const queries = new RandomQueries(random, this.#records);
+      const log = queries.log();
+      const query = `${log.selector} ${log.stages}${queries.ending}`;
+      const found = log
+        .rows(scope.records, query)
+        .map(({ record }) => record)
+        .sort(inOrder);
+      const direction = random.pick(['DIRECTION_FORWARD', 'DIRECTION_BACKWARD']);
+      if (direction === 'DIRECTION_BACKWARD') found.reverse();
+      const pages = await pagesOf({ ...scope.request, query, direction, limit: 10_000 }, 'hits');
+      expect(
+        pages.flatMap(({ hits }) => hits.map(placeOf)),
+        query,
+      ).toEqual(found.map(placeOf));
+
+      const counting = `sum(count_over_time(${log.selector} ${log.stages} | drop __error__ [${spanMs}ms]))${queries.ending}`;
+      const endNanos = BigInt(firstMs + spanMs) * 1_000_000n;
+      const inWindow = this.#records.filter(
+        ({ timeNanos }) => timeNanos > BigInt(firstMs) * 1_000_000n && timeNanos <= endNanos,
+      );
+      const counts = await pagesOf({ query: counting, endUnixNanos: String(endNanos) }, 'counts');
+      const total = counts.reduce((sum, { series }) => sum + (series[0]?.values[0] ?? 0), 0);
+      expect(total, counting).toBe(log.rows(inWindow, counting).length);
+    }
+    return cut;
+  }
+
   /** The share of the records that no usable segment has, as a query tells that must read them all. */
   async unindexedShare(): Promise<number> {
     // The expression matches no line and has no literal, so no index can spare a record.

@@ -15,14 +15,23 @@ import { Searches } from './searches.js';
 import { durationMsOf, requestedTimeOf, timeParameters } from './time-range.js';
 import { setStalenessHeader, type MaybeStale } from '../server/staleness.js';
 
-const pageParameters = [...timeParameters, 'step', 'limit', 'reverse', 'page_token', 'allow_partial', 'stale'] as const;
+const pageParameters = [
+  ...timeParameters,
+  'step',
+  'limit',
+  'reverse',
+  'page_token',
+  'budget',
+  'allow_partial',
+  'stale',
+] as const;
 const searchParameters = {
   query: ['query', 'topic', ...pageParameters, 'format', 'follow', 'tail_token'],
   sources: ['selector', 'topic', ...timeParameters, 'by', 'names_only', 'limit', 'allow_partial', 'stale'],
   patterns: ['query', 'topic', ...timeParameters, 'step', 'compare', 'by_level', 'each', 'allow_partial', 'stale'],
   context: ['topic', 'shard', 'seq', 'before', 'after', 'format', 'stale'],
   compile: ['search'],
-  whyEmpty: ['search', 'filter', 'topic', ...timeParameters, 'allow_partial', 'stale'],
+  whyEmpty: ['search', 'filter', 'known_empty', 'topic', ...timeParameters, 'allow_partial', 'stale'],
 } as const;
 
 type QueryParameters = UrlParameters<(typeof searchParameters.query)[number]>;
@@ -80,19 +89,31 @@ async function page(searches: Searches, exchange: Exchange, query: QueryParamete
     direction: isSet(query, 'reverse') ? 1 : 0,
     limit: query.count('limit', uint32Max),
     pageToken,
+    budgetMs: lengthMsOf(query, 'budget', 0),
     allowPartial: isSet(query, 'allow_partial'),
     stale: isSet(query, 'stale'),
   });
-  const { type, tailToken, gaps, stats } = rest;
+  const { type, tailToken, gaps, stats, searched } = rest;
   const nextPageToken = rest.nextPageToken + (rest.nextPageToken !== '' && time.isRelative ? `~${nowMs}` : '');
   const isHits = type === ResultType.RESULT_TYPE_HITS;
   if (!isHits && format === 'lines') throw badParameter('format', 'must be json for a metric query');
-  const tokens = isHits ? { next_page_token: nextPageToken, tail_token: tailToken } : {};
+  const tokens = isHits
+    ? { next_page_token: nextPageToken, tail_token: tailToken }
+    : query.text('budget') === undefined
+      ? {}
+      : { next_page_token: nextPageToken };
+  const searchedHeaders = {
+    ...(searched && { searched_share: searched.share }),
+    ...(searched?.timeUnixNanos && { searched_time_unix_nanos: searched.timeUnixNanos }),
+  };
   await respond(searches, exchange, {
     staleness: rest.staleness,
     job: { messages, of: 'query', format },
     name: isHits ? 'hits' : 'series',
-    facts: format === 'lines' ? { ...tokens, gaps: gaps.length } : { type: typeNames[type], ...tokens, gaps, stats },
+    facts:
+      format === 'lines'
+        ? { ...tokens, ...searchedHeaders, gaps: gaps.length }
+        : { type: typeNames[type], ...tokens, searched, gaps, stats },
   });
 }
 
@@ -196,6 +217,7 @@ async function whyEmpty({ parts }: Searches, exchange: Exchange, parameters: URL
   const request = {
     search: query.text('search'),
     filters: query.all('filter'),
+    knownEmpty: isSet(query, 'known_empty'),
     topics: query.list('topic'),
     ...requestedTimeOf(query, parts.environment.clock.wallMs()).fields,
     allowPartial: isSet(query, 'allow_partial'),
@@ -244,10 +266,10 @@ function needed<Name extends string>(query: UrlParameters<Name>, name: Name): st
   return value;
 }
 
-function lengthMsOf<Name extends string>(query: UrlParameters<Name>, name: Name): number | undefined {
+function lengthMsOf<Name extends string>(query: UrlParameters<Name>, name: Name, minMs = 1): number | undefined {
   const text = query.text(name);
   if (text === undefined) return undefined;
-  const lengthMs = durationMsOf(text) ?? 0;
-  if (lengthMs === 0) throw badParameter(name, 'must be a duration such as 30s');
+  const lengthMs = durationMsOf(text);
+  if (lengthMs === undefined || lengthMs < minMs) throw badParameter(name, 'must be a duration such as 30s');
   return lengthMs;
 }

@@ -115,8 +115,28 @@ export interface QueryRequest {
   readonly allowPartial: boolean;
   /** A topic that does not exist is the same as an empty one. */
   readonly allowMissingTopics: boolean;
+  /**
+   * Ends the page after about this time, with the hits so far, `searched` and a token. Even with 0 a page makes progress.
+   * A count, which is count_over_time or bytes_over_time with only sums around it, then has pages too: each counts other
+   * records, newest first, and the caller adds their values. Other metric queries ignore the budget, and so does a cluster with
+   * a node of release 0.4.0.
+   */
+  readonly budgetMs?:
+    | number
+    | undefined;
   /** Answers at once from this node's replicas: see Staleness. */
   readonly stale: boolean;
+}
+
+/** How far the pages of a query have got together. */
+export interface Searched {
+  /** An estimate from 0 to 1 that never falls. It is 1 on the last page only. */
+  readonly share: number;
+  /**
+   * The pages so far are complete for all records before this time, or going backward after it. Not set on the last page,
+   * and while no part of the time range is complete.
+   */
+  readonly timeUnixNanos?: string | undefined;
 }
 
 /** Messages without hits and series report progress. */
@@ -136,6 +156,8 @@ export interface QueryResponse {
   readonly tailToken: string;
   /** Empty if the result is complete. */
   readonly gaps: readonly Gap[];
+  /** Set if the pages have a time budget. */
+  readonly searched?: Searched | undefined;
   readonly staleness?: Staleness | undefined;
 }
 
@@ -344,6 +366,41 @@ export interface SearchShardRequest {
    * over those before it. An encoded Hit keeps its own seq.
    */
   readonly furtherShards: readonly FurtherShard[];
+  /** Nodes read this from feature level 5 on, and then answer with `rest`. */
+  readonly budget?: ShardTimeBudget | undefined;
+}
+
+export interface ShardTimeBudget {
+  /** After this time the search begins no further segment. */
+  readonly leftMs: number;
+  /** It goes on for this time if it would otherwise drop most of its hits. */
+  readonly overtimeLeftMs: number;
+  /** Only these records are searched. Not set: all. */
+  readonly backlog?: ShardBacklog | undefined;
+}
+
+export interface ShardBacklog {
+  /** Ascending. */
+  readonly unsearched: readonly ShardSeqRange[];
+  /** Hits outside those ranges that an earlier page has found, but not returned. */
+  readonly held: readonly ShardKey[];
+}
+
+/** What a search has left at the end of its time budget. */
+export interface ShardRest {
+  readonly unsearched: readonly ShardSeqRange[];
+  /** Nothing that is left comes before this key. Not set if nothing is left. */
+  readonly next?:
+    | ShardKey
+    | undefined;
+  /** Estimates of the records that later pages must search, and of all in the time range. */
+  readonly recordsLeft: number;
+  readonly recordsTotal: number;
+}
+
+export interface ShardKey {
+  readonly timeUnixNanos: string;
+  readonly seq: number;
 }
 
 /** As in SearchShardRequest. */
@@ -417,6 +474,7 @@ export interface SearchShardResponse {
   readonly furtherRestFromSeqs: readonly number[];
   /** Without their topic and shard. */
   readonly gaps: readonly Gap[];
+  readonly rest?: ShardRest | undefined;
 }
 
 export interface ShardHit {
@@ -460,6 +518,8 @@ export interface ExplainEmptySearchRequest {
   readonly allowPartial: boolean;
   /** Stages of LogQL that the caller has added to the search, such as `| host="web-1"`. */
   readonly filters: readonly string[];
+  /** The caller has searched the whole range without a hit, so that search is not repeated. */
+  readonly knownEmpty: boolean;
   /** Answers at once from this node's replicas: see Staleness. */
   readonly stale: boolean;
 }
@@ -1093,6 +1153,7 @@ function createBaseQueryRequest(): QueryRequest {
     pageToken: "",
     allowPartial: false,
     allowMissingTopics: false,
+    budgetMs: undefined,
     stale: false,
   };
 }
@@ -1128,6 +1189,9 @@ export const QueryRequest: MessageFns<QueryRequest> = {
     }
     if (message.allowMissingTopics !== false) {
       writer.uint32(80).bool(message.allowMissingTopics);
+    }
+    if (message.budgetMs !== undefined) {
+      writer.uint32(88).uint64(message.budgetMs);
     }
     if (message.stale !== false) {
       writer.uint32(112).bool(message.stale);
@@ -1228,6 +1292,14 @@ export const QueryRequest: MessageFns<QueryRequest> = {
             message.allowMissingTopics = reader.bool();
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.budgetMs = longToNumber(reader.uint64());
+            continue;
+          }
           case 14: {
             if (tag !== 112) {
               break;
@@ -1263,7 +1335,75 @@ export const QueryRequest: MessageFns<QueryRequest> = {
     message.pageToken = object.pageToken ?? "";
     message.allowPartial = object.allowPartial ?? false;
     message.allowMissingTopics = object.allowMissingTopics ?? false;
+    message.budgetMs = object.budgetMs ?? undefined;
     message.stale = object.stale ?? false;
+    return message;
+  },
+};
+
+function createBaseSearched(): Searched {
+  return { share: 0, timeUnixNanos: undefined };
+}
+
+export const Searched: MessageFns<Searched> = {
+  encode(message: Searched, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.share !== 0) {
+      writer.uint32(9).double(message.share);
+    }
+    if (message.timeUnixNanos !== undefined) {
+      writer.uint32(17).sfixed64(message.timeUnixNanos);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Searched {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSearched() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.share = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.timeUnixNanos = reader.sfixed64().toString();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Searched>): Searched {
+    return Searched.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Searched>): Searched {
+    const message = createBaseSearched() as any;
+    message.share = object.share ?? 0;
+    message.timeUnixNanos = object.timeUnixNanos ?? undefined;
     return message;
   },
 };
@@ -1278,6 +1418,7 @@ function createBaseQueryResponse(): QueryResponse {
     nextPageToken: "",
     tailToken: "",
     gaps: [],
+    searched: undefined,
     staleness: undefined,
   };
 }
@@ -1307,6 +1448,9 @@ export const QueryResponse: MessageFns<QueryResponse> = {
     }
     for (const v of message.gaps) {
       Gap.encode(v!, writer.uint32(66).fork()).join();
+    }
+    if (message.searched !== undefined) {
+      Searched.encode(message.searched, writer.uint32(74).fork()).join();
     }
     if (message.staleness !== undefined) {
       Staleness.encode(message.staleness, writer.uint32(114).fork()).join();
@@ -1391,6 +1535,14 @@ export const QueryResponse: MessageFns<QueryResponse> = {
             message.gaps.push(Gap.decode(reader, reader.uint32()));
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.searched = Searched.decode(reader, reader.uint32());
+            continue;
+          }
           case 14: {
             if (tag !== 114) {
               break;
@@ -1426,6 +1578,9 @@ export const QueryResponse: MessageFns<QueryResponse> = {
     message.nextPageToken = object.nextPageToken ?? "";
     message.tailToken = object.tailToken ?? "";
     message.gaps = object.gaps?.map((e) => Gap.fromPartial(e)) || [];
+    message.searched = (object.searched !== undefined && object.searched !== null)
+      ? Searched.fromPartial(object.searched)
+      : undefined;
     message.staleness = (object.staleness !== undefined && object.staleness !== null)
       ? Staleness.fromPartial(object.staleness)
       : undefined;
@@ -3026,6 +3181,7 @@ function createBaseSearchShardRequest(): SearchShardRequest {
     gapReasons: [],
     erasedLsn: undefined,
     furtherShards: [],
+    budget: undefined,
   };
 }
 
@@ -3072,6 +3228,9 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
     }
     for (const v of message.furtherShards) {
       FurtherShard.encode(v!, writer.uint32(114).fork()).join();
+    }
+    if (message.budget !== undefined) {
+      ShardTimeBudget.encode(message.budget, writer.uint32(122).fork()).join();
     }
     return writer;
   },
@@ -3201,6 +3360,14 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
             message.furtherShards.push(FurtherShard.decode(reader, reader.uint32()));
             continue;
           }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.budget = ShardTimeBudget.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3240,6 +3407,315 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
     message.gapReasons = object.gapReasons?.map((e) => e) || [];
     message.erasedLsn = object.erasedLsn ?? undefined;
     message.furtherShards = object.furtherShards?.map((e) => FurtherShard.fromPartial(e)) || [];
+    message.budget = (object.budget !== undefined && object.budget !== null)
+      ? ShardTimeBudget.fromPartial(object.budget)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseShardTimeBudget(): ShardTimeBudget {
+  return { leftMs: 0, overtimeLeftMs: 0, backlog: undefined };
+}
+
+export const ShardTimeBudget: MessageFns<ShardTimeBudget> = {
+  encode(message: ShardTimeBudget, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.leftMs !== 0) {
+      writer.uint32(9).double(message.leftMs);
+    }
+    if (message.overtimeLeftMs !== 0) {
+      writer.uint32(17).double(message.overtimeLeftMs);
+    }
+    if (message.backlog !== undefined) {
+      ShardBacklog.encode(message.backlog, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ShardTimeBudget {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseShardTimeBudget() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.leftMs = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.overtimeLeftMs = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.backlog = ShardBacklog.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ShardTimeBudget>): ShardTimeBudget {
+    return ShardTimeBudget.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShardTimeBudget>): ShardTimeBudget {
+    const message = createBaseShardTimeBudget() as any;
+    message.leftMs = object.leftMs ?? 0;
+    message.overtimeLeftMs = object.overtimeLeftMs ?? 0;
+    message.backlog = (object.backlog !== undefined && object.backlog !== null)
+      ? ShardBacklog.fromPartial(object.backlog)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseShardBacklog(): ShardBacklog {
+  return { unsearched: [], held: [] };
+}
+
+export const ShardBacklog: MessageFns<ShardBacklog> = {
+  encode(message: ShardBacklog, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.unsearched) {
+      ShardSeqRange.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.held) {
+      ShardKey.encode(v!, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ShardBacklog {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseShardBacklog() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.unsearched.push(ShardSeqRange.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.held.push(ShardKey.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ShardBacklog>): ShardBacklog {
+    return ShardBacklog.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShardBacklog>): ShardBacklog {
+    const message = createBaseShardBacklog() as any;
+    message.unsearched = object.unsearched?.map((e) => ShardSeqRange.fromPartial(e)) || [];
+    message.held = object.held?.map((e) => ShardKey.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseShardRest(): ShardRest {
+  return { unsearched: [], next: undefined, recordsLeft: 0, recordsTotal: 0 };
+}
+
+export const ShardRest: MessageFns<ShardRest> = {
+  encode(message: ShardRest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.unsearched) {
+      ShardSeqRange.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.next !== undefined) {
+      ShardKey.encode(message.next, writer.uint32(18).fork()).join();
+    }
+    if (message.recordsLeft !== 0) {
+      writer.uint32(24).uint64(message.recordsLeft);
+    }
+    if (message.recordsTotal !== 0) {
+      writer.uint32(32).uint64(message.recordsTotal);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ShardRest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseShardRest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.unsearched.push(ShardSeqRange.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.next = ShardKey.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.recordsLeft = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.recordsTotal = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ShardRest>): ShardRest {
+    return ShardRest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShardRest>): ShardRest {
+    const message = createBaseShardRest() as any;
+    message.unsearched = object.unsearched?.map((e) => ShardSeqRange.fromPartial(e)) || [];
+    message.next = (object.next !== undefined && object.next !== null) ? ShardKey.fromPartial(object.next) : undefined;
+    message.recordsLeft = object.recordsLeft ?? 0;
+    message.recordsTotal = object.recordsTotal ?? 0;
+    return message;
+  },
+};
+
+function createBaseShardKey(): ShardKey {
+  return { timeUnixNanos: "0", seq: 0 };
+}
+
+export const ShardKey: MessageFns<ShardKey> = {
+  encode(message: ShardKey, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.timeUnixNanos !== "0") {
+      writer.uint32(9).sfixed64(message.timeUnixNanos);
+    }
+    if (message.seq !== 0) {
+      writer.uint32(16).uint64(message.seq);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ShardKey {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseShardKey() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.timeUnixNanos = reader.sfixed64().toString();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.seq = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ShardKey>): ShardKey {
+    return ShardKey.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShardKey>): ShardKey {
+    const message = createBaseShardKey() as any;
+    message.timeUnixNanos = object.timeUnixNanos ?? "0";
+    message.seq = object.seq ?? 0;
     return message;
   },
 };
@@ -3735,6 +4211,7 @@ function createBaseSearchShardResponse(): SearchShardResponse {
     restFromSeq: 0,
     furtherRestFromSeqs: [],
     gaps: [],
+    rest: undefined,
   };
 }
 
@@ -3773,6 +4250,9 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
     }
     for (const v of message.gaps) {
       Gap.encode(v!, writer.uint32(66).fork()).join();
+    }
+    if (message.rest !== undefined) {
+      ShardRest.encode(message.rest, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -3880,6 +4360,14 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
             message.gaps.push(Gap.decode(reader, reader.uint32()));
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.rest = ShardRest.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3909,6 +4397,7 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
     message.restFromSeq = object.restFromSeq ?? 0;
     message.furtherRestFromSeqs = object.furtherRestFromSeqs?.map((e) => e) || [];
     message.gaps = object.gaps?.map((e) => Gap.fromPartial(e)) || [];
+    message.rest = (object.rest !== undefined && object.rest !== null) ? ShardRest.fromPartial(object.rest) : undefined;
     return message;
   },
 };
@@ -4237,6 +4726,7 @@ function createBaseExplainEmptySearchRequest(): ExplainEmptySearchRequest {
     endUnixNanos: undefined,
     allowPartial: false,
     filters: [],
+    knownEmpty: false,
     stale: false,
   };
 }
@@ -4260,6 +4750,9 @@ export const ExplainEmptySearchRequest: MessageFns<ExplainEmptySearchRequest> = 
     }
     for (const v of message.filters) {
       writer.uint32(50).string(v!);
+    }
+    if (message.knownEmpty !== false) {
+      writer.uint32(56).bool(message.knownEmpty);
     }
     if (message.stale !== false) {
       writer.uint32(112).bool(message.stale);
@@ -4328,6 +4821,14 @@ export const ExplainEmptySearchRequest: MessageFns<ExplainEmptySearchRequest> = 
             message.filters.push(reader.string());
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.knownEmpty = reader.bool();
+            continue;
+          }
           case 14: {
             if (tag !== 112) {
               break;
@@ -4359,6 +4860,7 @@ export const ExplainEmptySearchRequest: MessageFns<ExplainEmptySearchRequest> = 
     message.endUnixNanos = object.endUnixNanos ?? undefined;
     message.allowPartial = object.allowPartial ?? false;
     message.filters = object.filters?.map((e) => e) || [];
+    message.knownEmpty = object.knownEmpty ?? false;
     message.stale = object.stale ?? false;
     return message;
   },
