@@ -179,7 +179,7 @@ function addQueryOptions(command: Command, io: CommandIo): void {
   addTimeOptions(command)
     .option('-r, --reverse', 'newest first')
     .addOption(new Option('-f, --follow', 'keep searching new records as they arrive').conflicts(['reverse', 'until']))
-    .option('--page-token <token>', 'continue where --limit ended')
+    .option('--page-token <token>', 'continue where --limit or Ctrl-C ended')
     .addOption(
       new Option('--tail-token <token>', 'follow from where --follow was stopped')
         .implies({ follow: true })

@@ -7,10 +7,12 @@ import { UsageError } from '../common/failure.js';
 import { formatTime } from '../common/format.js';
 import { msToNanos } from '../search/query-run.js';
 import type { Answer } from './answer.js';
+import type { LongSearch } from './long-search.js';
 
 export interface ToolCall {
   readonly client: LogboomClient;
   readonly answer: Answer;
+  readonly search: LongSearch;
   readonly options: Pick<QueryOptions, 'signal' | 'deadlineMs' | 'onGap'>;
 }
 
@@ -50,16 +52,16 @@ export function lengthMsOf(name: string, text: string | undefined): number | und
   return accepted(name, parseDurationMs(text) || { problem: 'must be longer than 0' });
 }
 
-function timeMsOf(name: string, text: string | undefined): number | undefined {
+function timeMsOf(name: string, text: string | undefined, nowMs: number): number | undefined {
   if (text === undefined || text === 'all') return undefined;
-  const time = parseRequestTime(text, Date.now(), 'utc');
+  const time = parseRequestTime(text, nowMs, 'utc');
   return Math.floor(accepted(name, 'problem' in time ? time : time.unixMs));
 }
 
 export async function scopeOf(input: ScopeInput, call: ToolCall, takesMetrics = false): Promise<Scope> {
-  const { client, answer, options } = call;
-  const sinceMs = timeMsOf('since', input.since);
-  const untilMs = timeMsOf('until', input.until);
+  const { client, answer, options, search } = call;
+  const sinceMs = timeMsOf('since', input.since, search.nowMs);
+  const untilMs = timeMsOf('until', input.until, search.nowMs);
   if (sinceMs !== undefined && untilMs !== undefined && sinceMs >= untilMs)
     throw new UsageError(`since (${formatTime(sinceMs)}) is not before until (${formatTime(untilMs)})`);
   const { mode, query, parsesLines } = await client.search.compile(input.query, options);
@@ -70,8 +72,9 @@ export async function scopeOf(input: ScopeInput, call: ToolCall, takesMetrics = 
     ...{ logql: query, isMetric, sinceMs, untilMs, request },
     withFields: parsesLines ? query : `${query}\n| json | logfmt | drop __error__`,
     async explainEmpty() {
+      if (search.unfinished !== undefined) return answer.note('No match so far.');
       // The result stands without its explanation.
-      const why = await client.search.whyEmpty(input.query, request).catch(() => undefined);
+      const why = await client.search.whyEmpty(input.query, { ...request, knownEmpty: true }).catch(() => undefined);
       answer.note(why?.message ?? 'No records match.');
       if (why?.suggestion) answer.note(`This query has matches: ${why.suggestion}`);
     },

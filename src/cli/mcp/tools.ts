@@ -1,6 +1,7 @@
 /** The tools of `logboom mcp`. All only read, because a log line may try to give the assistant orders. */
 import * as z from 'zod';
-import type { Hit, Series, SqlValue } from '../../client/index.js';
+import type { Series, SqlValue } from '../../client/index.js';
+import { addSeries } from '../../client/search/series-sum.js';
 import { detectedLevelLabel, labelName } from '../../services/query/common/records.js';
 import { UsageError } from '../common/failure.js';
 import { formatTime, plural } from '../common/format.js';
@@ -28,6 +29,8 @@ function tool<Shape extends z.ZodRawShape>(
 
 const limitInput = (usual: number): z.ZodDefault<z.ZodInt> => z.int().min(1).max(500).default(usual);
 
+const resume = z.boolean().optional().describe('Goes on with an unfinished call.');
+
 const lineCharactersMax = 600;
 const stepsMax = 300;
 const sampleRecords = 500;
@@ -35,18 +38,6 @@ const valuesShown = 5;
 
 function noteLimit(answer: Answer, what: string): void {
   answer.note(`Cut: there are more ${what}. Narrow the query, or raise limit.`);
-}
-
-async function hitsOf(
-  { client }: ToolCall,
-  query: string,
-  { request }: Scope,
-  limit: number,
-  reverse = true,
-): Promise<Hit[]> {
-  const hits: Hit[] = [];
-  for await (const hit of client.search.hits(query, { ...request, limit, reverse })) hits.push(hit);
-  return hits;
 }
 
 const search = tool(
@@ -57,10 +48,12 @@ const search = tool(
     limit: limitInput(30),
     skip: z.int().min(0).max(10_000).default(0),
     oldest_first: z.boolean().default(false),
+    resume,
   },
   async (input, call) => {
     const scope = await scopeOf(input, call);
-    const hits = await hitsOf(call, scope.logql, scope, input.skip + input.limit + 1, !input.oldest_first);
+    const limit = input.skip + input.limit + 1;
+    const hits = await call.search.hits(scope.logql, { ...scope.request, limit, reverse: !input.oldest_first });
     if (hits.length === 0) return scope.explainEmpty();
     if (hits.length <= input.skip) return call.answer.note(`There are only ${plural(hits.length, 'hit')}.`);
     const next = hits
@@ -86,18 +79,19 @@ const count = tool(
     by: z.array(z.string().min(1)).max(8).default([]).describe('Names of fields, such as service or level.'),
     step: z.string().optional().describe('Gives a value for each interval of this length, such as 5m.'),
     limit: limitInput(20),
+    resume,
   },
   async (input, call) => {
     const { answer } = call;
     const scope = await scopeOf(input, call, true);
     const stepMs = lengthMsOf('step', input.step);
-    const { sinceMs = -Infinity, untilMs = Date.now(), isMetric } = scope;
+    const { sinceMs = -Infinity, untilMs = call.search.nowMs, isMetric } = scope;
     if (stepMs !== undefined && (untilMs - sinceMs) / stepMs > stepsMax)
       throw new UsageError(`the time range has more than ${stepsMax} steps; give a longer step or a later since`);
     if (isMetric && input.by.length > 0) throw new UsageError('a metric query has its own grouping; leave by out');
     const by = input.by.map((name) => (name === 'level' ? detectedLevelLabel : labelName(name)));
     const series = isMetric
-      ? (await call.client.search.metrics(scope.logql, { ...scope.request, stepMs })).series
+      ? await call.search.series(scope.logql, { ...scope.request, stepMs })
       : await countsOf(call, scope, by, stepMs, untilMs);
     if (series.length === 0) return isMetric ? answer.note('No series.') : scope.explainEmpty();
     const sorted = /^\s*sort/i.test(scope.logql) ? series : series.toSorted((a, b) => totalOf(b) - totalOf(a));
@@ -116,40 +110,36 @@ const count = tool(
 
 /** With a step, the last interval may be shorter, and is counted by itself so that it ends at `endMs`. */
 async function countsOf(
-  { client }: ToolCall,
+  call: ToolCall,
   scope: Scope,
   by: readonly string[],
   stepMs: number | undefined,
   endMs: number,
-): Promise<Series[]> {
-  const groups = new Map<string, Series>();
+): Promise<readonly Series[]> {
+  let groups: readonly Series[] = [];
   const add = async (fromMs: number | undefined, toMs: number | undefined, lastMs?: number): Promise<void> => {
     const first = countQueryOf(scope.withFields, fromMs, toMs, by);
     if (first === undefined) return;
     const range = lastMs === undefined ? {} : { stepMs, endNanos: msToNanos(lastMs) };
     const request = { ...scope.request, startNanos: first.endNanos, endNanos: first.endNanos, ...range };
-    for (const { labels, timesMs, values } of (await client.search.metrics(first.query, request)).series) {
-      const key = JSON.stringify(labels);
-      const known = groups.get(key) ?? { timesMs: [], values: [] };
-      groups.set(key, { labels, timesMs: [...known.timesMs, ...timesMs], values: [...known.values, ...values] });
-    }
+    groups = addSeries(groups, await call.search.series(first.query, request));
   };
   const { sinceMs, untilMs } = scope;
   if (stepMs === undefined || sinceMs === undefined) await add(sinceMs, untilMs);
   else {
     const wholeEndMs = endMs - ((endMs - sinceMs) % stepMs);
-    if (wholeEndMs > sinceMs) await add(sinceMs, sinceMs + stepMs, wholeEndMs);
     await add(wholeEndMs, endMs);
+    if (wholeEndMs > sinceMs) await add(sinceMs, sinceMs + stepMs, wholeEndMs);
   }
-  return [...groups.values()];
+  return groups;
 }
 
 const fields = tool(
   'Lists the fields of the newest matching records, with the number of records that have each and its commonest values.',
-  { ...scopeInput, limit: limitInput(60) },
+  { ...scopeInput, limit: limitInput(60), resume },
   async (input, call) => {
     const scope = await scopeOf(input, call);
-    const hits = await hitsOf(call, scope.withFields, scope, sampleRecords);
+    const hits = await call.search.hits(scope.withFields, { ...scope.request, limit: sampleRecords, reverse: true });
     if (hits.length === 0) return scope.explainEmpty();
     const found = new Map<string, { records: number; readonly values: Map<string, number> }>();
     for (const { labels, attributes, parsed } of hits) {

@@ -1,12 +1,12 @@
 /** Prints the hits of a log query, and with `--follow` those that come later. */
 import { isLogboomError } from '../../lib/base/errors.js';
-import type { Hit, QueryTailPage } from '../../client/index.js';
+import type { Hit, HitPage, QueryTailPage } from '../../client/index.js';
 import { formatCount } from '../common/format.js';
 import type { ContextGroups } from './context-groups.js';
 import { MatchHistogram } from './histogram.js';
 import { HitPrinter, jsonLine, timeMsOf } from './hit-output.js';
 import type { HitStyle } from './hit-output.js';
-import type { QueryCommandRun } from './query-run.js';
+import { pageBudgetMs, type QueryCommandRun } from './query-run.js';
 
 export interface PrintedLogQuery {
   readonly query: string;
@@ -19,12 +19,14 @@ export interface PrintedLogQuery {
 
 /** How often lines after a followed hit are asked for. */
 const contextPollMs = 1000;
+/** The order of overlapping groups of context depends on where pages end, so scripts get pages that are as long as possible. */
+const longBudgetMs = 60_000;
 
 /** @returns the number of hits */
 export async function printLogQuery(run: QueryCommandRun, query: PrintedLogQuery): Promise<number> {
   const printing = new Printing(run, query);
-  const { follow, tailToken } = run.options;
-  run.begin(query.query);
+  const { follow, tailToken, reverse } = run.options;
+  run.begin(query.query, { isBackward: reverse === true });
   try {
     if (tailToken === undefined) await printing.history();
     if (tailToken === undefined) run.explain();
@@ -33,7 +35,9 @@ export async function printLogQuery(run: QueryCommandRun, query: PrintedLogQuery
     // An interrupt is the ordinary end of following.
     if (!follow || !run.context.signal.aborted) {
       const isTokenRefused = isLogboomError(error) && error.reason === 'PAGE_TOKEN_INVALID';
-      if (follow && !isTokenRefused) printing.printResumeHint();
+      const isInterrupted = run.context.io.interrupted.aborted;
+      if (isInterrupted) printing.printHistogram();
+      if (isInterrupted || (follow && !isTokenRefused)) printing.printResumeHint();
       throw error;
     }
   }
@@ -69,15 +73,15 @@ class Printing {
 
   async history(): Promise<void> {
     const run = this.#run;
-    const { query, topics } = this.#query;
+    const { query, topics, groups } = this.#query;
     const { reverse, limit, pageToken } = run.options;
-    const pages = run.client.search.pages(query, { ...run.request, topics, reverse, limit, pageToken });
+    const budgetMs = groups && run.context.io.stdout.isTTY !== true ? longBudgetMs : pageBudgetMs;
+    const pages = run.client.search.pages(query, { ...run.request, topics, reverse, limit, pageToken, budgetMs });
     try {
       for (;;) {
-        const next = await run.awaited(pages.next());
-        if (next.done) return;
-        const { hits, stats, nextPageToken, tailToken } = next.value;
-        run.count(stats);
+        const page = await run.awaited(this.#nextToPrint(pages));
+        if (page === undefined) return;
+        const { hits, nextPageToken, tailToken } = page;
         await this.#print(hits, nextPageToken === undefined && !run.options.follow);
         this.#pageToken = nextPageToken;
         this.#tailToken = tailToken;
@@ -86,6 +90,18 @@ class Printing {
       }
     } finally {
       await pages.return?.();
+    }
+  }
+
+  /** Passes over pages without hits, so that the progress bar stays. */
+  async #nextToPrint(pages: AsyncIterator<HitPage>): Promise<HitPage | undefined> {
+    for (;;) {
+      const next = await pages.next();
+      if (next.done) return undefined;
+      const { hits, stats, searched, nextPageToken } = next.value;
+      this.#run.count(stats, searched);
+      if (hits.length > 0 || nextPageToken === undefined) return next.value;
+      this.#pageToken = nextPageToken;
     }
   }
 
@@ -122,17 +138,22 @@ class Printing {
       const tokens = { nextPageToken: this.#pageToken, tailToken: this.#tailToken };
       return context.output.write(jsonLine(context, { hits: this.count, end, ...tokens, ...run.summary() }));
     }
-    if (this.#histogram && this.count > 0) {
-      const [bars, ...span] = this.#histogram.lines();
-      if (bars !== undefined && context.format === 'text') context.note(bars);
-      run.remark([`${formatCount(this.count)} ${this.count === 1 ? 'match' : 'matches'}`, ...span].join(', '));
-    }
+    this.printHistogram();
     if (this.#query.isTerse && !options.follow && context.io.stderr.isTTY !== true) return;
     if (this.count === 0 && !options.follow) {
       const nothing = ': the query selects no readable topic that has records; see `logboom topic list`';
       run.remark(`no matches${run.searchedNothing ? nothing : run.timeFlags && ` with${run.timeFlags}`}`);
     }
     this.printResumeHint();
+  }
+
+  printHistogram(): void {
+    if (this.#histogram === undefined || this.count === 0) return;
+    const run = this.#run;
+    const { context } = run;
+    const [bars, ...span] = this.#histogram.lines();
+    if (bars !== undefined && context.format === 'text') context.note(bars);
+    run.remark([`${formatCount(this.count)} ${this.count === 1 ? 'match' : 'matches'}`, ...span].join(', '));
   }
 
   printResumeHint(): void {

@@ -2,7 +2,7 @@
 import { gapText } from '../../lib/base/shards.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { LogboomError } from '../../lib/base/errors.js';
-import type { EmptySearchCause, Gap, LogboomClient, QueryOptions, QueryStats } from '../../client/index.js';
+import type { EmptySearchCause, Gap, LogboomClient, QueryOptions, QueryStats, Searched } from '../../client/index.js';
 import { makeContext } from '../common/context.js';
 import type { CommandContext } from '../common/context.js';
 import { CommandError, hasOwnHint, setHint, UsageError } from '../common/failure.js';
@@ -53,6 +53,17 @@ const summed = [
 ] as const;
 
 const progressDelayMs = 100;
+/** A hit waits about this long to be printed. */
+export const pageBudgetMs = 1000;
+
+/** Returns a text such as `42 % searched, complete back to 2026-01-31T12:00:00.000Z`. */
+export function searchedText({ share, timeNanos }: Searched, isBackward: boolean): string {
+  const percent = `${Math.floor(100 * share)} % searched`;
+  if (timeNanos === undefined) return percent;
+  // Records at the time itself may be missing, so it is rounded toward the complete side.
+  const time = formatTime(Number(timeNanos / 1_000_000n) + (isBackward ? 1 : 0));
+  return `${percent}, complete ${isBackward ? 'back' : 'up'} to ${time}`;
+}
 
 export class QueryCommandRun {
   readonly context: CommandContext;
@@ -63,6 +74,8 @@ export class QueryCommandRun {
   readonly #pages: QueryStats[] = [];
   readonly #gaps = new Map<string, Gap>();
   #progress: QueryStats | undefined;
+  #searched: Searched | undefined;
+  #paging: { readonly isBackward: boolean } | undefined;
 
   constructor(context: CommandContext, client: LogboomClient, options: QueryCommandOptions) {
     this.context = context;
@@ -102,23 +115,39 @@ export class QueryCommandRun {
     return this.#pages.every(({ shards }) => shards === 0) && !this.isIncomplete;
   }
 
-  /** Call this before a query is sent. */
-  begin(query: string): void {
+  /** Says how far the pages have got, if the server has told. */
+  get howFar(): string | undefined {
+    return this.#searched && searchedText(this.#searched, this.#paging?.isBackward === true);
+  }
+
+  /** Call this before a query is sent. @param paging is given for a query with a time budget */
+  begin(query: string, paging?: { readonly isBackward: boolean }): void {
+    this.#paging = paging;
     this.#queries.push(query);
     if (this.options.explain) this.context.note(`query    ${query.split('\n').map(harmless).join('\n         ')}`);
   }
 
   /** Call this with the statistics of each response. */
-  count(stats: QueryStats): void {
+  count(stats: QueryStats, searched?: Searched): void {
+    this.#progress = undefined;
+    this.#searched = searched;
     this.#pages.push(stats);
   }
 
   /** Shows progress on a terminal while the response is awaited. */
   async awaited<Answer>(answer: Promise<Answer>): Promise<Answer> {
+    const bytesBefore = this.#work().bytesScanned;
     const progress = new ProgressBar(this.context.io.stderr, () => {
-      const { recordsDone = 0, recordsTotal = 0, bytesScanned = 0 } = this.#progress ?? {};
-      const share = recordsTotal > 0 ? recordsDone / recordsTotal : undefined;
-      return { records: recordsDone, bytes: bytesScanned, totalBytes: undefined, share };
+      const { recordsDone = 0, recordsTotal = 0, bytesScanned = 0, elapsedMs = 0 } = this.#progress ?? {};
+      const bytes = { bytes: this.#work().bytesScanned + bytesScanned, bytesBefore, totalBytes: undefined };
+      if (this.#searched !== undefined) return { ...bytes, share: this.#searched.share };
+      // These counts include the records outside the time range, so the bar would fall back after the first page.
+      const expectsPage = this.#paging !== undefined && elapsedMs < 2 * pageBudgetMs;
+      return {
+        ...bytes,
+        records: recordsDone,
+        share: recordsTotal > 0 && !expectsPage ? recordsDone / recordsTotal : undefined,
+      };
     });
     // A quick response leaves the terminal alone, which the command after a pipe may be writing to.
     const timer = setTimeout(() => progress.start(), progressDelayMs);
@@ -134,7 +163,7 @@ export class QueryCommandRun {
   async whyEmpty(search: string): Promise<EmptySearchCause | undefined> {
     const { follow, pageToken } = this.options;
     if (this.context.format !== 'text' || follow || pageToken !== undefined || this.isIncomplete) return undefined;
-    const why = await this.client.search.whyEmpty(search, this.request).catch(() => undefined);
+    const why = await this.client.search.whyEmpty(search, { ...this.request, knownEmpty: true }).catch(() => undefined);
     return why?.cause === 'unknown' ? undefined : why;
   }
 
@@ -239,7 +268,8 @@ export async function withQueryRun(
       await action(run);
     } catch (error) {
       // An interrupt is an error, so that a script does not mistake a partial result for a complete one.
-      if (io.interrupted.aborted) throw new CommandError('INTERRUPTED', 'interrupted: not everything was searched');
+      if (io.interrupted.aborted)
+        throw new CommandError('INTERRUPTED', 'interrupted: not everything was searched', run.howFar);
       if (context.output.closed.aborted) return;
       if (isLogboomError(error) && !hasOwnHint(error)) {
         const hint = await hintOf(error, run);

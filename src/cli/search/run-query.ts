@@ -9,6 +9,7 @@ import { roundStepMs, stepText } from './histogram.js';
 import { jsonLine } from './hit-output.js';
 import { printLogQuery } from './log-query.js';
 import { loadMatcher } from './matcher.js';
+import { evaluateMetrics } from './metric-query.js';
 import { pointAt, withQueryRun } from './query-run.js';
 import type { QueryCommandOptions, QueryCommandRun } from './query-run.js';
 
@@ -77,12 +78,20 @@ function checkMetricFlags(options: LogqlOptions): void {
 }
 
 async function printMetrics(run: QueryCommandRun, query: string, givenStepMs: number | undefined): Promise<void> {
-  const { context, options } = run;
-  const { since, until = Date.now() } = options;
+  const { since, until = Date.now() } = run.options;
   const stepMs = since === undefined ? undefined : (givenStepMs ?? roundStepMs(until - since, defaultStepsMax));
-  run.begin(query);
-  const result = await run.awaited(run.client.search.metrics(query, { ...run.request, stepMs }));
-  run.count(result.stats);
+  await evaluateMetrics(run, query, { ...run.request, stepMs }, (result) =>
+    printSeries(run, result, stepMs, givenStepMs),
+  );
+}
+
+async function printSeries(
+  run: QueryCommandRun,
+  result: MetricResult,
+  stepMs: number | undefined,
+  givenStepMs: number | undefined,
+): Promise<void> {
+  const { context } = run;
   const { type, series } = result;
   if (context.format === 'json') {
     for (const { labels, timesMs, values } of series) {

@@ -1,6 +1,6 @@
 /** Implements `logboom search`. */
 import { isLogboomError } from '../../lib/base/errors.js';
-import type { Hit } from '../../client/index.js';
+import type { Hit, Series } from '../../client/index.js';
 import { CommandError, NoMatch, UsageError } from '../common/failure.js';
 import type { CommandIo } from '../common/io.js';
 import { ContextGroups, contextLinesMax } from './context-groups.js';
@@ -10,9 +10,10 @@ import { countQueryOf, isGlob, labelChoices, logQueryOf, regexpOfGlob, topicName
 import type { LabelChoices } from './logql.js';
 import { loadMatcher } from './matcher.js';
 import type { PatternMatcher } from './matcher.js';
+import { evaluateMetrics } from './metric-query.js';
 import { widestScopeOf } from './patterns.js';
 import type { Patterns } from './patterns.js';
-import { withQueryRun } from './query-run.js';
+import { pageBudgetMs, withQueryRun } from './query-run.js';
 import type { QueryCommandOptions, QueryCommandRun } from './query-run.js';
 
 export interface SearchOptions extends QueryCommandOptions {
@@ -68,7 +69,7 @@ export async function runSearch(
     const searched = topics ?? (await expandGlobs(run, names));
     const find = (search: Search): Promise<number> => {
       if (options.quiet) return findFirst(run, search);
-      return options.count ? printCounts(run, search, searched) : printMatches(run, search, options);
+      return options.count ? countMatches(run, search, searched) : printMatches(run, search, options);
     };
     found = await find(preferred).catch((error: unknown) => {
       if (preferred.query === ofBytes.query || run.hasAnswer) throw error;
@@ -175,30 +176,40 @@ function globTest(glob: string): RegExp {
 
 async function findFirst(run: QueryCommandRun, { query, topics }: Search): Promise<number> {
   run.begin(query);
-  const { hits, stats } = await run.client.search.page(query, { ...run.request, topics, limit: 1 });
-  run.count(stats);
+  let found = 0;
+  for await (const page of run.client.search.pages(query, {
+    ...run.request,
+    topics,
+    limit: 1,
+    budgetMs: pageBudgetMs,
+  })) {
+    run.count(page.stats, page.searched);
+    found += page.hits.length;
+  }
   run.explain();
-  return hits.length;
+  return found;
 }
 
 const namesSeveral = (names: readonly string[]): boolean => names.length > 1 || names.some(isGlob);
 
+async function countMatches(run: QueryCommandRun, search: Search, searched: readonly string[]): Promise<number> {
+  const counting = countQueryOf(search.query, run.options.since, run.options.until);
+  if (counting === undefined) return printCounts(run, search, searched, []);
+  const request = { ...run.request, topics: search.topics, startNanos: undefined, endNanos: counting.endNanos };
+  return evaluateMetrics(run, counting.query, request, ({ series }) => printCounts(run, search, searched, series));
+}
+
 /** Prints a number as grep does, or with several topics `topic:number` for each. */
-async function printCounts(run: QueryCommandRun, search: Search, searched: readonly string[]): Promise<number> {
+async function printCounts(
+  run: QueryCommandRun,
+  search: Search,
+  searched: readonly string[],
+  series: readonly Series[],
+): Promise<number> {
   const { context, options } = run;
   const counts = new Map(searched.map((topic) => [topic, 0]));
-  const counting = countQueryOf(search.query, options.since, options.until);
-  if (counting) {
-    const { query, endNanos } = counting;
-    run.begin(query);
-    const request = { ...run.request, topics: search.topics, startNanos: undefined, endNanos };
-    const { series, stats } = await run.awaited(run.client.search.metrics(query, request));
-    run.count(stats);
-    for (const { labels, values } of series) {
-      const topic = labels['topic'] ?? '';
-      counts.set(topic, Math.min(values[0] ?? 0, options.limit ?? Infinity));
-    }
-  }
+  for (const { labels, values } of series)
+    counts.set(labels['topic'] ?? '', Math.min(values[0] ?? 0, options.limit ?? Infinity));
   const total = [...counts.values()].reduce((sum, count) => sum + count, 0);
   const lines = [...counts].map(([topic, count]) => {
     if (context.format === 'json') return jsonLine(context, { topic, count });

@@ -62,7 +62,27 @@ interface Answer {
   readonly gaps: readonly Gap[];
 }
 
+/** How far the pages of a query with a time budget have got together. */
+export interface Searched {
+  /** An estimate from 0 to 1, which is 1 on the last page only. */
+  readonly share: number;
+  /**
+   * The result is complete before this time, or in reverse and for a count after it. The time is undefined on the last page,
+   * and while no part of the range is complete.
+   */
+  readonly timeNanos: bigint | undefined;
+}
+
+/** Returns no field at all for a whole page. */
+export function searchedFieldOf({ searched }: wire.QueryResponse): { readonly searched?: Searched } {
+  if (searched === undefined) return {};
+  const { share, timeUnixNanos } = searched;
+  return { searched: { share, timeNanos: timeUnixNanos === undefined ? undefined : BigInt(timeUnixNanos) } };
+}
+
 export interface HitPage extends Answer {
+  /** A page has this if the server has applied `budgetMs`. */
+  readonly searched?: Searched;
   readonly hits: readonly Hit[];
   /** The token is undefined on the last page. */
   readonly nextPageToken: string | undefined;
@@ -89,6 +109,9 @@ export interface MetricResult extends Answer {
   readonly type: 'matrix' | 'vector' | 'scalar';
   readonly series: readonly Series[];
 }
+
+/** The series and the gaps are those of all pages so far, and the statistics those of the latest. */
+export interface MetricPage extends MetricResult, Pick<HitPage, 'searched' | 'nextPageToken'> {}
 
 export interface Source {
   readonly labels: Fields;

@@ -9,7 +9,8 @@ import { resuming, tailSilenceMs } from '../read/resuming.js';
 import type { ResumeOptions } from '../read/resuming.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { responses, collectResponses } from './calls.js';
-import { fieldsOf, hitsOf, reportGaps } from './results.js';
+import { fieldsOf, hitsOf, reportGaps, searchedFieldOf } from './results.js';
+import { addSeries } from './series-sum.js';
 import type {
   CompiledSearch,
   EmptySearchCause,
@@ -17,6 +18,7 @@ import type {
   Hit,
   HitPage,
   LabelList,
+  MetricPage,
   MetricResult,
   PatternList,
   QueryStats,
@@ -54,6 +56,11 @@ export interface HitPageOptions extends QueryOptions {
   readonly limit?: number | undefined;
   /** Use the token with the same query, topics, times and direction as before. */
   readonly pageToken?: string | undefined;
+  /**
+   * Ends a page after about this time, with what it has found, so that no time range is too long. A page may then be empty
+   * and still have a token. Servers of release 0.4.0 ignore it.
+   */
+  readonly budgetMs?: number | undefined;
 }
 
 export interface HitOptions extends HitPageOptions {
@@ -67,6 +74,13 @@ export interface MetricOptions extends QueryOptions {
    * evaluated once, at `endNanos`.
    */
   readonly stepMs?: number | undefined;
+}
+
+export interface MetricPageOptions extends MetricOptions, Pick<HitPageOptions, 'budgetMs' | 'pageToken'> {}
+
+export interface EmptySearchOptions extends Omit<ScopeOptions, 'onGap'> {
+  /** The caller has searched the whole range without a hit, so the server does not repeat that search. */
+  readonly knownEmpty?: boolean | undefined;
 }
 
 export interface PatternOptions extends QueryOptions {
@@ -106,6 +120,7 @@ const metricTypes: Partial<Record<ResultType, MetricResult['type']>> = {
 
 const firstPageSize = 1000;
 const laterPageSize = 10_000;
+const countBudgetMs = 1000;
 const contextSeqsMax = 1000;
 /** A result is held whole in memory, so the records of one call are bounded. */
 const contextHitsMax = 20_000;
@@ -129,8 +144,8 @@ export class Search {
   }
 
   /** Finds the term that removed the last hits of a search or a log query, or that its time range did. */
-  whyEmpty(search: string, options: Omit<ScopeOptions, 'onGap'> = {}): Promise<EmptySearchCause> {
-    const request = { search, ...scopeOf(options) };
+  whyEmpty(search: string, options: EmptySearchOptions = {}): Promise<EmptySearchCause> {
+    const request = { search, knownEmpty: options.knownEmpty, ...scopeOf(options) };
     return collectResponses(this.#connection, methods.ExplainEmptySearch, request, options, onlyResponse);
   }
 
@@ -183,15 +198,26 @@ export class Search {
   /** Evaluates a metric query. */
   async metrics(query: string, options: MetricOptions = {}): Promise<MetricResult> {
     const answer = await this.#query({ query, stepMs: options.stepMs }, options);
-    const type = metricTypes[answer.type];
-    if (type === undefined) throw new LogboomError('INVALID_ARGUMENT', 'this is a log query: use hits() or page()');
-    reportGaps(answer.gaps, options);
-    const series = answer.series.map(({ labels, timesUnixMs, values }) => ({
-      labels: fieldsOf(labels),
-      timesMs: timesUnixMs,
-      values,
-    }));
-    return { type, series, stats: statsOf(answer), gaps: answer.gaps };
+    return metricResultOf(answer, options);
+  }
+
+  /**
+   * Counts a range of any length, newest records first, and yields the sum so far about once in each `budgetMs`, by default a
+   * second. That works for `count_over_time` and `bytes_over_time` with only sums around them. Any other metric query has one page.
+   */
+  async *metricPages(query: string, options: MetricPageOptions = {}): AsyncIterableIterator<MetricPage> {
+    const { stepMs, budgetMs = countBudgetMs } = options;
+    let { pageToken } = options;
+    let series: MetricResult['series'] = [];
+    const gaps = new Map<string, wire.Gap>();
+    do {
+      const answer = await this.#query({ query, stepMs, budgetMs, pageToken }, options);
+      const page = metricResultOf(answer, options);
+      series = addSeries(series, page.series);
+      for (const gap of page.gaps) gaps.set(JSON.stringify(gap), gap);
+      pageToken = answer.nextPageToken || undefined;
+      yield { ...page, series, gaps: [...gaps.values()], nextPageToken: pageToken, ...searchedFieldOf(answer) };
+    } while (pageToken !== undefined);
   }
 
   /**
@@ -285,17 +311,28 @@ export class Search {
   }
 
   async #page(query: string, options: HitPageOptions): Promise<HitPage> {
-    const { limit, pageToken, reverse } = options;
+    const { limit, pageToken, reverse, budgetMs } = options;
     const direction = reverse === true ? Direction.DIRECTION_BACKWARD : Direction.DIRECTION_FORWARD;
-    const answer = await this.#query({ query, limit, pageToken, direction }, options);
+    const answer = await this.#query({ query, limit, pageToken, direction, budgetMs }, options);
     if (answer.type in metricTypes) throw new LogboomError('INVALID_ARGUMENT', 'this is a metric query: use metrics()');
     const { hits, nextPageToken, tailToken, gaps } = answer;
-    return { hits: hitsOf(hits), nextPageToken: nextPageToken || undefined, tailToken, stats: statsOf(answer), gaps };
+    return {
+      hits: hitsOf(hits),
+      nextPageToken: nextPageToken || undefined,
+      tailToken,
+      stats: statsOf(answer),
+      gaps,
+      ...searchedFieldOf(answer),
+    };
   }
 
   /** Returns the last message of the response, with the hits and series of all messages. */
   #query(request: Init<wire.QueryRequest>, options: QueryOptions): Promise<wire.QueryResponse> {
-    const whole = { ...request, ...scopeOf(options) };
+    const whole = {
+      ...request,
+      budgetMs: request.budgetMs && Math.max(0, Math.ceil(request.budgetMs)),
+      ...scopeOf(options),
+    };
     return collectResponses(this.#connection, methods.Query, whole, options, async (answers) => {
       const parts = await untilDone(answers, options);
       const last = parts.at(-1) as wire.QueryResponse;
@@ -317,6 +354,18 @@ export class Search {
     reportGaps(answer.gaps, options);
     return answer;
   }
+}
+
+function metricResultOf(answer: wire.QueryResponse, options: MetricOptions): MetricResult {
+  const type = metricTypes[answer.type];
+  if (type === undefined) throw new LogboomError('INVALID_ARGUMENT', 'this is a log query: use hits() or page()');
+  reportGaps(answer.gaps, options);
+  const series = answer.series.map(({ labels, timesUnixMs, values }) => ({
+    labels: fieldsOf(labels),
+    timesMs: timesUnixMs,
+    values,
+  }));
+  return { type, series, stats: statsOf(answer), gaps: answer.gaps };
 }
 
 const endedEarly = (): Error => new ClientError('CONNECTION_LOST', 'the server ended the query without its answer');
