@@ -2,7 +2,7 @@
 import { Dictionary } from '../base/dictionary';
 import * as host from '../base/host';
 import { create, Lifetime } from '../base/memory';
-import { blockNumber, hasWordsAndValues, indexCompound, values } from '../index/block-index';
+import { blockNumber, hasWordsAndValues, indexCompound, Trait, values } from '../index/block-index';
 import { addValueKeys } from '../index/value-keys';
 import { type Field, fieldAt, fieldCount, ValueKind } from '../text/fields';
 import type { Column } from './column';
@@ -21,6 +21,8 @@ class Key {
   column: Column | null;
   /** This key followed last time. It mostly does so again, which saves a hash. */
   next: Key | null;
+  /** This is the last row that has had the key, or -1. */
+  row: i32;
   seed: u32;
   /** This is the last block whose index has had the key. */
   block: i32;
@@ -58,12 +60,19 @@ export class KeyedColumns {
     return key.column;
   }
 
-  /** Gives the parsed fields to their columns and to the index. A row's first non-empty value wins, as in a query. */
-  setParsed(row: i32, isOutlined: boolean): void {
+  /**
+   * Gives the parsed fields to their columns and to the index. A row's first non-empty value wins, as in a query.
+   * Returns the traits that they give the block if they are of JSON.
+   */
+  setParsed(row: i32, isOutlined: boolean): i32 {
+    let traits = 0;
     for (let index = 0; index < fieldCount; index++) {
       const field = fieldAt(index);
       const key = this.keyOf(field.keyStart, field.keyEnd);
       if (key.depth !== field.depth) this.place(key, field.keyStart, field.keyEnd, field.depth);
+      if (key.row === row || key.number < 0) traits |= Trait.AmbiguousJson;
+      if (field.start === field.end) traits |= Trait.EmptyJsonString;
+      key.row = row;
       const column = key.column;
       let isNew = true;
       if (column === this.others) this.others.setUnknown(row);
@@ -75,6 +84,7 @@ export class KeyedColumns {
       if (hasWordsAndValues && (isNew || key.block !== blockNumber)) this.indexValue(key, field);
       if (field.kind === ValueKind.Compound && key.compoundRevision !== this.revision) this.noteCompound(key, field);
     }
+    return traits;
   }
 
   /** Gives the parsed fields to the index, and to no column. */
@@ -128,7 +138,7 @@ export class KeyedColumns {
 
 function asNew(key: Key, number: i32): Key {
   key.number = number;
-  key.depth = -1;
+  key.depth = key.row = -1;
   key.block = key.compoundRevision = 0;
   return key;
 }

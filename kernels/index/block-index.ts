@@ -17,6 +17,9 @@ export const enum Trait {
   UnkeyedValues = 2,
   OddEscapes = 4,
   InvalidJson = 8,
+  BeyondAscii = 16,
+  AmbiguousJson = 32,
+  EmptyJsonString = 64,
 }
 
 /** Blocks count from 1. What is stamped with this number has been indexed in the current one. */
@@ -49,6 +52,7 @@ export function beginBlockIndex(start: i32, end: i32, withWordsAndValues: boolea
   blockNumber++;
   hasWordsAndValues = withWordsAndValues;
   traits = nextBackslash = 0;
+  if (!isAscii(start, end)) addTrait(Trait.BeyondAscii);
   textEnd = end;
   grams.clear(min((end - start) >> 3, 1 << 16));
   ids.clear(min((end - start) >> 1, 1 << 18));
@@ -62,7 +66,7 @@ export function addTrait(trait: Trait): void {
 }
 
 export function traitsOfBlock(): i32 {
-  return traits;
+  return derivedVersion >= 3 ? traits : traits & (Trait.BeyondAscii - 1);
 }
 
 export function gramKeys(): Bytes | null {

@@ -17,7 +17,7 @@ import {
   Trait,
 } from '../index/block-index';
 import { beginFields, fieldAt, fieldCount } from '../text/fields';
-import { JsonResult, readJson } from '../text/json';
+import { isAmbiguous, JsonResult, readJson } from '../text/json';
 import { levelOfLine } from '../text/level';
 import { endOfLevelName, noLevel, startOfLevelName } from '../text/level-tables';
 import { readLogfmt } from '../text/logfmt';
@@ -211,7 +211,8 @@ function addJson(row: i32, start: i32, end: i32): void {
   const result = readJson(start, end);
   if (result === JsonResult.Valid && !hasLongKeys(end - start)) {
     beginOutlinedLine(start);
-    jsonColumns.setParsed(row, hasOutline);
+    addTrait(jsonColumns.setParsed(row, hasOutline));
+    if (isAmbiguous) addTrait(Trait.AmbiguousJson);
     if (hasOutline) endOutlinedLine(end);
     return;
   }

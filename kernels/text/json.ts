@@ -3,7 +3,7 @@
  *
  * A function that reads returns the place after what it has read, or a negative `JsonResult`.
  */
-import { Ascii, byteAt, copy, endOfDigits, isDigit, startsWith } from '../base/bytes';
+import { areEqual, Ascii, byteAt, copy, endOfDigits, isDigit, startsWith } from '../base/bytes';
 import { codePointAt, shortEscapeOf, unitAt, writeUtf8 } from './escapes';
 import { addField, clearFields, dropLastField, fieldAt, fieldCount, textStart, ValueKind } from './fields';
 import { next, stringStops } from './scan';
@@ -19,7 +19,11 @@ export const enum JsonResult {
 const nestingMax = 200;
 const fieldsMax = 10_000;
 const flattenedKeyBytesMax = 1024 * 1024;
+/** Beyond this many earlier fields, a key is not compared with them, and may be a repeated one. */
+const comparedFieldsMax = 256;
 
+/** The last line has a byte order mark, half of a surrogate pair, or an object under a key that has come before. */
+export let isAmbiguous = false;
 let lineEnd = 0;
 let copiesEnd = 0;
 let flattenedKeyBytes = 0;
@@ -35,6 +39,7 @@ export function readJson(start: i32, end: i32): JsonResult {
   // A key may be copied twice: without its escapes, and after its parent's.
   copiesEnd = clearFields(flattenedKeyBytesMax + max(2 * (end - start), 1 << 16));
   flattenedKeyBytes = 0;
+  isAmbiguous = textStart(start, end) > start;
   at = readObject(at, 0, 0, 0);
   if (at === JsonResult.BeyondLimits) return at;
   if (at > 0 && skipSpace(at) === end) return JsonResult.Valid;
@@ -48,6 +53,7 @@ function readObject(at: i32, parentStart: i32, parentEnd: i32, depth: i32): i32 
   if (depth >= nestingMax) return JsonResult.BeyondLimits;
   at = skipSpace(at + 1);
   if (has(at, Ascii.CloseBrace)) return at + 1;
+  const firstField = fieldCount;
   while ((at = readKey(at)) > 0) {
     let keyStart = valueStart;
     let keyEnd = valueEnd;
@@ -61,9 +67,10 @@ function readObject(at: i32, parentStart: i32, parentEnd: i32, depth: i32): i32 
     }
     const countBefore = fieldCount;
     if (has(at, Ascii.Quote)) at = readString(at + 1);
-    else if (has(at, Ascii.OpenBrace))
+    else if (has(at, Ascii.OpenBrace)) {
+      if (!isAmbiguous) isAmbiguous = mayRepeat(firstField, keyStart, keyEnd - keyStart, depth);
       at = setValue(at, readObject(at, keyStart, keyEnd, depth + 1), ValueKind.Compound);
-    else at = readValue(at, depth + 1);
+    } else at = readValue(at, depth + 1);
     if (at < 0) break;
     if (fieldCount === countBefore) {
       if (fieldCount === fieldsMax) return JsonResult.BeyondLimits;
@@ -74,6 +81,18 @@ function readObject(at: i32, parentStart: i32, parentEnd: i32, depth: i32): i32 
     at = skipSpace(at + 1);
   }
   return at;
+}
+
+/** Whether a field from `firstField` on has the flattened key, or lies in an object under it. */
+function mayRepeat(firstField: i32, keyStart: i32, length: i32, depth: i32): boolean {
+  if (fieldCount - firstField > comparedFieldsMax) return true;
+  for (let index = firstField; index < fieldCount; index++) {
+    const field = fieldAt(index);
+    const end = field.keyStart + length;
+    const fits = field.depth === depth ? end === field.keyEnd : end < field.keyEnd && byteAt(end) === Ascii.Dot;
+    if (fits && areEqual(field.keyStart, keyStart, length)) return true;
+  }
+  return false;
 }
 
 /** Reads up to the key's value. @inline */
@@ -145,6 +164,7 @@ function readEscapedString(at: i32, stop: i32): i32 {
     } else {
       const code = codePointAt(stop, lineEnd);
       if (code < 0 && unitAt(stop, lineEnd) < 0) return JsonResult.Invalid;
+      if (code < 0) isAmbiguous = true;
       out = writeUtf8(out, code < 0 ? 0xfffd : code);
       at = stop + (code > 0xffff ? 12 : 6);
     }

@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: 81252ab14489634c3ce0ec95e90ade59
+// `npm run generate` compiles this from kernels/. Digest of the sources: f2d684727d7b02d923da8bed300a57af
 
 export interface KernelFunctions {
   readonly probe: (at: number, end: number, fold: number, a: number, b: number, c: number, toB: number, toC: number) => number;

@@ -8,4 +8,10 @@ export const blockTraits = {
   oddEscapes: 4,
   /** `| json` fails on a line. */
   invalidJson: 8,
+  /** A line has a byte from 0x80 on, so its size is not its number of characters. */
+  beyondAscii: 16,
+  /** Parsers of JSON differ on a line: it repeats a key, or has a byte order mark or half of a surrogate pair. */
+  ambiguousJson: 32,
+  /** A field of JSON is an empty string, which its column does not tell from no field. */
+  emptyJsonString: 64,
 };

@@ -271,8 +271,12 @@ function readSketch(input: PartReader): BloomFilter {
   return { stripeBytes, probes, bits: new Uint8Array(input.raw(stripeBytes)) };
 }
 
-/** Derived version 1 does not record these, so its blocks may have them. */
-const laterTraits = blockTraits.unkeyedValues | blockTraits.oddEscapes | blockTraits.invalidJson;
+/** A block may have any trait that its derived version does not record. */
+function readTraits(input: PartReader, version: number): number {
+  const all = 2 * blockTraits.emptyJsonString - 1;
+  const recorded = version >= 3 ? all : version === 2 ? 2 * blockTraits.invalidJson - 1 : blockTraits.foldingLetters;
+  return input.atMost(recorded) | (all & ~recorded);
+}
 
 const withFacts = (
   { rowCount, runCount, fromSeq, toSeq, text }: StoredBlock,
@@ -288,7 +292,7 @@ const withFacts = (
   minNanos: input.atMost(nanosPerMs - 1),
   maxMs: input.signed(),
   maxNanos: input.atMost(nanosPerMs - 1),
-  traits: version >= 2 ? input.atMost(laterTraits | blockTraits.foldingLetters) : input.atMost(1) | laterTraits,
+  traits: readTraits(input, version),
   grams: readShape(input),
   values: version >= 2 ? readShape(input) : noFilter,
   letters: version >= 2 ? readShape(input) : noFilter,
