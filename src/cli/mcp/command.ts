@@ -27,7 +27,7 @@ export function addMcpCommand(program: Command, io: CommandIo): void {
     .action(async (options: CommonOptions) => {
       const { serveTools } = await import('./serve.js');
       if (io.stdin.isTTY === true) io.stderr.write('waiting for an MCP client on standard input; Ctrl-D ends\n');
-      await withClient(options, (client) => serveTools(io, client, givenDeadline(command)));
+      await withClient(options, (client) => serveTools(io, client, { deadlineMs: givenDeadline(command) }));
     });
   describeDefaultDeadline(withCommonOptions(command, io, ['text']), 'none');
 }

@@ -17,10 +17,20 @@ const instructions =
 
 const annotations = { readOnlyHint: true, destructiveHint: false, openWorldHint: false };
 
-/** A call asks for no further page after this time. Assistants commonly wait for a minute. */
-const callMsMax = 20_000;
+/** Assistants commonly wait for a minute. */
+const usualCallMs = 20_000;
 
-function serverOf(client: LogboomClient, deadlineMs: number | undefined, kept: UnfinishedSearches): McpServer {
+interface Times {
+  readonly deadlineMs: number | undefined;
+  /** A call asks for no further page after this time. */
+  readonly callMs?: number;
+}
+
+function serverOf(
+  client: LogboomClient,
+  { deadlineMs, callMs = usualCallMs }: Times,
+  kept: UnfinishedSearches,
+): McpServer {
   const server = new McpServer({ name: 'logboom', version: packageVersion() }, { instructions });
   for (const [name, { run, ...definition }] of Object.entries(tools)) {
     server.registerTool(name, { ...definition, annotations }, async (input, { mcpReq: { signal } }) => {
@@ -28,7 +38,7 @@ function serverOf(client: LogboomClient, deadlineMs: number | undefined, kept: U
       const { resume, ...asked } = input;
       const key = JSON.stringify([name, asked]);
       const search = (resume === true ? kept.take(key) : undefined) ?? new LongSearch(client.search);
-      search.beginCall(Math.min(callMsMax, (deadlineMs ?? Infinity) / 2));
+      search.beginCall(Math.min(callMs, (deadlineMs ?? Infinity) / 2));
       try {
         await run(input, { client, answer, search, options: { signal, deadlineMs, onGap: answer.onGap } });
         if (search.unfinished !== undefined) {
@@ -47,10 +57,10 @@ function serverOf(client: LogboomClient, deadlineMs: number | undefined, kept: U
 }
 
 /** Resolves when the assistant has closed the input and has its answers, or the user interrupts. */
-export async function serveTools(io: CommandIo, client: LogboomClient, deadlineMs: number | undefined): Promise<void> {
+export async function serveTools(io: CommandIo, client: LogboomClient, times: Times): Promise<void> {
   const transport = new DrainingTransport(io);
   const kept = new UnfinishedSearches();
-  const serving = serveStdio(() => serverOf(client, deadlineMs, kept), {
+  const serving = serveStdio(() => serverOf(client, times, kept), {
     transport,
     onerror: (error) => void io.stderr.write(failureText(error)),
   });

@@ -75,8 +75,9 @@ test('pages are exact among equal times while appends go on and a leader is kill
   for (let turn = 0; walks.some(({ page }) => page.nextPageToken !== undefined); turn += 1) {
     // Not awaited, so that the node dies under a query.
     if (turn === 2) killed = pause(10).then(() => cluster.node(victim).process.kill());
+    const budgetMs = turn > 3 && turn % 3 === 1 ? 0 : undefined;
     for (const walk of walks.filter(({ page }) => page.nextPageToken !== undefined)) {
-      const options = { reverse: walk.reverse, limit, pageToken: walk.page.nextPageToken };
+      const options = { reverse: walk.reverse, limit, pageToken: walk.page.nextPageToken, budgetMs };
       walk.page = await survivors[turn % 2]!.search.page('{topic="web"}', options);
       for (const { shard, seq, text } of walk.page.hits)
         walk.found.push(text === String(seq) ? shard * perShard + seq : -1);

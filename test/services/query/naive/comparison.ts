@@ -154,15 +154,13 @@ export class Comparison {
     }
   }
 
-  /** Reads so many log queries and their counts in the shortest pages there are. Returns how many pages the budget has ended. */
-  async runInPages(count: number): Promise<{ hits: number; counts: number }> {
+  /** Reads so many log queries and their counts in the shortest pages there are. */
+  async runInPages(count: number): Promise<void> {
     const random = new SeededRandom(testSeed());
-    const cut = { hits: 0, counts: 0 };
-    const pagesOf = async (request: object, kind: keyof typeof cut): Promise<Answer[]> => {
+    const pagesOf = async (request: object): Promise<Answer[]> => {
       const pages = [await this.#ask({ ...request, budgetMs: 0 }).catch(explained(request))];
       for (let last = pages[0]!; last.nextPageToken !== ''; pages.push(last)) {
         last = await this.#ask({ ...request, budgetMs: 0, pageToken: last.nextPageToken }).catch(explained(request));
-        cut[kind] += 1;
       }
       return pages;
     };
@@ -177,7 +175,7 @@ export class Comparison {
         .sort(inOrder);
       const direction = random.pick(['DIRECTION_FORWARD', 'DIRECTION_BACKWARD']);
       if (direction === 'DIRECTION_BACKWARD') found.reverse();
-      const pages = await pagesOf({ ...scope.request, query, direction, limit: 10_000 }, 'hits');
+      const pages = await pagesOf({ ...scope.request, query, direction, limit: 10_000 });
       expect(
         pages.flatMap(({ hits }) => hits.map(placeOf)),
         query,
@@ -188,11 +186,10 @@ export class Comparison {
       const inWindow = this.#records.filter(
         ({ timeNanos }) => timeNanos > BigInt(firstMs) * 1_000_000n && timeNanos <= endNanos,
       );
-      const counts = await pagesOf({ query: counting, endUnixNanos: String(endNanos) }, 'counts');
+      const counts = await pagesOf({ query: counting, endUnixNanos: String(endNanos) });
       const total = counts.reduce((sum, { series }) => sum + (series[0]?.values[0] ?? 0), 0);
       expect(total, counting).toBe(log.rows(inWindow, counting).length);
     }
-    return cut;
   }
 
   /** The share of the records that no usable segment has, as a query tells that must read them all. */

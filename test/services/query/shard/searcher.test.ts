@@ -9,6 +9,7 @@ import type { SeqRange, TimeRange } from '../../../../src/services/query/common/
 import type {
   HitKey,
   HitsSearch,
+  ShardBacklog,
   ShardResult,
   ShardSearch,
   SearchStats,
@@ -445,3 +446,29 @@ test.each([[['whole']], [[...Array<SegmentState>(150).fill('whole'), 'absent', '
     expect(looks).toBeLessThan(states.length === 1 ? 100 : 200);
   },
 );
+
+test('pages of a count without time to spare count each record once, although the segments change', async () => {
+  const time = { startNanos: 1n, endNanos: 9n * second + 1n };
+  const steps = { firstNanos: 9n * second, stepNanos: second, count: 1 };
+  const property = fc.asyncProperty(cases, async (drawn) => {
+    const layouts = [2, 3].map((segmentBatches) =>
+      setUp({ ...drawn, layout: { ...drawn.layout, segmentBatches, isSlow: true } }, time),
+    );
+    const query = `sum(count_over_time(${drawn.query} [9s]))`;
+    let backlog: ShardBacklog | undefined;
+    let total = 0;
+    for (let page = 0; backlog?.unsearched.length !== 0; page += 1) {
+      expect(page).toBeLessThanOrEqual(drawn.lines.length);
+      const { shard, range } = layouts[page % 2]!;
+      const budget = { endMs: -Infinity, overtimeEndMs: -Infinity, backlog };
+      const { partial, rest } = await shard
+        .searcher()
+        .search(alone(shard, range), { type: 'samples', query, leaf: 0, steps }, { ...options, time, budget });
+      const { messages } = await evaluateTask.run({ query, steps, isInstant: true, limits, partials: [partial] });
+      total += QueryResponse.decode(Buffer.concat(messages)).series[0]?.values[0] ?? 0;
+      backlog = { unsearched: rest!.unsearched, held: [] };
+    }
+    expect(total).toBe(layouts[0]!.matches.length);
+  });
+  await fc.assert(property, { numRuns: rounds(25, 300) });
+});
