@@ -79,6 +79,7 @@ test('search answers random queries as the naive evaluator does, and SQL as it d
   const comparison = new Comparison(node, records);
   const count = rounds(15, 50);
   await comparison.run(count);
+  await comparison.runInPages(rounds(2, 20));
   const { hits, series, sources } = comparison.totals;
   expect(Math.min(hits.answers, series.answers, 3 * sources.answers)).toBeGreaterThan(count / 4);
   expect(Math.min(...[hits, series, sources].map((work) => work.remoteBytes + work.cachedBytes))).toBeGreaterThan(0);
