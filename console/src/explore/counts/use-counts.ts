@@ -115,7 +115,9 @@ export function useFacetCounts({ search, wanted, shared, tally }: Counts, field:
   const filters = view.filters.filter(({ name }) => name !== field.name);
   const hasSameQuery = logQueryOf(compiled, filters, field.isInLine) === logQueryOf(compiled, view.filters);
   const mayShare = hasSameQuery && view.live === 'off';
-  const isWanted = mayShare && field.counts.size <= sharedValuesMax;
+  // Where no line is read, the node counts a label from its summaries, much sooner than the histogram.
+  const readsLines = view.text !== '' || filters.some(({ isInLine }) => isInLine);
+  const isWanted = mayShare && readsLines && field.counts.size <= sharedValuesMax;
   useLayoutEffect(() => {
     if (isWanted) wanted.add(field);
     return () => void wanted.delete(field);
