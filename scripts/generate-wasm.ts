@@ -10,6 +10,7 @@ const read = (file: string): string => readFileSync(path.resolve(root, file), 'u
 
 export const compiledFiles = {
   probe: 'src/services/query/filter/compiled.ts',
+  scanner: 'src/services/query/segment/scanner/compiled.ts',
   builder: 'src/services/query/segment/write/compiled.ts',
 };
 export type KernelModule = keyof typeof compiledFiles;

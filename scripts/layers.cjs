@@ -29,7 +29,7 @@ const areas = {
     base: [],
     async: ['base'],
     records: ['base'],
-    zstd: [...basics, 'records'],
+    zstd: [...basics, 'records', 'platform/free-bytes.ts'],
     content: [...basics, 'zstd'],
     platform: basics,
     proto: basics,

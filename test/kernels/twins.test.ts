@@ -5,7 +5,7 @@ import { Codec } from '../../src/lib/base/ports/compressor.js';
 import { RecordReader } from '../../src/lib/records/reader.js';
 import { someDecoded } from '../../src/services/query/common/searched-text.js';
 import { stripeCounts, stripeOf, type FilterKind, type FilterShape } from '../../src/services/query/filter/bloom.js';
-import { findProbe } from '../../src/services/query/filter/byte-probe.js';
+import { Probe } from '../../src/services/query/filter/byte-probe.js';
 import { addGramKeysBetweenIds, addIdKeys } from '../../src/services/query/filter/id-keys.js';
 import { keysOfField } from '../../src/services/query/filter/keys.js';
 import {
@@ -282,21 +282,34 @@ it('splits a batch into the rows that TypeScript makes of it', () => {
 });
 
 it('finds the first place of a probe', () => {
-  const text = fc.array(fc.constantFrom(0x41, 0x61, 0xe1), { minLength: 32, maxLength: 150, size: 'max' });
+  // The last four letters are the neighbours of the capitals, and what those become with the bit of lower case.
+  const letter = fc.constantFrom(...'aaaaaaAAzZ\xe1\xc1@[`{');
+  const texts = fc.string({ unit: letter, minLength: 41, maxLength: 150, size: 'max' });
+  const lower = (text: string): string => text.replaceAll(/[A-Z]/g, (capital) => capital.toLowerCase());
+  const lengths = fc.constantFrom(1, 2, 3, 5, 15, 16, 17, 33, 64);
+  const places = fc.tuple(fc.nat(40), fc.nat(40), fc.nat(40), fc.nat(100));
   const property = fc.property(
-    text,
-    fc.constantFrom(0, 0x20),
-    fc.nat(31),
-    fc.nat(31),
-    fc.nat(40),
-    (bytes, fold, toB, toC, from) => {
-      const [wanted, to] = [[0x61, 0xe1, 0x61] as const, bytes.length - 31];
-      const isThere = (at: number): boolean =>
-        [0, toB, toC].every((far, index) => (bytes[at + far]! | fold) === wanted[index]);
-      expect(findProbe({ fold, bytes: wanted, distances: [toB, toC] }, Buffer.from(bytes), from, to)).toBe(
-        bytes.findIndex((_, at) => at >= from && at < to && isThere(at)),
+    texts,
+    fc.boolean(),
+    lengths,
+    places,
+    (text, ignoresCase, length, [cut, start, rest, changed]) => {
+      const folded = ignoresCase ? lower(text) : text;
+      const bytes = Buffer.from(folded.slice(cut, cut + length), 'latin1');
+      if (changed < bytes.length) bytes[changed] = 0x60;
+      const end = text.length - rest;
+      expect(new Probe({ bytes, ignoresCase }).find(Buffer.from(text, 'latin1'), start, end)).toBe(
+        folded.slice(0, end).indexOf(bytes.toString('latin1'), start),
       );
     },
   );
-  fc.assert(property, { numRuns: rounds(200, 2000) });
+  fc.assert(property, { seed: testSeed(), numRuns: rounds(1000, 10_000) });
+});
+
+it('has more probes in use than their memory has slots', () => {
+  const words = Array.from({ length: 600 }, (_, at) => `<${at}>`);
+  const text = Buffer.from(words.join(''));
+  const probes = words.map((word) => new Probe({ bytes: Buffer.from(word), ignoresCase: false }));
+  const places = [...probes, ...probes].map((probe) => probe.find(text, 0, text.length));
+  expect(places).toEqual([...words, ...words].map((word) => text.indexOf(word)));
 });

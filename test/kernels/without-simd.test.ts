@@ -9,19 +9,24 @@ import { linesAtLimits } from './thresholds.js';
 
 const built = (file: string): string => JSON.stringify(new URL(`../../dist/services/query/${file}`, import.meta.url));
 
-/** Prints the sealed file of each load, and the places of a probe in it. */
+/** Prints the sealed file of each load, and what the kernels of searches find in it. */
 const program = `
   import { readFileSync } from 'node:fs';
-  import { findProbe } from ${built('filter/byte-probe.js')};
+  import { Probe } from ${built('filter/byte-probe.js')};
+  import * as scanner from ${built('segment/scanner/scanner.js')};
   import { buildSealedTask } from ${built('sealed/build-task.js')};
   import { compiled } from ${built('segment/write/compiled.js')};
   const results = JSON.parse(readFileSync(0, 'utf8')).map((hex, index) => {
     const layout = { topic: 'web', blockBytes: 2 ** 14 };
     const { bytes, search } = buildSealedTask.run({ id: 1, layout, loads: [Buffer.from(hex, 'hex')] });
-    const [fold, toC] = [index % 3 === 0 ? 0x20 : 0, index % 32];
-    const probe = { fold, bytes: [0, toC >> 1, toC].map((at) => bytes[at] | fold), distances: [toC >> 1, toC] };
+    const probe = new Probe({ bytes: bytes.subarray(0, 1 + (index % 32)), ignoresCase: index % 2 === 1 });
     const places = [];
-    for (let at = 0; (at = findProbe(probe, bytes, at, bytes.length - toC)) >= 0; at += 1) places.push(at);
+    for (let at = 0; (at = probe.find(bytes, at, bytes.length)) >= 0; at += 1) places.push(at);
+    const codes = Uint16Array.from({ length: 999 }, (_, row) => bytes[row >> index % 6]);
+    scanner.rowStates.set(codes.map((code) => code % 3));
+    scanner.changeState(index, 900, 2, 1);
+    for (const name of ['findState', 'skipState', 'countState', 'countCodes']) places.push(scanner[name](index, 999, 1, codes));
+    places.push(...scanner.codeCounts.subarray(0, 256));
     return [bytes.toString('base64'), places.join(), search.blockCount];
   });
   console.log(JSON.stringify({ hasSimd: WebAssembly.validate(Buffer.from(compiled.withSimd, 'base64')), results }));

@@ -3,7 +3,7 @@
  * program pays only for what it needs.
  *
  * - The native `compress` and `decompress` have one context for the whole process, without a lock. Two threads in them
- *   at once get each other's data, or crash. So only a server's main thread calls them.
+ *   at once get each other's data, or crash. So only a process's main thread calls them.
  * - The native streaming classes have a context per object. But each call takes 128 KiB for its output until V8
  *   collects them, which at a thousand small batches a second doubles the tail latency.
  * - The WebAssembly build has an instance per thread. With large input it is a quarter slower.
@@ -26,6 +26,11 @@ export type Wasm = Pick<typeof wasmExports, 'compress' | 'decompress'> & {
 
 export async function loadNative(): Promise<Native> {
   return required((await import('@cloudpss/zstd/napi'))._NapiBindings);
+}
+
+/** This public function lets a small frame expand to 1 GiB, so it suits only frames that Logboom has written. */
+export async function loadNativeDecompress(): Promise<(bytes: Uint8Array) => Uint8Array> {
+  return (await import('@cloudpss/zstd/napi')).decompress;
 }
 
 export async function loadWasm(): Promise<Wasm> {

@@ -3,7 +3,7 @@ import type { IndexCondition, Labels, RecordView } from '../common/records.js';
 import { probeBuffer } from '../filter/byte-probe.js';
 import type { StageParser } from '../pipeline/parser.js';
 import { errorLabel } from '../pipeline/stage.js';
-import { groupRowsMax, type Block, type GroupPart } from '../segment/directory.js';
+import type { Block, GroupPart } from '../segment/directory.js';
 import type { FieldKind } from '../segment/field-list.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { RowView } from '../segment/row-view.js';
@@ -12,6 +12,7 @@ import type { SegmentFile } from '../segment/segment-file.js';
 import type { Column } from '../segment/values.js';
 import { LineColumns } from './line-columns.js';
 import type { SegmentPeriod } from './period.js';
+import { changeState, countState, findState, rowStates, skipState } from '../segment/scanner/scanner.js';
 import type { WantedRecords } from '../common/wanted-records.js';
 
 export const rejected = 0;
@@ -23,8 +24,6 @@ export const unsure = 2;
 /** The search needs the values of a segment that has none. */
 export class TextMissing extends Error {}
 
-const sharedStates = new Int32Array(groupRowsMax);
-
 export class BlockRows {
   readonly group: GroupReader;
   readonly block: Block;
@@ -32,7 +31,7 @@ export class BlockRows {
   /** The runs that may still have a row which is not rejected. */
   runs: readonly Run[];
   /** The state of each row of the group. Only the rows in `runs` are set. */
-  readonly states = sharedStates;
+  readonly states = rowStates;
   /**
    * Returns false only if the index shows that no row of the block meets the condition. This is undefined where it does
    * not pay to read other parts in order to avoid the text.
@@ -136,9 +135,7 @@ export class BlockRows {
   }
 
   hasUnsureIn({ from, to }: Run): boolean {
-    const { states } = this;
-    for (let row = from; row < to; row += 1) if (states[row] === unsure) return true;
-    return false;
+    return findState(from, to, unsure) < to;
   }
 
   /**
@@ -206,21 +203,17 @@ export class BlockRows {
 
   /** Moves the run's rows from state `before` to state `after`. */
   change({ from, to }: Run, before: number, after: number): void {
-    const { states } = this;
-    for (let row = from; row < to; row += 1) if (states[row] === before) states[row] = after;
+    changeState(from, to, before, after);
   }
 
   hasRowsIn({ from, to }: Run): boolean {
-    const { states } = this;
-    for (let row = from; row < to; row += 1) if (states[row] !== rejected) return true;
-    return false;
+    return skipState(from, to, rejected) < to;
   }
 
   /** Returns the number of the run's rows that have passed, and the bytes of their values. */
   totalsOf(run: Run): { readonly records: number; readonly bytes: number } {
     const { states } = this;
-    let records = 0;
-    for (let row = run.from; row < run.to; row += 1) if (states[row] === passed) records += 1;
+    const records = countState(run.from, run.to, passed);
     if (records === 0 || records === run.to - run.from) return { records, bytes: records === 0 ? 0 : run.bytes };
     const { bounds } = this.group;
     let bytes = 0;

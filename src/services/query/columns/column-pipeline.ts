@@ -120,6 +120,8 @@ export class ColumnPipeline {
     if (rows.runs.length === 0) return;
     for (const test of this.#lineTests) test.prepare(rows);
     for (const test of this.#lineConditions) if (rows.runs.some((run) => rows.hasUnsureIn(run))) test.prepare(rows);
+    // The rarest needle leaves the fewest rows to the others.
+    this.#lineTests.sort((a, b) => b.rejectedShare - a.rejectedShare);
     for (const test of this.#lineTests) {
       test.apply(rows);
       dropEmptyRuns(rows);

@@ -8,14 +8,13 @@ import { noCode, type Column } from '../segment/values.js';
 import { passed, unsure, type BlockRows } from './block-rows.js';
 import type { ColumnPipeline } from './column-pipeline.js';
 import { Intervals, type KeyedPeriod } from './intervals.js';
-import { classesMax, RowClasses } from './row-classes.js';
+import { classesMax, oneClass, RowClasses } from './row-classes.js';
+import { codeCounts as counts, countCodes, countState, findState, firstRows } from '../segment/scanner/scanner.js';
 import type { ColumnUnwrap } from './unwrap.js';
 
-/** The first row of each class in an interval, and the values of their rows, class after class. */
-const firstRows = new Uint32Array(groupRowsMax);
+/** The values of an interval's rows, class after class. */
 const gathered = new Float64Array(groupRowsMax);
-/** These arrays are indexed by class, and are all zero between intervals. */
-const counts = new Uint32Array(classesMax);
+/** This array and `counts` are indexed by class, and are all zero between intervals. */
 const sums = new Float64Array(classesMax);
 /** Whether a limit or a missing range interrupted an interval, leaving `counts` and `sums` nonzero. */
 let isDirty = false;
@@ -88,10 +87,10 @@ export class ColumnSamples {
     }
     if (isDirty) for (const array of [counts, sums]) array.fill(0);
     isDirty = true;
-    const classCount = count(states, from, to, ids);
+    const classCount = count(from, to, ids);
     if (accumulator.edge !== undefined) findEdges(rows, from, to, ids, accumulator.edge);
     else if (numbers !== undefined) gather(states, from, to, ids, classCount, numbers);
-    else if (countsBytes && classCount > 0) sumBytes(rows, from, to, ids);
+    else if (countsBytes && classCount > 0) sumBytes(rows, run, from, to, ids);
     for (let index = 0; index < classCount; index += 1) {
       const row = firstRows[index] as number;
       const id = ids[row] as number;
@@ -130,7 +129,7 @@ function leaveFailed(rows: BlockRows, run: Run, errors: Column): void {
 
 /** Returns the first row from `from` on that has passed, and is not certain to be in the period. */
 function nextOutside(
-  states: Int32Array,
+  states: Uint16Array,
   times: Float64Array,
   from: number,
   to: number,
@@ -145,15 +144,17 @@ function nextOutside(
 }
 
 /** Fills `counts` and `firstRows`, and returns how many classes have rows. */
-function count(states: Int32Array, from: number, to: number, ids: Uint16Array): number {
-  const byClass = counts;
-  let classCount = 0;
-  for (let row = from; row < to; row += 1)
-    if (states[row] === passed && (byClass[ids[row] as number] as number)++ === 0) firstRows[classCount++] = row;
-  return classCount;
+function count(from: number, to: number, ids: Uint16Array): number {
+  if (ids !== oneClass) return countCodes(from, to, passed, ids);
+  firstRows[0] = findState(from, to, passed);
+  counts[0] = countState(from, to, passed);
+  return Math.min(1, counts[0]);
 }
 
-function sumBytes({ states, group: { bounds } }: BlockRows, from: number, to: number, ids: Uint16Array): void {
+function sumBytes({ states, group }: BlockRows, run: Run, from: number, to: number, ids: Uint16Array): void {
+  const first = ids[firstRows[0] as number] as number;
+  if (counts[first] === run.to - run.from) return void (sums[first] = run.bytes);
+  const { bounds } = group;
   for (let row = from; row < to; row += 1)
     if (states[row] === passed)
       (sums[ids[row] as number] as number) += (bounds[row + 1] as number) - (bounds[row] as number);
@@ -178,7 +179,7 @@ function findEdges({ states, group }: BlockRows, from: number, to: number, ids: 
 
 /** Afterwards `sums` holds the offset in `gathered` at which each class's values end. */
 function gather(
-  states: Int32Array,
+  states: Uint16Array,
   from: number,
   to: number,
   ids: Uint16Array,

@@ -9,6 +9,7 @@ import type { Run } from '../segment/group-reader.js';
 import { unknownCode, type ColumnValues } from '../segment/values.js';
 import { passed, rejected, unsure, type BlockRows } from './block-rows.js';
 import type { ColumnResolver } from './names.js';
+import { changeByCode, findState } from '../segment/scanner/scanner.js';
 
 /** Changes the states of a run's rows. */
 export type ColumnStep = (rows: BlockRows, run: Run) => void;
@@ -25,21 +26,20 @@ export function compileCondition(
   resolver: ColumnResolver,
   compileLine: (stage: LineCondition['stage'], open: number, failed: number) => ColumnStep,
 ): ColumnStep {
-  let spareState = unsure;
-  /** The step moves rows that fail the filter from state `open` to state `failed`. */
-  const compile = (part: LabelFilter, open: number, failed: number): ColumnStep => {
+  /** The step moves rows that fail the filter from state `open` to state `failed`. It may use the states from `spare` on. */
+  const compile = (part: LabelFilter, open: number, failed: number, spare: number): ColumnStep => {
     if (part.type === 'line') return compileLine(part.stage, open, failed);
     if (!('left' in part)) return compileComparison(part, compileVerdict(part, place), resolver, open, failed);
-    const leftFailed = part.type === 'and' ? failed : ++spareState;
-    const left = compile(part.left, open, leftFailed);
-    const right = compile(part.right, part.type === 'and' ? open : leftFailed, failed);
+    const leftFailed = part.type === 'and' ? failed : spare;
+    const left = compile(part.left, open, leftFailed, spare + 1);
+    const right = compile(part.right, part.type === 'and' ? open : leftFailed, failed, spare + 1);
     return (rows, run) => {
       left(rows, run);
       right(rows, run);
       if (part.type === 'or') rows.change(run, leftFailed, open);
     };
   };
-  return compile(filter, passed, rejected);
+  return compile(filter, passed, rejected, unsure + 1);
 }
 
 /** Marks the rows whose value the column does not know as `unsure`. */
@@ -89,7 +89,7 @@ export function compileComparison(
   open = passed,
   failed = rejected,
 ): ColumnStep {
-  const known = new WeakMap<ColumnValues, Uint8Array>();
+  const known = new WeakMap<ColumnValues, Uint16Array>();
   const wanted = equalBytesOf(filter);
   const expression =
     filter.type === 'text' && (filter.operator === '=~' || filter.operator === '!~') ? filter : undefined;
@@ -109,21 +109,18 @@ export function compileComparison(
     return comparisons[filter.operator](number, filter.value) ? verdicts.holds : verdicts.fails;
   };
   return (rows, run) => {
+    if (findState(run.from, run.to, open) === run.to) return;
     const column = resolver(rows, run, filter.name);
     if (typeof column !== 'object') {
       const verdict = column === undefined ? verdicts.unsure : verdictOf(column);
       if (verdict !== verdicts.holds) rows.change(run, open, fails(verdict) ? failed : unsure);
       return;
     }
-    const byCode = known.get(column) ?? new Uint8Array(column.size);
-    known.set(column, byCode);
-    const { states } = rows;
-    const { codes } = column;
-    for (let row = run.from; row < run.to; row += 1) {
-      if (states[row] !== open) continue;
-      const code = codes[row] as number;
-      const verdict = (byCode[code] ||= decide(column, code));
-      if (verdict !== verdicts.holds) states[row] = verdict === verdicts.fails ? failed : unsure;
-    }
+    let outcomes = known.get(column);
+    if (outcomes === undefined) known.set(column, (outcomes = new Uint16Array(column.size)));
+    changeByCode(run, open, column.codes, outcomes, (code) => {
+      const verdict = decide(column, code);
+      return verdict === verdicts.holds ? open : fails(verdict) ? failed : unsure;
+    });
   };
 }

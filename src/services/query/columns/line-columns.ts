@@ -53,9 +53,7 @@ export class LineColumns {
     const asked = askedNames.get(parser) ?? new Set(parser.canFail ? [errorLabel] : []);
     askedNames.set(parser, asked);
     if (asked.size < askedNamesMax) asked.add(name);
-    const names = [...new Set([name, ...asked, ...(parser.names ?? [])])]
-      .filter((each) => !made.has(each))
-      .slice(0, this.#parsedColumnsLeft);
+    const names = [...new Set([name, ...asked])].filter((each) => !made.has(each)).slice(0, this.#parsedColumnsLeft);
     this.#parsedColumnsLeft -= names.length;
     this.#parse(parser, names).forEach((values, at) => made.set(names[at] as string, values));
     return made.get(name);

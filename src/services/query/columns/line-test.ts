@@ -4,23 +4,23 @@
  */
 import type { IndexCondition } from '../common/records.js';
 import type { Stage } from '../common/syntax.js';
-import { LiteralFinder, rangeFinder } from '../filter/literal-finder.js';
+import { backslash, escapesOf, LiteralFinder, rangeFinder } from '../filter/literal-finder.js';
 import { compileLineFilter } from '../pipeline/line-filter.js';
 import { StoredView } from '../pipeline/plain-entry.js';
 import { conditionOfLiterals } from '../pipeline/requirements.js';
 import type { CompiledStage, StagePosition } from '../pipeline/stage.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
+import { RowView } from '../segment/row-view.js';
 import { rejected, unsure, type BlockRows } from './block-rows.js';
 import type { ColumnStep } from './conditions.js';
 import { perBlock } from './derived.js';
 import { rowsContaining } from './outline-search.js';
+import { countState, findState } from '../segment/scanner/scanner.js';
 
-/** The runs and shapes of a block whose labels or attributes may contain a literal. */
-interface FieldMarks {
-  readonly runs: ReadonlySet<Run>;
-  /** A flag for each shape code. */
-  readonly shapes: Uint8Array;
-}
+type RowTest = (run: Run, row: number) => boolean;
+
+/** This record has no line and no attributes, so a filter can match only its labels. */
+const onlyLabels = new RowView();
 
 export class BlockLineFilter {
   readonly #isNegated: boolean;
@@ -30,14 +30,20 @@ export class BlockLineFilter {
   readonly #stage: CompiledStage;
   /** A line that matches has a literal of each finder. The most selective is first. */
   readonly #finders: readonly LiteralFinder[];
-  /** A line matches exactly if this finder has a candidate in it. */
+  /** A line matches if this finder has a candidate in it. Any other line can match only in a decoded form. */
   readonly #exact: LiteralFinder | undefined;
+  /** This finds the escapes that may hide a literal from `#exact`, if the filter decodes lines. */
+  readonly #escapes: LiteralFinder | undefined;
   /** A block that fails this condition has no line that matches. */
   readonly #needed: IndexCondition | undefined;
-  readonly #shapeMarks = new WeakMap<GroupReader, Uint8Array>();
-  #marks: FieldMarks | undefined;
+  /** A flag for each shape code whose attributes may match, of the groups that have such a shape. */
+  readonly #shapeMarks = new WeakMap<GroupReader, Uint8Array | undefined>();
+  /** The runs of the current block whose labels match. */
+  #matchingRuns: ReadonlySet<Run> | undefined;
   /** A flag for each row whose line matches, of the groups whose columns could tell. */
   readonly #matching = new WeakMap<GroupReader, Uint8Array | undefined>();
+  #testedRows = 0;
+  #rejectedRows = 0;
 
   constructor(filter: Stage & { readonly type: 'line-filter' }, place: StagePosition) {
     this.#isNegated = filter.isNegated;
@@ -48,7 +54,8 @@ export class BlockLineFilter {
     // The literals of a wider filter may be in different fields, and only those of one finder are marked there.
     this.#finders = filter.scope === undefined ? finders : finders.slice(0, 1);
     const whole = equivalent && new LiteralFinder(equivalent);
-    this.#exact = whole?.isExact === true ? whole : undefined;
+    this.#exact = whole?.isExact === true && finders.length > 0 ? whole : undefined;
+    this.#escapes = filter.scope && equivalent && new LiteralFinder(escapesOf(equivalent));
     this.#needed = literals.length > 0 ? conditionOfLiterals(literals) : undefined;
   }
 
@@ -57,28 +64,39 @@ export class BlockLineFilter {
     return !this.#isNegated && this.#stage.judge(() => undefined) === 'all';
   }
 
+  /** The share of the rows that the filter has rejected so far. One that has seen none counts as the best, to get its turn. */
+  get rejectedShare(): number {
+    return (this.#rejectedRows + 1) / (this.#testedRows + 1);
+  }
+
   /** This must be called before any test reads the block's text. */
   prepare(rows: BlockRows): void {
-    const { group, runs } = rows;
+    const { group } = rows;
     const [finder] = this.#finders;
-    this.#marks = undefined;
     if (this.#exact !== undefined && rows.mayMeet !== undefined && !this.#matching.has(group))
-      this.#matching.set(group, rowsContaining(group, this.#stage.equivalent ?? [], this.#exact));
+      this.#matching.set(group, rowsContaining(group, this.#stage.equivalent ?? [], this.#exact, this.#escapes));
     if (finder === undefined || !this.#looksAtFields) return;
     rows.requireText(['shapes']);
-    const shapes = this.#shapeMarks.get(group) ?? markShapes(finder, group);
-    this.#shapeMarks.set(group, shapes);
-    const isFound = rangeFinder(finder, group.labelBytes);
-    this.#marks = { runs: new Set(runs.filter((run) => isFound(run.labelsStart, run.labelsEnd))), shapes };
+    if (!this.#shapeMarks.has(group)) this.#shapeMarks.set(group, markShapes(finder, group));
+    this.#matchingRuns = new Set(runsWithCandidates(finder, rows).filter((run) => this.#matchesLabels(run)));
   }
 
   apply(rows: BlockRows): void {
-    if (rows.runs.length === 0) return;
-    const matching = this.#matching.get(rows.group);
-    if (matching !== undefined) return this.#applyFlags(rows, matching);
-    if (this.#isNegated && this.#isRuledOut(rows)) return;
-    if (this.#exact?.open(rows.text) === true) this.#applyExact(rows, this.#exact);
-    else this.#applyToCandidates(rows);
+    if (rows.runs.length === 0 || (this.#isNegated && this.#isRuledOut(rows))) return;
+    const { states } = rows;
+    const isNegated = this.#isNegated;
+    let matches: RowTest | undefined;
+    for (const run of rows.runs) {
+      const { from, to } = run;
+      const rejectedBefore = countState(from, to, rejected);
+      if (this.#matchingRuns?.has(run) !== true) {
+        matches ??= this.#rowTest(rows);
+        for (let row = from; row < to; row += 1)
+          if (states[row] !== rejected && matches(run, row) === isNegated) states[row] = rejected;
+      } else if (isNegated) states.fill(rejected, from, to);
+      this.#testedRows += to - from - rejectedBefore;
+      this.#rejectedRows += countState(from, to, rejected) - rejectedBefore;
+    }
   }
 
   /** Returns the filter as a part of a label filter, which moves the rows that fail from state `open` to `failed`. */
@@ -87,11 +105,13 @@ export class BlockLineFilter {
     const testOf = perBlock((rows) => this.#rowTest(rows));
     return (rows, run) => {
       const { states } = rows;
+      if (findState(run.from, run.to, open) === run.to) return;
       if (factsOf(rows).isRuledOut) return rows.change(run, open, this.#isNegated ? open : failed);
       if (!rows.readsLines) return rows.change(run, open, unsure);
-      const matches = testOf(rows)(run);
+      if (this.#matchingRuns?.has(run) === true) return rows.change(run, open, this.#isNegated ? failed : open);
+      const matches = testOf(rows);
       for (let row = run.from; row < run.to; row += 1)
-        if (states[row] === open && matches(row) === this.#isNegated) states[row] = failed;
+        if (states[row] === open && matches(run, row) === this.#isNegated) states[row] = failed;
     };
   }
 
@@ -99,63 +119,58 @@ export class BlockLineFilter {
     return this.#needed !== undefined && !rows.isTextRead && rows.mayMeet?.(this.#needed) === false;
   }
 
-  #applyFlags({ states, runs }: BlockRows, matching: Uint8Array): void {
-    const failing = Number(this.#isNegated);
-    for (const { from, to } of runs)
-      for (let row = from; row < to; row += 1) if (matching[row] === failing) states[row] = rejected;
+  /** Rows must be tested in ascending order, and none of `#matchingRuns`. */
+  #rowTest(rows: BlockRows): RowTest {
+    const isInLine = this.#lineTest(rows);
+    const marks = this.#shapeMarks.get(rows.group);
+    if (marks === undefined) return isInLine;
+    const { codes } = rows.group.shapes;
+    return (run, row) => (marks[codes[row] as number] === 1 ? this.#matches(rows, run, row) : isInLine(run, row));
   }
 
-  #applyExact({ states, runs, textStart, group: { bounds } }: BlockRows, finder: LiteralFinder): void {
-    const isNegated = this.#isNegated;
-    for (const { from, to } of runs) {
-      for (let row = from; row < to; row += 1) {
-        if (states[row] === rejected) continue;
-        const start = ((bounds[row] as number) - textStart) | 0;
-        if (finder.isWithin(start, ((bounds[row + 1] as number) - textStart) | 0) === isNegated) states[row] = rejected;
-      }
-    }
-  }
-
-  #applyToCandidates(rows: BlockRows): void {
-    const { states } = rows;
-    const testOf = this.#rowTest(rows);
-    for (const run of rows.runs) {
-      const matches = testOf(run);
-      for (let row = run.from; row < run.to; row += 1)
-        if (states[row] !== rejected && matches(row) === this.#isNegated) states[row] = rejected;
-    }
-  }
-
-  /** Rows must be tested in ascending order. */
-  #rowTest(rows: BlockRows): (run: Run) => (row: number) => boolean {
-    const { group, text, textStart } = rows;
-    const { bounds } = group;
-    const marks = this.#marks;
-    const shapeCodes = marks && group.shapes.codes;
-    const tests = this.#finders.map((finder) => rangeFinder(finder, text));
-    const isFound = (start: number, end: number): boolean => {
-      for (const test of tests) if (!test(start, end)) return false;
-      return true;
-    };
-    return (run) => {
-      const isInLabels = marks?.runs.has(run) === true;
-      return (row) => {
-        const mayMatch =
-          isFound((bounds[row] as number) - textStart, (bounds[row + 1] as number) - textStart) ||
-          isInLabels ||
-          (shapeCodes !== undefined && marks?.shapes[shapeCodes[row] as number] === 1);
-        return mayMatch && this.#matches(rows, run, row);
+  /** Returns the test for the rows whose fields have no literal of the filter. */
+  #lineTest(rows: BlockRows): RowTest {
+    const matching = this.#matching.get(rows.group);
+    if (matching !== undefined) return (_, row) => matching[row] === 1;
+    const { text, textStart } = rows;
+    const { bounds } = rows.group;
+    const startOf = (row: number): number => ((bounds[row] as number) - textStart) | 0;
+    const testOfCandidates = (finders: readonly LiteralFinder[]): RowTest => {
+      const tests = finders.map((finder) => rangeFinder(finder, text));
+      return (run, row) => {
+        for (const test of tests) if (!test(startOf(row), startOf(row + 1))) return false;
+        return this.#matches(rows, run, row);
       };
     };
+    const exact = this.#exact;
+    if (exact?.open(text) !== true) return testOfCandidates(this.#finders);
+    const isVerbatim: RowTest = (_, row) => exact.isWithin(startOf(row), startOf(row + 1));
+    if (this.#escapes === undefined || !text.includes(backslash)) return isVerbatim;
+    const isEscaped = testOfCandidates([this.#escapes]);
+    return (run, row) => isVerbatim(run, row) || isEscaped(run, row);
   }
 
   #matches(rows: BlockRows, run: Run, row: number): boolean {
     this.#view.show(this.#looksAtFields ? rows.recordAt(run, row) : rows.lineAt(row));
     return this.#stage.enter();
   }
+
+  #matchesLabels({ labels }: Run): boolean {
+    onlyLabels.labels = labels;
+    this.#view.show(onlyLabels);
+    return this.#stage.enter();
+  }
 }
 
-function markShapes(finder: LiteralFinder, { shapes: { bytes, bounds, size } }: GroupReader): Uint8Array {
+/** Returns the runs whose encoded labels have a candidate. */
+function runsWithCandidates(finder: LiteralFinder, { group, runs }: BlockRows): Run[] {
+  const start = runs[0]?.labelsStart ?? 0;
+  const isFound = rangeFinder(finder, group.labelBytes.subarray(start, runs.at(-1)?.labelsEnd));
+  return runs.filter((run) => isFound(run.labelsStart - start, run.labelsEnd - start));
+}
+
+function markShapes(finder: LiteralFinder, { shapes: { bytes, bounds, size } }: GroupReader): Uint8Array | undefined {
   const isFound = rangeFinder(finder, bytes);
+  if (!isFound(0, bytes.length)) return undefined;
   return new Uint8Array(size).map((_, code) => Number(isFound(bounds[code] as number, bounds[code + 1] as number)));
 }

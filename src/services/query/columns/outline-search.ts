@@ -14,11 +14,13 @@ const wideForms: Readonly<Record<number, number>> = { 0x6b: 0xe2, 0x73: 0xc5 };
  * overwrites the text of a block.
  *
  * @param finder the exact finder of the literals
+ * @param escapes finds what may hide a literal, if decoded forms count. All escapes of a line are in its gaps.
  */
 export function rowsContaining(
   group: GroupReader,
   literals: readonly Literal[],
   finder: LiteralFinder,
+  escapes: LiteralFinder | undefined,
 ): Uint8Array | undefined {
   const { outline } = group;
   if (outline === undefined) return undefined;
@@ -27,7 +29,8 @@ export function rowsContaining(
     literals.some(({ bytes }) => bytes.some((byte) => outline.edges.has(byte)) || Buffer.from(bytes).includes('\ufffd'))
   )
     return undefined;
-  if (!finder.open(outline.gaps) || finder.find(0) >= 0) return undefined;
+  const mayBeInGaps = (each: LiteralFinder): boolean => !each.open(outline.gaps) || each.find(0) >= 0;
+  if (mayBeInGaps(finder) || (escapes !== undefined && mayBeInGaps(escapes))) return undefined;
   const wanted = [...outline.columns].filter(([, { alphabet }]) => literals.some((each) => canSpell(alphabet, each)));
   if (wanted.length > columnsMax || wanted.some(([, { isVerbatim }]) => !isVerbatim)) return undefined;
 

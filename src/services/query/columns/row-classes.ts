@@ -13,7 +13,7 @@ import { leaveUnknown } from './conditions.js';
 export const classesMax = 2 ** 16;
 
 /** These arrays hold a class for each row. */
-const oneClass = new Uint16Array(groupRowsMax);
+export const oneClass = new Uint16Array(groupRowsMax);
 const combinedIds = new Uint16Array(groupRowsMax);
 /** The series of a class is known if its stamp is that of the current classes, so the arrays are never cleared. */
 const knownSeries = new Int32Array(classesMax);

@@ -82,16 +82,6 @@ export interface SeqRange {
   readonly toSeq: number;
 }
 
-/** The totals of the records with one label set. */
-export interface SourceCount {
-  readonly labels: Labels;
-  readonly records: number;
-  /** The total size of the records' values. */
-  readonly bytes: number;
-  readonly minNanos: bigint;
-  readonly maxNanos: bigint;
-}
-
 /** Bytes that a value must contain. */
 export interface Literal {
   readonly bytes: Uint8Array;

@@ -1,51 +1,68 @@
 /**
- * Searches for three bytes at given distances, 16 positions at a time. `Buffer.indexOf` cannot ignore case, and stops
- * at each occurrence of a needle's first byte, which is slow for a common letter.
+ * Searches for a short needle, 16 positions at a time. `Buffer.indexOf` cannot ignore case, takes no end, and stops at each
+ * occurrence of a needle's first byte, which is slow for a common letter.
  */
+import type { Literal } from '../common/records.js';
 import { compiled, type KernelFunctions } from './compiled.js';
 import { loadModule, WasmInstance } from './wasm.js';
 
-export interface Probe {
-  /** Bits that are set in each byte before it is compared. */
-  readonly fold: number;
-  /** The bytes to find, with the bits of `fold` set. */
-  readonly bytes: readonly [number, number, number];
-  /** The distances of the second and third byte from the first, at most `distanceMax`. */
-  readonly distances: readonly [number, number];
-}
+/** This limit bounds the work for each position. */
+export const probeBytesMax = 64;
 
-export const distanceMax = 31;
+/** Setting this bit makes an ASCII letter lower case. */
+const caseBit = 0x20;
+/** The memory begins with the needles of this many probes, which take turns in the slots. The text follows. */
+const slotCount = 256;
+const textAt = slotCount * probeBytesMax;
+/** The last SIMD loads may read this far beyond the text. */
+const slackBytes = 32;
 
 const wasm = new WasmInstance<KernelFunctions>(loadModule(compiled));
-const { functions } = wasm;
-/** The last SIMD loads may read this far beyond the bytes. */
-const slackBytes = 16 + distanceMax;
-
+const { probe } = wasm.functions;
+const slotOwners = new Array<Probe | undefined>(slotCount).fill(undefined);
+let probeCount = 0;
+let lastBuffer: Buffer | undefined;
 let loaded: Uint8Array | undefined;
 
 /**
- * Returns a buffer that `findProbe` searches without copying. It is valid until the next call, or until `findProbe`
- * gets other bytes.
+ * Returns a buffer that probes search without copying. It is valid until the next call, or until a probe gets other bytes.
  */
 export function probeBuffer(bytes: number): Buffer {
-  wasm.reserve(bytes + slackBytes);
-  const buffer = wasm.heap.subarray(0, bytes);
-  loaded = buffer;
-  return buffer;
+  wasm.reserve(textAt + bytes + slackBytes);
+  loaded = lastBuffer = wasm.heap.subarray(textAt, textAt + bytes);
+  return lastBuffer;
 }
 
-/**
- * Returns the first position in `[from, to)` where the probe's bytes are, or -1. The probe must lie within `bytes` for
- * each of these positions. Unless it is the last `probeBuffer`, `bytes` is copied the first time, and must not change
- * between calls.
- */
-export function findProbe(probe: Probe, bytes: Uint8Array, from: number, to: number): number {
-  if (from >= to) return -1;
-  if (bytes !== loaded) {
-    probeBuffer(bytes.length).set(bytes);
-    loaded = bytes;
+export const isProbeBuffer = (bytes: Uint8Array): boolean => bytes === lastBuffer;
+
+export class Probe {
+  /** The probe searches for this many of the literal's first bytes. */
+  readonly length: number;
+  readonly #needle: Uint8Array;
+  readonly #fold: number;
+  readonly #slot = probeCount++ % slotCount;
+
+  constructor({ bytes, ignoresCase }: Literal) {
+    this.#needle = Uint8Array.from(bytes.subarray(0, probeBytesMax));
+    this.length = this.#needle.length;
+    this.#fold = ignoresCase ? caseBit : 0;
   }
-  const { bytes: wanted, distances } = probe;
-  const place = functions.probe(from, to, probe.fold, wanted[0], wanted[1], wanted[2], distances[0], distances[1]);
-  return place < to ? place : -1;
+
+  /**
+   * Returns the index of the first occurrence in `bytes[start, end)`, or -1. The needle must not be empty. Unless it is the last
+   * `probeBuffer`, `bytes` is copied the first time, and must not change between calls.
+   */
+  find(bytes: Uint8Array, start: number, end: number): number {
+    const to = textAt + end - this.length + 1;
+    if (bytes !== loaded || slotOwners[this.#slot] !== this) this.#load(bytes);
+    const place = probe(textAt + start, to, this.#slot * probeBytesMax, this.length, this.#fold);
+    return place < to ? place - textAt : -1;
+  }
+
+  #load(bytes: Uint8Array): void {
+    if (bytes !== loaded) probeBuffer(bytes.length).set(bytes);
+    loaded = bytes;
+    wasm.heap.set(this.#needle, this.#slot * probeBytesMax);
+    slotOwners[this.#slot] = this;
+  }
 }

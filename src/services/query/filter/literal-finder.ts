@@ -4,18 +4,14 @@
  */
 import { escapesHiding } from '../../../lib/parsers/common/escapes.js';
 import type { Literal } from '../common/records.js';
-import { distanceMax, findProbe } from './byte-probe.js';
-import type { Probe } from './byte-probe.js';
+import { Probe, probeBytesMax } from './byte-probe.js';
 
-/** Setting this bit makes an ASCII letter lower case. The probe also finds other bytes that become equal. */
-const caseBit = 0x20;
-const backslash = 0x5c;
+export const backslash = 0x5c;
 /** The letters that `k` and `s` also match when case is ignored. */
 const otherCases = [Buffer.from('\u212a'), Buffer.from('\u017f')];
 
-interface Needle extends Probe {
-  /** The beginning of the literal. Keeping it short bounds the work per position. */
-  readonly start: Uint8Array;
+interface Needle {
+  readonly probe: Probe;
   /**
    * The position of the last match: -1 before the first search, and the length of the bytes if there is no further
    * match.
@@ -38,16 +34,17 @@ export class LiteralFinder {
   #bytes: Buffer = Buffer.alloc(0);
 
   constructor(literals: readonly Literal[]) {
-    const own = literals.map((literal) => needleOf(literal.reach === 'pairs' ? withoutName(literal) : literal));
-    const escapes = [...new Set(literals.flatMap(({ bytes, reach }) => (reach ? escapesHiding(bytes) : [])))].map(
-      (escape) => needleOf({ bytes: Buffer.from(escape), ignoresCase: false }),
-    );
+    const searched = literals.map((literal) => (literal.reach === 'pairs' ? withoutName(literal) : literal));
+    const own = searched.map(needleOf);
+    const escapes = escapesOf(literals.filter(({ reach }) => reach !== undefined)).map(needleOf);
     this.#all = [...own, ...escapes];
     this.#plain = own;
-    this.isExact = literals.every(({ bytes, reach }) => reach === undefined && bytes.length <= distanceMax + 1);
+    this.isExact = literals.every(({ bytes, reach }) => reach === undefined && bytes.length <= probeBytesMax);
     this.looksAtLabels = literals.some(({ reach }) => reach === 'values' || reach === 'pairs');
-    this.length = own.reduce((least, { start }) => Math.min(least, start.length), distanceMax + 1);
-    this.#hasOtherCases = own.some(({ fold, start }) => fold !== 0 && /[ks]/.test(String.fromCharCode(...start)));
+    this.length = own.reduce((least, { probe }) => Math.min(least, probe.length), probeBytesMax);
+    this.#hasOtherCases = searched.some(
+      ({ bytes, ignoresCase }) => ignoresCase && /[ks]/.test(Buffer.from(bytes).toString('latin1')),
+    );
   }
 
   /** Returns false if `find` could miss a match in these bytes. */
@@ -75,7 +72,7 @@ export class LiteralFinder {
     for (let at = 0; at < needles.length; at += 1) {
       const needle = needles[at] as Needle;
       if (needle.place < start) needle.place = placeOf(needle, this.#bytes, start);
-      if (needle.place + needle.start.length <= end) return true;
+      if (needle.place + needle.probe.length <= end) return true;
     }
     return false;
   }
@@ -97,14 +94,13 @@ export function rangeFinder(finder: LiteralFinder, bytes: Buffer): (start: numbe
   };
 }
 
-function needleOf({ bytes, ignoresCase }: Literal): Needle {
-  const fold = ignoresCase ? caseBit : 0;
-  const start = Uint8Array.from(bytes.subarray(0, distanceMax + 1));
-  const last = Math.max(0, start.length - 1);
-  const middle = last >> 1;
-  const probed = [(start[0] ?? 0) | fold, (start[middle] ?? 0) | fold, (start[last] ?? 0) | fold] as const;
-  return { fold, bytes: probed, distances: [middle, last], start, place: -1 };
+/** Returns escapes of which a text has one, if one of the literals is only in its decoded forms. */
+export function escapesOf(literals: readonly Literal[]): Literal[] {
+  const escapes = new Set(literals.flatMap(({ bytes }) => escapesHiding(bytes)));
+  return Array.from(escapes, (escape) => ({ bytes: Buffer.from(escape), ignoresCase: false }));
 }
+
+const needleOf = (literal: Literal): Needle => ({ probe: new Probe(literal), place: -1 });
 
 /** A batch has the name of a field apart from its value, and in another spelling. */
 function withoutName(literal: Literal): Literal {
@@ -112,16 +108,7 @@ function withoutName(literal: Literal): Literal {
   return { ...literal, bytes: literal.bytes.subarray(name.length) };
 }
 
-function placeOf(needle: Needle, bytes: Buffer, from: number): number {
-  const { start, fold } = needle;
-  const to = bytes.length - start.length + 1;
-  for (let place = findProbe(needle, bytes, from, to); place >= 0; place = findProbe(needle, bytes, place + 1, to)) {
-    let at = 0;
-    for (; at < start.length; at += 1) {
-      const byte = bytes[place + at] as number;
-      if ((byte >= 0x41 && byte <= 0x5a ? byte | fold : byte) !== start[at]) break;
-    }
-    if (at === start.length) return place;
-  }
-  return bytes.length;
+function placeOf({ probe }: Needle, bytes: Buffer, from: number): number {
+  const place = probe.find(bytes, from, bytes.length);
+  return place < 0 ? bytes.length : place;
 }

@@ -1,7 +1,7 @@
 /** Turns the records that pass the pipeline of a range aggregation into a partial result. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { topicLabel } from '../common/records.js';
-import type { PipelineEntry, SourceCount, TimeRange } from '../common/records.js';
+import type { Labels, PipelineEntry, TimeRange } from '../common/records.js';
 import type { EvaluationSteps } from '../common/shard-search.js';
 import type { Grouping, LabelFilter, MetricQuery, RangeAggregation, Stage, Unwrap } from '../common/syntax.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
@@ -41,7 +41,7 @@ interface RowCache {
 /** Without a limit, records with their fields in different orders could grow the trie without adding series. */
 const cacheNodesMax = 50_000;
 
-/** `add` and `count` throw LogboomError QUERY_LIMIT_EXCEEDED; `add` also QUERY_FAILED. */
+/** `add` and `seriesOfSource` throw LogboomError QUERY_LIMIT_EXCEEDED; `add` also QUERY_FAILED. */
 export class SampleCollector {
   /** Records outside this range are in no window. */
   readonly time: TimeRange;
@@ -103,32 +103,26 @@ export class SampleCollector {
     this.table.add(this.#rowOf(entry), key, this.table.accumulator.of(value, entry.record, this.shard));
   }
 
-  /** Whether `count` does what adding each of the records would, given that the pipeline judges them `all`. */
-  canCount(source: SourceCount, mayHaveAttribute: (name: string) => boolean): boolean {
-    const interval = this.intervalAt(source.minNanos);
-    if (source.maxNanos >= interval.endNanos) return false;
-    if (interval.key === undefined) return true;
+  /** Whether the totals of a source's records are all that counts, and for one series, given that the pipeline judges them `all`. */
+  canCount(labels: Labels, mayHaveAttribute: (name: string) => boolean): boolean {
     if (this.#leaf.unwrap !== undefined || this.grouping.mode === 'without') return false;
     const isNoAttribute = (name: string): boolean => name !== detectedLevelLabel && !mayHaveAttribute(name);
     const isOfSource = (name: string): boolean =>
       isNoAttribute(name) &&
       isNoAttribute(name.replace(/_extracted$/, '')) &&
-      (this.#implied === undefined || this.#implied.ofSource(source.labels, name, mayHaveAttribute) !== undefined);
-    return this.grouping.names.every((name) => source.labels.has(name) || isOfSource(name));
+      (this.#implied === undefined || this.#implied.ofSource(labels, name, mayHaveAttribute) !== undefined);
+    return this.grouping.names.every((name) => labels.has(name) || isOfSource(name));
   }
 
-  /** Counts all records of a source at once. `canCount` must have returned true for the source. */
-  count(source: SourceCount): void {
-    const { key } = this.intervalAt(source.minNanos);
-    if (key === undefined || source.records === 0) return;
-    const { labels } = source;
+  /** `canCount` must have returned true for the source. */
+  seriesOfSource(labels: Labels): number {
     const { names } = this.grouping;
     const writer = this.#key;
     writer.begin();
     for (const name of names)
       writer.addText(name, labels.get(name) ?? this.#implied?.ofSource(labels, name, () => false) ?? '');
     const { bytes, length } = writer.finish();
-    this.table.add(this.table.seriesOfKey(bytes, 0, length), key, this.countsBytes ? source.bytes : source.records);
+    return this.table.seriesOfKey(bytes, 0, length);
   }
 
   /** Returns the encoded partial result, which is empty if there are no samples. */

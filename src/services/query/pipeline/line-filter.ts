@@ -45,10 +45,7 @@ function compileFilter(filter: LineFilter, place: StagePosition, input: View): C
     },
     judge: () => 'some',
     literals: isNegated ? [] : requiredByAny(tests),
-    equivalent:
-      !isNegated && tests.every(({ equivalent }) => equivalent !== undefined)
-        ? tests.flatMap(({ equivalent = [] }) => equivalent)
-        : undefined,
+    equivalent: isNegated ? undefined : equivalentToAny(tests),
   };
 }
 
@@ -83,6 +80,7 @@ function compileWideFilter(
     },
     judge: () => 'some',
     literals: isNegated ? [] : requiredByAny(tests).map((group) => group.map((literal) => ({ ...literal, reach }))),
+    equivalent: isNegated ? undefined : equivalentToAny(tests),
   };
 }
 
@@ -97,6 +95,11 @@ function compileTest(kind: LineFilter['kind'], value: string, place: StagePositi
     equivalent: [literal],
     matchesEverything: value === '',
   };
+}
+
+function equivalentToAny(tests: readonly LineMatcher[]): LineMatcher['equivalent'] {
+  if (tests.some(({ equivalent }) => equivalent === undefined)) return undefined;
+  return tests.flatMap(({ equivalent = [] }) => equivalent);
 }
 
 function requiredByAny(tests: readonly LineMatcher[]): LineMatcher['required'] {

@@ -1,6 +1,7 @@
 /** Finds a literal in a range of bytes. */
 import { hasAt } from '../../../lib/parsers/common/fields.js';
 import type { Literal } from '../common/records.js';
+import { isProbeBuffer, Probe, probeBytesMax } from '../filter/byte-probe.js';
 
 /** The range `bytes[start, end)`. */
 export interface LineBytes {
@@ -42,10 +43,13 @@ export class Needle {
   readonly #fold: Uint8Array;
   /** For each byte value, the distance that the window may move when it ends in that byte. */
   readonly #shifts = new Uint8Array(256);
+  /** This takes over for the text of a block or a batch, which lies in its memory already. */
+  readonly #probe: Probe | undefined;
 
   constructor({ bytes, ignoresCase }: Literal) {
     this.length = bytes.length;
     this.#bytes = bytes;
+    if (bytes.length > 0 && bytes.length <= probeBytesMax) this.#probe = new Probe({ bytes, ignoresCase });
     this.#fold = ignoresCase ? lowerCase : unchanged;
     this.#shifts.fill(Math.min(bytes.length, 255));
     for (let at = Math.max(0, bytes.length - 255); at < bytes.length - 1; at += 1) {
@@ -57,6 +61,11 @@ export class Needle {
 
   /** Returns the index of the first occurrence in `bytes[start, end)`, or -1. */
   find(bytes: Buffer, start: number, end: number): number {
+    if (this.#probe !== undefined && isProbeBuffer(bytes)) return this.#probe.find(bytes, start, end);
+    return this.#findByShifts(bytes, start, end);
+  }
+
+  #findByShifts(bytes: Buffer, start: number, end: number): number {
     const needle = this.#bytes;
     const fold = this.#fold;
     const last = needle.length - 1;

@@ -130,7 +130,7 @@ export interface CompiledStage {
   knownAfter?(known: Known): Known;
   /** A line that passes the stage contains one literal of each group. */
   readonly literals?: readonly (readonly Literal[])[];
-  /** If this is defined, a line passes the stage exactly when it contains one of these. */
+  /** If this is defined, a line passes the stage exactly when one of the texts that it searches contains one of these. */
   readonly equivalent?: readonly Literal[] | undefined;
 }
 

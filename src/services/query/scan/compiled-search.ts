@@ -8,9 +8,10 @@ import type { SampleLimits } from '../metrics/sample-table.js';
 import { SampleCollector } from '../metrics/samples.js';
 import type { Run } from '../segment/group-reader.js';
 import { metricQueryOf } from '../pipeline/query-cache.js';
-import { columnQueriesOf, leafPipelinesOf, pipelineOf, type ColumnQuery } from './compiled.js';
+import { columnQueriesOf, leafJudgesOf, leafPipelinesOf, pipelineOf, type ColumnQuery } from './compiled.js';
 import { ShapeCollector } from './shape-collector.js';
 import { SourceCollector } from './source-counts.js';
+import { SummarySamples } from './whole-counts.js';
 import type { JointSeqs } from '../common/joint-seqs.js';
 
 /** The input that all tasks of a search share. */
@@ -43,7 +44,7 @@ export interface CompiledSearch {
   /** A search for hits has no collector. */
   readonly collector?: ScanCollector;
   /** The collector again, if it can count by the totals of sources. */
-  readonly samples?: Pick<SampleCollector, 'canCount' | 'count'>;
+  readonly samples?: SummarySamples;
   readonly sources?: SourceCollector;
 }
 
@@ -76,5 +77,6 @@ export function compileSearch({ search, limits }: SearchTaskInput): CompiledSear
       (ofColumns ??= new ColumnSamples(samples, columns(), columnQuery().unwrap)).addRun(rows, run),
     finish: () => samples.finish(),
   };
-  return { pipeline: leafPipelinesOf(query)[leaf] as QueryPipeline, columns, time: samples.time, collector, samples };
+  const ofSummaries = new SummarySamples(samples, leafJudgesOf(query)[leaf] as QueryPipeline['judge']);
+  return { pipeline: leafPipelinesOf(query)[leaf] as QueryPipeline, columns, time: samples.time, collector, samples: ofSummaries };
 }

@@ -4,10 +4,11 @@ import { ColumnUnwrap } from '../columns/unwrap.js';
 import type { QueryPipeline } from '../common/records.js';
 import { pushedDown } from '../metrics/push-down.js';
 import { readsOf } from '../metrics/reads.js';
+import { namesInFilter } from '../pipeline/effects.js';
 import { compileLabelFilter, compilePipeline } from '../pipeline/pipeline.js';
 import { planOf } from '../pipeline/plan.js';
 import { cached, logQueryOf, metricQueryOf, queryOf } from '../pipeline/query-cache.js';
-import { compilationOf } from '../pipeline/stage.js';
+import { compilationOf, isErrorLabel } from '../pipeline/stage.js';
 
 export const pipelineOf: (text: string) => QueryPipeline = cached((text) => compilePipeline(text, logQueryOf(text)));
 
@@ -21,6 +22,28 @@ export const leafPipelinesOf: (text: string) => readonly QueryPipeline[] = cache
     return compilePipeline(text, log, compilation, planOf(log, readsOf(text, leaf)));
   });
 });
+
+/**
+ * Returns each range aggregation's judge of sources. A search such as `app:web` parses lines, in case `app` is a field. For a
+ * source that has every name of the query as a label, the plan is that of a selector which requires them, and needs no parser.
+ */
+export const leafJudgesOf: (text: string) => readonly QueryPipeline['judge'][] = cached((text) =>
+  pushedDown(metricQueryOf(text)).map((leaf, at) => {
+    const pipeline = leafPipelinesOf(text)[at] as QueryPipeline;
+    const { log } = leaf.range;
+    const reads = readsOf(text, leaf);
+    const filtered = log.stages.flatMap((stage) => (stage.type === 'label-filter' ? namesInFilter(stage.filter) : []));
+    const names = [...new Set([...reads, ...filtered])].filter((name) => !isErrorLabel(name));
+    const selector = names.map((name) => ({ name, operator: '!=', value: '', position: 0 }) as const);
+    let ofLabelled: QueryPipeline | undefined;
+    return (labels, mayHaveAttribute) => {
+      if (log.stages.length === 0 || !names.every((name) => labels.has(name)))
+        return pipeline.judge(labels, mayHaveAttribute);
+      ofLabelled ??= compilePipeline(text, log, compilationOf(text), planOf({ ...log, selector }, reads));
+      return ofLabelled.judge(labels, mayHaveAttribute);
+    };
+  }),
+);
 
 export interface ColumnQuery {
   readonly columns: ColumnPipeline;

@@ -18,7 +18,7 @@ import { summaryOf } from '../segment/summary.js';
 import { addHits, narrowToPage } from './block-hits.js';
 import { compileSearch, type ScanCollector, type CompiledSearch, type SearchTaskInput } from './compiled-search.js';
 import type { SourceCollector } from './source-counts.js';
-import { countSources, countSamples } from './whole-counts.js';
+import { countSources } from './whole-counts.js';
 import { firstKey, TopHits, isBehind, keyOrder } from './top-hits.js';
 import { pageBoundOf } from './page-bound.js';
 import { packHits, type PackedHits } from './packing.js';
@@ -43,6 +43,8 @@ export interface SegmentsInput extends SearchTaskInput {
   readonly bound?: HitKey | undefined;
   /** After this time, the task stops at the end of the current block. */
   readonly budgetMs: number;
+  /** See `duringSearch`. */
+  readonly searchNumber?: number;
   /** The ranges fetched so far of a segment in the repository. `works` then has only that segment. */
   readonly fetched?: FetchedFile | undefined;
 }
@@ -163,7 +165,7 @@ class SegmentSearch {
 
   /** Returns how many sources the segment's summary has counted, or undefined if their labels and times do not decide all. */
   #countWhole(file: SegmentFile, { topic, wanted }: SegmentBlocks): number | undefined {
-    const { pipeline, samples, sources, time } = this.#compiled;
+    const { pipeline, samples, sources } = this.#compiled;
     if (
       (samples ?? sources) === undefined ||
       !wanted.hasAll(file.directory) ||
@@ -172,7 +174,7 @@ class SegmentSearch {
       return undefined;
     const summary = summaryOf(file, topic);
     if (summary === undefined) return undefined;
-    return sources ? countSources(summary, sources) : samples && countSamples(summary, { pipeline, time }, samples);
+    return sources ? countSources(summary, sources) : samples?.count(summary);
   }
 
   #searchFile(file: SegmentFile, blocks: SegmentBlocks, given: readonly number[] | undefined): LeftBlocks[] {

@@ -7,6 +7,7 @@ import type { Query } from '../common/syntax.js';
 import { filterBatches, searchBatches } from './batch-scan.js';
 import type { FilterInput, FilterOutput, ScanInput, ScanOutput } from './batch-scan.js';
 import { queryOf } from '../pipeline/query-cache.js';
+import { duringSearch } from '../segment/scan-cache.js';
 import { leafPipelinesOf, pipelineOf } from './compiled.js';
 import { readSegmentRows, type BlocksInput, type RowsInput, type RowsOutput } from './segment-rows.js';
 import { searchSegments, type SegmentsInput, type SegmentsOutput } from './segment-search.js';
@@ -41,7 +42,7 @@ export const planTask: Task<{ readonly query: string; readonly topics: readonly 
 
 export const searchSegmentsTask: Task<SegmentsInput, SegmentsOutput> = {
   name: 'search-segments',
-  run: searchSegments,
+  run: (input) => duringSearch(input.searchNumber, () => searchSegments(input)),
   moved: (output) => (output.type === 'searched' ? [output.hits.bytes.buffer] : []),
 };
 

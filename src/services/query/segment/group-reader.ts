@@ -9,6 +9,7 @@ import { readOutline, type Outline } from './outline.js';
 import { PartReader, unreadable, type Part } from './part.js';
 import type { RowView } from './row-view.js';
 import { LabelTable, RunLabels } from './run-labels.js';
+import { decodeSums } from './scanner/scanner.js';
 import type { SegmentFile } from './segment-file.js';
 import { readValues, type ByteValues, type StoredColumn } from './values.js';
 import { runTotalsOf, type RunTotals } from './source-totals.js';
@@ -32,6 +33,7 @@ export const recordParts = ['shapes', 'seqs', 'times', 'nanos'] as const;
 
 /** Up to this many runs in a group, their labels are decoded at once, and mostly found in the cache of `readLabels`. */
 const decodedRunsMax = 64;
+const cachedRunRowsMin = { derived: 2, sealed: 16 };
 
 export class GroupReader {
   readonly rowCount: number;
@@ -182,7 +184,7 @@ export class GroupReader {
   readonly #decodeSeqs: BlockDecoder = (input, block, values) => {
     const { fromSeq, toSeq } = this.#file.directory;
     const seqs = values.subarray(this.#firstRows[block], this.#firstRows[block + 1]);
-    input.sums(seqs, fromSeq, true);
+    decodeSums(input, seqs, fromSeq, true);
     for (let row = 0; row < seqs.length; row += 1) {
       const seq = seqs[row] as number;
       if (seq < fromSeq || seq >= toSeq) throw unreadable('a row is outside of its range');
@@ -190,24 +192,25 @@ export class GroupReader {
   };
 
   readonly #decodeTimes: BlockDecoder = (input, block, values) =>
-    input.sums(values.subarray(this.#firstRows[block], this.#firstRows[block + 1]), 0, true);
+    decodeSums(input, values.subarray(this.#firstRows[block], this.#firstRows[block + 1]), 0, true);
 
   readonly #decodeBounds: BlockDecoder = (input, block, values) => {
     const from = this.#firstRows[block] as number;
     const to = this.#firstRows[block + 1] as number;
     const { blocks } = this.#group;
     const start = (values[from] = blocks.slice(0, block).reduce((sum, { text }) => sum + text.size, 0));
-    input.sums(values.subarray(from + 1, to + 1), start, false);
+    decodeSums(input, values.subarray(from + 1, to + 1), start, false);
     if (values[to] !== start + (blocks[block] as Block).text.size)
       throw unreadable('the values do not fill their block');
   };
 
   /**
-   * A dashboard searches the derived files again and again, and each has the same sources with a few rows. So their labels are
-   * kept decoded, unless most rows have their own.
+   * Most sources are in many files, so their labels are kept decoded, unless the runs are short and so the sources many. A
+   * dashboard searches the derived files again and again, and there even the runs of lasting sources are short.
    */
   #cachedRuns(block: Block): Run[] | undefined {
-    if (!this.#file.hasManyTopics || 2 * block.runCount > block.rowCount) return undefined;
+    const runRowsMin = this.#file.hasManyTopics ? cachedRunRowsMin.derived : cachedRunRowsMin.sealed;
+    if (runRowsMin * block.runCount > block.rowCount) return undefined;
     const number = this.#group.blocks.indexOf(block);
     const totals = runTotalsOf(this.#file, this.#group, this.#topic)[number] as RunTotals;
     let row = this.#firstRows[number] as number;

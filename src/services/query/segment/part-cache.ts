@@ -5,12 +5,12 @@
  * checksum changes and the directory is read again, with new `Part` objects. So a search never finds a part of the old file.
  */
 import { getHeapStatistics } from 'node:v8';
-import { LruCache } from '../../../lib/base/caching/lru-cache.js';
 import type { Part } from './part.js';
+import { ScanCache } from './scan-cache.js';
 
 export const cacheBytesMax = Math.min(48 * 2 ** 20, getHeapStatistics().heap_size_limit / 16);
 
-const cached = new LruCache<{ readonly value: unknown; readonly path: string }, Part>(cacheBytesMax);
+const cached = new ScanCache<Part, { readonly value: unknown; readonly path: string }>(2 * cacheBytesMax);
 const entryBytes = 512;
 
 /**
@@ -19,12 +19,12 @@ const entryBytes = 512;
  * @param growth the approximate memory of the decoded part, for each of its uncompressed bytes
  */
 export function cachedPart<Value>(path: string, part: Part, growth: number, decode: () => Value): Value {
-  const entry = cached.get(part) ?? cached.set(part, { value: decode(), path }, entryBytes + growth * part.size);
+  const entry = cached.get(part) ?? cached.offer(part, { value: decode(), path }, entryBytes + growth * part.size);
   return entry.value as Value;
 }
 
 export function forgetParts(): void {
-  cached.clear();
+  cached.deleteWhere(() => true);
 }
 
 export function forgetPartsOf(paths: ReadonlySet<string>): void {

@@ -2,7 +2,7 @@
 import { crc32 } from '@node-rs/crc32';
 import { asBuffer, scratchAllocator } from '../../../lib/base/byte-buffer.js';
 import { CompressionError } from '../../../lib/base/ports/compressor.js';
-import { decompressZstdInto } from '../../../lib/zstd/sync.js';
+import { decompressTrustedInto } from '../../../lib/zstd/trusted.js';
 import { formatVersion, magic, trailerBytes } from './directory.js';
 import { PartReader, unreadable, type Part } from './part.js';
 
@@ -60,7 +60,7 @@ export class PartFile {
     const stored = this.#stored(part, storedBuffer);
     const content = bufferFor(part.size);
     try {
-      decompressZstdInto(stored, content);
+      decompressTrustedInto(stored, content);
     } catch (error) {
       throw error instanceof CompressionError ? unreadable(error.message) : error;
     }

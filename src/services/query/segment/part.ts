@@ -77,10 +77,7 @@ export class PartReader {
     return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
   }
 
-  /**
-   * Fills the array with the running sums of the next numbers, starting at `origin`. This is the inner loop of most
-   * queries.
-   */
+  /** Fills the array with the running sums of the next numbers, starting at `origin`. */
   sums(into: Float64Array, origin: number, isSigned: boolean): void {
     const { bytes } = this;
     const shift = isSigned ? 1 : 0;

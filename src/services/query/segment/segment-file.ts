@@ -56,15 +56,17 @@ export class SegmentFile extends PartFile {
   /** See `SearchSegment.shared`. */
   readonly hasOthers: boolean;
   readonly #path: string;
-  /** The decoded parts of a file in the repository. They are not kept, so that all workers ask for the same ranges. */
-  readonly #fetchedParts: Map<Part, unknown> | undefined;
+  /** The parts of a file in the repository are not cached, so that all workers ask for the same ranges. */
+  readonly isLocal: boolean;
+  /** These parts stay while the file is open, whether or not the cache has room for them. */
+  readonly #decoded = new Map<Part, unknown>();
 
   /** @throws SegmentUnreadable */
   constructor(bytes: FileBytes, segment: SearchSegment) {
     super(bytes);
     this.#path = segment.path;
     if (segment.shared !== undefined) noteDerived(segment.path);
-    this.#fetchedParts = bytes.require && new Map();
+    this.isLocal = bytes.require === undefined;
     const { directoryPart: part } = this;
     this.directory = cachedDirectory(segment.path, part.crc, () => readDirectory(this.read(part)));
     requireName(this.directory, segment.path);
@@ -83,10 +85,11 @@ export class SegmentFile extends PartFile {
    * @param growth as in `cachedPart`
    */
   decoded<Value>(part: Part, growth: number, decode: (input: PartReader) => Value): Value {
-    const fetched = this.#fetchedParts;
-    if (fetched === undefined) return cachedPart(this.#path, part, growth, () => decode(this.read(part)));
-    if (!fetched.has(part)) fetched.set(part, decode(this.read(part)));
-    return fetched.get(part) as Value;
+    if (!this.#decoded.has(part)) {
+      const read = (): Value => decode(this.read(part));
+      this.#decoded.set(part, this.isLocal ? cachedPart(this.#path, part, growth, read) : read());
+    }
+    return this.#decoded.get(part) as Value;
   }
 
   /** Returns the bytes of a part of the index, like `decoded`. */

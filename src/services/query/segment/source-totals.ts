@@ -39,7 +39,7 @@ export const noTotals = (labelSets: LabelSets): SourceTotals => ({
 
 /** Returns the runs of each block of the group, through the worker's cache. */
 export const runTotalsOf = (file: SegmentFile, group: RowGroup, topic: string): readonly RunTotals[] =>
-  file.decoded(group.parts.runs, 1, (input) => readRuns(input, group, labelSetsOf(topic)));
+  file.decoded(group.parts.runs, 1.5, (input) => readRuns(input, group, labelSetsOf(topic)));
 
 /** Returns the runs of a block, in the order in which `GroupReader` has them. */
 export function sourcesOfBlock(file: SegmentFile, block: Block, topic: string): IndexedSources {
@@ -52,10 +52,12 @@ export function sourcesOfBlock(file: SegmentFile, block: Block, topic: string): 
   };
 }
 
+const runArrays = ['sources', 'records', 'bytes', 'minMs', 'maxMs', 'labelStarts', 'labelEnds'] as const;
+
 function readRuns(input: PartReader, { blocks }: RowGroup, labelSets: LabelSets): RunTotals[] {
   let minMs = 0;
   return blocks.map(({ rowCount, runCount }) => {
-    const totals: RunTotals = { ...noTotals(labelSets), labelStarts: [], labelEnds: [] };
+    const totals = { ...noTotals(labelSets), labelStarts: [] as number[], labelEnds: [] as number[] };
     let rowsLeft = rowCount;
     for (let run = 0; run < runCount; run += 1) {
       const source = labelSets.read(input);
@@ -70,6 +72,8 @@ function readRuns(input: PartReader, { blocks }: RowGroup, labelSets: LabelSets)
       totals.maxMs.push(minMs + input.number());
     }
     if (rowsLeft > 0 || runCount === 0) throw unreadable('the runs do not fill their block');
+    // An array that has grown has room for at least 17 items, and most blocks have fewer runs. Its copy has none to spare.
+    for (const name of runArrays) totals[name] = totals[name].slice();
     return totals;
   });
 }

@@ -1,26 +1,26 @@
 /** The part of a segment file that counts the records of each source, so that a count over a long time reads no group. */
-import type { SourceCount } from '../common/records.js';
-import { nanosOf, nanosPerMs } from './directory.js';
+import { nanosPerMs } from './directory.js';
 import { labelSetsOf } from './label-sets.js';
 import type { PartReader } from './part.js';
 import type { SegmentFile } from './segment-file.js';
 import { noTotals, type IndexedSources } from './source-totals.js';
 
 export interface Summary extends IndexedSources {
-  /** Returns one of the totals with its labels and its exact times. */
-  sourceAt(index: number): SourceCount;
+  /** Summaries with the same key have the same names of attributes. */
+  readonly attributesKey: string;
+  /** The nanoseconds after each of the totals' `minMs` and `maxMs`. */
+  readonly minNanos: readonly number[];
+  readonly maxNanos: readonly number[];
 }
 
 /** Returns undefined if the summary is empty. @throws SegmentUnreadable */
 export const summaryOf = (file: SegmentFile, topic: string): Summary | undefined =>
   file.directory.summary.size === 0
     ? undefined
-    : file.decoded(file.directory.summary, 2, (input) => summaryFrom(readSummary(input, topic)));
+    : file.decoded(file.directory.summary, 1, (input) => summaryFrom(readSummary(input, topic)));
 
-interface StoredSummary extends Pick<Summary, 'totals'> {
+interface StoredSummary extends Pick<Summary, 'totals' | 'minNanos' | 'maxNanos'> {
   readonly attributeNames: ReadonlySet<string>;
-  readonly minNanos: readonly number[];
-  readonly maxNanos: readonly number[];
 }
 
 function readSummary(input: PartReader, topic: string): StoredSummary {
@@ -40,15 +40,11 @@ function readSummary(input: PartReader, topic: string): StoredSummary {
   return { attributeNames, totals, minNanos, maxNanos };
 }
 
-/** The closures are made here, where they cannot keep the part's bytes in memory. */
+/** The closure is made here, where it cannot keep the part's bytes in memory. */
 const summaryFrom = ({ attributeNames, totals, minNanos, maxNanos }: StoredSummary): Summary => ({
   totals,
   mayHaveAttribute: (name) => attributeNames.has(name),
-  sourceAt: (at) => ({
-    labels: totals.labelSets.at(totals.sources[at] as number),
-    records: totals.records[at] as number,
-    bytes: totals.bytes[at] as number,
-    minNanos: nanosOf(totals.minMs[at] as number, minNanos[at] as number),
-    maxNanos: nanosOf(totals.maxMs[at] as number, maxNanos[at] as number),
-  }),
+  attributesKey: JSON.stringify([...attributeNames].sort()),
+  minNanos,
+  maxNanos,
 });

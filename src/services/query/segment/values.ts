@@ -2,6 +2,7 @@
 import { isAscii } from 'node:buffer';
 import { setLineRange, type MutableLine } from '../pipeline/parser.js';
 import { unreadable, type PartReader } from './part.js';
+import { decodeCodes } from './scanner/scanner.js';
 
 /** The row has no such field. */
 export const noCode = 0;
@@ -33,8 +34,6 @@ export type Column = string | ColumnValues | undefined;
 
 export type StoredColumn = string | ByteValues | undefined;
 
-/** In the file, this stands for the next code that no row has had yet, so that a column of distinct values has no large numbers. */
-const nextCode = firstCode;
 /** With at most this many codes, each is stored as one byte, which needs no decoding. */
 const byteCodes = 256;
 
@@ -114,28 +113,8 @@ export function readValues(input: PartReader, codes: Uint16Array): ByteValues {
   for (let code = firstCode; code < size; code += 1) bounds[code + 1] = end += code < used ? input.number() : 0;
   const bytes = input.raw(end);
   if (used <= byteCodes) codes.set(input.raw(codes.length));
-  else if (readCodes(input, codes) !== used) throw unreadable('a column does not fit its dictionary');
+  else if (decodeCodes(input, codes, firstCode) !== used) throw unreadable('a column does not fit its dictionary');
   const hasUnknown =
     used <= byteCodes ? input.bytes.includes(unknownCode, input.position - codes.length) : codes.includes(unknownCode);
   return new ByteValues(codes, bytes, bounds, hasUnknown);
-}
-
-/** Returns the code after the highest. */
-function readCodes(input: PartReader, codes: Uint16Array): number {
-  const { bytes } = input;
-  let at = input.position;
-  let next = firstCode;
-  for (let row = 0; row < codes.length; row += 1) {
-    const low = bytes[at++] ?? 0x80;
-    let stored = low;
-    if (low >= 0x80) {
-      input.position = at - 1;
-      const high = bytes[at] ?? 0x80;
-      stored = high < 0x80 && high > 0 ? (low & 0x7f) | (high << 7) : input.number();
-      at = Math.max(at + 1, input.position);
-    }
-    if (stored > next) throw unreadable('a column has a code before its entry');
-    codes[row] = stored === nextCode ? next++ : stored < firstCode ? stored : stored - 1;
-  }
-  return next;
 }

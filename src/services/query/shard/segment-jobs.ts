@@ -19,6 +19,8 @@ const sourcesTaskMs = 100;
 const segmentsMax = { first: 16, later: 64 };
 const smallSearchRecords = 200_000;
 
+let searchCount = 0;
+
 type Searched = SegmentsOutput & { readonly type: 'searched' };
 
 export class SegmentJobs {
@@ -28,6 +30,7 @@ export class SegmentJobs {
   readonly #walks: MemberWalks;
   readonly #result: ResultBuilder;
   readonly #pending: PendingParts;
+  readonly #searchNumber = ++searchCount;
   #running = 0;
 
   constructor(context: PassContext, walks: MemberWalks, result: ResultBuilder, pending: PendingParts) {
@@ -96,6 +99,7 @@ export class SegmentJobs {
       ...this.#context.taskInput,
       works,
       fetched,
+      searchNumber: this.#searchNumber,
       range: this.#pending.range,
       bound: this.#result.bound,
       budgetMs: this.#context.taskInput.search.type === 'sources' ? sourcesTaskMs : taskMs,

@@ -1,6 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { allTime, type SourceCount } from '../../../../src/services/query/common/records.js';
+import { allTime } from '../../../../src/services/query/common/records.js';
+import { SummarySamples } from '../../../../src/services/query/scan/whole-counts.js';
+import type { LabelSets } from '../../../../src/services/query/segment/label-sets.js';
+import type { Summary } from '../../../../src/services/query/segment/summary.js';
 import { leavesOf } from '../../../../src/services/query/logql/leaves.js';
 import { exactOf, plus, rounded, exactProduct } from '../../../../src/services/query/metrics/exact.js';
 import { SampleCollector } from '../../../../src/services/query/metrics/samples.js';
@@ -133,8 +136,15 @@ describe('a grouping that is pushed down', () => {
 
 describe('counts of a summary', () => {
   const labels = new Map([['app', 'web']]);
-  const source: SourceCount = { labels, records: 20, bytes: 70, minNanos: nanos(1), maxNanos: nanos(20) };
-  const mayHaveAttribute = (name: string): boolean => name === 'trace' || name === 'app';
+  const labelSets = { at: () => labels } as unknown as LabelSets;
+  const msOf = (seconds: number): number[] => [Number(nanos(seconds) / 1_000_000n)];
+  const summary: Summary = {
+    totals: { labelSets, sources: [0], records: [20], bytes: [70], minMs: msOf(1), maxMs: msOf(20) },
+    minNanos: [0],
+    maxNanos: [0],
+    attributesKey: '',
+    mayHaveAttribute: (name) => name === 'trace' || name === 'app',
+  };
 
   it.each([
     ['sum by (app, zone) (count_over_time({}[1m]))', true],
@@ -150,9 +160,8 @@ describe('counts of a summary', () => {
     ['sum(rate({} | unwrap app [1m]))', false],
   ])('answer %s: %s', (text, canCount) => {
     const collector = collectorOf(text);
-    expect(collector.canCount(source, mayHaveAttribute)).toBe(canCount);
+    expect(new SummarySamples(collector, () => 'all').count(summary) !== undefined).toBe(canCount);
     if (!canCount) return;
-    collector.count(source);
     expect([collector.finish()]).toEqual(partialsOf(text, traced, stepsOf(60)));
   });
 });

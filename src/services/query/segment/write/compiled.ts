@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: f2d684727d7b02d923da8bed300a57af
+// `npm run generate` compiles this from kernels/. Digest of the sources: bc32dabe46ef37c346de9ff85ebc0d60
 
 export interface KernelFunctions {
   readonly reset: (hashSeed: number) => void;
