@@ -36,7 +36,7 @@ const packageRules = confinedPackages.map(({ name, package: packageName, importe
   to: { path: `(^|/)node_modules/${packageName}(/|$)|^${packageName}(/|$)` },
 }));
 
-const kernelRules = ['base', 'text', 'index', 'columns', 'rows'].map((folder, index, order) => ({
+const kernelRules = ['base', 'text', 'index', 'columns', 'split', 'rows'].map((folder, index, order) => ({
   name: `kernels-${folder}`,
   comment: `A kernel imports only from its own folder and those before it: ${order.join(', ')}.`,
   severity: 'error',

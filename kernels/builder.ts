@@ -39,6 +39,7 @@ export {
   writeSourceTotals,
   writeTimes,
 } from './rows/row-parts';
+export { sectionEnds, splitText } from './split/splitter';
 export { defineLevelKey, defineLevelLetter, defineLevelName, defineLevelWord } from './text/level-tables';
 
 let argument = unset<Bytes>();

@@ -12,6 +12,7 @@ export const compiledFiles = {
   probe: 'src/services/query/filter/compiled.ts',
   scanner: 'src/services/query/segment/scanner/compiled.ts',
   builder: 'src/services/query/segment/write/compiled.ts',
+  joiner: 'src/services/query/segment/split/compiled.ts',
 };
 export type KernelModule = keyof typeof compiledFiles;
 

@@ -54,7 +54,7 @@ export function beginBlockIndex(start: i32, end: i32, withWordsAndValues: boolea
   traits = nextBackslash = 0;
   if (!isAscii(start, end)) addTrait(Trait.BeyondAscii);
   textEnd = end;
-  grams.clear(min((end - start) >> 3, 1 << 16));
+  grams.clear(min((end - start) >> 2, 1 << 16));
   ids.clear(min((end - start) >> 1, 1 << 18));
   values.clear(min((end - start) >> 4, 1 << 15));
   clearBlockWords();

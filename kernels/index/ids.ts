@@ -49,13 +49,15 @@ function addIds(ids: KeySet, at: i32, end: i32): u64 {
     anyOf(digits, 6) &
     ((allOf(digits | joiners, 4) >> 2) | (anyOf(joiners, 6) & anyOf(letters & ~hexLetters, 6)));
   const fractions = anyOf(seconds, 4) | (anyOf(dots, 4) & (fourDigits >> 3));
-  const address =
-    allOf(digits | hexLetters | dots | colons, 7) & anyOf(digits, 7) & anyOf(dots | colons, 7) & ~fractions;
+  const hexDigits = digits | hexLetters;
+  const punctuated = allOf(hexDigits | dots | colons, 6) & anyOf(dots | colons, 6) & (hexDigits >> 6);
+  const address = punctuated & anyOf(digits, 7) & ~fractions;
 
   let out = writeKeys(ids.waitingEnd, at, alphanumeric, 5, 0);
   out = writeKeys(out, at, lettered, 5, 1);
   out = writeKeys(out, at, joined, 6, 2);
-  ids.addUpTo(writeKeys(out, at, address, 7, 3));
+  out = writeKeys(out, at, address, 7, 3);
+  ids.addUpTo(writeKeys(out, at, address, 7, 4));
 
   const endsOfTimes = twoDigits & (digits >> 2) & ((bytesInRange(at, Ascii.LowerZ, 1, 0x20) & inText) >> 3);
   const ofFive = alphanumeric | (digits & (seconds >> 1));

@@ -16,6 +16,7 @@ import {
   roomAfterZero,
   Trait,
 } from '../index/block-index';
+import { beginSplits } from '../split/splitter';
 import { beginFields, fieldAt, fieldCount } from '../text/fields';
 import { isAmbiguous, JsonResult, readJson } from '../text/json';
 import { levelOfLine } from '../text/level';
@@ -71,6 +72,7 @@ export function beginGroups(topicStart: i32, topicEnd: i32, version: i32): void 
   beginFields();
   beginIndex();
   beginChanges();
+  beginSplits();
 }
 
 /** Frees the group before. `beginColumns` must follow for each kind. */

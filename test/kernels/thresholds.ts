@@ -25,6 +25,8 @@ export const valuesAtThresholds: string[] = [
   ...[0, 31, 32].map((at) => replaced(idWithDigits(12), at, 'x')),
   ...[31, 32].map((at) => replaced(idWithDigits(10), at, 'f')),
   ...[...edgeCharacters, '-'].flatMap((each) => [10, 11].map((distinct) => replaced(idWithDigits(distinct), 20, each))),
+  // A hash has 12 hexadecimal digits or more, 7 of them distinct, and one a letter.
+  ...['a12345600000', 'a1234560000', 'aA1234500000', '912345600000', 'F123456000000', 'a12345600000-', 'a12345600000g'],
   // A plain decimal has no leading zero and is not minus zero. It has a second key without trailing zeros.
   ...'0 00 01 10 0.0 0.10 1. .1 1.0 1.01 10.00 1.0x / 9 : 1./ 1.9 1.:'.split(' ').flatMap((text) => [text, `-${text}`]),
 ];

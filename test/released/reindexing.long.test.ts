@@ -1,12 +1,13 @@
-/** Segments that release 0.3.0 has sealed give the same answers before, while and after they are reindexed. */
+/** Segments that a release has sealed give the same answers before, while and after they are reindexed. */
 import { beforeAll, expect, test } from 'vitest';
 import type { LogboomClient } from '../../src/client/index.js';
 import { ServerHost } from '../integration/support/server-process.js';
+import { SeededRandom } from '../integration/support/random.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { today, type Build } from './support/build.js';
 import { fixtureSettings, lineOf, recordsOf } from './support/contents.js';
 import { buildOf, buildTimeoutMs } from './support/history.js';
-import { releaseWithOldIndex } from './support/releases.js';
+import { releaseWithOldIndex, releaseWithoutIds } from './support/releases.js';
 
 const topics = { local: {}, tiered: { localBytes: 1 } };
 const [batches, batchRecords] = [8, 16];
@@ -16,9 +17,11 @@ const lineAt = (seq: number): string =>
 const filters = ['|= "OOMKilled"', '|~ "(?i)oomkill"', '| json | user="u7"', '|= "nowhere"', ''];
 
 let release: Build;
+let withoutIds: Build;
 beforeAll(async () => {
   release = await buildOf(releaseWithOldIndex.commit);
-}, buildTimeoutMs);
+  withoutIds = await buildOf(releaseWithoutIds.commit);
+}, 2 * buildTimeoutMs);
 
 async function answersOf(client: LogboomClient): Promise<unknown[]> {
   const answers: unknown[] = [];
@@ -125,4 +128,47 @@ test('small segments of that release are merged, also remote ones, and give the 
     .poll(async () => (await node.metrics()).sum('logboom_sealing_merges_total'))
     .toBe(Object.keys(topics).length);
   expect(await answersOf(client)).toEqual(expected);
+});
+
+test('release 0.4.0 can search new segments while its level is held, and afterwards all gain the index of ids', async () => {
+  const node = await ServerHost.make({ ...fixtureSettings, sealing: { ...sealing, segmentBatches: 1, merge: false } });
+  const { program } = node;
+  const restartWith = async (next: typeof program): Promise<LogboomClient> => {
+    if (node.isRunning) await node.process.stop();
+    node.program = next;
+    await node.start();
+    return node.client();
+  };
+  let client = await restartWith(withoutIds.server);
+  const random = new SeededRandom(1);
+  const sent: string[] = [];
+  const sealAnother = async (): Promise<void> => {
+    // From feature level 5 on, the text of such lines is split.
+    const lines = Array.from({ length: 300 }, (_, at) => {
+      const steps = [...'abcdefgh'].map((name) => [name, random.pick(['accepted', 'refused'])] as const);
+      return JSON.stringify({ order: 15_300_000 + sent.length + at, ...Object.fromEntries(steps) });
+    });
+    sent.push(...lines);
+    await client.append('orders', lines);
+    await expect.poll(async () => (await client.streams.get('orders')).sealedRecords).toBe(sent.length);
+  };
+  const scansForOrder = async (): Promise<number> => {
+    const { hits, stats } = await client.search.page('{topic="orders"} |= "5300369"');
+    expect(hits).toMatchObject([{ text: sent[369] }]);
+    return stats.blocksScanned;
+  };
+  await client.topics.create('orders');
+  await client.cluster.setSetting('feature-level-max', String(releaseWithoutIds.featureLevel));
+  await sealAnother();
+  client = await restartWith(program);
+  await sealAnother();
+  client = await restartWith(withoutIds.server);
+  expect(await scansForOrder()).toBe(2);
+
+  client = await restartWith(program);
+  await client.cluster.setSetting('feature-level-max', undefined);
+  await expect.poll(async () => (await node.metrics()).sum('logboom_sealing_reindexed_total')).toBe(2);
+  expect(await scansForOrder()).toBe(1);
+  expect((await recordsOf(client, 'orders')).map(({ text }) => text)).toEqual(sent);
+  expect(node.process.faults).toEqual([]);
 });

@@ -233,9 +233,9 @@ function unfilteredLines(blocks: number): string[] {
   if (blocks === 0) return [];
   return [
     `index    a line filter could use little or no index in ${formatCount(blocks)} of the scanned blocks.`,
-    '         Each alternative needs three letters in a row or 16 bytes, before any stage',
-    '         that rewrites the line. Filter a short number or an address by its field.',
-    '         Segments of release 0.3.0 need 16 bytes until they are reindexed.',
+    '         Each alternative needs three letters or five digits in a row, or 16 bytes, before',
+    '         any stage that rewrites the line. Filter a shorter number by its field.',
+    '         Segments of releases before 0.5.0 need more until they are reindexed.',
   ];
 }
 

@@ -115,7 +115,7 @@ export async function commitMerge(
 
 /**
  * Returns the version of the index that new files get, or undefined for the newest. Below feature level 5 a node of
- * release 0.4.0 may hold a file, and it can search by version 2 at most.
+ * release 0.4.0 may hold a file, and it can neither search by version 3 nor read the texts that such a build splits.
  */
 export const heldSearchVersion = ({ featureLevel }: ReplicaSealingParts): number | undefined =>
   featureLevel() < fifthFeatureLevel ? 2 : undefined;

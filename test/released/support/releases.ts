@@ -21,6 +21,9 @@ export const releases: readonly Release[] = [
 /** Only this release writes segments of derived version 1, which later ones reindex. */
 export const releaseWithOldIndex: Release = releases.find(({ version }) => version === '0.3.0')!;
 
+/** Only this release can search by derived version 2, and by no later one. */
+export const releaseWithoutIds: Release = releases.find(({ version }) => version === '0.4.0')!;
+
 const newestOfLowerLevel = releases.findLastIndex(({ featureLevel }) => featureLevel < supportedFeatureLevel);
 
 /** The rolling upgrades begin at these. CI has the newest release, and one whose feature level rises under the load. */

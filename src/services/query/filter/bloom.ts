@@ -57,9 +57,9 @@ export const sizings: Readonly<Record<FilterKind | 'gramsOfVersion1' | 'gramsOfV
   // An id of six characters has two keys or more, whose false positives multiply.
   ids: {
     stripes: stripeCounts.ids,
-    share: { usual: 0.12, most: 0.33 },
+    share: { usual: 0.12, most: 0.4 },
     bitsPerKey: { least: 0.5, enough: 4, most: 12 },
-    stripeBytesMin: 1,
+    stripeBytesMin: 4,
   },
   // A look-up has one key to test, and many for letters.
   values: {

@@ -7,16 +7,20 @@
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { addGramKeys, gramBytes, hashOfGram } from './keys.js';
 
+/** This leaves out the fractions of times and of other numbers. */
+const partOfAddress = /^(?!.*:\d\d\.|.*\..*\d{4}$)(?=.*[.:])[\da-f.:]+[\da-f]$/i;
+
 /** A gram has a digit, and matches one of these. The index of its kind goes into its key. */
 const kinds: readonly { readonly length: number; readonly form: RegExp }[] = [
   // These are parts of numbers, hashes and base-62 ids.
   { length: 5, form: /^[a-z\d]+$/i },
   // An id as short as `u4711` gets a second key, because one has too many false positives.
   { length: 5, form: /^[a-z]\d+$/i },
-  // A block has too many of all five digits. This kind also serves `INC-4711`, and leaves most of a UUID out.
+  // Five digits occur in a block by chance too often. This kind also serves `INC-4711`, and leaves most of a UUID out.
   { length: 6, form: /^(?=..[^a-z]+$|(?=.*[g-z]).*[-_/])[-\w/]+$/i },
-  // These are parts of addresses, but not of the fractions of times and other numbers.
-  { length: 7, form: /^(?!.*:\d\d\.|.*\..*\d{4}$)(?=.*[.:])[\da-f.:]+$/i },
+  // Addresses of one network differ in few grams, so each gets two keys.
+  { length: 7, form: partOfAddress },
+  { length: 7, form: partOfAddress },
 ];
 
 /** Nearly every line has its own fraction of a second, and the whole seconds are enough to find a time. */

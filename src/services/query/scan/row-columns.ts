@@ -1,7 +1,7 @@
 /** Rows of a segment as typed arrays, for SQL. A worker makes them, and a process that runs a statement reads them. */
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
-import { decompressZstdInto } from '../../../lib/zstd/sync.js';
 import { topicLabel, type Labels } from '../common/records.js';
+import { decompressPart } from '../segment/split/decompress.js';
 
 export interface WantedColumns {
   readonly time: boolean;
@@ -46,7 +46,7 @@ export interface Attributes {
 export function textOf({ stored, size }: Lines): Buffer {
   if (stored.length === size) return asBuffer(stored);
   const text = Buffer.allocUnsafeSlow(size);
-  decompressZstdInto(stored, text);
+  decompressPart(stored, text);
   return text;
 }
 

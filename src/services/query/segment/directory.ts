@@ -12,6 +12,8 @@ export const magic = 0x4c425347;
  * stays readable.
  */
 export const formatVersion = 3;
+/** A file with a split text has this version instead. Release 0.4.0 cannot read it. */
+export const formatVersionWithSplits = 4;
 /**
  * The version of the derived parts. It changes with the filters, and with the rules for a record's event time, level or
  * fields.

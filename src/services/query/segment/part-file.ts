@@ -2,9 +2,9 @@
 import { crc32 } from '@node-rs/crc32';
 import { asBuffer, scratchAllocator } from '../../../lib/base/byte-buffer.js';
 import { CompressionError } from '../../../lib/base/ports/compressor.js';
-import { decompressTrustedInto } from '../../../lib/zstd/trusted.js';
-import { formatVersion, magic, trailerBytes } from './directory.js';
+import { formatVersion, formatVersionWithSplits, magic, trailerBytes } from './directory.js';
 import { PartReader, unreadable, type Part } from './part.js';
+import { decompressPart } from './split/decompress.js';
 
 export interface FileBytes {
   readonly size: number;
@@ -31,7 +31,8 @@ export class PartFile {
     const trailer = this.#read(bytes.size - trailerBytes, trailerBytes, storedBuffer);
     const word = (index: number): number => trailer.readUInt32BE(4 * index);
     if (word(3) !== magic) throw unreadable('it is cut short, or its end is damaged');
-    if (word(2) !== formatVersion) throw unreadable('it is no segment of this version');
+    if (word(2) !== formatVersion && word(2) !== formatVersionWithSplits)
+      throw unreadable('it is no segment of this version');
     const length = word(0);
     const crc = word(1);
     this.directoryPart = { offset: bytes.size - trailerBytes - length, length, size: length, crc };
@@ -60,7 +61,7 @@ export class PartFile {
     const stored = this.#stored(part, storedBuffer);
     const content = bufferFor(part.size);
     try {
-      decompressTrustedInto(stored, content);
+      decompressPart(stored, content);
     } catch (error) {
       throw error instanceof CompressionError ? unreadable(error.message) : error;
     }

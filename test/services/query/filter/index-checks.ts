@@ -11,6 +11,7 @@ import { asInLoki, Row } from '../naive/model.js';
 import { contains, containsMatch, hasForm, type Step } from '../naive/stages.js';
 import { pipelineOf, recordOf } from '../pipeline/records.js';
 import { batchOf, blocksMeeting, containing, writeLines, type Line } from '../segment/support.js';
+import { idOf, textOfIds } from './id-texts.js';
 
 const { raw } = String;
 const many = <Item>(count: number, make: (index: number) => Item): Item[] =>
@@ -60,7 +61,7 @@ export function checkWords(folder: string, seed: number): void {
   const values = texts.map((text, at) =>
     at % 4 === 1 ? Buffer.concat([Buffer.from(floods[at >> 2]!(random)), text]) : text,
   );
-  const asked: [line: number, needle: string, IndexCondition][] = [];
+  const asked: Asked[] = [];
   for (const [line, value] of values.entries()) {
     const end = value.subarray(-120);
     // A flood is cut at both ends, since its first words are handled before it is known to be one.
@@ -70,23 +71,58 @@ export function checkWords(folder: string, seed: number): void {
         asked.push([line, part.toString('latin1'), containing(part)]);
       }
     }
-    const row = new Row({
-      value,
-      labels: [],
-      attributes: [],
-      timestampNanos: 0n,
-      topic: 'web',
-      shard: 0,
-      seq: 0,
-      timeNanos: 0n,
-    });
+    const row = rowOf(value);
     const characters = [...end.toString()];
     const cut = (from = random.below(characters.length)): string =>
       characters.slice(from, from + random.between(2, 9)).join('');
     for (const step of many(12, () => lineFilterOf(random, cut)))
       if (step.passes(row)) asked.push([line, step.text, pipelineOf(step.text).requirements.condition]);
   }
-  const lines = values.map((value) => ({ value }));
+  requireFound(
+    folder,
+    seed,
+    values.map((value) => ({ value })),
+    asked,
+  );
+}
+
+/** Needles are cut from ids at every offset, in lines, in attributes and behind escapes. */
+export function checkIds(folder: string, seed: number): void {
+  const random = new SeededRandom(seed);
+  const lines: Line[] = [];
+  const asked: Asked[] = [];
+  const ask = (query: string): void =>
+    void asked.push([lines.length - 1, query, pipelineOf(query).requirements.condition]);
+  for (const text of many(3, () => textOfIds(random, 12))) {
+    const value = Buffer.from(text);
+    const first = lines.length;
+    lines.push({ value: '', attributes: { note: text } }, { value });
+    const decoded = Buffer.from(text.replaceAll(raw`\u0037`, '7').toLowerCase());
+    for (let start = 0; start < value.length; start += 1) {
+      for (const length of [5, 6, 7, 8, 17, 40]) {
+        const isDecoded = random.below(3) === 0;
+        const part = (isDecoded ? decoded : value).subarray(start, start + length);
+        const condition = containing(part, isDecoded);
+        for (const line of [first, first + 1]) asked.push([line, part.toString(), condition]);
+      }
+    }
+    const cut = (from = random.below(text.length)): string =>
+      text.slice(from, from + random.between(5, 14)).replaceAll(/[\\^].*/gs, '') || '0';
+    for (const step of many(20, () => lineFilterOf(random, cut))) if (step.passes(rowOf(value))) ask(step.text);
+  }
+  const hash = idOf(random, '%'.repeat(random.between(12, 20)));
+  lines.push({ value: `job=${hash} sku=\u212a123456` });
+  ask(`| logfmt | job="${hash}"`);
+  ask('|~ "(?i)k123456"');
+  requireFound(folder, seed, lines, asked);
+}
+
+type Asked = readonly [line: number, needle: string, IndexCondition];
+
+const rowOf = (value: Buffer): Row =>
+  new Row({ value, labels: [], attributes: [], timestampNanos: 0n, topic: 'web', shard: 0, seq: 0, timeNanos: 0n });
+
+function requireFound(folder: string, seed: number, lines: readonly Line[], asked: readonly Asked[]): void {
   const found = blocksOfLines(
     folder,
     lines,

@@ -46,6 +46,24 @@ const mutants: Record<keyof typeof checks, Record<string, Patch>> = {
       'if (false) for',
     ),
   },
+  checkIds: {
+    'the ids at the end of a step have no keys': replace(
+      kernel('index/ids'),
+      'starts & stepBits;',
+      'starts & (stepBits >> 1);',
+    ),
+    'a needle asks for the 8-grams within ids': remove(file('filter/id-keys'), 'containsId[at] === 0 &&'),
+    'an id at the end of a line lacks its last key': replace(kernel('index/ids'), 'at + 64 - end', 'at + 65 - end'),
+    'capital letters are in no id': replace(kernel('index/ids'), 'Ascii.LowerA, 26, 0x20', 'Ascii.LowerA, 26, 0'),
+    'attributes have no ids': replace(
+      kernel('index/block-index'),
+      'indexGrams(gramsStart,',
+      'addGrams(grams, gramsStart,',
+    ),
+    'a needle takes a fraction for an address': remove(file('filter/id-keys'), String.raw`.*:\d\d\.|`),
+    'a hash is looked up among the values': replace(file('segment/block-filters'), 'asksForHash(condition)', 'false'),
+    'an id is not cut at a folding letter': replace(file('filter/needles'), 'parts.length === 1', 'true'),
+  },
   checkValues: {
     'a line that is cut off has no keys': replace(kernel('rows/group'), 'jsonColumns.indexParsed();', 'return;'),
     'a number skips the values that are none': replace(

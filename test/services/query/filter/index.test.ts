@@ -12,6 +12,7 @@ import {
   type SegmentsInput,
   type SegmentsOutput,
 } from '../../../../src/services/query/scan/segment-search.js';
+import { derivedVersion as newestVersion } from '../../../../src/services/query/segment/directory.js';
 import type { Part } from '../../../../src/services/query/segment/part.js';
 import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
 import { SeededRandom, testSeed } from '../../../integration/support/random.js';
@@ -21,7 +22,8 @@ import { limits } from '../metrics/support.js';
 import { asInLoki } from '../naive/model.js';
 import { pipelineOf } from '../pipeline/records.js';
 import { blocksMeeting, randomHex, writeLines, type Line } from '../segment/support.js';
-import { checkValues, checkWords } from './index-checks.js';
+import { idForms, idOf } from './id-texts.js';
+import { checkIds, checkValues, checkWords } from './index-checks.js';
 
 let folder = '';
 beforeEach(async () => void (folder = await temporaryDirectory()));
@@ -31,6 +33,7 @@ const many = <Item>(count: number, make: (index: number) => Item): Item[] =>
 
 it.each(many(rounds(1, 10), (at) => testSeed() + at))('no needle and no value loses a record, with seed %i', (seed) => {
   checkWords(folder, seed);
+  checkIds(folder, seed);
   checkValues(folder, seed);
 });
 
@@ -88,14 +91,18 @@ const blockCount = 20;
 const rare = 7;
 
 /** Twenty blocks of ordinary lines, of which one also has the rare line. */
-function segmentWith(ordinary: (random: SeededRandom, index: number) => Line, line: Line): SearchSegment {
+function segmentWith(
+  ordinary: (random: SeededRandom, index: number) => Line,
+  line: Line,
+  derivedVersion = newestVersion,
+): SearchSegment {
   const random = new SeededRandom(5);
   const lines = many(blockCount * 100, (at) => ({
     ...(at === rare * 100 + 50 ? line : ordinary(random, at)),
     labels: { pod: `p${100 + Math.floor(at / 100)}` },
   }));
   const bytes = lines.slice(0, 100).reduce((sum, { value }) => sum + value.length, 0);
-  const { segment } = writeLines(folder, lines, { blockBytes: 3 * bytes });
+  const { segment } = writeLines(folder, lines, { blockBytes: 3 * bytes, derivedVersion });
   expect(segment.blockCount).toBe(blockCount);
   return segment;
 }
@@ -205,6 +212,35 @@ describe('a word', () => {
   ])('is reported as unindexed in %s', (query) => {
     const { blocksScanned, blocksUnfiltered } = workOf(segmentWith(withIds, line), query);
     expect([blocksUnfiltered, blocksUnfiltered > 0]).toEqual([blocksScanned, true]);
+  });
+});
+
+describe('an id', () => {
+  const lineWith = (id: string): Line => ({ value: `the warehouse has accepted and shipped order ${id} today` });
+  const attributeWith = (id: string): Line => ({ ...lineWith('none'.repeat(20)), attributes: { order: id } });
+
+  it.each(idForms)('of the form %s skips the blocks that have only others', (form) => {
+    const id = idOf(new SeededRandom(9), form);
+    const inAnyCase = `"(?i)${id.toUpperCase().replaceAll('.', '[.]')}"`;
+    const places = [
+      [lineWith, [`|= "${id}"`, `|= "order" |= "${id}"`, `|= "order ${id}"`, `|~ ${inAnyCase}`]],
+      [attributeWith, [`|= anywhere "order=${id}"`, `|~ anywhere ${inAnyCase}`]],
+    ] as const;
+    for (const [lineOf, queries] of places) {
+      const segment = segmentWith((random) => lineOf(idOf(random, form)), lineOf(id));
+      // A filter of hashes lets a few others pass.
+      for (const [query, blocks] of Object.entries(chosenBy(segment, queries)))
+        expect([blocks.includes(rare), blocks.length <= 3], `${query} reads ${blocks.join()}`).toEqual([true, true]);
+    }
+  });
+
+  it.each([
+    [2, { blocksScanned: 20, blocksUnfiltered: 20 }],
+    [3, { blocksScanned: 1, blocksUnfiltered: 0 }],
+  ])('is found in derived version %i with %j', (version, work) => {
+    const segment = segmentWith((random) => lineWith(idOf(random, '1#######')), lineWith('15300369'), version);
+    expect(workOf(segment, '|= "5300369"')).toMatchObject(work);
+    expect(Object.values(chosenBy(segment, ['|= "shipped order 15300369 today"']))[0]).toContain(rare);
   });
 });
 

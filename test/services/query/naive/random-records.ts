@@ -37,8 +37,15 @@ function raggedFields(random: SeededRandom): object {
   return { ...Object.fromEntries(rare), [random.pick(['status', 'took', 'size', 'peer'])]: value() };
 }
 
+/** Four bytes become a short hash or a number, and more become a trace id. */
+function idFrom(bytes: Buffer): string {
+  const digits = String(bytes.readUInt32BE()).padStart(8, '0');
+  const numbers = [digits.slice(-8), `u${digits.slice(-7)}`, `ORA-${digits.slice(-4)}`];
+  return (bytes.length === 4 ? numbers[bytes[0]! % 4] : undefined) ?? bytes.toString('hex');
+}
+
 function lineOf(random: SeededRandom): Buffer {
-  const id = random.bytes(random.pick([4, 16, 16])).toString('hex');
+  const id = idFrom(random.bytes(random.pick([4, 16, 16])));
   const message = times(random.between(1, 5), () => random.pick(words)).join(' ');
   const status = random.pick([200, 200, 200, 404, 500, 503]);
   const fields = {

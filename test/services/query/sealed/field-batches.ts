@@ -1,4 +1,4 @@
-/** Batches for the parts that derived version 2 has added. A golden file was made of them, so they must not change. */
+/** Batches for the parts that derived versions 2 and 3 have added. Golden files were made of them, so they must not change. */
 import { createHash } from 'node:crypto';
 import type { StoredBatch } from '../../../../src/services/query/segment/batch-facts.js';
 import { batchOf, storedOf, type Line } from '../segment/support.js';
@@ -40,3 +40,28 @@ export const fieldBatches: StoredBatch[] = Array.from({ length: 11 }, (_, batch)
     ),
   ),
 );
+
+/** The text of these lines is split. It has entries, more literals than can be entries, a long one, and a gap that is too long. */
+function withIds(at: number): Line {
+  const hash = digest(at, 'hex');
+  const choice = (place: number): number => parseInt(hash[place]!, 16) % 3;
+  const fields = {
+    time: new Date(1_800_000_000_000 + at).toISOString(),
+    order: 15_300_000 + at,
+    user: { id: `u471${choice(0)}`, address: ['10.0.17.42', '2001:db8::1a2b', null][choice(1)] },
+    code: ['ORA-00942', 'E40123', 'SKU_12-345'][choice(2)],
+    job: digest(choice(3), 'hex').slice(0, 12),
+    roles: [['admin', 'reader'], [], [{ team: 7 }]][choice(4)],
+    msg: ['said "no"', 'a long message '.repeat(9), ''][choice(5)],
+  };
+  return { value: at === 100 ? 'no JSON '.repeat(40) : JSON.stringify(fields) };
+}
+
+export const idBatches: StoredBatch[] = [
+  storedOf(
+    batchOf(
+      0,
+      Array.from({ length: 400 }, (_, at) => withIds(at)),
+    ),
+  ),
+];

@@ -13,7 +13,7 @@ import { rounds } from '../../../support/rounds.js';
 import { batchOfBytes } from '../records/batches.js';
 import { batchLists } from '../segment/any-batches.js';
 import { batchOf, contentOf, storedOf } from '../segment/support.js';
-import { fieldBatches } from './field-batches.js';
+import { fieldBatches, idBatches } from './field-batches.js';
 import { codecOver, essenceOf, fleetBatches, readAll, sampleBatches, seal, sealedName } from './support.js';
 import { variedBatches } from './varied-batches.js';
 
@@ -103,6 +103,8 @@ it.each([
   ['columns-v3-derived-2', 2, sampleBatches, 256],
   ['varied-v3-derived-2', 2, variedBatches, 1024],
   ['fields-v3-derived-2', 2, fieldBatches, 4096],
+  ['varied-v3-derived-3', 3, variedBatches, 1024],
+  ['ids-v4-derived-3', 3, idBatches, 2 ** 17],
 ])(
   'builds %s again byte for byte with derived version %i, as a lost file needs',
   async (name, version, stored, blockBytes) => {

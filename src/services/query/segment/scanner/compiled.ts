@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: bc32dabe46ef37c346de9ff85ebc0d60
+// `npm run generate` compiles this from kernels/. Digest of the sources: 9c28260378af7707a24943f818bf6fb4
 
 export interface KernelFunctions {
   readonly findState: (row: number, to: number, state: number) => number;

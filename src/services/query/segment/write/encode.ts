@@ -143,8 +143,10 @@ function storeStripes({ file, filters: all }: SegmentWriteState, kind: FilterKin
   const stripe = new Uint8Array(filters.reduce((bytes, { stripeBytes }) => bytes + stripeBytes, 0));
   return Array.from({ length: stripeCounts[kind] }, (_, index) => {
     let end = 0;
-    for (const { bits, stripeBytes } of filters)
-      for (let at = index * stripeBytes, to = at + stripeBytes; at < to; at += 1) stripe[end++] = bits[at] as number;
+    for (const { bits, stripeBytes } of filters) {
+      stripe.set(bits.subarray(index * stripeBytes, (index + 1) * stripeBytes), end);
+      end += stripeBytes;
+    }
     return file.storeAsIs(stripe);
   });
 }

@@ -4,12 +4,21 @@ import { freeBytes } from '../../../../lib/platform/free-bytes.js';
 import { level } from '../../../../lib/zstd/bindings.js';
 import { zstdBytesMax } from '../../../../lib/zstd/frame.js';
 import { compressZstdInto } from '../../../../lib/zstd/sync.js';
-import { formatVersion, magic, trailerBytes, writeDirectory, type Contents, type Directory } from '../directory.js';
+import {
+  formatVersion,
+  formatVersionWithSplits,
+  magic,
+  writeDirectory,
+  type Contents,
+  type Directory,
+} from '../directory.js';
 import { PartWriter, type Part } from '../part.js';
+import { splitMagic } from '../split/decompress.js';
 
 export class SegmentFileWriter {
   readonly #file: PartWriter;
   readonly #part = new PartWriter(2 ** 12);
+  #formatVersion = formatVersion;
 
   /** Capacity that is never written costs no memory, but each growth leaves a dead copy behind. */
   constructor(capacity = 2 ** 16) {
@@ -34,11 +43,25 @@ export class SegmentFileWriter {
   storeBytes(content: Uint8Array): Part {
     const file = this.#file;
     const offset = file.length;
-    file.reserve(zstdBytesMax(content.length));
-    const end = compressZstdInto(file.bytes, offset, content, level);
-    if (end - offset >= content.length) return this.storeAsIs(content);
-    file.length = end;
-    return { offset, length: end - offset, size: content.length, crc: crc32(file.bytes.subarray(offset, end)) };
+    this.#writeFrame(content);
+    if (file.length - offset < content.length) return this.#partFrom(offset, content.length);
+    file.reset(offset);
+    return this.storeAsIs(content);
+  }
+
+  /** Like `storeWithin`, for the contents of the frames of a split text. `bytesMax` must be less than the text's size. */
+  storeSplitWithin(contents: readonly Uint8Array[], size: number, bytesMax: number): Part | undefined {
+    const file = this.#file;
+    const offset = file.length;
+    const sectionBytes = contents.reduce((sum, { length }) => sum + length, 0);
+    this.#writeWords([splitMagic, sectionBytes]);
+    for (const content of contents) this.#writeFrame(content);
+    if (file.length - offset > bytesMax) {
+      file.reset(offset);
+      return undefined;
+    }
+    this.#formatVersion = formatVersionWithSplits;
+    return this.#partFrom(offset, size);
   }
 
   storeAsIs(bytes: Uint8Array): Part {
@@ -63,10 +86,24 @@ export class SegmentFileWriter {
     const file = this.#file;
     const start = file.length;
     writeDirectory(file, directory);
-    const trailer = Buffer.alloc(trailerBytes);
-    const words = [file.length - start, crc32(file.written.subarray(start)), formatVersion, magic];
-    words.forEach((word, index) => trailer.writeUInt32BE(word, 4 * index));
-    file.raw(trailer);
+    this.#writeWords([file.length - start, crc32(file.written.subarray(start)), this.#formatVersion, magic]);
     return file.written;
+  }
+
+  #writeFrame(content: Uint8Array): void {
+    const file = this.#file;
+    file.reserve(zstdBytesMax(content.length));
+    file.length = compressZstdInto(file.bytes, file.length, content, level);
+  }
+
+  #writeWords(words: readonly number[]): void {
+    const bytes = Buffer.alloc(4 * words.length);
+    words.forEach((word, index) => bytes.writeUInt32BE(word, 4 * index));
+    this.#file.raw(bytes);
+  }
+
+  #partFrom(offset: number, size: number): Part {
+    const stored = this.#file.written.subarray(offset);
+    return { offset, length: stored.length, size, crc: crc32(stored) };
   }
 }

@@ -11,6 +11,7 @@ import { FieldColumns } from './field-columns.js';
 import type { SegmentFileWriter } from './file-writer.js';
 import type { RowRange } from './grouping.js';
 import type { Kernels } from './kernels.js';
+import { storeSplit } from './split-text.js';
 
 /** The state that all groups of a segment share while it is written. */
 export interface SegmentWriteState {
@@ -69,11 +70,13 @@ function writeBlock(
   { from, to }: RowRange,
 ): Block {
   const { call } = kernels;
-  const text = kernels.bytes(call.joinValues(from, to));
+  const address = call.joinValues(from, to);
+  const split = hasText && derivedVersion >= 3 ? storeSplit(kernels, file, address) : undefined;
+  const text = kernels.bytes(address);
   // A block that looks random gets no filter: every gram is new, so it would be the largest and slowest to build.
   const isRandom = looksRandom(text);
   const textTraits = traitsOf(text);
-  const part = hasText ? file.storeBytes(text) : { offset: 0, length: 0, size: text.length, crc: 0 };
+  const part = hasText ? (split ?? file.storeBytes(text)) : { offset: 0, length: 0, size: text.length, crc: 0 };
 
   const totals = new PartReader(Buffer.from(kernels.bytes(call.addBlock(from, to, isRandom))));
   const storedBytes = (hasText ? part.length : part.size) + totals.number() / fieldCompression;
