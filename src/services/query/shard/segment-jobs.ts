@@ -17,6 +17,8 @@ import type { ResultBuilder } from './result-builder.js';
 const sourcesTaskMs = 100;
 /** The number of segments per task. The first task of a page gets few, which are usually enough. */
 const segmentsMax = { first: 16, later: 64 };
+/** A count with a time budget starts several tasks before it knows how many segments one can begin. */
+const firstCountReach = 4;
 const smallSearchRecords = 200_000;
 
 let searchCount = 0;
@@ -32,12 +34,16 @@ export class SegmentJobs {
   readonly #pending: PendingParts;
   readonly #searchNumber = ++searchCount;
   #running = 0;
+  /** With a time budget, a task gets about as many segments as it can begin, or the next task would skip far ahead of it. */
+  #reach: number;
 
   constructor(context: PassContext, walks: MemberWalks, result: ResultBuilder, pending: PendingParts) {
     this.#context = context;
     this.#walks = walks;
     this.#result = result;
     this.#pending = pending;
+    const isPagedCount = context.caller.budget !== undefined && context.taskInput.search.type === 'samples';
+    this.#reach = isPagedCount ? firstCountReach : Infinity;
   }
 
   /** Takes the next local segments from the frontier, and searches them in one task. For `effort`, see `SearchPass`. */
@@ -47,7 +53,7 @@ export class SegmentJobs {
     const tasks = isList || this.#isSmall ? 1 : Math.max(1, this.#context.threads - this.#running);
     const share = Math.ceil(this.#pending.frontier.size / tasks);
     const parts = this.#pending.frontier.takeSegments(
-      effort < 2 ? segmentsMax.first : Math.min(segmentsMax.later, share),
+      Math.min(this.#reach, effort < 2 ? segmentsMax.first : Math.min(segmentsMax.later, share)),
       (part) => !this.#walks.isRemote(part),
     );
     this.#running += 1;
@@ -59,6 +65,9 @@ export class SegmentJobs {
 
     const begun = parts.slice(0, output.begun);
     const left = leftParts(begun.at(-1) as SegmentPart, output.left);
+    if (this.#context.caller.budget !== undefined)
+      this.#reach =
+        left.length > 0 || begun.length < parts.length ? begun.length : Math.max(this.#reach, 2 * begun.length);
     this.#pending.frontier.add([...left, ...parts.slice(output.begun)]);
     await this.#addOutput(output, begun, left);
   }
