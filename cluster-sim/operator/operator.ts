@@ -244,6 +244,9 @@ export class Operator extends Actor {
     const isCorrupt = isLogboomError(error, 'DATA_CORRUPT');
     if (isCorrupt && book.harmed.size === 0)
       this.broken(`${stream} has no damage, and its read fails: ${String(error)}`);
+    // A harmed object counts as lost only in the pinned repository, so the operator ends a move with a requested snapshot.
+    if (book.harmed.size > 0 && this.#findings.some(({ code }) => code === 'REPOSITORY_MISMATCH'))
+      await this.tryOnce(() => this.snapshotAll());
     if (!isCorrupt && !isLogboomError(error, 'SEGMENT_UNAVAILABLE')) throw error;
     const isTold = (await this.status()).some(({ code }) => losses.includes(code));
     const { nowMs } = cluster.world;
