@@ -353,4 +353,12 @@ export const storedSeeds: readonly StoredSeed[] = [
     found:
       "after one failed read, a fork replaced intact segments by its clone's, which lacked erased records (takeover.ts)",
   },
+  {
+    seed: 9093,
+    profile: 'operator',
+    durationMs: 3000,
+    seals: true,
+    merges: true,
+    found: 'after a rollback, a replica that lagged installed a snapshot of the lost history (bootstrap.ts)',
+  },
 ];

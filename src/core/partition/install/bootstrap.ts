@@ -10,7 +10,7 @@ import { asLsn, type Lsn, type PartitionId, type ReplicaId } from '../../../lib/
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { LogStart } from '../../raft/types.js';
-import type { ChunkSource, Manifest, PartitionArchive, SnapshotProgress } from '../../snapshot/index.js';
+import type { ChunkSource, Manifest, ManifestEntry, PartitionArchive, SnapshotProgress } from '../../snapshot/index.js';
 import { noRepository } from '../archive/archiver.js';
 import type { ArchivingMetrics } from '../common/archiving-metrics.js';
 import { bootstrapProblemCode } from './bootstrap-problem.js';
@@ -46,6 +46,8 @@ export interface BootstrapParts {
   readonly stagedLsn: () => Promise<Lsn | undefined>;
   /** The group's leader, if this replica knows it. */
   readonly leader: () => ReplicaId | undefined;
+  /** Returns undefined if the replica's release cannot tell. @throws LogboomError if it does not answer */
+  readonly archivedLsnOf: (replica: ReplicaId, signal: AbortSignal) => Promise<Lsn | undefined>;
   /** Requests another replica's state, at `minLsn` or above. @throws LogboomError as `SnapshotReceiver.open` does */
   readonly openPeer: (
     replica: ReplicaId,
@@ -68,6 +70,7 @@ export interface BootstrapParts {
 const repositoryTries = 3;
 /** Consecutive attempts on an unreachable replica whose state is already partially imported. */
 const peerTries = 3;
+const leaderUnknown = 'the leader of the group is not known';
 
 type Status = Omit<BootstrapStatus, 'problem' | 'problemCode'>;
 
@@ -268,7 +271,7 @@ export class Bootstrap {
 
   async #fromArchive(archive: PartitionArchive, start: LogStart, signal: AbortSignal): Promise<boolean> {
     const { partitionId, environment, restore, install, permits } = this.#parts;
-    const candidates = await archive.candidates(this.#neededLsn(start), { signal });
+    const candidates = await this.#candidates(archive, start, signal);
     // Prefer the partially imported snapshot. Under load there is a newer one after each interruption, so an import
     // that always restarted with the newest might never finish.
     const stagedLsn = await this.#parts.stagedLsn();
@@ -302,10 +305,34 @@ export class Bootstrap {
     throw failure;
   }
 
+  /**
+   * Returns the snapshots that are recent enough and in the leader's history. After a rollback or beside a clone, the
+   * repository has others too, and the leader may need this replica for the quorum with which it finds that out.
+   */
+  async #candidates(archive: PartitionArchive, start: LogStart, signal: AbortSignal): Promise<ManifestEntry[]> {
+    const candidates = await archive.candidates(this.#neededLsn(start), { signal });
+    const requested = candidates.filter(({ lsn, term }) => lsn === start.lsn && term === start.term);
+    if (requested.length === candidates.length) return requested;
+    try {
+      const archivedLsn = (await this.#archivedLsnOfLeader(signal)) ?? Infinity;
+      return candidates.filter((candidate) => candidate.lsn <= archivedLsn || requested.includes(candidate));
+    } catch (error) {
+      if (signal.aborted || !isLogboomError(error) || requested.length === 0) throw error;
+      return requested;
+    }
+  }
+
+  #archivedLsnOfLeader(signal: AbortSignal): Promise<Lsn | undefined> {
+    const leader = this.#parts.leader();
+    if (leader === undefined)
+      throw new LogboomError('NOT_LEADER', leaderUnknown, { facts: { leader_reason: 'NO_LEADER' } });
+    return this.#parts.archivedLsnOf(leader, signal);
+  }
+
   /** @param failure the error from the repository */
   async #fromLeader(failure: unknown, start: LogStart, signal: AbortSignal): Promise<boolean> {
     const leader = this.#parts.leader();
-    if (leader === undefined) throw nothingThere(failure, 'NO_LEADER', 'the leader of the group is not known');
+    if (leader === undefined) throw nothingThere(failure, 'NO_LEADER', leaderUnknown);
     try {
       return await this.#fromPeer(leader, start, signal);
     } catch (error) {

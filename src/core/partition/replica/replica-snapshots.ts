@@ -8,6 +8,7 @@ import type { ArchivePurge } from '../archive/archive-purge.js';
 import type { RemoteReads } from '../archive/remote-reads.js';
 import type { TrimProposal } from '../archive/trim.js';
 import { StateAgreement } from '../checkpoint/state-agreement.js';
+import { encodeArchivedLsn, isArchivedLsnRequest } from '../install/archived-lsn.js';
 import { StateComparison } from '../checkpoint/state-comparison.js';
 import type { ArchiveState } from '../common/archive-state.js';
 import { archivingMetrics } from '../common/archiving-metrics.js';
@@ -162,6 +163,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
 
   /** Responds to another replica's snapshot request. @throws LogboomError as `SnapshotSender.answer` does */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    if (isArchivedLsnRequest(request)) return Promise.resolve(encodeArchivedLsn(this.archive.archivedLsn));
     return this.#offers.sender.answer(from, request, signal);
   }
 

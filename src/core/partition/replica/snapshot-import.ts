@@ -3,6 +3,7 @@ import { noReplica, type Lsn, type ReplicaId } from '../../../lib/base/ids.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import type { LogStart } from '../../raft/types.js';
 import { readProgress } from '../../snapshot/index.js';
+import { askArchivedLsn } from '../install/archived-lsn.js';
 import { Bootstrap } from '../install/bootstrap.js';
 import {
   finishInstallation,
@@ -66,6 +67,7 @@ export class SnapshotImport<Result, Machine extends StateMachine<Result>> {
         return (await readProgress(disk, stagingDirectory(parts.directory), crc32))?.lsn;
       },
       leader,
+      archivedLsnOf: (other, signal) => askArchivedLsn(parts.host, log.partitionId, other, signal),
       openPeer: (from, minLsn, openOptions) =>
         SnapshotReceiver.open(
           {

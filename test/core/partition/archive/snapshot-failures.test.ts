@@ -507,7 +507,7 @@ describe('a bootstrap', () => {
     let isRestoring = false;
     const { clock } = new TestGroup(1, 1).node(1);
     const archive = {
-      candidates: () => Promise.resolve([{ name: 'm', lsn: asLsn(9) }]),
+      candidates: () => Promise.resolve([{ name: 'm', lsn: asLsn(9), term: asTerm(1) }]),
       readConfirmed: () => Promise.resolve({}),
     };
     const bootstrap = new Bootstrap({

@@ -102,6 +102,28 @@ test('node 1 wins no election with its higher term, and nobody is fenced until a
     expect(fencedIn(group)).toEqual([1]);
   }));
 
+test.each([0, 20])(
+  'a replica that lags installs no snapshot of the lost history: the leader has %i new entries',
+  (entries) =>
+    three(4, archived(sharedObjects()), async (group) => {
+      const [first, second, third] = group.nodes as [TestNode, TestNode, TestNode];
+      await live(group, group.nodes, 'shared', { elections: 0, entries: 3, trims: true });
+      third.crash('process');
+      await live(group, [first, second], 'shared', { elections: 0, entries: 5, trims: true });
+      const backups = [first, second].map(backUp);
+      await live(group, [first, second], 'lost', { elections: 1, entries: 5, trims: true });
+      first.crash('process');
+      second.crash('process');
+      for (const putBack of backups) putBack();
+      await live(group, [first, second], 'kept', { elections: 1, entries });
+      first.crash('process');
+      await third.start();
+      await group.until(() => third.replica.status.appliedLsn >= second.replica.status.appliedLsn);
+      expect(await textsOf(third.replica.reader)).toEqual(await textsOf(second.replica.reader));
+      await appendMany(group, 1);
+    }),
+);
+
 test('replicas whose comparisons get no answer still form a group', () =>
   three(3, {}, async (group) => {
     await appendMany(group, 3);

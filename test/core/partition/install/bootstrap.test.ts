@@ -1,5 +1,6 @@
 /** Replicas that bootstrap from a snapshot, because the log that they lack is trimmed: whole, damaged and interrupted. */
 import { describe, expect, it } from 'vitest';
+import { encodeArchivedLsn, isArchivedLsnRequest } from '../../../../src/core/partition/install/archived-lsn.js';
 import type { ReplicaObserver } from '../../../../src/core/partition/index.js';
 import {
   appendMany,
@@ -129,7 +130,7 @@ describe('a replica that needs what was trimmed', () => {
     });
   });
 
-  it('takes an older snapshot when the newest is damaged, and goes on trying while all are', () => {
+  it.each(['answers', 'is silent'])('takes an older snapshot than a damaged one, and retries: the leader %s', (how) => {
     const objects = sharedObjects();
     return newcomer(23, objects, async (group, { leader, away }) => {
       const damage = (manifest: string): (() => void) => {
@@ -147,10 +148,12 @@ describe('a replica that needs what was trimmed', () => {
       const second = [...objects.objects.keys()].find((name) => name.includes('/manifests/') && !name.endsWith(first))!;
       const name = second.slice(second.lastIndexOf('/') + 1);
       const archive = leader.repository!.archive(leader.replica.partitionId);
-      await archive.confirm(await archive.read(name), name);
+      const manifest = await archive.read(name);
+      await archive.confirm(manifest, name);
       damage(name);
       const heal = damage(first);
-      group.onAsk = () => 'lose';
+      group.onAsk = ({ request }) =>
+        how === 'answers' && isArchivedLsnRequest(request) ? () => encodeArchivedLsn(manifest.lsn) : 'lose';
       await away.start();
       await changeMembers(group, [['add-learner', 4]]);
       await group.until(() => away.replica.status.bootstrap?.problem.includes('is damaged'));

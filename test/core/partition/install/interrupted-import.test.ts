@@ -1,7 +1,7 @@
 /** An import of a snapshot that is interrupted goes on from what is there. */
 import { expect, it } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
-import { asLsn, asPartitionId, asTerm } from '../../../../src/lib/base/ids.js';
+import { asLsn, asPartitionId, asReplicaId, asTerm } from '../../../../src/lib/base/ids.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
 import { archivingMetrics } from '../../../../src/core/partition/common/archiving-metrics.js';
@@ -72,7 +72,8 @@ async function interrupted(meanwhile: {
     retryMsMax: 300,
     restore: (_source, wanted, { signal, onProgress }) =>
       restoreSnapshot({ ...restoreParts(host, archive, wanted), signal, onProgress }),
-    leader: () => undefined,
+    leader: () => asReplicaId(1),
+    archivedLsnOf: () => Promise.resolve(stored.store.appliedLsn),
     openPeer: () => expect.unreachable('nobody is asked'),
     removeStaging: () => host.disk.removeTree('/target'),
     stagedLsn: async () => (await readProgress(host.disk, '/target', crc32))?.lsn,
@@ -110,7 +111,7 @@ it('gives way where the disk is full and another partition has begun as well', a
     environment: { clock: realClock, logger: noLogger } as unknown as BootstrapParts['environment'],
     repository: {
       archive: () => ({
-        candidates: () => Promise.resolve([{ name: 'm', lsn: asLsn(9) }]),
+        candidates: () => Promise.resolve([{ name: 'm', lsn: asLsn(9), term: asTerm(1) }]),
         readConfirmed: () => Promise.resolve({ lsn: asLsn(9) }),
       }),
     } as unknown as BootstrapParts['repository'],
@@ -134,7 +135,7 @@ it('gives way where the disk is full and another partition has begun as well', a
     isNeeded: () => true,
     install: () => Promise.resolve(true),
   });
-  bootstrap.begin({ lsn: asLsn(5), term: asTerm(1), confState });
+  bootstrap.begin({ lsn: asLsn(9), term: asTerm(1), confState });
   await bootstrap.ended();
   // The last time when it is done.
   expect(removed).toEqual([2, 4]);
