@@ -525,6 +525,12 @@ paths:
           description: Records that were deleted meanwhile, or that an archive lacks, are listed in `gaps` and are no error. Only with json.
           schema: { type: boolean, default: false }
         - $ref: '#/components/parameters/staleQuery'
+        - name: progress
+          in: query
+          description: >-
+            Lines such as `{"progress":{"records_done":5,"records_total":9}}` precede the result while the statement runs. After one of
+            them the status is 200, and the last line is the result or a Failure. Only with json.
+          schema: { type: boolean, default: false }
         - name: no_pushdown
           in: query
           description: Reads every record, without the search index. The answer is the same.
@@ -573,6 +579,7 @@ paths:
                       rows: { type: integer, format: int64 }
                       shards: { type: integer }
                       records_skipped: { type: integer, format: int64 }
+                      records_aggregated: { type: integer, format: int64 }
                       records_scanned: { type: integer, format: int64 }
                       bytes_scanned: { type: integer, format: int64 }
                       elapsed_ms: { type: number }

@@ -331,7 +331,7 @@ const rooms = {
   alerts: ['common', 'rules', 'delivery', 'search', 'state', 'evaluation', 'methods'],
   access: ['common', 'sign-in'],
   erasure: ['common', 'search', 'removal'],
-  sql: ['common', 'postgres', 'catalog', 'syntax', 'dialect', 'encoding', 'child', 'feed'],
+  sql: ['common', 'postgres', 'catalog', 'syntax', 'dialect', 'reduction', 'encoding', 'child', 'feed'],
   protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack', 'shippers', 'kafka', 'postgres'],
   tailer: ['common', 'tracking'],
   agent: [

@@ -113,7 +113,7 @@ export const slow = [
   'services/query/{erasure/readers,in-repository,index/remote,many-topics}',
   'services/query/{columns/against-rows,scan/anywhere,segment/round-trip,segment/segment-file}',
   'services/query/{columns/all-stages,columns/line-filters,columns/many-values,filter/index,filter/index-mutants}',
-  'services/sql/{against-duckdb,archive,container-memory,garbage-collection,guard,limits,segments,tables}',
+  'services/sql/{against-duckdb,aggregation,archive,container-memory,garbage-collection,guard,limits,segments,tables}',
   'services/access/sign-in/*',
   'tooling/{build,layers,lint}',
   '{console,integration,kubernetes,released}/**',

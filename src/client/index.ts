@@ -156,7 +156,17 @@ export type {
   SourceContext,
   SourceList,
 } from './search/results.js';
-export type { Sql, SqlColumn, SqlOptions, SqlPage, SqlResult, SqlRow, SqlStats, SqlTextOptions } from './sql/sql.js';
+export type {
+  Sql,
+  SqlColumn,
+  SqlOptions,
+  SqlPage,
+  SqlProgress,
+  SqlResult,
+  SqlRow,
+  SqlStats,
+  SqlTextOptions,
+} from './sql/sql.js';
 export type { SqlParameter, SqlValue } from './sql/values.js';
 export { errorRegistry, isLogboomError, LogboomError } from '../lib/base/errors.js';
 export type { ErrorFacts, Reason } from '../lib/base/errors.js';

@@ -4,7 +4,8 @@ import type { CommandIo } from '../common/io.js';
 export interface ProgressBarState {
   /** The number of records, or undefined if they are not counted. */
   readonly records?: number;
-  readonly bytes: number;
+  /** The number of bytes, or undefined if they are not counted. */
+  readonly bytes?: number;
   /** The bytes that were done before the display began, which do not count toward the rate. */
   readonly bytesBefore?: number;
   /** The expected size, or undefined if it is unknown. A bar needs this or `share`. */
@@ -60,11 +61,11 @@ export class ProgressBar {
  * it would not fit.
  */
 export function progressLine(state: ProgressBarState, elapsedMs: number, columns: number): string {
-  const { records, bytes, bytesBefore = 0, totalBytes } = state;
+  const { records, bytes = 0, bytesBefore = 0, totalBytes } = state;
   const bytesPerSecond = elapsedMs > 0 ? ((bytes - bytesBefore) / elapsedMs) * 1000 : 0;
   const parts: string[] = [];
   if (records !== undefined) parts.push(`${formatCount(records)} records`);
-  parts.push(formatBytes(bytes), `${formatBytes(bytesPerSecond)}/s`);
+  if (state.bytes !== undefined) parts.push(formatBytes(bytes), `${formatBytes(bytesPerSecond)}/s`);
   if (totalBytes !== undefined && bytesPerSecond > 0 && bytes < totalBytes)
     parts.push(`${formatDuration(Math.ceil((totalBytes - bytes) / bytesPerSecond) * 1000)} left`);
   const width = Math.max(10, columns - 1);

@@ -2,7 +2,7 @@
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { LogboomError } from '../../lib/base/errors.js';
 import { gapText } from '../../lib/base/shards.js';
-import type { Gap, LogboomClient, SqlOptions, SqlStats } from '../../client/index.js';
+import type { Gap, LogboomClient, SqlOptions, SqlProgress, SqlStats } from '../../client/index.js';
 import { toJsonLine } from '../common/context.js';
 import type { CommandContext } from '../common/context.js';
 import { setHint } from '../common/failure.js';
@@ -15,6 +15,7 @@ import {
   plural,
 } from '../common/format.js';
 import { suggestName } from '../common/stream-names.js';
+import { ProgressBar } from '../output/progress.js';
 import { pointAt, remoteLines } from '../search/query-run.js';
 import { printTable } from './table.js';
 import { staleHintOf, type StaleCommandOptions } from '../common/stale.js';
@@ -40,21 +41,26 @@ export async function runStatement(run: SqlRun, statement: string): Promise<void
   const { client, context, options } = run;
   const gaps: Gap[] = [];
   let stats: SqlStats | undefined;
+  const progress = new StatementProgress(context);
   const request: SqlOptions = {
     parameters: options.param,
     noPushdown: !options.pushdown,
     deadlineMs: options.statementDeadlineMs,
     signal: context.signal,
     onGap: options.partial ? (gap) => void gaps.push(gap) : undefined,
+    onProgress: context.io.stderr.isTTY === true ? (told) => progress.show(told) : undefined,
     onStats: (told) => void (stats = told),
   };
   try {
     if (context.format === 'text') {
-      const count = await printTable(context, client.sql.pages(statement, { ...request, keepJson: true }));
+      const count = await printTable(
+        context,
+        progress.until(client.sql.pages(statement, { ...request, keepJson: true })),
+      );
       if (context.io.stdout.isTTY === true) context.note(context.messagePalette.dim(plural(count, 'row')));
     } else {
       const format = context.format === 'json' ? 'json' : options.rawCsv ? 'raw-csv' : 'csv';
-      await printLines(context, client.sql.text(statement, { ...request, format }));
+      await printLines(context, progress.until(client.sql.text(statement, { ...request, format })));
     }
   } catch (error) {
     if (!isLogboomError(error)) throw error;
@@ -64,6 +70,37 @@ export async function runStatement(run: SqlRun, statement: string): Promise<void
   }
   report(context, gaps, options.explain ? stats : undefined);
   run.resetStaleness();
+}
+
+/** Shows a bar from the first report of progress until the result begins. */
+class StatementProgress {
+  readonly #bar: ProgressBar;
+  #last: SqlProgress | undefined;
+  #isOver = false;
+
+  constructor({ io }: CommandContext) {
+    this.#bar = new ProgressBar(io.stderr, () => {
+      const { recordsDone = 0, recordsTotal = 0 } = this.#last ?? {};
+      return { records: recordsDone, totalBytes: undefined, share: recordsDone / Math.max(1, recordsTotal) };
+    });
+  }
+
+  show(progress: SqlProgress): void {
+    if (this.#last === undefined && !this.#isOver) this.#bar.start();
+    this.#last = progress;
+  }
+
+  async *until<Piece>(result: AsyncIterable<Piece>): AsyncGenerator<Piece, void, void> {
+    try {
+      for await (const piece of result) {
+        this.#isOver = true;
+        this.#bar.stop();
+        yield piece;
+      }
+    } finally {
+      this.#bar.stop();
+    }
+  }
 }
 
 /** On a terminal, this escapes the control characters that CSV and JSON leave unescaped. */
@@ -86,6 +123,9 @@ function report(context: CommandContext, gaps: readonly Gap[], stats: SqlStats |
   const lines = [
     `shards   ${formatCount(stats.shards)}`,
     `records  ${formatCount(stats.recordsScanned)} scanned, ${formatCount(stats.recordsSkipped)} skipped by the index`,
+    ...(stats.recordsAggregated > 0
+      ? [`         ${formatCount(stats.recordsAggregated)} aggregated where they are stored`]
+      : []),
     `bytes    ${formatBytes(stats.bytesScanned)} scanned`,
     ...remoteLines(stats),
     `time     ${formatDuration(stats.elapsedMs)} on the server`,

@@ -9,6 +9,7 @@ import { parameterMessage, valueOf, type SqlParameter, type SqlValue } from './v
 import type { StaleOptions } from '../wire/staleness.js';
 
 export type SqlColumn = wire.SqlColumn;
+export type SqlProgress = wire.SqlProgress;
 export type SqlStats = wire.SqlStats;
 
 /** A row, keyed by column name. If several columns have one name, the later ones get `:1`, `:2` ... appended. */
@@ -22,6 +23,8 @@ export interface SqlOptions extends CallOptions, GapOptions, StaleOptions {
   readonly keepJson?: boolean | undefined;
   /** Reads every record, without asking the search index. The result is the same. */
   readonly noPushdown?: boolean | undefined;
+  /** Is called a few times a second while a statement runs. Servers up to 0.4.0 report no progress. */
+  readonly onProgress?: ((progress: SqlProgress) => void) | undefined;
   /** Receives the statistics at the end. */
   readonly onStats?: ((stats: SqlStats) => void) | undefined;
 }
@@ -109,20 +112,27 @@ export class Sql {
   async *#messages(statement: string, format: SqlFormat, options: SqlOptions): AsyncGenerator<wire.ExecuteSqlResponse> {
     const connection = this.#connection;
     const { clock } = connection;
-    const { signal, deadlineMs, noPushdown } = options;
+    const { signal, deadlineMs, noPushdown, onProgress } = options;
     const parameters = options.parameters?.map(parameterMessage);
-    const request = { statement, parameters, format, noPushdown, allowPartial: options.onGap !== undefined };
+    const request = {
+      statement,
+      parameters,
+      format,
+      noPushdown,
+      allowPartial: options.onGap !== undefined,
+      progress: onProgress !== undefined,
+    };
     const deadlineAtMs = deadlineMs === undefined ? undefined : clock.wallMs() + deadlineMs;
     const call = { what: methods.ExecuteSql.path, idempotent: true };
     const { ahead, rest } = await connection.retrying(call, { signal, deadlineAtMs }, async (route) => {
       const leftMs = deadlineAtMs === undefined ? undefined : deadlineAtMs - clock.wallMs();
       const answers = responses(connection, methods.ExecuteSql, request, route, { ...options, deadlineMs: leftMs });
       // An attempt covers the columns, and then the first rows or the end.
-      return { ahead: [await nextOf(answers), await nextOf(answers)], rest: answers };
+      return { ahead: [await nextOf(answers, onProgress), await nextOf(answers, onProgress)], rest: answers };
     });
     try {
       for (;;) {
-        const message = ahead.shift() ?? (await nextOf(rest));
+        const message = ahead.shift() ?? (await nextOf(rest, onProgress));
         if (!message.done) {
           yield message;
           continue;
@@ -136,10 +146,17 @@ export class Sql {
   }
 }
 
-async function nextOf(answers: AsyncIterator<wire.ExecuteSqlResponse>): Promise<wire.ExecuteSqlResponse> {
-  const next = await answers.next();
-  if (next.done === true) throw new ClientError('CONNECTION_LOST', 'the server ended the result before its last row');
-  return next.value;
+/** Returns the next message that is not progress. */
+async function nextOf(
+  answers: AsyncIterator<wire.ExecuteSqlResponse>,
+  onProgress: SqlOptions['onProgress'],
+): Promise<wire.ExecuteSqlResponse> {
+  for (;;) {
+    const next = await answers.next();
+    if (next.done === true) throw new ClientError('CONNECTION_LOST', 'the server ended the result before its last row');
+    if (next.value.progress === undefined) return next.value;
+    onProgress?.(next.value.progress);
+  }
 }
 
 function rowsOf({ columns, rows }: SqlPage): SqlRow[] {

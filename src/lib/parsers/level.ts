@@ -294,6 +294,9 @@ export function levelOfFields(fields: ReadonlyMap<string, string>): FieldsLevel 
   return { stated: ofFields.level(), hint };
 }
 
+/** Whether a label or an attribute of this name can change the result of `levelOfFields`. */
+export const bearsOnLevel = (name: string): boolean => (knownNames.get(name) ?? learnName(name)) !== 'other';
+
 function learnName(name: string): Key | 'hint' | 'other' {
   if (name.length > nameLengthMax) return 'other';
   const bytes = Buffer.from(name);

@@ -3,6 +3,7 @@ import type { RequestContext } from '../../server/api/api.js';
 import type { CallContext } from '../../server/api/common/context.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import { LocalCall, pulled } from '../../server/api/local-call.js';
+import { Semaphore } from '../../lib/async/semaphore.js';
 import { assert } from '../../lib/base/assert.js';
 import { SqlFormat, type ExecuteSqlRequest, type SqlValue } from '../../lib/proto/generated/logboom/v1/sql.js';
 import type { SearchIndex } from '../query/common/segments.js';
@@ -29,6 +30,9 @@ const encodings: Readonly<Partial<Record<number, RowEncoding>>> = {
   [SqlFormat.SQL_FORMAT_RAW_CSV]: { kind: 'csv', isSpreadsheetSafe: false },
 };
 
+/** A node aggregates this many shards for others at a time, because each call holds some megabytes. */
+const aggregationsMax = 8;
+
 export class SqlService implements SqlEngine {
   readonly methods: ServiceMethods<'SqlService'>;
   readonly #parts: TableParts;
@@ -36,6 +40,7 @@ export class SqlService implements SqlEngine {
 
   constructor(parts: TableParts, index: SearchIndex) {
     const local = new LocalShards(parts, index);
+    const aggregations = new Semaphore(aggregationsMax);
     this.#parts = parts;
     this.#statements = new Statements(parts, local);
     this.methods = {
@@ -43,11 +48,16 @@ export class SqlService implements SqlEngine {
         const execution = executionOf(request);
         await this.#statements.run({ type: 'execute', ...execution }, context, (event) => {
           if (event.type === 'columns') return sink.write({ columns: event.columns, done: false });
+          if (event.type === 'progress') return sink.write({ progress: event.progress, done: false });
           if (event.type === 'done') return sink.write({ done: true, stats: event.stats, gaps: event.gaps });
           return sink.write(execution.encoding.kind === 'rows' ? event.bytes : { data: event.bytes, done: false });
         });
       },
-      selectShardRanges: (request, { signal }) => local.select(request, signal),
+      selectShardRanges: async (request, { signal, onFinished }) => {
+        if (request.aggregation === undefined) return local.select(request, signal);
+        const release = await aggregations.acquire(1, signal);
+        return local.aggregate(request, signal).finally(() => onFinished(release));
+      },
       loadShardRange: async (request, { signal, onFinished }) => {
         const { readBudget, remoteReadBudget } = parts.services;
         const budget = isInRepository(parts, request.stream, request.fromSeq) ? remoteReadBudget : readBudget;
@@ -92,10 +102,11 @@ export class SqlService implements SqlEngine {
   }
 }
 
-function executionOf({ statement, parameters, format, noPushdown, allowPartial }: ExecuteSqlRequest): Execution {
+function executionOf(request: ExecuteSqlRequest): Execution {
+  const { statement, parameters, format, noPushdown, allowPartial, progress } = request;
   const encoding = encodings[format];
   if (encoding === undefined) throw invalidField('format', 'is not a format that this node knows');
-  return { text: statement, parameters: parameters.map(parameterOf), encoding, noPushdown, allowPartial };
+  return { text: statement, parameters: parameters.map(parameterOf), encoding, noPushdown, allowPartial, progress };
 }
 
 function parameterOf({ boolean, integer, real, text, blob, json }: SqlValue): Parameter {

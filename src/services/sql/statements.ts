@@ -7,6 +7,7 @@ import { asBuffer } from '../../lib/base/byte-buffer.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { limitExceeded } from '../query/common/errors.js';
 import { remoteWorkOf } from '../query/common/shard-search.js';
+import { withProgress } from '../query/fan-out/progress.js';
 import { withTimeLimit } from '../query/fan-out/time-limit.js';
 import { invalidStatement } from './common/errors.js';
 import type { Job, JobOutcome, ChildRequest } from './common/messages.js';
@@ -68,11 +69,17 @@ export class Statements {
     let label = 'complete';
     const work = async (context: CallContext): Promise<JobOutcome> => {
       const tables = new Tables(this.#parts, this.#local, context, job.type === 'execute' && job.allowPartial === true);
-      const emitInTime: Emit = (event) => orAborted(emit(event), context.signal);
+      // The caller takes one event at a time, and progress is reported beside the rows.
+      let emitted = Promise.resolve();
+      const emitInTime: Emit = (event) => (emitted = emitted.then(() => orAborted(emit(event), context.signal)));
       const conversation = new Conversation(this.#parts, tables, context, emitInTime);
-      const outcome = await this.#runInSlot(job, conversation, context).finally(() =>
-        this.#scannedBytes.add(tables.work.bytesScanned),
-      );
+      const run = (): Promise<JobOutcome> => this.#runInSlot(job, conversation, context);
+      const report = (): Promise<void> => emitInTime({ type: 'progress', progress: tables.progress });
+      const showsProgress = job.type === 'execute' && job.progress === true;
+      const running = showsProgress
+        ? withProgress({ clock: environment.clock, signal: context.signal }, report, run)
+        : run();
+      const outcome = await running.finally(() => this.#scannedBytes.add(tables.work.bytesScanned));
       const { gaps } = tables;
       if (gaps.length > 0) label = 'partial';
       if (outcome.type === 'executed') {

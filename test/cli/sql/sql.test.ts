@@ -25,6 +25,19 @@ beforeAll(async () => {
 });
 
 describe('the client', () => {
+  test('reports the progress of a long statement', async () => {
+    const stop = new AbortController();
+    const reports: unknown[] = [];
+    const statement = 'SELECT count(*) FROM range((SELECT count(*) FROM web) * 1000000000000) a(i) WHERE i % 7 = 9';
+    const running = served.client.sql.query(statement, {
+      signal: stop.signal,
+      onProgress: (each) => reports.push(each),
+    });
+    await expect.poll(() => reports.at(-1)).toEqual({ recordsDone: 2, recordsTotal: 2 });
+    stop.abort();
+    await expect(running).rejects.toThrow();
+  });
+
   test('sends parameters, and gives values their types', async () => {
     const { columns, rows, stats } = await served.client.sql.query(
       `SELECT seq, line AS seq, attributes, $2::BIGINT AS big, $3::DOUBLE AS real, $4::BLOB AS bytes, $5::INT AS nothing,
@@ -143,6 +156,23 @@ describe('POST /v1/sql', () => {
   test('has a status for a failure within a small result', async () => {
     const { status, body } = await checkedFetch(urlOf(), { method: 'POST', body: 'SELECT line::INT FROM web' });
     expect([status, body]).toMatchObject([400, { error: { reason: 'SQL_FAILED' } }]);
+  });
+
+  test('sends lines of progress, and then the result or the error', async () => {
+    const linesOf = async (gaps: object[]): Promise<unknown[]> => {
+      const progress = { recordsDone: 1, recordsTotal: 2 };
+      const messages = [{ progress }, {}, { data: Buffer.from('{"i":1}\n') }, { progress }, { done: true, gaps }];
+      const stream = Readable.from(messages.map((message) => ExecuteSqlResponse.fromPartial(message)));
+      vi.spyOn(served.node.api, 'stream').mockReturnValueOnce(stream[Symbol.asyncIterator]() as never);
+      const text = await (await fetch(urlOf('?progress'), { method: 'POST', body: 'FROM web' })).text();
+      return text
+        .trimEnd()
+        .split('\n')
+        .map((line): unknown => JSON.parse(line));
+    };
+    const line = { progress: { records_done: 1, records_total: 2 } };
+    expect(await linesOf([])).toMatchObject([line, line, { rows: [{ i: 1 }] }]);
+    expect(await linesOf([{ topic: 'web' }])).toMatchObject([line, line, { error: { reason: 'RECORD_TRIMMED' } }]);
   });
 
   test('refuses a result with a gap unless that is allowed, and cuts it off if it has begun', async () => {

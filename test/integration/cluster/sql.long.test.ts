@@ -29,7 +29,7 @@ async function filledCluster(replicationFactor: number): Promise<{ cluster: Clus
 const leaderOfShard = async (cluster: ClusterHosts, client: LogboomClient, shard: number): Promise<number> =>
   cluster.leaderOf((await client.streams.get(shardName('web', shard))).partition, client);
 
-test('shards on other nodes are selected and loaded there; one that is away fails the statement', async () => {
+test('shards on other nodes are aggregated, selected and loaded there; one that is away fails the statement', async () => {
   const { cluster, client } = await filledCluster(1);
   const victim = await leaderOfShard(cluster, client, 1);
   const { sql } = cluster.node(1 + (victim % 3)).client();
@@ -39,7 +39,19 @@ test('shards on other nodes are selected and loaded there; one that is away fail
     expect(rows).toEqual([{ n: total / batches }]);
     return stats;
   };
-  await expect.poll(onePod).toMatchObject({ recordsScanned: total / batches });
+  await expect.poll(onePod).toMatchObject({ recordsScanned: total / batches, recordsAggregated: total / batches });
+  for (const statement of [
+    "SELECT shard, attributes->>'pod', count(*), sum(length(line)), min(time), max(time) FROM web GROUP BY ALL ORDER BY ALL",
+    // No column can answer for these lines, so they come whole.
+    "SELECT count(*), count(try(coalesce(line->>'a', ''))) FROM web WHERE line LIKE '%7%'",
+  ])
+    expect((await sql.query(statement)).rows).toEqual((await sql.query(statement, { noPushdown: true })).rows);
+  // A node declines so long a request, and answers with ranges as one of 0.4.0 does.
+  const declined = await sql.query(
+    `SELECT count(*) AS n FROM web WHERE (attributes->>'${'a'.repeat(2 ** 16)}') IS NULL`,
+  );
+  expect(declined.rows).toEqual([{ n: total }]);
+  expect(declined.stats.recordsAggregated).toBeLessThan(total);
 
   await cluster.node(victim).process.kill();
   await expect(sql.query(counted)).rejects.toThrow(/of topic "web" cannot be read/);

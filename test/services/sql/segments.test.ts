@@ -237,7 +237,7 @@ function goesOnInAnotherTask(segment: SearchSegment): void {
     rows.push(...output.rows);
     ({ left } = output);
   }
-  expect(readSegmentRows({ ...input, budgetMs: Infinity })).toEqual({ type: 'read', rows, left: [] });
+  expect(readSegmentRows({ ...input, budgetMs: Infinity })).toEqual({ type: 'read', rows, left: [], followed: 0 });
 }
 
 test('a segment without text gives its columns, and retention leaves one gap', async () => {

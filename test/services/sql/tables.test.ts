@@ -106,7 +106,8 @@ async function pushdownOfFields(node: TestNode): Promise<void> {
     ["regexp_matches(attributes->>'pod', 'BETA|gamma', 'i')", 100],
   ];
   for (const [condition, count] of cases) {
-    const answer = await ask(node, `SELECT count(*) FROM events WHERE ${condition}`);
+    expect(await rowsOf(node, `SELECT count(*) FROM events WHERE ${condition}`), condition).toEqual([[count]]);
+    const answer = await ask(node, `SELECT count(line) FROM events WHERE ${condition}`);
     expect([rowsIn(answer), answer.stats.recordsScanned], condition).toEqual([[[count]], count]);
   }
 }

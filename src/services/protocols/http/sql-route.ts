@@ -2,7 +2,12 @@
 import * as z from 'zod';
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import type { Init } from '../../../lib/proto/codec.js';
-import { SqlFormat, type ExecuteSqlResponse, type SqlValue } from '../../../lib/proto/generated/logboom/v1/sql.js';
+import {
+  SqlFormat,
+  type ExecuteSqlResponse,
+  type SqlProgress,
+  type SqlValue,
+} from '../../../lib/proto/generated/logboom/v1/sql.js';
 import type { ListenerParts } from '../common/listener.js';
 import { isSet } from './records/read-query.js';
 import { errorJson } from './server/errors.js';
@@ -36,14 +41,14 @@ const jsonRequest = z.strictObject({
     .optional(),
 });
 
-type Chunk = Uint8Array | string;
+type Chunk = Uint8Array | string | { readonly progress: SqlProgress };
 
 export function sqlRoute(parts: ListenerParts): HttpRoute {
   return {
     method: 'POST',
     path: '/v1/sql',
     async handle(exchange) {
-      const query = new UrlParameters(exchange.query, ['format', 'allow_partial', 'no_pushdown', 'stale']);
+      const query = new UrlParameters(exchange.query, ['format', 'allow_partial', 'no_pushdown', 'progress', 'stale']);
       const name = query.text('format') ?? 'json';
       if (!Object.hasOwn(formats, name)) throw badParameter('format', 'must be json, jsonl, csv or raw_csv');
       const format = formats[name as keyof typeof formats];
@@ -52,10 +57,13 @@ export function sqlRoute(parts: ListenerParts): HttpRoute {
       const noPushdown = isSet(query, 'no_pushdown');
       if (allowsPartial && name !== 'json')
         throw badParameter('allow_partial', 'needs format=json, which lists the gaps');
+      const progress = isSet(query, 'progress');
+      if (progress && name !== 'json') throw badParameter('progress', 'needs format=json');
       const request = {
         ...(await statementOf(exchange)),
         format: format.wire,
         noPushdown,
+        progress,
         stale,
         allowPartial: allowsPartial,
       };
@@ -87,7 +95,7 @@ async function* withStalenessHeader(
   messages: AsyncIterable<ExecuteSqlResponse>,
 ): AsyncGenerator<ExecuteSqlResponse> {
   for await (const message of messages) {
-    setStalenessHeader(exchange, message);
+    if (!exchange.response.headersSent) setStalenessHeader(exchange, message);
     yield message;
   }
 }
@@ -119,7 +127,11 @@ async function* asLines(messages: AsyncIterable<ExecuteSqlResponse>): AsyncGener
 async function* asObject(messages: AsyncIterable<ExecuteSqlResponse>): AsyncGenerator<Chunk> {
   let isFirst = true;
   let hasRows = false;
-  for await (const { columns, data, done, gaps, stats, staleness } of messages) {
+  for await (const { columns, data, done, gaps, stats, staleness, progress } of messages) {
+    if (progress !== undefined) {
+      yield { progress };
+      continue;
+    }
     if (isFirst) yield `{"columns":${JSON.stringify(columns)},"rows":[`;
     isFirst = false;
     if (data.length > 0) {
@@ -146,25 +158,34 @@ async function send(
     const timer = environment.clock.setTimer(configuration.read.sendTimeoutMs, () => response.destroy());
     await writing.finally(() => timer.cancel());
   };
+  const sendNow = (part: Uint8Array): Promise<void> => {
+    if (!response.headersSent) response.writeHead(200, { 'content-type': type });
+    return inTime(write(exchange, part));
+  };
   const held: Uint8Array[] = [];
   let bytes = 0;
   try {
     for await (const chunk of chunks) {
+      if (typeof chunk === 'object' && 'progress' in chunk) {
+        // Lines of progress end where the result begins.
+        if (bytes <= heldBytesMax) await sendNow(Buffer.from(`${JSON.stringify(withProtoNames(chunk))}\n`));
+        continue;
+      }
       held.push(typeof chunk === 'string' ? Buffer.from(chunk) : chunk);
       bytes += chunk.length;
-      if (bytes <= heldBytesMax) continue;
-      if (!response.headersSent) response.writeHead(200, { 'content-type': type });
-      for (const part of held.splice(0)) await inTime(write(exchange, part));
+      if (bytes > heldBytesMax) for (const part of held.splice(0)) await sendNow(part);
     }
   } catch (error) {
     // The server then aborts the response, so that no program mistakes it for a complete one. This line gives a person
     // the reason.
     if (response.headersSent && isLogboomError(error) && !exchange.signal.aborted) {
-      const line = `\n${JSON.stringify(errorJson(error, error.retryable))}\n`;
-      await inTime(new Promise((resolve) => response.once('close', resolve).write(line, resolve)));
+      const line = `${JSON.stringify(errorJson(error, error.retryable))}\n`;
+      // After nothing but progress, the error takes the place of the result.
+      if (bytes <= heldBytesMax) return void response.end(line);
+      await inTime(new Promise((resolve) => response.once('close', resolve).write(`\n${line}`, resolve)));
     }
     throw error;
   }
-  if (response.headersSent) response.end();
+  if (response.headersSent) response.end(Buffer.concat(held));
   else exchange.send(200, { type, content: Buffer.concat(held) });
 }

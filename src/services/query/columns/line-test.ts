@@ -69,11 +69,11 @@ export class BlockLineFilter {
     return (this.#rejectedRows + 1) / (this.#testedRows + 1);
   }
 
-  /** This must be called before any test reads the block's text. */
+  /** A filter that looks at fields must be prepared before any test reads the block's text. */
   prepare(rows: BlockRows): void {
     const { group } = rows;
     const [finder] = this.#finders;
-    if (this.#exact !== undefined && rows.mayMeet !== undefined && !this.#matching.has(group))
+    if (this.#exact !== undefined && rows.mayMeet !== undefined && !rows.isTextRead && !this.#matching.has(group))
       this.#matching.set(group, rowsContaining(group, this.#stage.equivalent ?? [], this.#exact, this.#escapes));
     if (finder === undefined || !this.#looksAtFields) return;
     rows.requireText(['shapes']);

@@ -23,7 +23,8 @@ export function selectSeqs(input: BlocksInput): SeqsOutput {
     if (seq < fromSeq || seq >= toSeq)
       found.set(slot, { fromSeq: Math.min(fromSeq, seq), toSeq: Math.max(toSeq, seq + 1) });
   };
-  const output = visitBlocks(input, Infinity, (rows) => {
+  const output = visitBlocks(input, Infinity, (rows, filterLines) => {
+    filterLines();
     for (const { from, to } of rows.runs)
       for (let row = from; row < to; row += 1) if (rows.states[row] !== rejected) note(rows.shardSeqAt(row));
   });

@@ -1,13 +1,31 @@
-/** Puts the rows of a page of columns back into the order of their seqs. A segment has them by source. */
+/** Gives the rows of a page of columns to DuckDB. */
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import { recordsIn } from '../../query/common/spans.js';
-import { textOf, type Attributes, type Lines, type RowColumns } from '../../query/scan/row-columns.js';
+import {
+  textOf,
+  type Attributes,
+  type InputValues,
+  type Lines,
+  type RowColumns,
+} from '../../query/scan/row-columns.js';
 import type { ColumnsPage } from '../common/messages.js';
-import { appendTimes, attributes, hasCapacityAfter, lines, setSeq, times, type PageRows } from './chunk.js';
+import {
+  appendTimes,
+  attributes,
+  hasCapacityAfter,
+  inputAt,
+  lines,
+  reducedFlags,
+  setSeq,
+  times,
+  weights,
+  type PageRows,
+} from './chunk.js';
 
 const timeWords = new Int32Array(times.buffer);
 const appendTimeWords = new Int32Array(appendTimes.buffer);
 
+/** Puts the rows back into the order of their seqs. A segment has them by source. */
 export class ColumnRows implements PageRows {
   readonly #fromSeq: number;
   readonly #blocks: readonly BlockReader[];
@@ -37,11 +55,11 @@ export class ColumnRows implements PageRows {
     const numbers = this.#numbers;
     let row = 0;
     let next = this.#next;
-    for (; next < numbers.length && hasCapacityAfter(row); next += 1) {
+    for (let inputBytes = 0; next < numbers.length && hasCapacityAfter(row, inputBytes); next += 1) {
       const number = numbers[next] as number;
       if (number === 0) continue;
       setSeq(row, this.#fromSeq + next);
-      (this.#blocks[number - 1] as BlockReader).set(row++, this.#places[next] as number, this.#given);
+      inputBytes = (this.#blocks[number - 1] as BlockReader).set(row++, this.#places[next] as number, this.#given);
     }
     this.#next = next;
     this.#given += row;
@@ -49,7 +67,31 @@ export class ColumnRows implements PageRows {
   }
 }
 
+/** Gives the rows as they come, for a statement that aggregates them and does not read their seqs. */
+export class UnorderedRows implements PageRows {
+  readonly #blocks: BlockReader[];
+  #next = 0;
+
+  constructor(page: ColumnsPage) {
+    this.#blocks = page.rows.map((columns) => new BlockReader(columns));
+  }
+
+  /** A chunk has the rows of one block, because under `try` a line that fails slows its whole chunk down. */
+  fill(): number {
+    for (; this.#blocks.at(-1)?.rowCount === this.#next; this.#next = 0) this.#blocks.pop();
+    const block = this.#blocks.at(-1);
+    if (block === undefined) return 0;
+    const given = this.#next;
+    let row = 0;
+    for (let inputBytes = 0; given + row < block.rowCount && hasCapacityAfter(row, inputBytes); row += 1)
+      inputBytes = block.set(row, given + row, given);
+    this.#next += row;
+    return row;
+  }
+}
+
 class BlockReader {
+  readonly rowCount: number;
   readonly #columns: RowColumns;
   /** The block's text is decompressed for the first line, and freed after the last. */
   #text: Buffer | undefined;
@@ -59,17 +101,26 @@ class BlockReader {
 
   constructor(columns: RowColumns) {
     this.#columns = columns;
-    this.#linesLeft = columns.seqs.length;
+    this.rowCount = (columns.weights ?? columns.seqs).length;
+    this.#linesLeft = this.rowCount;
     this.#written = new Int32Array(columns.attributes?.beginnings.length ?? 0).fill(-1);
   }
 
-  /** @param given how many rows of the page were in earlier chunks */
-  set(row: number, at: number, given: number): void {
+  /** Returns the size of the chunk's inputs so far. @param given how many rows of the page were in earlier chunks */
+  set(row: number, at: number, given: number): number {
     const columns = this.#columns;
     if (columns.times !== undefined) copyWords(columns.times, at, timeWords, row);
     if (columns.appendTimes !== undefined) copyWords(columns.appendTimes, at, appendTimeWords, row);
     if (columns.lines !== undefined) this.#setLine(columns.lines, row, at);
     if (columns.attributes !== undefined) this.#setAttributes(columns.attributes, row, at, given);
+    if (columns.weights !== undefined) weights[row] = columns.weights[at] as number;
+    const { inputs } = columns;
+    if (inputs === undefined) return 0;
+    reducedFlags[row] = 1;
+    let inputBytes = 0;
+    for (let index = 0; index < inputs.length; index += 1)
+      inputBytes += inputAt(index).set(row, inputs[index] as InputValues, at);
+    return inputBytes;
   }
 
   #setLine(column: Lines, row: number, at: number): void {

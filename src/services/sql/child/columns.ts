@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import duckdb from '@duckdb/node-bindings';
 import type { Labels } from '../../query/common/records.js';
-import { beginningOf, endAfter, type WantedColumns } from '../../query/scan/row-columns.js';
+import { beginningOf, endAfter, nullId, type InputValues, type WantedColumns } from '../../query/scan/row-columns.js';
 
 export const chunkRows = duckdb.vector_size();
 
@@ -12,11 +12,13 @@ export const chunkRows = duckdb.vector_size();
  */
 const stringBytes = 16;
 const inlinedBytesMax = 12;
+/** Up to this length, a loop copies faster than a call does. */
+const loopBytesMax = 40;
 const newline = 0x0a;
 
 export function putNumbers(
   vector: duckdb.Vector,
-  values: BigInt64Array<ArrayBuffer> | Int32Array<ArrayBuffer>,
+  values: BigInt64Array<ArrayBuffer> | Int32Array<ArrayBuffer> | Uint8Array<ArrayBuffer>,
   rows: number,
 ): void {
   duckdb.copy_data_to_vector(vector, 0, values.buffer, 0, rows * values.BYTES_PER_ELEMENT);
@@ -34,8 +36,16 @@ export class TextColumn {
   set(row: number, bytes: Uint8Array, start: number, end: number): void {
     const length = end - start;
     this.#reserve(length);
-    this.#text.set(new Uint8Array(bytes.buffer, bytes.byteOffset + start, length), this.size);
+    const text = this.#text;
+    if (length > loopBytesMax) text.set(new Uint8Array(bytes.buffer, bytes.byteOffset + start, length), this.size);
+    else for (let from = start, to = this.size; from < end;) text[to++] = bytes[from++] as number;
     this.#close(row, length);
+  }
+
+  /** Makes the values of all rows empty. */
+  clear(): void {
+    this.size = 0;
+    this.#lengths.fill(0);
   }
 
   /** Adds to the value that was set last. */
@@ -58,7 +68,7 @@ export class TextColumn {
     this.#lengths[row] = this.#lengths[earlierRow] ?? 0;
   }
 
-  /** Bytes that are not UTF-8 become U+FFFD. The column is empty afterwards. */
+  /** Bytes that are not UTF-8 become U+FFFD. */
   put(vector: duckdb.Vector, rows: number): void {
     if (!isUtf8(this.#text.subarray(0, this.size))) this.#repair(rows);
     const text = this.#text;
@@ -73,19 +83,19 @@ export class TextColumn {
     const high = pointer.getUint32(12, true);
 
     const strings = this.#strings;
+    new Uint8Array(strings.buffer).fill(0);
     for (let row = 0, at = 0; row < rows; row++, at += stringBytes) {
       const start = this.#starts[row] ?? 0;
       const length = this.#lengths[row] ?? 0;
       strings.setUint32(at, length, true);
-      for (let index = 0, kept = length > inlinedBytesMax ? 4 : inlinedBytesMax; index < kept; index++) {
-        strings.setUint8(at + 4 + index, index < length ? (text[start + index] ?? 0) : 0);
+      for (let index = 0, kept = length > inlinedBytesMax ? 4 : length; index < kept; index++) {
+        strings.setUint8(at + 4 + index, text[start + index] as number);
       }
       if (length <= inlinedBytesMax) continue;
       strings.setUint32(at + 8, (low + start) >>> 0, true);
       strings.setUint32(at + 12, low + start > 0xffff_ffff ? high + 1 : high, true);
     }
     duckdb.copy_data_to_vector(vector, 0, strings.buffer, 0, rows * stringBytes);
-    this.size = 0;
   }
 
   #reserve(length: number): void {
@@ -110,6 +120,33 @@ export class TextColumn {
     );
     this.size = 0;
     values.forEach((value, row) => this.setText(row, value));
+  }
+}
+
+/** The values of an input. A row that is not set is NULL. */
+export class InputColumn {
+  readonly #text = new TextColumn();
+  readonly #validity = new Uint8Array(chunkRows / 8);
+
+  clear(): void {
+    this.#text.clear();
+    this.#validity.fill(0);
+  }
+
+  /** Returns the size of the chunk's text so far. @param at the row's index in the values */
+  set(row: number, { texts, bounds, ids }: InputValues, at: number): number {
+    const id = ids[at] as number;
+    if (id !== nullId) {
+      this.#validity[row >> 3] = (this.#validity[row >> 3] as number) | (1 << (row & 7));
+      this.#text.set(row, texts, bounds[id - 1] as number, bounds[id] as number);
+    }
+    return this.#text.size;
+  }
+
+  put(vector: duckdb.Vector, rows: number): void {
+    this.#text.put(vector, rows);
+    duckdb.vector_ensure_validity_writable(vector);
+    duckdb.copy_data_to_vector_validity(vector, 0, this.#validity.buffer, 0, this.#validity.length);
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * A DuckDB in memory for one statement, without access to anything outside.
+ * A DuckDB in memory for one statement at a time, without access to anything outside.
  *
  * Nothing of its connection is left to the garbage collector. A finalizer takes the connection's lock on this thread, while a
  * running query holds that lock and waits for this thread to scan.
@@ -13,9 +13,11 @@ import type {
   DuckDBValue,
 } from '@duckdb/node-api';
 import { LogboomError } from '../../../lib/base/errors.js';
+import { catalogSchema } from '../catalog/relations.js';
 import { invalidStatement, sqlNotAllowed, outOfMemory } from '../common/errors.js';
 import type { ChildOptions } from '../common/messages.js';
 import { databaseName } from '../common/sql.js';
+import { weightMacros } from '../reduction/aggregates.js';
 import { serialized, type SqlNode } from '../syntax/tree.js';
 
 /** The memory that Node.js, the library and the buffers of a scan use in addition to DuckDB's own. */
@@ -41,6 +43,8 @@ export class Database {
   readonly #connection: DuckDBConnection;
   readonly #instance: DuckDBInstance;
   readonly #prepared: DuckDBPreparedStatement[] = [];
+  /** Preparing these calls takes longer than running them, so they are kept, by their text. */
+  readonly #calls = new Map<string, DuckDBPreparedStatement>();
 
   private constructor(instance: DuckDBInstance, connection: DuckDBConnection) {
     this.#instance = instance;
@@ -65,6 +69,7 @@ export class Database {
       CREATE SCHEMA ${databaseName}.public;
       CREATE SCHEMA ${databaseName}.archive;
       USE ${databaseName}.public;
+      ${weightMacros};
       SET TimeZone = 'UTC';
       SET errors_as_json = true;
       SET disabled_filesystems = 'LocalFileSystem';
@@ -81,7 +86,7 @@ export class Database {
     }
   }
 
-  /** The statement lives until the caller destroys it, or until `close`. */
+  /** The statement lives until the caller destroys it, or until `clear` or `close`. */
   async prepare(text: string): Promise<DuckDBPreparedStatement> {
     const prepared = await this.#connection.prepare(text);
     this.#prepared.push(prepared);
@@ -95,13 +100,8 @@ export class Database {
 
   /** @throws LogboomError SQL_INVALID, SQL_NOT_ALLOWED */
   async parse(text: string): Promise<SqlNode> {
-    const [row] = await this.rows('SELECT json_serialize_sql($1::VARCHAR)', [text]);
-    const {
-      statements,
-      error_type: type,
-      error_message: message = '',
-      position,
-    } = JSON.parse(String(row?.[0])) as Parsed;
+    const json = await this.#call('SELECT json_serialize_sql($1::VARCHAR)', text);
+    const { statements, error_type: type, error_message: message = '', position } = JSON.parse(json) as Parsed;
     // Only a SELECT has a tree.
     if (type === 'not implemented') throw sqlNotAllowed('This kind of statement is not allowed.');
     if (statements === undefined)
@@ -112,16 +112,43 @@ export class Database {
     return first.node;
   }
 
-  async textOf(root: SqlNode): Promise<string> {
-    const [row] = await this.rows('SELECT json_deserialize_sql($1::JSON)', [serialized(root)]);
-    return String(row?.[0]);
+  textOf(root: SqlNode, replace?: (node: SqlNode) => SqlNode): Promise<string> {
+    return this.#call('SELECT json_deserialize_sql($1::JSON)', serialized(root, replace));
+  }
+
+  /** An error may end the transaction. The new one has another `now()`. */
+  async restartTransaction(): Promise<void> {
+    await this.rows('ROLLBACK; BEGIN TRANSACTION READ ONLY');
+  }
+
+  /** Ends the transaction of a statement that has succeeded, and drops what was defined for it. */
+  async clear(): Promise<void> {
+    for (const prepared of this.#prepared.splice(0)) prepared.destroySync();
+    const emptied = ['public', 'archive'].map(
+      (name) => `DROP SCHEMA ${databaseName}.${name} CASCADE; CREATE SCHEMA ${databaseName}.${name}`,
+    );
+    await this.rows(
+      `ROLLBACK; DROP SCHEMA IF EXISTS ${catalogSchema} CASCADE; ${emptied.join(';')}; USE ${databaseName}.public`,
+    );
   }
 
   /** No query may be running, because closing blocks the thread that its scan would need. */
   close(): void {
-    for (const prepared of this.#prepared.splice(0)) prepared.destroySync();
+    for (const prepared of [...this.#prepared, ...this.#calls.values()]) prepared.destroySync();
     this.#connection.closeSync();
     this.#instance.closeSync();
+  }
+
+  async #call(text: string, argument: string): Promise<string> {
+    const prepared = this.#calls.get(text) ?? (await this.#connection.prepare(text));
+    this.#calls.set(text, prepared);
+    prepared.bindVarchar(1, argument);
+    const result = await prepared.run();
+    try {
+      return String(result.getChunk(0).getRows()[0]?.[0]);
+    } finally {
+      result.closeSync();
+    }
   }
 }
 

@@ -1,7 +1,8 @@
 /** Describes or executes one statement. */
 import { DuckDBTypeId, quotedIdentifier, quotedString } from '@duckdb/node-api';
-import type { DuckDBPreparedStatement, DuckDBType } from '@duckdb/node-api';
+import type { DuckDBPreparedStatement, DuckDBResult, DuckDBType } from '@duckdb/node-api';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { Reduction } from '../../query/scan/row-columns.js';
 import { oidType } from '../catalog/columns.js';
 import { tokenizeSql } from '../catalog/tokens.js';
 import { invalidStatement } from '../common/errors.js';
@@ -11,6 +12,8 @@ import type { StatementDescription, Execution, Parameter, SessionFacts, Statemen
 import { respelled } from '../dialect/spelling.js';
 import { catalogDefinitionsOf, isOfCatalog, needsTranslation, translated } from '../dialect/translate.js';
 import { encoderOf } from '../encoding/encoders.js';
+import { clausesOf } from '../reduction/reads.js';
+import { reservedPrefix, rewritten, scanFunctionName } from '../reduction/rewrite.js';
 import { attributeNamesOf } from '../syntax/attributes.js';
 import { either, filterOf, unbounded } from '../syntax/bounds.js';
 import { constantsOf, selectionOf, type Constant } from '../syntax/constants.js';
@@ -18,39 +21,72 @@ import { isShowTables, requireReadOnly } from '../syntax/guard.js';
 import { withParameterTypes, withPlainSpaces } from '../syntax/parameters.js';
 import { boundsOfTables, hasPlainLimit } from '../syntax/pushdown.js';
 import { tablesOf, type TableUse } from '../syntax/tables.js';
-import { nodesOf, type SqlNode } from '../syntax/tree.js';
+import { folded, nodesOf, type SqlNode } from '../syntax/tree.js';
 import { ask } from './channel.js';
-import { explained, type Database } from './database.js';
+import { evaluated } from './constants.js';
+import { Database, explained } from './database.js';
 import { isFraction, withExactFractions } from './fractions.js';
 import { logqlFunctions } from './logql-functions.js';
-import { scanFunction, scanFunctionName, type Pushdown } from './scan.js';
+import { scanFunction, type ScanSource } from './scan.js';
 
 /** A client's gRPC takes 4 MiB unless it is told otherwise, and ours takes more. The node holds a piece in memory. */
 const pieceBytesMax = 32 * 2 ** 20;
 
-/** Closes the database, unless the process is not to be used again. */
-export async function runJob(database: Database, job: Job, { memoryBytes }: ChildOptions): Promise<JobOutcome> {
-  const run = new Run(database, job);
-  const finish = (): { isReusable: boolean } => {
-    // While rows are outstanding, DuckDB's threads may wait for this one. Memory that the allocators keep counts
-    // against the next statement.
-    if (run.isStreaming) return { isReusable: false };
-    database.close();
-    return { isReusable: process.memoryUsage.rss() < Math.min(256 * 2 ** 20 + memoryBytes / 8, 0.75 * memoryBytes) };
-  };
-  try {
-    await run.plan();
-    if (job.type === 'describe') return { type: 'described', description: await run.describe(), ...finish() };
-    return { type: 'executed', rows: await run.execute(job), ...finish() };
-  } catch (thrown) {
-    const cause = run.scanFailure ?? thrown;
-    const known = isLogboomError(cause)
-      ? cause
-      : explained(cause, run.isTranslated ? undefined : run.text, memoryBytes);
-    const { reason, message, facts } =
-      known ?? new LogboomError('SQL_FAILED', `The statement failed: ${String(cause)}`);
-    const isClean = known !== undefined && run.scanFailure === undefined;
-    return { type: 'failed', reason, message, facts, ...(isClean ? finish() : { isReusable: false }) };
+/** Runs one job after another. Opening a database takes longer than a small statement, so one serves many. */
+export class Jobs {
+  readonly #options: ChildOptions;
+  #database: Database | undefined;
+  #run: Run | undefined;
+
+  constructor(options: ChildOptions) {
+    this.#options = options;
+  }
+
+  async emptyDatabase(): Promise<Database> {
+    await this.#database?.clear();
+    if (this.#database !== undefined) return this.#database;
+    const onFailure = (error: unknown): unknown => ((this.#run as Run).scanFailure ??= error);
+    const scan = scanFunction((number) => this.#run?.sources[number] as ScanSource, onFailure);
+    this.#database = await Database.open(this.#options);
+    this.#database.register(scan, logqlFunctions(onFailure));
+    return this.#database;
+  }
+
+  async run(database: Database, job: Job): Promise<JobOutcome> {
+    const { memoryBytes } = this.#options;
+    const run = (this.#run = new Run(database, job));
+    // Memory that the allocators keep counts against the next statement.
+    const isSmall = (): boolean =>
+      process.memoryUsage.rss() < Math.min(256 * 2 ** 20 + memoryBytes / 8, 0.75 * memoryBytes);
+    const finish = ({ hasFailed = false } = {}): { isReusable: boolean } => {
+      // While rows are outstanding, DuckDB's threads may wait for this one.
+      if (run.isStreaming) return { isReusable: false };
+      if (hasFailed || run.setsSeed || !isSmall()) {
+        database.close();
+        this.#database = undefined;
+      }
+      return { isReusable: isSmall() };
+    };
+    try {
+      await run.plan();
+      if (job.type === 'describe') return { type: 'described', description: await run.describe(), ...finish() };
+      return { type: 'executed', rows: await run.execute(job), ...finish() };
+    } catch (thrown) {
+      const cause = run.scanFailure ?? thrown;
+      const known = isLogboomError(cause)
+        ? cause
+        : explained(cause, run.isTranslated ? undefined : run.text, memoryBytes);
+      const { reason, message, facts } =
+        known ?? new LogboomError('SQL_FAILED', `The statement failed: ${String(cause)}`);
+      const isClean = known !== undefined && run.scanFailure === undefined;
+      return {
+        type: 'failed',
+        reason,
+        message,
+        facts,
+        ...(isClean ? finish({ hasFailed: true }) : { isReusable: false }),
+      };
+    }
   }
 }
 
@@ -59,6 +95,8 @@ class Run {
   isTranslated = false;
   isStreaming = false;
   scanFailure: unknown;
+  /** The argument of the table function is an index here. The first are those of the views, in the order of `#uses`. */
+  readonly sources: ScanSource[] = [];
   readonly #database: Database;
   readonly #parameters: readonly Parameter[];
   readonly #session: SessionFacts | undefined;
@@ -67,15 +105,21 @@ class Run {
   #root: SqlNode = {};
   #isOnCatalog = false;
   #uses: readonly TableUse[] = [];
-  /** For each of `#uses`, the node's number of the table. */
-  readonly #tables: number[] = [];
-  #pushdowns: readonly Pushdown[] = [];
+  /** A result that has failed is kept from the garbage collector, for the reason that database.ts gives. */
+  readonly #results: DuckDBResult[] = [];
+  #hasSentColumns = false;
+  #sentRows = 0;
 
   constructor(database: Database, { text, parameters, session }: Statement) {
     this.#database = database;
     this.text = text;
     this.#parameters = parameters;
     this.#session = session;
+  }
+
+  /** The seed of `random` would outlast the statement. */
+  get setsSeed(): boolean {
+    return nodesOf(this.#root).some((node) => folded(node.function_name ?? '') === 'setseed');
   }
 
   /** Checks the statement, and makes a view for each table that it names. */
@@ -102,16 +146,12 @@ class Run {
     this.#uses = tablesOf(this.#root, isProvided);
     this.#isOnCatalog = isOfPostgres && nodesOf(this.#root).some(isOfCatalog);
     const definitions = isOfPostgres ? catalogDefinitionsOf(this.#root, session, () => ask('list', undefined)) : [];
-    const onFailure = (error: unknown): unknown => (this.scanFailure ??= error);
-    const scan = scanFunction((table) => this.#pushdowns[table], onFailure);
-    database.register(scan, logqlFunctions(this.#root, onFailure));
     const views = this.#uses.map(({ names }) => this.#viewOf(names));
     await database.rows([...definitions, ...views, 'BEGIN TRANSACTION READ ONLY'].join(';'));
     if (parameters.some(isFraction)) {
       await this.#replace(await withExactFractions(database, { text: this.text, parameters }, await this.#placed()));
       this.#uses = tablesOf(this.#root, isProvided);
-      // An attempt that failed has ended the transaction.
-      await database.rows('ROLLBACK; BEGIN TRANSACTION READ ONLY');
+      await database.restartTransaction();
     }
   }
 
@@ -128,7 +168,6 @@ class Run {
 
   async describe(): Promise<StatementDescription> {
     const prepared = await this.#database.prepare(this.text);
-    const isKnown = (id: DuckDBTypeId): boolean => id !== DuckDBTypeId.INVALID && id !== DuckDBTypeId.ANY;
     const parameterTypes = Array.from({ length: prepared.parameterCount }, (_, index) =>
       isKnown(prepared.parameterTypeId(index + 1))
         ? nameOf(prepared.parameterType(index + 1))
@@ -155,21 +194,43 @@ class Run {
 
   /** Returns the number of rows. */
   async execute({ encoding, noPushdown = false }: Execution): Promise<number> {
-    if (!noPushdown && this.#uses.length > 0) await this.#pushDown();
-    const prepared = await this.#database.prepare(this.text);
+    const database = this.#database;
+    const reduced = noPushdown || this.#uses.length === 0 ? undefined : await this.#pushDown();
+    const original = await database.prepare(this.text);
+    if (reduced === undefined) return this.#stream(original, encoding);
+    try {
+      const prepared = await database.prepare(await database.textOf(reduced));
+      if (signatureOf(prepared) === signatureOf(original)) return await this.#stream(prepared, encoding);
+    } catch (error) {
+      if (isLogboomError(error) || this.scanFailure !== undefined) throw error;
+      if (this.#sentRows > 0) {
+        this.isTranslated = true;
+        throw error;
+      }
+      // The statement as it was written has the last word on errors, and gives their place in its own text.
+      await database.restartTransaction();
+      await this.#pushDown();
+    }
+    return this.#stream(await database.prepare(this.text), encoding);
+  }
+
+  async #stream(prepared: DuckDBPreparedStatement, encoding: Execution['encoding']): Promise<number> {
     this.#bind(prepared);
     const result = await prepared.stream();
     this.isStreaming = true;
+    this.#results.push(result);
     const columns = result
       .columnTypes()
       .map((type, index) => ({ name: result.columnName(index), type, typeName: this.#resultType(nameOf(type)) }));
     const encoder = encoderOf(encoding, columns);
-    ask(
-      'columns',
-      columns.map(({ name, typeName }) => ({ name, type: typeName })),
-    );
-    if (encoder.header !== undefined) ask('rows', encoder.header);
-    let rows = 0;
+    if (!this.#hasSentColumns) {
+      ask(
+        'columns',
+        columns.map(({ name, typeName }) => ({ name, type: typeName })),
+      );
+      if (encoder.header !== undefined) ask('rows', encoder.header);
+    }
+    this.#hasSentColumns = true;
     for (
       let chunk = await result.fetchChunk();
       chunk !== null && chunk.rowCount > 0;
@@ -179,14 +240,14 @@ class Run {
         if (piece.length > pieceBytesMax) throw rowTooLarge(piece.length);
         ask('rows', piece);
       }
-      rows += chunk.rowCount;
+      this.#sentRows += chunk.rowCount;
       // Without a reset, the chunk's memory would wait for the garbage collector, which does not know its size.
       chunk.reset();
     }
     if (this.scanFailure !== undefined) throw new Error('a scan has failed');
     this.isStreaming = false;
-    result.closeSync();
-    return rows;
+    for (const each of this.#results) each.closeSync();
+    return this.#sentRows;
   }
 
   #resultType(name: string): string {
@@ -200,50 +261,44 @@ class Run {
       const list = names.map((each) => JSON.stringify(each.name)).join(' and ');
       throw invalidStatement(`One statement cannot use ${list}, whose names differ only in case.`, 'Catalog');
     }
-    this.#tables.push(table);
+    const source = this.sources.push({ table }) - 1;
     const columns = tableColumns.map((column) => quotedIdentifier(column.name)).join(', ');
-    return `CREATE VIEW ${schema}.${quotedIdentifier(name)} AS SELECT ${columns} FROM ${scanFunctionName}(${table})`;
+    return `CREATE VIEW ${schema}.${quotedIdentifier(name)} AS SELECT ${columns} FROM ${scanFunctionName}(${source})`;
   }
 
-  /** A table that is named several times gets one filter, which passes the rows that any of its uses needs. */
-  async #pushDown(): Promise<void> {
-    const bounds = boundsOfTables(this.#root, await this.#evaluate(constantsOf(this.#root, this.#parameters)));
-    const attributeNames = attributeNamesOf(this.#root);
-    const mayEndEarly = hasPlainLimit(this.#root);
-    const pushdowns: Pushdown[] = [];
-    this.#uses.forEach(({ references }, index) => {
+  /** Tells the scans what they may leave out. Returns the statement for reduced rows, if it has such a form. */
+  async #pushDown(): Promise<SqlNode | undefined> {
+    const root = this.#root;
+    const { sources } = this;
+    const selects = nodesOf(root).filter(({ type }) => type === 'SELECT_NODE');
+    const conditions = selects.flatMap(({ where_clause: where }) => where ?? []);
+    const others = selects.flatMap(clausesOf).filter((clause) => !conditions.includes(clause));
+    const evaluate = (clauses: readonly SqlNode[]): ReturnType<typeof evaluated> =>
+      evaluated(this.#database, constantsOf(root, clauses, this.#parameters), this.#parameters);
+    // A constant that fails elsewhere must not cost the conditions their bounds.
+    const constants =
+      (await evaluate([...conditions, ...others])) ?? (await evaluate(conditions)) ?? new Map<SqlNode, Constant>();
+    const bounds = boundsOfTables(root, constants);
+    const common = { attributeNames: attributeNamesOf(root), mayEndEarly: hasPlainLimit(root) };
+    // A view has one filter, which passes the rows that any of its uses needs.
+    const sourceOf = (table: number, references: readonly SqlNode[], reduction?: Reduction): ScanSource => {
       const filter = filterOf(references.map((node) => bounds.get(node) ?? unbounded).reduce(either));
-      pushdowns[this.#tables[index] ?? 0] = { filter, attributeNames, mayEndEarly };
+      return { table, pushdown: { ...common, filter, reduction } };
+    };
+    const tables = new Map<SqlNode, number>();
+    this.#uses.forEach(({ references }, index) => {
+      const { table } = sources[index] as ScanSource;
+      sources[index] = sourceOf(table, references);
+      for (const node of references) tables.set(node, table);
     });
-    this.#pushdowns = pushdowns;
-  }
-
-  /** Evaluates constants in the statement's transaction, so that `now()` has the same value in both. */
-  async #evaluate(nodes: readonly SqlNode[]): Promise<Map<SqlNode, Constant>> {
-    const constants = new Map<SqlNode, Constant>();
-    if (nodes.length === 0) return constants;
-    const database = this.#database;
-    const names = nodes.map((_, index) => `c${index}`);
-    const facts = names.map(
-      (name) => `typeof(${name}), ${name}::VARCHAR, epoch_us(TRY_CAST(${name}::VARCHAR AS TIMESTAMPTZ))`,
-    );
-    try {
-      const [selection] = await database.rows('SELECT json_deserialize_sql($1::JSON)', [
-        selectionOf(nodes, this.#parameters),
-      ]);
-      const [row = []] = await database.rows(
-        `SELECT ${facts.join(', ')} FROM (${String(selection?.[0])}) t(${names.join(', ')})`,
-      );
-      nodes.forEach((node, index) => {
-        const [type, text, micros] = row.slice(3 * index);
-        const unixMicros = typeof micros === 'bigint' ? micros : undefined;
-        if (typeof text === 'string') constants.set(node, { type: String(type), text, unixMicros });
-      });
-    } catch {
-      // The statement itself reports the error, if it ever computes that expression.
-      await database.rows('ROLLBACK; BEGIN TRANSACTION READ ONLY');
-    }
-    return constants;
+    if (folded(this.text).includes(reservedPrefix)) return undefined;
+    return rewritten(root, {
+      references: new Set(tables.keys()),
+      constants,
+      bounds,
+      addScan: (node, reduction) => sources.push(sourceOf(tables.get(node) as number, [node], reduction)) - 1,
+      nameOf: async (expression) => (await this.#database.textOf(selectionOf([expression]))).slice('SELECT '.length),
+    });
   }
 
   #bind(prepared: DuckDBPreparedStatement): void {
@@ -259,6 +314,16 @@ class Run {
 }
 
 const nameOf = (type: DuckDBType): string => type.alias ?? type.toString();
+const isKnown = (id: DuckDBTypeId): boolean => id !== DuckDBTypeId.INVALID && id !== DuckDBTypeId.ANY;
+
+/** Returns the names of the columns, and their types as far as those do not depend on parameters. */
+const signatureOf = (prepared: DuckDBPreparedStatement): string =>
+  JSON.stringify(
+    Array.from({ length: prepared.columnCount }, (_, index) => [
+      prepared.columnName(index),
+      isKnown(prepared.columnTypeId(index)) && nameOf(prepared.columnType(index)),
+    ]),
+  );
 
 function tableList(): string {
   const rows = ask('list', undefined).map(({ schema, name }) => `{s: '${schema}', n: ${quotedString(name)}}`);

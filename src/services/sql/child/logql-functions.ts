@@ -1,11 +1,11 @@
 /** The functions by which a statement sees a row as a search sees its record. They run LogQL's own pipeline. */
 import { BOOLEAN, DuckDBScalarFunction, VARCHAR, type DuckDBType } from '@duckdb/node-api';
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { detectedLevelLabel, labelName, type RecordView } from '../../query/common/records.js';
+import { labelName, type RecordView } from '../../query/common/records.js';
 import { isSearched } from '../../query/common/searched-text.js';
 import { pipelineOf } from '../../query/scan/compiled.js';
+import { fieldQueryOf } from '../../query/scan/row-columns.js';
 import { invalidStatement } from '../common/errors.js';
-import { folded, nodesOf, type SqlNode } from '../syntax/tree.js';
 
 /** Each function takes a line, its attributes, and an argument that seldom changes from row to row. */
 interface Definition {
@@ -30,7 +30,7 @@ const definitions: readonly Definition[] = [
     returnType: VARCHAR,
     prepare(key) {
       const name = labelName(key);
-      const pipeline = pipelineOf(name === detectedLevelLabel ? '{}' : '{} | json | logfmt | drop __error__');
+      const pipeline = pipelineOf(fieldQueryOf(name));
       return (record) => pipeline.run(record)?.label(name) || null;
     },
   },
@@ -55,35 +55,28 @@ function recordOf(line: string, json: string): RecordView {
   return { seq: 0, bytes, start: 0, end: bytes.length, labels, timeNanos: () => 0n, attributes: () => attributes };
 }
 
-/**
- * Returns the functions that the statement calls.
- *
- * @param onFailure gets the error of which DuckDB keeps only the message
- */
-export function logqlFunctions(root: SqlNode, onFailure: (error: unknown) => void): DuckDBScalarFunction[] {
-  const called = new Set(nodesOf(root).map((node) => folded(node.function_name ?? '')));
-  return definitions
-    .filter(({ name }) => called.has(name))
-    .map(({ name, returnType, prepare }) =>
-      DuckDBScalarFunction.create({
-        name,
-        returnType,
-        parameterTypes: [VARCHAR, VARCHAR, VARCHAR],
-        mainFunction(info, input, output) {
-          try {
-            let last: { argument: string; evaluate: ReturnType<typeof prepare> } | undefined;
-            input.getRows().forEach(([line, json, argument], row) => {
-              if (typeof line !== 'string' || typeof json !== 'string' || typeof argument !== 'string')
-                return output.setItem(row, null);
-              if (last?.argument !== argument) last = { argument, evaluate: prepare(argument) };
-              output.setItem(row, last.evaluate(recordOf(line, json)));
-            });
-            output.flush();
-          } catch (error) {
-            onFailure(isLogboomError(error) ? invalidStatement(`${name}: ${error.message}`) : error);
-            info.setError(`${name} has failed`);
-          }
-        },
-      }),
-    );
+/** @param onFailure gets the error of which DuckDB keeps only the message */
+export function logqlFunctions(onFailure: (error: unknown) => void): DuckDBScalarFunction[] {
+  return definitions.map(({ name, returnType, prepare }) =>
+    DuckDBScalarFunction.create({
+      name,
+      returnType,
+      parameterTypes: [VARCHAR, VARCHAR, VARCHAR],
+      mainFunction(info, input, output) {
+        try {
+          let last: { argument: string; evaluate: ReturnType<typeof prepare> } | undefined;
+          input.getRows().forEach(([line, json, argument], row) => {
+            if (typeof line !== 'string' || typeof json !== 'string' || typeof argument !== 'string')
+              return output.setItem(row, null);
+            if (last?.argument !== argument) last = { argument, evaluate: prepare(argument) };
+            output.setItem(row, last.evaluate(recordOf(line, json)));
+          });
+          output.flush();
+        } catch (error) {
+          onFailure(isLogboomError(error) ? invalidStatement(`${name}: ${error.message}`) : error);
+          info.setError(`${name} has failed`);
+        }
+      },
+    }),
+  );
 }

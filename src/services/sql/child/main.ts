@@ -29,12 +29,13 @@ const isInstalled = await import('@duckdb/node-api').then(
 );
 
 if (isInstalled) {
-  const [{ Database }, { runJob }] = await Promise.all([import('./database.js'), import('./job.js'), isWatched]);
+  const [{ Jobs }] = await Promise.all([import('./job.js'), isWatched]);
+  const jobs = new Jobs(options);
   for (;;) {
-    const database = await Database.open(options);
+    const database = await jobs.emptyDatabase();
     setIdle(true);
     const job = nextJob();
     setIdle(false);
-    send(await runJob(database, job, options));
+    send(await jobs.run(database, job));
   }
 }

@@ -1,17 +1,35 @@
 /** The table function behind every table: it takes the columns that DuckDB asks for from the pages that the node sends. */
-import { BIGINT, DuckDBTableFunction, DuckDBVarCharType, INTEGER, TIMESTAMPTZ, VARCHAR } from '@duckdb/node-api';
+import {
+  BIGINT,
+  BOOLEAN,
+  DuckDBTableFunction,
+  DuckDBVarCharType,
+  INTEGER,
+  TIMESTAMPTZ,
+  VARCHAR,
+} from '@duckdb/node-api';
 import type { DuckDBDataChunk } from '@duckdb/node-api';
 import duckdb from '@duckdb/node-bindings';
 import type { WantedColumns } from '../../query/scan/row-columns.js';
 import type { ScanFilter, TableScanRequest } from '../common/messages.js';
+import { inputColumn, reducedColumn, scanFunctionName, weightColumn } from '../reduction/rewrite.js';
 import { filterOf, unbounded } from '../syntax/bounds.js';
 import { BatchRows } from './batch-rows.js';
 import { ask } from './channel.js';
-import { appendTimes, attributes, lines, seqs, times, type PageRows } from './chunk.js';
-import { ColumnRows } from './column-rows.js';
+import {
+  appendTimes,
+  attributes,
+  clearChunk,
+  inputAt,
+  lines,
+  reducedFlags,
+  seqs,
+  times,
+  weights,
+  type PageRows,
+} from './chunk.js';
+import { ColumnRows, UnorderedRows } from './column-rows.js';
 import { chunkRows, putNumbers } from './columns.js';
-
-export const scanFunctionName = 'scan_table';
 
 /** The cheapest column comes first, because DuckDB asks for the first column when it needs none. */
 const columnTypes = {
@@ -21,25 +39,42 @@ const columnTypes = {
   time: TIMESTAMPTZ,
   line: VARCHAR,
   attributes: DuckDBVarCharType.create('JSON'),
+  [weightColumn]: INTEGER,
+  [reducedColumn]: BOOLEAN,
 };
 type ColumnName = keyof typeof columnTypes;
 const columnNames = Object.keys(columnTypes) as ColumnName[];
+/** The columns of inputs follow the others, and go by their indexes. */
+type UsedColumn = ColumnName | number;
 
 const shards = new Int32Array(chunkRows);
+const numberColumns = {
+  seq: seqs,
+  append_time: appendTimes,
+  time: times,
+  [weightColumn]: weights,
+  [reducedColumn]: reducedFlags,
+};
 
 /** An upper bound on the rows and attributes that a statement needs from a table. */
-export interface Pushdown extends Pick<WantedColumns, 'attributeNames'> {
+interface Pushdown extends Pick<WantedColumns, 'attributeNames' | 'reduction'> {
   readonly filter: ScanFilter;
   readonly mayEndEarly: boolean;
 }
 
+export interface ScanSource {
+  /** The node's number of the table. */
+  readonly table: number;
+  readonly pushdown?: Pushdown;
+}
+
 /**
- * The table function's argument is the number of a table.
+ * The table function's argument is the number of a source.
  *
  * @param onFailure gets the error of which DuckDB keeps only the message
  */
 export function scanFunction(
-  pushdownOf: (table: number) => Pushdown | undefined,
+  sourceOf: (number: number) => ScanSource,
   onFailure: (error: unknown) => void,
 ): DuckDBTableFunction {
   return DuckDBTableFunction.create({
@@ -48,14 +83,18 @@ export function scanFunction(
     supportsProjectionPushdown: true,
     bindFunction(info) {
       for (const name of columnNames) info.addResultColumn(name, columnTypes[name]);
-      info.setBindData({ table: info.getParameter(0) });
+      const source = Number(info.getParameter(0));
+      sourceOf(source).pushdown?.reduction?.inputs.forEach((_, index) =>
+        info.addResultColumn(inputColumn(index), VARCHAR),
+      );
+      info.setBindData({ source });
       // Without an estimate DuckDB takes a table for one row, and builds a join's hash table from it.
       info.setCardinality(10_000_000, false);
     },
     initFunction(info) {
-      const { table } = info.bindData as { table: number };
-      const used = info.getColumnIndexes().map((index) => columnNames[index] ?? 'shard');
-      info.setInitData(new Scan(table, pushdownOf(table), used));
+      const { source } = info.bindData as { source: number };
+      const used = info.getColumnIndexes().map((index) => columnNames[index] ?? index - columnNames.length);
+      info.setInitData(new Scan(sourceOf(source), used));
     },
     mainFunction(info, chunk) {
       try {
@@ -71,19 +110,20 @@ export function scanFunction(
 class Scan {
   readonly #request: TableScanRequest;
   readonly #wanted: WantedColumns;
-  readonly #used: readonly ColumnName[];
+  readonly #used: readonly UsedColumn[];
   #id: number | undefined;
   #shard = 0;
   #rows: PageRows | undefined;
   #isOver = false;
 
-  constructor(table: number, pushdown: Pushdown | undefined, used: readonly ColumnName[]) {
+  constructor({ table, pushdown }: ScanSource, used: readonly UsedColumn[]) {
     this.#wanted = {
       time: used.includes('time'),
       appendTime: used.includes('append_time'),
       line: used.includes('line'),
       attributes: used.includes('attributes'),
       attributeNames: pushdown?.attributeNames,
+      reduction: pushdown?.reduction,
     };
     const { filter = filterOf(unbounded), mayEndEarly = false } = pushdown ?? {};
     this.#request = { table, filter, mayEndEarly, wanted: pushdown && this.#wanted };
@@ -92,6 +132,7 @@ class Scan {
 
   /** Fills the chunk from a single page, because a LIMIT may make the next page unnecessary. */
   fill(chunk: DuckDBDataChunk): void {
+    clearChunk();
     let rows = this.#rows?.fill() ?? 0;
     while (rows === 0 && !this.#isOver) rows = this.#nextPage()?.fill() ?? 0;
     if (rows > 0)
@@ -106,14 +147,16 @@ class Scan {
     this.#isOver = page === undefined;
     if (page === undefined) return undefined;
     this.#shard = page.shard;
-    this.#rows = 'rows' in page ? new ColumnRows(page) : new BatchRows(page, this.#request.filter.query, this.#wanted);
+    if (!('rows' in page)) this.#rows = new BatchRows(page, this.#request.filter.query, this.#wanted);
+    else this.#rows = this.#wanted.reduction?.grouping ? new UnorderedRows(page) : new ColumnRows(page);
     return this.#rows;
   }
 
-  #put(name: ColumnName, vector: duckdb.Vector, rows: number): void {
-    if (name === 'line') lines.put(vector, rows);
+  #put(name: UsedColumn, vector: duckdb.Vector, rows: number): void {
+    if (typeof name === 'number') inputAt(name).put(vector, rows);
+    else if (name === 'line') lines.put(vector, rows);
     else if (name === 'attributes') attributes.put(vector, rows);
     else if (name === 'shard') putNumbers(vector, shards.fill(this.#shard), rows);
-    else putNumbers(vector, { seq: seqs, append_time: appendTimes, time: times }[name], rows);
+    else putNumbers(vector, numberColumns[name], rows);
   }
 }

@@ -14,6 +14,10 @@ import type { StatementDescription, Execution, Statement, TableName } from './sq
 export const channelDescriptor = 3;
 export const lengthBytes = 4;
 
+/** The limits of a `Reduction`. */
+export const inputsMax = 32;
+export const cutsMax = 64;
+
 /** The child's only argument, as JSON. */
 export interface ChildOptions extends WatchOptions {
   readonly threads: number;

@@ -1,7 +1,7 @@
 /** The SQL interface for code inside a node. sql.proto describes the tables and permissions. */
 import type { RequestContext } from '../../../server/api/api.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
-import type { SqlColumn, SqlStats } from '../../../lib/proto/generated/logboom/v1/sql.js';
+import type { SqlColumn, SqlProgress, SqlStats } from '../../../lib/proto/generated/logboom/v1/sql.js';
 
 /** The columns of every table, with DuckDB's names of their types. */
 export const tableColumns = [
@@ -68,8 +68,9 @@ export type RowEncoding =
 export interface Execution extends Statement {
   readonly encoding: RowEncoding;
   readonly noPushdown?: boolean;
-  /** This field has the same meaning as in ExecuteSqlRequest. */
+  /** These two fields have the same meaning as in ExecuteSqlRequest. */
   readonly allowPartial?: boolean;
+  readonly progress?: boolean;
 }
 
 export interface StatementDescription {
@@ -78,8 +79,9 @@ export interface StatementDescription {
   readonly columns: readonly SqlColumn[];
 }
 
-/** `columns` comes first and `done` last. */
+/** Apart from `progress`, `columns` comes first. `done` comes last. */
 export type SqlEvent =
+  | { readonly type: 'progress'; readonly progress: SqlProgress }
   | { readonly type: 'columns'; readonly columns: readonly SqlColumn[] }
   /** `bytes` always holds whole rows. */
   | { readonly type: 'rows'; readonly bytes: Buffer }

@@ -1,4 +1,5 @@
 /** Implements SelectShardRanges and LoadShardRange on this node's replicas. */
+import { withAnySignal } from '../../../lib/async/abort.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
@@ -16,14 +17,18 @@ import { openShard } from '../../query/fan-out/open-shard.js';
 import { timeOf } from '../../query/fan-out/requests.js';
 import { pinnedShardOf } from '../../query/fan-out/shard-messages.js';
 import { joinSeqRanges, overlap, rangeOfBatches, recordsIn } from '../../query/common/spans.js';
+import type { RowColumns } from '../../query/scan/row-columns.js';
 import type { SegmentPart } from '../../query/shard/parts.js';
 import { selectSeqsTask } from '../../query/shard/pool-tasks.js';
 import { loadFirstBatches, partsInOrder, readSegment } from '../../query/shard/shard-walk.js';
 import { encodeBatches } from '../common/batches.js';
-import { SegmentFeed } from './segment-feed.js';
+import { encodeRows, wantedColumnsOf } from './aggregation-format.js';
+import { rowBytesOf, SegmentFeed } from './segment-feed.js';
 
 /** One call examines at most this many segments, so that the first rows arrive soon. */
 const selectedSegmentsMax = 4;
+/** A call for aggregated rows takes no further chunk after either limit. */
+const aggregatedMax = { bytes: 8 * 2 ** 20, ms: 2000 };
 
 export class LocalShards {
   readonly #parts: QueryParts;
@@ -37,6 +42,36 @@ export class LocalShards {
   /** Creates the feed for one statement. */
   segmentFeed(signal: AbortSignal, usage: ColdUsage): SegmentFeed {
     return new SegmentFeed(this.#parts, this.#index, signal, usage);
+  }
+
+  /** Answers with aggregated rows for as much of the range's beginning as it can, and otherwise with ranges. */
+  async aggregate(request: SelectShardRangesRequest, signal: AbortSignal): Promise<SelectShardRangesResponse> {
+    const wanted = wantedColumnsOf(request.aggregation ?? '');
+    if (wanted === undefined) return this.select(request, signal);
+    const { clock } = this.#parts.environment;
+    const untilMs = clock.monotonicMs() + aggregatedMax.ms;
+    const shard = pinnedShardOf(request);
+    const filter = { query: request.query, time: timeOf(request) };
+    const range = { fromSeq: request.fromSeq, toSeq: request.toSeq };
+    const prefetches = new AbortController();
+    const answer = async (stop: AbortSignal): Promise<SelectShardRangesResponse> => {
+      const feed = this.segmentFeed(stop, { requests: 0, bytes: 0, cachedBytes: 0 });
+      let rows: RowColumns[] = [];
+      let nextSeq = range.fromSeq;
+      try {
+        for await (const chunk of feed.chunks(range, { shard, filter, wanted, mayEndEarly: false })) {
+          if (chunk.rows === undefined && nextSeq > range.fromSeq) break;
+          if (chunk.rows === undefined) return await this.select({ ...request, toSeq: chunk.toSeq }, signal);
+          rows = rows.concat(chunk.rows);
+          nextSeq = chunk.toSeq;
+          if (rowBytesOf(rows).sent > aggregatedMax.bytes || clock.monotonicMs() > untilMs) break;
+        }
+      } finally {
+        prefetches.abort();
+      }
+      return { ranges: [], nextSeq, aggregated: encodeRows(rows) };
+    };
+    return withAnySignal([signal, prefetches.signal], answer);
   }
 
   async select(

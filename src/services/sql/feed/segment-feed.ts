@@ -10,9 +10,16 @@ import { recordsIn } from '../../query/common/spans.js';
 import { holdsShard, openShard } from '../../query/fan-out/open-shard.js';
 import type { PinnedShard } from '../../query/fan-out/shards.js';
 import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js';
-import { batchesPart } from '../../query/shard/parts.js';
+import type { RowsInput, RowsOutput } from '../../query/scan/segment-rows.js';
+import { batchesPart, type SegmentPart } from '../../query/shard/parts.js';
 import { readRowsTask } from '../../query/shard/pool-tasks.js';
-import { partsInOrder, readSegment, type PlannedPart, type ShardWalk } from '../../query/shard/shard-walk.js';
+import {
+  partsInOrder,
+  readSegment,
+  remoteFileOf,
+  type PlannedPart,
+  type ShardWalk,
+} from '../../query/shard/shard-walk.js';
 import type { ScanFilter } from '../common/messages.js';
 
 export interface FeedChunk extends SeqRange {
@@ -20,9 +27,15 @@ export interface FeedChunk extends SeqRange {
   readonly rows?: readonly RowColumns[] | undefined;
 }
 
+/** A chunk for the first of some parts, and the lists of those that remain to be read. */
+interface PartsRead {
+  readonly chunk?: FeedChunk;
+  readonly rest: readonly (readonly PlannedPart[])[];
+}
+
 interface FeedRequest {
   readonly shard: PinnedShard;
-  readonly filter: ScanFilter;
+  readonly filter: Pick<ScanFilter, 'query' | 'time'>;
   readonly wanted: WantedColumns;
   readonly mayEndEarly: boolean;
 }
@@ -44,6 +57,10 @@ const scansMax = 4;
  * thread.
  */
 const aheadMax = 8;
+/** A chunk of groups spans up to this many local segments, because a task costs more than counting one by its summary. */
+const joinedSegmentsMax = 16;
+/** Such a chunk begins no further segment once it has this size. */
+const joinedBytesMax = 4 * mib;
 
 export class SegmentFeed {
   readonly #parts: QueryParts;
@@ -67,27 +84,38 @@ export class SegmentFeed {
    * still replace it.
    */
   async *chunks(range: SeqRange, request: FeedRequest): AsyncGenerator<FeedChunk, void, void> {
-    const release = holdsShard(this.#parts, request.shard) ? this.#scans.tryAcquire(1) : undefined;
+    if (!holdsShard(this.#parts, request.shard)) return yield range;
+    // A scan for groups is read to its end, so it needs no permit, and no prefetch is in vain.
+    const isGrouped = request.wanted.reduction?.grouping !== undefined;
+    const release = isGrouped ? (): void => {} : this.#scans.tryAcquire(1);
     if (release === undefined) return yield range;
-    const ahead: Promise<FeedChunk>[] = [];
+    const ahead: Promise<PartsRead>[] = [];
     try {
       const local = await openShard(this.#parts, request.shard, this.#signal);
       const walk = { shard: local, index: this.#index, signal: this.#signal, usage: this.#usage };
       const parts = await partsInOrder(walk, range, { time: request.filter.time, needsText: request.wanted.line });
-      const plan = chunkPartsOf(parts, request);
+      const plan = isGrouped
+        ? joinedPartsOf([...parts], local, this.#parts.configuration.query.threads)
+        : chunkPartsOf(parts, request);
+      const begin = (some: readonly PlannedPart[]): Promise<PartsRead> => {
+        const early = this.#read(some, walk, request);
+        // A failed prefetch matters only if its chunk is requested.
+        early.catch(() => {});
+        return early;
+      };
       let next = plan.next();
       for (let taken = 0; ahead.length > 0 || next.done !== true; taken += 1) {
         // A LIMIT may need only the first chunks, so the prefetch depth grows with the number consumed.
-        for (; next.done !== true && ahead.length <= taken; next = plan.next()) {
-          if (ahead.length > 0 && this.#ahead > this.#aheadMaxFor(next.value, local)) break;
-          const early = this.#read(next.value, walk, request);
-          // A failed prefetch matters only if its chunk is requested.
-          early.catch(() => {});
-          ahead.push(early);
+        for (; next.done !== true && (isGrouped || ahead.length <= taken); next = plan.next()) {
+          if (ahead.length > 0 && this.#ahead > this.#aheadMaxFor(next.value[0] as PlannedPart, local)) break;
+          ahead.push(begin(next.value));
           this.#ahead += 1;
         }
         this.#ahead -= 1;
-        yield await (ahead.shift() as Promise<FeedChunk>);
+        const { chunk, rest } = await (ahead.shift() as Promise<PartsRead>);
+        ahead.unshift(...rest.map(begin));
+        this.#ahead += rest.length;
+        if (chunk !== undefined) yield chunk;
       }
     } finally {
       this.#ahead -= ahead.length;
@@ -99,23 +127,58 @@ export class SegmentFeed {
     return isRemoteAt(local, fromSeq) ? aheadMax : Math.min(aheadMax, this.#parts.configuration.query.threads);
   }
 
-  async #read(part: PlannedPart, walk: ShardWalk, { shard, filter, wanted }: FeedRequest): Promise<FeedChunk> {
+  async #read(parts: readonly PlannedPart[], walk: ShardWalk, request: FeedRequest): Promise<PartsRead> {
+    if (parts.length === 1) return { chunk: await this.#readPart(parts[0] as PlannedPart, walk, request), rest: [] };
+    // After a failure the list is halved, until the segment at fault is read alone and has its failure handled.
+    const chunk = await this.#readJoined(parts as readonly SegmentPart[], request).catch(() => undefined);
+    const left = parts.filter(({ fromSeq }) => fromSeq >= (chunk?.toSeq ?? 0));
+    const middle = Math.ceil(left.length / 2);
+    const rest = [left.slice(0, middle), left.slice(middle)].filter((half) => half.length > 0);
+    return chunk === undefined ? { rest } : { chunk, rest };
+  }
+
+  /** Returns the groups of the first few of the segments, or undefined if one of them cannot be read. */
+  async #readJoined(parts: readonly SegmentPart[], request: FeedRequest): Promise<FeedChunk | undefined> {
+    const first = parts[0] as SegmentPart;
+    if (!(await this.#isRetained(request.shard, first))) return undefined;
+    const works = parts.map(({ segment, fromSeq, toSeq }) => ({ segment, range: { fromSeq, toSeq } }));
+    let rows: RowColumns[] = [];
+    let blocks: readonly number[] | undefined;
+    let done = 0;
+    for (let work = works[0]; work !== undefined; work = works[done]) {
+      const output = await this.#runTask(request, { ...work, blocks, following: works.slice(done + 1) });
+      if (output.type !== 'read') return undefined;
+      rows = rows.concat(output.rows);
+      if (isTooLarge(rows)) return undefined;
+      blocks = output.left.length === 0 ? undefined : output.left;
+      done += output.followed + Number(blocks === undefined);
+      if (rowBytesOf(rows).sent > joinedBytesMax) works.length = done + Number(blocks !== undefined);
+    }
+    return { fromSeq: first.fromSeq, toSeq: (parts[done - 1] as SegmentPart).toSeq, rows };
+  }
+
+  #runTask(
+    { shard, filter: { query, time }, wanted }: FeedRequest,
+    work: Pick<RowsInput, 'segment' | 'range' | 'blocks' | 'fetched' | 'following'>,
+  ): Promise<RowsOutput> {
+    const input = { ...work, query, time, wanted, topic: shard.topic, budgetMs: taskMs };
+    return this.#parts.workers.run(readRowsTask, input, [], this.#signal, this.#share);
+  }
+
+  async #readPart(part: PlannedPart, walk: ShardWalk, request: FeedRequest): Promise<FeedChunk> {
     const range = { fromSeq: part.fromSeq, toSeq: part.toSeq };
     if (part.type === 'skipped') return { ...range, rows: [] };
     // Only reading batches reports the records that retention has deleted.
-    if (part.type === 'batches' || !(await this.#isRetained(shard, range))) return range;
+    if (part.type === 'batches' || !(await this.#isRetained(request.shard, range))) return range;
     const { segment } = part;
-    const { query, time } = filter;
-    const input = { query, time, wanted, topic: shard.topic, segment, range, budgetMs: taskMs };
     let rows: RowColumns[] = [];
     let blocks: readonly number[] | undefined;
     const outputs = readSegment(walk, segment, (fetched) =>
-      this.#parts.workers.run(readRowsTask, { ...input, blocks, fetched }, [], this.#signal, this.#share),
+      this.#runTask(request, { segment, range, blocks, fetched }),
     );
     for await (const output of outputs) {
       rows = rows.concat(output.rows);
-      const { sent, decoded } = rowBytesOf(rows);
-      if (sent > chunkBytesMax.sent || decoded > chunkBytesMax.decoded) break;
+      if (isTooLarge(rows)) break;
       blocks = output.left;
       if (blocks.length === 0) return { ...range, rows };
     }
@@ -132,28 +195,58 @@ export class SegmentFeed {
 function* chunkPartsOf(
   parts: Iterable<PlannedPart>,
   { filter, wanted, mayEndEarly }: FeedRequest,
-): Generator<PlannedPart, void, void> {
+): Generator<PlannedPart[], void, void> {
   // The first lines of a segment are spread over all of its blocks, but they are in few batches.
   let needsFirstLines = mayEndEarly && wanted.line && filter.query === '{}';
   for (const part of parts) {
-    if (part.type !== 'segment') yield part;
-    else if (needsFirstLines) yield batchesPart(part);
+    if (part.type !== 'segment') yield [part];
+    else if (needsFirstLines) yield [batchesPart(part)];
     else {
       const length = Math.ceil(recordsIn(part) / chunkRecordsMax);
       const seqAt = (index: number): number => part.fromSeq + Math.floor((index * recordsIn(part)) / length);
-      for (let at = 0; at < length; at += 1) yield { ...part, fromSeq: seqAt(at), toSeq: seqAt(at + 1) };
+      for (let at = 0; at < length; at += 1) yield [{ ...part, fromSeq: seqAt(at), toSeq: seqAt(at + 1) }];
     }
     needsFirstLines &&= part.type === 'skipped';
   }
 }
 
-export const countOf = (rows: readonly RowColumns[]): number => rows.reduce((sum, { seqs }) => sum + seqs.length, 0);
+/** Yields the parts for each chunk of groups: consecutive local segments, or any other part alone. */
+function* joinedPartsOf(
+  parts: readonly PlannedPart[],
+  local: LocalShard,
+  threads: number,
+): Generator<PlannedPart[], void, void> {
+  const lengthMax = Math.min(joinedSegmentsMax, parts.filter(({ type }) => type === 'segment').length / threads);
+  const isLocal = (part: PlannedPart | undefined): boolean =>
+    part?.type === 'segment' && remoteFileOf(local, part.segment, false) === undefined;
+  for (let start = 0, end = 1; start < parts.length; start = end++) {
+    if (isLocal(parts[start])) while (end - start < lengthMax && isLocal(parts[end])) end += 1;
+    yield parts.slice(start, end);
+  }
+}
+
+/** Returns the number of records that the rows stand for. */
+export function countOf(rows: readonly RowColumns[]): number {
+  return rows.reduce((sum, { seqs }) => sum + seqs.length, groupedCountOf(rows));
+}
+
+export function groupedCountOf(rows: readonly RowColumns[]): number {
+  let count = 0;
+  for (const { weights = [] } of rows) for (let at = 0; at < weights.length; at += 1) count += weights[at] as number;
+  return count;
+}
+
+function isTooLarge(rows: readonly RowColumns[]): boolean {
+  const { sent, decoded } = rowBytesOf(rows);
+  return sent > chunkBytesMax.sent || decoded > chunkBytesMax.decoded;
+}
 
 export function rowBytesOf(rows: readonly RowColumns[]): typeof chunkBytesMax {
   const bytes = { sent: 0, decoded: 0 };
-  for (const { seqs, times, appendTimes, lines, attributes } of rows) {
+  for (const { seqs, times, appendTimes, lines, attributes, weights, inputs = [] } of rows) {
     const { texts, bounds, ends, beginnings } = attributes ?? {};
-    const arrays = [seqs, times, appendTimes, lines?.bounds, texts, bounds, ends, beginnings];
+    const arrays = [seqs, times, appendTimes, lines?.bounds, texts, bounds, ends, beginnings, weights];
+    for (const input of inputs) arrays.push(input.texts, input.bounds, input.ids);
     const plain = arrays.reduce((sum, array) => sum + (array?.byteLength ?? 0), 0);
     bytes.sent += plain + (lines?.stored.length ?? 0);
     bytes.decoded += plain + (lines?.size ?? 0);

@@ -1,12 +1,13 @@
 /** The tables of one statement, read with the caller's permissions and pinned to their ends at the statement's start. */
 import type { CallContext } from '../../../server/api/common/context.js';
+import { interleaved } from '../../../lib/async/interleaved.js';
 import { isUnreadable } from '../../../core/streams/index.js';
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import { shardName } from '../../../lib/base/shards.js';
 import type { Archive, Archives } from '../../export/archive/types.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
-import type { LoadShardRangeResponse } from '../../../lib/proto/generated/logboom/v1/sql.js';
+import type { LoadShardRangeResponse, SqlProgress } from '../../../lib/proto/generated/logboom/v1/sql.js';
 import type { QueryParts } from '../../query/common/parts.js';
 import { allTime, type SeqRange } from '../../query/common/records.js';
 import { isRemoteAt } from '../../query/common/shard-search.js';
@@ -18,8 +19,9 @@ import { overlap, rangeOfBatches, recordsIn } from '../../query/common/spans.js'
 import { encodeBatches } from '../common/batches.js';
 import type { ScanFilter, ScanPage, TableScanRequest } from '../common/messages.js';
 import type { TableName } from '../common/sql.js';
+import { decodeRows } from './aggregation-format.js';
 import type { LocalShards } from './local-shards.js';
-import { rowBytesOf, countOf, type SegmentFeed, type FeedChunk } from './segment-feed.js';
+import { rowBytesOf, countOf, groupedCountOf, type SegmentFeed, type FeedChunk } from './segment-feed.js';
 import type { ShardName } from '../../query/common/joint-seqs.js';
 
 export interface TableParts extends QueryParts {
@@ -29,9 +31,11 @@ export interface TableParts extends QueryParts {
 type Table = { readonly shards: readonly PinnedShard[] } | { readonly archive: Archive };
 
 const tablesMax = 256;
+/** Groups have no order, so this many shards make them at once. */
+const groupingShardsMax = 8;
 
 export class Tables {
-  readonly work = { shards: 0, recordsSkipped: 0, recordsScanned: 0, bytesScanned: 0 };
+  readonly work = { shards: 0, recordsSkipped: 0, recordsScanned: 0, recordsAggregated: 0, bytesScanned: 0 };
   readonly usage: ColdUsage = { requests: 0, bytes: 0, cachedBytes: 0 };
   readonly #parts: TableParts;
   readonly #local: LocalShards;
@@ -46,6 +50,8 @@ export class Tables {
   readonly #trimmed = new WeakMap<Gap, PinnedShard>();
   /** The lowest seq that any scan has received, by stream. */
   readonly #lowestFed = new Map<string, number>();
+  /** The records of all scans that have begun. */
+  #recordsTotal = 0;
 
   constructor(parts: TableParts, local: LocalShards, context: CallContext, allowsPartial: boolean) {
     this.#parts = parts;
@@ -63,6 +69,11 @@ export class Tables {
   get gaps(): Gap[] {
     const hasAll = this.#allowsPartial || this.#tables.some((table) => 'archive' in table);
     return [...this.#gaps.values()].filter((gap) => hasAll || !this.#isOnlyBeginning(gap));
+  }
+
+  get progress(): SqlProgress {
+    const recordsTotal = this.#recordsTotal;
+    return { recordsDone: Math.min(recordsTotal, this.work.recordsScanned + this.work.recordsSkipped), recordsTotal };
   }
 
   /**
@@ -87,9 +98,17 @@ export class Tables {
     // All tables are noted at the first scan, so that a statement is one event, and its mere description is none.
     for (const each of this.#tables)
       for (const { topic } of 'archive' in each ? [each.archive] : each.shards) this.#context.onRead?.(topic);
+    for (const range of 'archive' in table ? table.archive.shards : table.shards.map(rangeOf))
+      this.#recordsTotal += recordsIn(range);
     const pages =
-      'archive' in table ? this.#archivePages(table.archive, request.filter) : this.#topicPages(table.shards, request);
+      'archive' in table
+        ? this.#archivePages(table.archive, request.filter)
+        : interleaved(
+            table.shards.map((shard) => this.#shardPages(shard, request)),
+            request.wanted?.reduction?.grouping === undefined ? 1 : groupingShardsMax,
+          );
     for await (const page of pages) {
+      if ('rows' in page) this.work.recordsAggregated += groupedCountOf(page.rows);
       this.work.recordsScanned += 'rows' in page ? countOf(page.rows) : recordsIn(page);
       this.work.bytesScanned += 'rows' in page ? rowBytesOf(page.rows).decoded : page.uncompressedBytes;
       yield page;
@@ -151,24 +170,22 @@ export class Tables {
     }
   }
 
-  async *#topicPages(shards: readonly PinnedShard[], request: TableScanRequest): AsyncGenerator<ScanPage, void, void> {
-    for (const shard of shards) {
-      // The remaining ranges form a stack.
-      const left = [this.#narrow(shard.index, { fromSeq: shard.firstSeq, toSeq: shard.nextSeq }, request.filter)];
-      for (let range = left.pop(); range !== undefined; range = left.pop()) {
-        let { fromSeq } = range;
-        try {
-          for await (const page of this.#rangePages(shard, range, request)) {
-            fromSeq = page.toSeq;
-            if (recordsIn(page) > 0 && page.fromSeq < this.#lowestFedOf(shard))
-              this.#lowestFed.set(shard.stream, page.fromSeq);
-            yield page;
-          }
-        } catch (error) {
-          const rest = { fromSeq, toSeq: range.toSeq };
-          const lost = (await this.#loseUnavailable(shard, rest, error)) ?? this.#loseCorrupt(shard, rest, error);
-          left.push({ fromSeq: lost.toSeq, toSeq: range.toSeq }, { fromSeq, toSeq: lost.fromSeq });
+  async *#shardPages(shard: PinnedShard, request: TableScanRequest): AsyncGenerator<ScanPage, void, void> {
+    // The remaining ranges form a stack.
+    const left = [this.#narrow(shard.index, rangeOf(shard), request.filter)];
+    for (let range = left.pop(); range !== undefined; range = left.pop()) {
+      let { fromSeq } = range;
+      try {
+        for await (const page of this.#rangePages(shard, range, request)) {
+          fromSeq = page.toSeq;
+          if (recordsIn(page) > 0 && page.fromSeq < this.#lowestFedOf(shard))
+            this.#lowestFed.set(shard.stream, page.fromSeq);
+          yield page;
         }
+      } catch (error) {
+        const rest = { fromSeq, toSeq: range.toSeq };
+        const lost = (await this.#loseUnavailable(shard, rest, error)) ?? this.#loseCorrupt(shard, rest, error);
+        left.push({ fromSeq: lost.toSeq, toSeq: range.toSeq }, { fromSeq, toSeq: lost.fromSeq });
       }
     }
   }
@@ -176,14 +193,12 @@ export class Tables {
   async *#rangePages(
     shard: PinnedShard,
     whole: SeqRange,
-    { filter, wanted, mayEndEarly }: TableScanRequest,
+    request: TableScanRequest,
   ): AsyncGenerator<ScanPage, void, void> {
     if (recordsIn(whole) === 0) return;
-    const chunks: Iterable<FeedChunk> | AsyncIterable<FeedChunk> =
-      wanted === undefined ? [whole] : this.#segments.chunks(whole, { shard, filter, wanted, mayEndEarly });
-    for await (const { rows, ...range } of chunks) {
+    for await (const { rows, ...range } of this.#chunks(shard, whole, request)) {
       if (rows === undefined) {
-        yield* this.#batchPages(shard, range, filter);
+        yield* this.#batchPages(shard, range);
         continue;
       }
       this.#context.caller.require(readPermission, shard.topic);
@@ -192,14 +207,26 @@ export class Tables {
     }
   }
 
-  async *#batchPages(shard: PinnedShard, range: SeqRange, filter: ScanFilter): AsyncGenerator<ScanPage, void, void> {
-    for await (const { fromSeq, toSeq } of this.#select(shard, range, filter)) {
-      for (let seq = fromSeq; seq < toSeq;) {
-        const page = await this.#load(shard, { fromSeq: seq, toSeq });
-        if (page.fromSeq > seq) this.#loseTrimmed(shard, { fromSeq: seq, toSeq: page.fromSeq });
-        seq = page.toSeq;
-        yield { ...page, shard: shard.index };
-      }
+  /** Yields chunks of rows, and the ranges whose batches may have further ones. */
+  async *#chunks(
+    shard: PinnedShard,
+    whole: SeqRange,
+    { filter, wanted, mayEndEarly }: TableScanRequest,
+  ): AsyncGenerator<FeedChunk, void, void> {
+    if (wanted === undefined || !holdsShard(this.#parts, shard))
+      return yield* this.#select(shard, whole, filter, wanted?.reduction?.grouping && JSON.stringify(wanted));
+    for await (const chunk of this.#segments.chunks(whole, { shard, filter, wanted, mayEndEarly })) {
+      if (chunk.rows === undefined) yield* this.#select(shard, chunk, filter);
+      else yield chunk;
+    }
+  }
+
+  async *#batchPages(shard: PinnedShard, { fromSeq, toSeq }: SeqRange): AsyncGenerator<ScanPage, void, void> {
+    for (let seq = fromSeq; seq < toSeq;) {
+      const page = await this.#load(shard, { fromSeq: seq, toSeq });
+      if (page.fromSeq > seq) this.#loseTrimmed(shard, { fromSeq: seq, toSeq: page.fromSeq });
+      seq = page.toSeq;
+      yield { ...page, shard: shard.index };
     }
   }
 
@@ -207,17 +234,19 @@ export class Tables {
     shard: PinnedShard,
     whole: SeqRange,
     { query, time }: ScanFilter,
-  ): AsyncGenerator<SeqRange, void, void> {
-    if (query === '{}' && time.startNanos === allTime.startNanos && time.endNanos === allTime.endNanos)
-      return yield whole;
+    aggregation?: string,
+  ): AsyncGenerator<FeedChunk, void, void> {
+    const isAllTime = time.startNanos === allTime.startNanos && time.endNanos === allTime.endNanos;
+    if (query === '{}' && isAllTime && aggregation === undefined) return yield whole;
     for (let { fromSeq } = whole; fromSeq < whole.toSeq;) {
-      const request = { ...streamFieldsOf(shard), fromSeq, toSeq: whole.toSeq, query, ...boundsOf(time) };
-      const { ranges, nextSeq } = await this.#onReplica(
+      const request = { ...streamFieldsOf(shard), fromSeq, toSeq: whole.toSeq, query, ...boundsOf(time), aggregation };
+      const { ranges, nextSeq, aggregated } = await this.#onReplica(
         shard,
         () => this.#local.select(request, this.#context.signal, this.usage),
         () => this.#parts.api.call('SelectShardRanges', request, this.#context),
       );
-      this.work.recordsSkipped += ranges.reduce((left, range) => left - recordsIn(range), nextSeq - fromSeq);
+      if (aggregated !== undefined) yield { fromSeq, toSeq: nextSeq, rows: decodeRows(aggregated) };
+      else this.work.recordsSkipped += ranges.reduce((left, range) => left - recordsIn(range), nextSeq - fromSeq);
       yield* ranges;
       fromSeq = nextSeq;
     }
@@ -319,6 +348,8 @@ export class Tables {
     return gap;
   }
 }
+
+const rangeOf = ({ firstSeq, nextSeq }: PinnedShard): SeqRange => ({ fromSeq: firstSeq, toSeq: nextSeq });
 
 /** The error has no leader hint, because a client would follow it and no other node would do better. */
 function unreadable({ topic, shard, reason, message }: Gap): LogboomError {

@@ -97,7 +97,7 @@ const eitherGroups = (a: Groups, b: Groups): Groups =>
   a.slice(0, b.length).map((group, index) => union(group, b[index] ?? []));
 
 /** Returns a regular expression that matches exactly the text. */
-const quoted = (text: string): string => text.replaceAll(/[\\.+*?()|[\]{}^$]/g, '\\$&');
+export const quoted = (text: string): string => text.replaceAll(/[\\.+*?()|[\]{}^$]/g, '\\$&');
 
 /** Returns the bounds of a line that contains each of the pieces. */
 export function containing(pieces: readonly string[], { ignoresCase = false } = {}): Bounds {
@@ -176,11 +176,14 @@ export function memberBoundsOf(keys: readonly string[], text: string): Bounds {
 }
 
 /**
- * Returns the bounds of a JSON line with a field that contains each of the pieces. Only words are certain to be in the
- * line as well, and not a first letter that may be the end of an escape which DuckDB has written.
+ * Returns the bounds of a JSON line with a field that contains each of the pieces. Only words and ids that can be no
+ * part of a number are certain to be in the line as well, without a beginning that may be the end of an escape which DuckDB has written.
  */
 export function memberContaining(pieces: readonly string[], options = {}): Bounds {
-  const words = pieces.flatMap((piece) => piece.match(/[a-z]+/gi) ?? []).map((word) => word.replace(/^[a-fnrtu]/i, ''));
+  const words = pieces
+    .flatMap((piece) => piece.match(/[a-z\d-]+/gi) ?? [])
+    .filter((word) => !/^[\de-]+$/i.test(word))
+    .map((word) => word.replace(/^(?:u00|0{0,2})[01]?[\da-f]|^[nrtu]/i, ''));
   return decoded(
     containing(
       words.filter((word) => word.length >= 3),
@@ -232,7 +235,7 @@ export function filterOf({ time, seq, shard, fields, lines, decodedLines, member
 const stringOf = (text: string): string => JSON.stringify(text);
 
 /** LogQL refuses some input that DuckDB accepts, such as a very large regular expression. */
-function isValid(query: string): boolean {
+export function isValid(query: string): boolean {
   try {
     pipelineOf(query);
     return true;

@@ -1,6 +1,6 @@
-/** The expressions in conditions that have one value throughout a statement. DuckDB computes the values. */
+/** The expressions that have one value throughout a statement. DuckDB computes the values. */
 import type { Parameter } from '../common/sql.js';
-import { childrenOf, folded, nodesOf, plainCallOf, serialized, type SqlNode } from './tree.js';
+import { childrenOf, folded, plainCallOf, type SqlNode } from './tree.js';
 
 export interface Constant {
   /** The name of the type in DuckDB. */
@@ -21,9 +21,8 @@ const stableFunctions = new Set(
 /** The parser treats these keywords as column references. */
 const clockWords = new Set(['current_date', 'current_timestamp']);
 
-/** Returns the outermost constant expressions in WHERE clauses. */
-export function constantsOf(root: SqlNode, parameters: readonly Parameter[]): SqlNode[] {
-  const nodes = nodesOf(root);
+/** Returns the outermost constant expressions in some clauses of the statement. */
+export function constantsOf(root: SqlNode, clauses: readonly SqlNode[], parameters: readonly Parameter[]): SqlNode[] {
   // A column of that name would hide the clock, and the statement would have to name it somewhere else.
   const words = JSON.stringify(root, (key, value: unknown) => (key === 'column_names' ? undefined : value));
   const isClockHidden = /current_(?:date|timestamp)/i.test(words);
@@ -48,21 +47,21 @@ export function constantsOf(root: SqlNode, parameters: readonly Parameter[]): Sq
     if (isConstant(node)) return [node];
     return node.class === 'SUBQUERY' || node.class === 'TYPE' ? [] : childrenOf(node).flatMap(within);
   };
-  return nodes.flatMap(({ where_clause: where }) => (where ? within(where) : [])).slice(0, constantsMax);
+  return clauses.flatMap(within).slice(0, constantsMax);
 }
 
-/** Returns a serialized `SELECT` of the constants, for `json_deserialize_sql`. */
-export function selectionOf(constants: readonly SqlNode[], parameters: readonly Parameter[]): string {
-  const node = {
-    type: 'SELECT_NODE',
-    cte_map: { map: [] },
-    select_list: constants,
-    from_table: { type: 'EMPTY' },
-    aggregate_handling: 'STANDARD_HANDLING',
-  };
-  return serialized(node, (value) => {
-    if (value.class !== 'PARAMETER') return value;
-    const text = String(parameters[Number(value.identifier) - 1]?.value);
-    return { class: 'CONSTANT', type: 'VALUE_CONSTANT', literal: { kind: 'STRING', text } };
-  });
+/** Returns a `SELECT` of the expressions, without a table. */
+export const selectionOf = (expressions: readonly SqlNode[]): SqlNode => ({
+  type: 'SELECT_NODE',
+  cte_map: { map: [] },
+  select_list: expressions,
+  from_table: { type: 'EMPTY' },
+  aggregate_handling: 'STANDARD_HANDLING',
+});
+
+/** Replaces a parameter with its text. */
+export function withValue(node: SqlNode, parameters: readonly Parameter[]): SqlNode {
+  if (node.class !== 'PARAMETER') return node;
+  const text = String(parameters[Number(node.identifier) - 1]?.value);
+  return { class: 'CONSTANT', type: 'VALUE_CONSTANT', literal: { kind: 'STRING', text } };
 }

@@ -68,7 +68,7 @@ const relations: Readonly<Record<string, readonly [Relation, Relation]>> = {
   COMPARE_LESSTHANOREQUALTO: ['atMost', 'atLeast'],
 };
 
-const timeTypes = new Set(['VARCHAR', 'DATE', 'TIMESTAMP', 'TIMESTAMP WITH TIME ZONE']);
+export const timeTypes = new Set(['VARCHAR', 'DATE', 'TIMESTAMP', 'TIMESTAMP WITH TIME ZONE']);
 
 /** The pieces that a text consists of when the function holds, with anything between them. */
 const piecesByFunction = new Map<string, (argument: string) => string[]>([

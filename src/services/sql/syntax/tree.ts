@@ -15,6 +15,8 @@ export interface SqlNode {
   readonly cte_name?: string;
   readonly from_table?: SqlNode;
   readonly where_clause?: SqlNode | null;
+  readonly having?: SqlNode | null;
+  readonly distinct_on_targets?: readonly SqlNode[];
   readonly sample?: unknown;
   readonly select_list?: readonly SqlNode[];
   readonly group_expressions?: readonly SqlNode[];
@@ -60,6 +62,8 @@ export interface SqlNode {
   readonly type_name?: string;
   readonly try_cast?: boolean;
   readonly distinct?: boolean;
+  readonly filter?: SqlNode | null;
+  readonly export_state?: boolean;
   readonly order_bys?: SqlNode;
   readonly case_checks?: readonly { readonly then_expr: SqlNode }[];
   readonly else_expr?: SqlNode;

@@ -73,6 +73,8 @@ export interface ExecuteSqlRequest {
    * A shard's oldest records are one too, if they expire before the statement has read any of them.
    */
   readonly allowPartial: boolean;
+  /** Asks for messages that have only `progress`, a few times a second. They may come before the columns. Servers up to 0.4.0 send none. */
+  readonly progress: boolean;
   /** Answers at once from this node's replicas: see Staleness. */
   readonly stale: boolean;
 }
@@ -91,6 +93,15 @@ export interface SqlStats {
   readonly remoteRequests: number;
   readonly remoteBytes: number;
   readonly cachedBytes: number;
+  /** The scanned records that were aggregated where they are stored, and did not reach DuckDB one by one. */
+  readonly recordsAggregated: number;
+}
+
+export interface SqlProgress {
+  /** Scanned or skipped. */
+  readonly recordsDone: number;
+  /** The records of the scans that have begun. It grows if the statement scans several tables, or one several times. */
+  readonly recordsTotal: number;
 }
 
 export interface ExecuteSqlResponse {
@@ -99,13 +110,15 @@ export interface ExecuteSqlResponse {
   readonly rows: readonly SqlRow[];
   /** Whole lines. */
   readonly data: Buffer;
-  /** The fields from here on are set in the last message only, which has no rows. */
+  /** The next three fields are set in the last message only, which has no rows. */
   readonly done: boolean;
   readonly stats:
     | SqlStats
     | undefined;
   /** Records that retention deleted while the statement ran, or that an archive lacks. Empty if the result is complete. */
   readonly gaps: readonly Gap[];
+  /** Only in the messages that `progress` of the request asks for. */
+  readonly progress?: SqlProgress | undefined;
   readonly staleness?: Staleness | undefined;
 }
 
@@ -123,7 +136,11 @@ export interface SelectShardRangesRequest {
     | string
     | undefined;
   /** As in SearchShardRequest. */
-  readonly erasedLsn?: number | undefined;
+  readonly erasedLsn?:
+    | number
+    | undefined;
+  /** Asks for aggregated rows in place of ranges, in an internal format. A node that does not understand it answers ranges. */
+  readonly aggregation?: string | undefined;
 }
 
 export interface SelectShardRangesResponse {
@@ -131,6 +148,8 @@ export interface SelectShardRangesResponse {
   readonly ranges: readonly ShardSeqRange[];
   /** Where to continue, if it is below to_seq. */
   readonly nextSeq: number;
+  /** If set, it stands for all records below next_seq, in an internal format, and there are no ranges. */
+  readonly aggregated?: Buffer | undefined;
 }
 
 export interface LoadShardRangeRequest {
@@ -389,7 +408,15 @@ export const SqlRow: MessageFns<SqlRow> = {
 };
 
 function createBaseExecuteSqlRequest(): ExecuteSqlRequest {
-  return { statement: "", parameters: [], format: 0, noPushdown: false, allowPartial: false, stale: false };
+  return {
+    statement: "",
+    parameters: [],
+    format: 0,
+    noPushdown: false,
+    allowPartial: false,
+    progress: false,
+    stale: false,
+  };
 }
 
 export const ExecuteSqlRequest: MessageFns<ExecuteSqlRequest> = {
@@ -408,6 +435,9 @@ export const ExecuteSqlRequest: MessageFns<ExecuteSqlRequest> = {
     }
     if (message.allowPartial !== false) {
       writer.uint32(40).bool(message.allowPartial);
+    }
+    if (message.progress !== false) {
+      writer.uint32(48).bool(message.progress);
     }
     if (message.stale !== false) {
       writer.uint32(112).bool(message.stale);
@@ -468,6 +498,14 @@ export const ExecuteSqlRequest: MessageFns<ExecuteSqlRequest> = {
             message.allowPartial = reader.bool();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.progress = reader.bool();
+            continue;
+          }
           case 14: {
             if (tag !== 112) {
               break;
@@ -498,6 +536,7 @@ export const ExecuteSqlRequest: MessageFns<ExecuteSqlRequest> = {
     message.format = object.format ?? 0;
     message.noPushdown = object.noPushdown ?? false;
     message.allowPartial = object.allowPartial ?? false;
+    message.progress = object.progress ?? false;
     message.stale = object.stale ?? false;
     return message;
   },
@@ -514,6 +553,7 @@ function createBaseSqlStats(): SqlStats {
     remoteRequests: 0,
     remoteBytes: 0,
     cachedBytes: 0,
+    recordsAggregated: 0,
   };
 }
 
@@ -545,6 +585,9 @@ export const SqlStats: MessageFns<SqlStats> = {
     }
     if (message.cachedBytes !== 0) {
       writer.uint32(72).uint64(message.cachedBytes);
+    }
+    if (message.recordsAggregated !== 0) {
+      writer.uint32(80).uint64(message.recordsAggregated);
     }
     return writer;
   },
@@ -634,6 +677,14 @@ export const SqlStats: MessageFns<SqlStats> = {
             message.cachedBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.recordsAggregated = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -660,6 +711,74 @@ export const SqlStats: MessageFns<SqlStats> = {
     message.remoteRequests = object.remoteRequests ?? 0;
     message.remoteBytes = object.remoteBytes ?? 0;
     message.cachedBytes = object.cachedBytes ?? 0;
+    message.recordsAggregated = object.recordsAggregated ?? 0;
+    return message;
+  },
+};
+
+function createBaseSqlProgress(): SqlProgress {
+  return { recordsDone: 0, recordsTotal: 0 };
+}
+
+export const SqlProgress: MessageFns<SqlProgress> = {
+  encode(message: SqlProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.recordsDone !== 0) {
+      writer.uint32(8).uint64(message.recordsDone);
+    }
+    if (message.recordsTotal !== 0) {
+      writer.uint32(16).uint64(message.recordsTotal);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SqlProgress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSqlProgress() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.recordsDone = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.recordsTotal = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SqlProgress>): SqlProgress {
+    return SqlProgress.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SqlProgress>): SqlProgress {
+    const message = createBaseSqlProgress() as any;
+    message.recordsDone = object.recordsDone ?? 0;
+    message.recordsTotal = object.recordsTotal ?? 0;
     return message;
   },
 };
@@ -672,6 +791,7 @@ function createBaseExecuteSqlResponse(): ExecuteSqlResponse {
     done: false,
     stats: undefined,
     gaps: [],
+    progress: undefined,
     staleness: undefined,
   };
 }
@@ -695,6 +815,9 @@ export const ExecuteSqlResponse: MessageFns<ExecuteSqlResponse> = {
     }
     for (const v of message.gaps) {
       Gap.encode(v!, writer.uint32(50).fork()).join();
+    }
+    if (message.progress !== undefined) {
+      SqlProgress.encode(message.progress, writer.uint32(58).fork()).join();
     }
     if (message.staleness !== undefined) {
       Staleness.encode(message.staleness, writer.uint32(114).fork()).join();
@@ -763,6 +886,14 @@ export const ExecuteSqlResponse: MessageFns<ExecuteSqlResponse> = {
             message.gaps.push(Gap.decode(reader, reader.uint32()));
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.progress = SqlProgress.decode(reader, reader.uint32());
+            continue;
+          }
           case 14: {
             if (tag !== 114) {
               break;
@@ -796,6 +927,9 @@ export const ExecuteSqlResponse: MessageFns<ExecuteSqlResponse> = {
       ? SqlStats.fromPartial(object.stats)
       : undefined;
     message.gaps = object.gaps?.map((e) => Gap.fromPartial(e)) || [];
+    message.progress = (object.progress !== undefined && object.progress !== null)
+      ? SqlProgress.fromPartial(object.progress)
+      : undefined;
     message.staleness = (object.staleness !== undefined && object.staleness !== null)
       ? Staleness.fromPartial(object.staleness)
       : undefined;
@@ -813,6 +947,7 @@ function createBaseSelectShardRangesRequest(): SelectShardRangesRequest {
     startUnixNanos: undefined,
     endUnixNanos: undefined,
     erasedLsn: undefined,
+    aggregation: undefined,
   };
 }
 
@@ -841,6 +976,9 @@ export const SelectShardRangesRequest: MessageFns<SelectShardRangesRequest> = {
     }
     if (message.erasedLsn !== undefined) {
       writer.uint32(64).uint64(message.erasedLsn);
+    }
+    if (message.aggregation !== undefined) {
+      writer.uint32(74).string(message.aggregation);
     }
     return writer;
   },
@@ -922,6 +1060,14 @@ export const SelectShardRangesRequest: MessageFns<SelectShardRangesRequest> = {
             message.erasedLsn = longToNumber(reader.uint64());
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.aggregation = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -947,12 +1093,13 @@ export const SelectShardRangesRequest: MessageFns<SelectShardRangesRequest> = {
     message.startUnixNanos = object.startUnixNanos ?? undefined;
     message.endUnixNanos = object.endUnixNanos ?? undefined;
     message.erasedLsn = object.erasedLsn ?? undefined;
+    message.aggregation = object.aggregation ?? undefined;
     return message;
   },
 };
 
 function createBaseSelectShardRangesResponse(): SelectShardRangesResponse {
-  return { ranges: [], nextSeq: 0 };
+  return { ranges: [], nextSeq: 0, aggregated: undefined };
 }
 
 export const SelectShardRangesResponse: MessageFns<SelectShardRangesResponse> = {
@@ -962,6 +1109,9 @@ export const SelectShardRangesResponse: MessageFns<SelectShardRangesResponse> = 
     }
     if (message.nextSeq !== 0) {
       writer.uint32(16).uint64(message.nextSeq);
+    }
+    if (message.aggregated !== undefined) {
+      writer.uint32(26).bytes(message.aggregated);
     }
     return writer;
   },
@@ -995,6 +1145,14 @@ export const SelectShardRangesResponse: MessageFns<SelectShardRangesResponse> = 
             message.nextSeq = longToNumber(reader.uint64());
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.aggregated = Buffer.from(reader.bytes());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1014,6 +1172,7 @@ export const SelectShardRangesResponse: MessageFns<SelectShardRangesResponse> = 
     const message = createBaseSelectShardRangesResponse() as any;
     message.ranges = object.ranges?.map((e) => ShardSeqRange.fromPartial(e)) || [];
     message.nextSeq = object.nextSeq ?? 0;
+    message.aggregated = object.aggregated ?? undefined;
     return message;
   },
 };

@@ -1,0 +1,178 @@
+/** Has a reader for each kind of input. */
+import { isAscii, isUtf8 } from 'node:buffer';
+import { bearsOnLevel, levelOfFields } from '../../../../lib/parsers/level.js';
+import { passed, type BlockRows } from '../../columns/block-rows.js';
+import type { ColumnPipeline } from '../../columns/column-pipeline.js';
+import { leaveUnknown } from '../../columns/conditions.js';
+import { detectedLevelLabel, type IndexCondition, type Labels } from '../../common/records.js';
+import { errorLabel } from '../../pipeline/stage.js';
+import { groupRowsMax } from '../../segment/directory.js';
+import type { Run } from '../../segment/group-reader.js';
+import { columnQueriesOf, pipelineOf, type ColumnQuery } from '../compiled.js';
+import { fieldQueryOf, type RowInput } from '../row-columns.js';
+import { InputReader, mayHave, unknownId, type RunIds } from './input-reader.js';
+import { MemberReader } from './member-reader.js';
+
+export function readerOf(input: RowInput): InputReader {
+  switch (input.kind) {
+    case 'attribute':
+      return new AttributeReader(input.name);
+    case 'member':
+      return new MemberReader(input);
+    case 'field':
+      return new FieldReader(input.name);
+    case 'length':
+      return new LengthReader(input.unit);
+    case 'test':
+      return new TestReader(input.query, input.needsAscii);
+    case 'search':
+      return new SearchReader(input.readsLevel);
+  }
+}
+
+const columnsOf = (query: string): ColumnPipeline => (columnQueriesOf(query)[0] as ColumnQuery).columns;
+const isAllAscii = (rows: BlockRows): boolean =>
+  !mayHave(rows, 'beyondAscii') || (rows.readsLines && isAscii(rows.text));
+
+function bytesAt(rows: BlockRows, row: number): Buffer {
+  const { bytes, start, end } = rows.lineAt(row);
+  return bytes.subarray(start, end);
+}
+
+class AttributeReader extends InputReader {
+  readonly #name: string;
+
+  constructor(name: string) {
+    super();
+    this.#name = name;
+  }
+
+  read(rows: BlockRows): RunIds[] {
+    const name = this.#name;
+    return rows.runs.map((run) => this.idsOfColumn(rows, run, run.labels.get(name) ?? rows.column('attributes', name)));
+  }
+}
+
+const labelsBearOnLevel = new WeakMap<Labels, boolean>();
+
+/**
+ * SQL's functions weigh labels and attributes as one list, whereas a search asks the labels first. The returned function
+ * tells whether both find the same level in a run.
+ */
+function sameLevelTest({ group }: BlockRows): (run: Run) => boolean {
+  const hasOwn = group.fieldNames('attributes')?.some((name) => name !== detectedLevelLabel && bearsOnLevel(name));
+  return ({ labels }) => {
+    if (!labelsBearOnLevel.has(labels)) labelsBearOnLevel.set(labels, [...labels.keys()].some(bearsOnLevel));
+    if (labelsBearOnLevel.get(labels) === false) return true;
+    return hasOwn === false && !labels.has('facility') && levelOfFields(labels).hint === undefined;
+  };
+}
+
+class FieldReader extends InputReader {
+  readonly #name: string;
+  readonly #columns: ColumnPipeline;
+
+  constructor(name: string) {
+    super();
+    this.#name = name;
+    this.#columns = columnsOf(`sum by (${name}) (count_over_time(${fieldQueryOf(name)} [1s]))`);
+  }
+
+  read(rows: BlockRows): RunIds[] {
+    const name = this.#name;
+    const isKnown = name === detectedLevelLabel ? sameLevelTest(rows) : undefined;
+    // A parser's columns say nothing of the lines that it has not read to their end.
+    for (const kind of name === detectedLevelLabel ? [] : (['json', 'logfmt'] as const))
+      for (const run of rows.runs) leaveUnknown(rows, run, rows.group.column(kind, errorLabel));
+    return rows.runs.map((run) =>
+      this.idsOfColumn(rows, run, isKnown?.(run) === false ? undefined : this.#columns.names(rows, run, name)),
+    );
+  }
+}
+
+class LengthReader extends InputReader {
+  readonly #countsBytes: boolean;
+  /** The ids of the usual lengths, or 0. */
+  readonly #known = new Int32Array(4096);
+
+  constructor(unit: 'characters' | 'bytes') {
+    super();
+    this.#countsBytes = unit === 'bytes';
+  }
+
+  read(rows: BlockRows): RunIds[] {
+    const isStored = isAllAscii(rows);
+    if (!isStored && !rows.readsLines) return rows.runs.map((run) => this.sameId(rows, run, unknownId));
+    const { bounds } = rows.group;
+    const idAt = (row: number): number => {
+      const length = isStored
+        ? (bounds[row + 1] as number) - (bounds[row] as number)
+        : this.#measure(bytesAt(rows, row));
+      return (this.#known[length] ||= this.idOfText(String(length)));
+    };
+    return rows.runs.map((run) => this.idsByRow(rows, run, idAt));
+  }
+
+  #measure(stored: Buffer): number {
+    if (isAscii(stored)) return stored.length;
+    const line = isUtf8(stored) ? stored : Buffer.from(stored.toString());
+    if (this.#countsBytes) return line.length;
+    let characters = 0;
+    for (let at = 0; at < line.length; at += 1) if ((line[at] as number) >> 6 !== 0b10) characters += 1;
+    return characters;
+  }
+}
+
+const statesBefore = new Uint16Array(groupRowsMax);
+const statesAfter = new Uint16Array(groupRowsMax);
+
+class TestReader extends InputReader {
+  readonly #columns: ColumnPipeline;
+  readonly #condition: IndexCondition;
+  readonly #needsAscii: boolean;
+
+  constructor(query: string, needsAscii: boolean) {
+    super();
+    this.#columns = columnsOf(query);
+    this.#condition = pipelineOf(query).requirements.condition;
+    this.#needsAscii = needsAscii;
+  }
+
+  read(rows: BlockRows): RunIds[] {
+    const { runs, states } = rows;
+    const yes = this.idOfText('true');
+    const no = this.idOfText('false');
+    const isExact = !this.#needsAscii || isAllAscii(rows);
+    if (isExact && !rows.isTextRead && rows.mayMeet?.(this.#condition) === false) return runs.map(() => no);
+    statesBefore.set(states);
+    this.#columns.filterLines(rows, []);
+    statesAfter.set(states);
+    states.set(statesBefore);
+    rows.runs = runs;
+    const idAt = (row: number): number => {
+      if (!isExact && !isAscii(bytesAt(rows, row))) return unknownId;
+      return statesAfter[row] === passed ? yes : no;
+    };
+    return runs.map((run) => this.idsByRow(rows, run, idAt));
+  }
+}
+
+/** The scan's own query has rejected the rows that do not match. */
+class SearchReader extends InputReader {
+  readonly #readsLevel: boolean;
+
+  constructor(readsLevel: boolean) {
+    super();
+    this.#readsLevel = readsLevel;
+  }
+
+  read(rows: BlockRows): RunIds[] {
+    const yes = this.idOfText('true');
+    const isKnown = this.#readsLevel ? sameLevelTest(rows) : undefined;
+    const mayBeRepaired = rows.isTextRead && !isAllAscii(rows);
+    return rows.runs.map((run) => {
+      if (isKnown?.(run) === false) return this.sameId(rows, run, unknownId);
+      return mayBeRepaired ? this.idsByRow(rows, run, (row) => (isUtf8(bytesAt(rows, row)) ? yes : unknownId)) : yes;
+    });
+  }
+}

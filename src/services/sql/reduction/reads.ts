@@ -1,0 +1,78 @@
+/** Finds what one SELECT reads of its table: inputs, periods of time, and columns as they are. */
+import type { Grouping, RowInput } from '../../query/scan/row-columns.js';
+import { cutsMax, inputsMax } from '../common/messages.js';
+import { childrenOf, folded, nodesOf, plainCallOf, type SqlNode } from '../syntax/tree.js';
+import { inputOf, plainUsage, usageWithin, type Scope, type Usage } from './inputs.js';
+import { commonGrain, cutsOf, grainOf } from './times.js';
+
+/** Returns the parts of a SELECT that are evaluated on its rows, which `ORDER BY ALL` and `ORDER BY alias` are not. */
+export function clausesOf(select: SqlNode): SqlNode[] {
+  const aliases = (select.select_list ?? []).map(({ alias = '' }) => folded(alias));
+  const isOfResult = ({ expression = {} }: SqlNode): boolean =>
+    (expression.columns === true && !expression.expr) ||
+    (expression.column_names?.length === 1 && aliases.includes(folded(expression.column_names.join())));
+  return childrenOf(select)
+    .filter((child) => child !== select.from_table && child !== select.cte_map)
+    .flatMap((child) =>
+      child.type === 'ORDER_MODIFIER' ? childrenOf(child).filter((order) => !isOfResult(order)) : [child],
+    );
+}
+
+export class TableReads {
+  readonly inputs: RowInput[] = [];
+  /** The index in `inputs` of each expression that is one. */
+  readonly indexes = new Map<SqlNode, number>();
+  /** The columns whose exact values are needed. */
+  readonly columns = new Set<string>();
+  readonly #scope: Scope;
+  readonly #cutsMs: number[] = [];
+  #grainMs = 0;
+  #hasExtremes = false;
+
+  constructor(select: SqlNode, scope: Scope) {
+    this.#scope = scope;
+    for (const clause of clausesOf(select)) this.#visit(clause, plainUsage);
+  }
+
+  /** This is undefined if the SELECT can tell nearly all rows apart. */
+  get grouping(): Grouping | undefined {
+    if ([...this.columns].some((name) => name !== 'shard') || this.#cutsMs.length > cutsMax) return undefined;
+    return { grainMs: this.#grainMs, cutsMs: this.#cutsMs, hasExtremes: this.#hasExtremes };
+  }
+
+  #visit(node: SqlNode, usage: Usage): void {
+    if (this.#addInput(node, usage) || this.#addTime(node)) return;
+    // Within a lambda, the name of a column may mean a parameter.
+    const isLambda = node.class === 'LAMBDA';
+    for (const each of isLambda ? nodesOf(node) : [node]) {
+      const column = this.#scope.columnOf(each);
+      if (column !== undefined) this.columns.add(column);
+    }
+    const inner = node.class === undefined ? usage : usageWithin(node, usage);
+    if (!isLambda) for (const child of childrenOf(node)) if (child !== node.subquery) this.#visit(child, inner);
+  }
+
+  #addInput(node: SqlNode, usage: Usage): boolean {
+    const input = inputOf(node, usage, this.#scope);
+    if (input === undefined) return false;
+    const known = this.inputs.findIndex((other) => JSON.stringify(other) === JSON.stringify(input));
+    if (known < 0 && this.inputs.length === inputsMax) return false;
+    this.indexes.set(node, known < 0 ? this.inputs.push(input) - 1 : known);
+    return true;
+  }
+
+  #addTime(node: SqlNode): boolean {
+    const { name = '', operands = [] } = plainCallOf(node) ?? {};
+    if (['min', 'max', 'count'].includes(name) && !node.distinct && !node.order_bys?.orders?.length) {
+      if (operands.length !== 1 || this.#scope.columnOf(operands[0]) !== 'time') return false;
+      this.#hasExtremes ||= name !== 'count';
+      this.#visit(node.filter ?? {}, plainUsage);
+      return true;
+    }
+    const grainMs = grainOf(node, this.#scope);
+    const cutsMs = cutsOf(node, this.#scope);
+    this.#grainMs = commonGrain(this.#grainMs, grainMs ?? 0);
+    this.#cutsMs.push(...(cutsMs ?? []));
+    return grainMs !== undefined || cutsMs !== undefined;
+  }
+}
