@@ -45,16 +45,31 @@ function areAlike(row: i32, state: u16, codes: i32): boolean {
   return (i16x8.bitmask(hasCode) & rowsWith(row, state)) === 0xff;
 }
 
+/** @inline */
+function outcomeAt(row: i32, codes: i32, outcomes: i32): u16 {
+  return load<u16>(outcomes + 2 * i32(load<u16>(codes + 2 * row)));
+}
+
 /**
  * Gives each row in state `open` the state that `outcomes` has for its code. An outcome is a state plus one, or 0 while it is not
  * known. Returns the first row whose outcome is not known, or `to`.
  */
 export function applyOutcomes(row: i32, to: i32, open: u16, codes: i32, outcomes: i32): i32 {
-  for (; row < to; row++) {
-    if (load<u16>(2 * row) !== open) continue;
-    const outcome = load<u16>(outcomes + 2 * i32(load<u16>(codes + 2 * row)));
-    if (outcome === 0) break;
-    store<u16>(2 * row, outcome - 1);
+  while (row < to) {
+    const end = min(to, row + 8);
+    if (ASC_FEATURE_SIMD) {
+      const outcome = outcomeAt(row, codes, outcomes);
+      if (end === row + 8 && outcome !== 0 && areAlike(row, open, codes)) {
+        v128.store(2 * row, i16x8.splat(outcome - 1));
+        row = end;
+      }
+    }
+    for (; row < end; row++) {
+      if (load<u16>(2 * row) !== open) continue;
+      const outcome = outcomeAt(row, codes, outcomes);
+      if (outcome === 0) return row;
+      store<u16>(2 * row, outcome - 1);
+    }
   }
   return row;
 }
@@ -62,10 +77,10 @@ export function applyOutcomes(row: i32, to: i32, open: u16, codes: i32, outcomes
 /** Adds the rows that have the state to the counts of their codes. Lists the first row of each code, and returns their number. */
 export function countCodes(row: i32, to: i32, state: u16, codes: i32, counts: i32, firstRows: i32): i32 {
   let listed = 0;
-  while ((row = findState(row, to, state)) < to) {
+  while (row < to) {
     const end = min(to, row + 8);
     let step = 1;
-    if (ASC_FEATURE_SIMD) if (end === row + 8 && areAlike(row, state, codes)) step = 8;
+    if (ASC_FEATURE_SIMD) if (rowsWith(row, state) === 0 || (end === row + 8 && areAlike(row, state, codes))) step = 8;
     for (; row < end; row += step) {
       if (load<u16>(2 * row) !== state) continue;
       const counter = counts + 4 * i32(load<u16>(codes + 2 * row));
@@ -75,6 +90,15 @@ export function countCodes(row: i32, to: i32, state: u16, codes: i32, counts: i3
     }
   }
   return listed;
+}
+
+/** Returns the first row that has the state and whose number is not strictly between `low` and `high`, or `to`. */
+export function findOutside(row: i32, to: i32, state: u16, numbers: i32, low: f64, high: f64): i32 {
+  for (; row < to; row++) {
+    const number = load<f64>(numbers + 8 * row);
+    if ((number <= low || number >= high) && load<u16>(2 * row) === state) break;
+  }
+  return row;
 }
 
 /**

@@ -9,7 +9,14 @@ import { passed, unsure, type BlockRows } from './block-rows.js';
 import type { ColumnPipeline } from './column-pipeline.js';
 import { Intervals, type KeyedPeriod } from './intervals.js';
 import { classesMax, oneClass, RowClasses } from './row-classes.js';
-import { codeCounts as counts, countCodes, countState, findState, firstRows } from '../segment/scanner/scanner.js';
+import {
+  codeCounts as counts,
+  countCodes,
+  countState,
+  findState,
+  firstRows,
+  outsideFinder,
+} from '../segment/scanner/scanner.js';
 import type { ColumnUnwrap } from './unwrap.js';
 
 /** The values of an interval's rows, class after class. */
@@ -42,8 +49,8 @@ export class ColumnSamples {
     let period = this.#intervals.at(run.minMs, 0);
     let from = run.from;
     if (!period.holds(run.minMs, run.maxMs)) {
-      const { times } = rows.group;
-      for (let row = from; (row = nextOutside(rows.states, times, row, run.to, period)) < run.to; row += 1) {
+      const findOutside = outsideFinder(from, run.to, passed, rows.group.times);
+      for (let row = from; (row = findOutside(row, period.start.ms, period.end.ms)) < run.to; row += 1) {
         const next = this.#periodOf(rows.group, row);
         if (next === period) continue;
         if (from < row) this.#add(rows, run, from, row, period, numbers);
@@ -125,22 +132,6 @@ function leaveFailed(rows: BlockRows, run: Run, errors: Column): void {
   const { codes } = errors;
   for (let row = run.from; row < run.to; row += 1)
     if (codes[row] !== noCode && states[row] === passed) states[row] = unsure;
-}
-
-/** Returns the first row from `from` on that has passed, and is not certain to be in the period. */
-function nextOutside(
-  states: Uint16Array,
-  times: Float64Array,
-  from: number,
-  to: number,
-  { start, end }: KeyedPeriod,
-): number {
-  const startMs = start.ms;
-  const endMs = end.ms;
-  let row = from;
-  while (row < to && (((times[row] as number) > startMs && (times[row] as number) < endMs) || states[row] !== passed))
-    row += 1;
-  return row;
 }
 
 /** Fills `counts` and `firstRows`, and returns how many classes have rows. */

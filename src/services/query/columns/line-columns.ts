@@ -16,9 +16,15 @@ import { MadeValues } from './made-values.js';
 interface Rows {
   readonly group: GroupReader;
   readonly text: Buffer;
+  readonly textStart: number;
   lineAt(row: number): LineBytes;
   /** Visits the rows that are not rejected. */
   eachRow(visit: (row: number, run: Run) => void): void;
+}
+
+interface WantedField {
+  readonly name: string;
+  readonly values: MadeValues;
 }
 
 const range: MutableLine = { bytes: Buffer.alloc(0), start: 0, end: 0 };
@@ -28,6 +34,8 @@ const askedNames = new WeakMap<StageParser, Set<string>>();
 const askedNamesMax = 32;
 /** Each column may be a copy of the block's text, and a query can extract thousands. Records give the further ones. */
 const parsedColumnsMax = 64;
+/** When this many lines in a row have what a parser requires, the search for it saves nothing, and ends for the block. */
+const prefilteredRowsMax = 64;
 
 export class LineColumns {
   readonly #rows: Rows;
@@ -100,23 +108,32 @@ export class LineColumns {
     const errors = columns[names.indexOf(errorLabel)];
     const fields = columns.map((values, at) => ({ values, name: names[at] as string }));
     const wanted = fields.filter(({ name }) => !isErrorLabel(name));
-    const mayHaveFields = parser.required && rangeFinder(new LiteralFinder(parser.required), rows.text);
+    let mayHaveFields = parser.required && rangeFinder(new LiteralFinder(parser.required), rows.text);
+    let foundInARow = 0;
+    const { textStart } = rows;
+    const { bounds } = rows.group;
+    const line: MutableLine = { bytes: rows.text, start: 0, end: 0 };
     rows.eachRow((row) => {
-      const line = rows.lineAt(row);
-      if (mayHaveFields?.(line.start, line.end) === false) return;
+      line.start = ((bounds[row] as number) - textStart) | 0;
+      line.end = ((bounds[row + 1] as number) - textStart) | 0;
+      if (mayHaveFields?.(line.start, line.end) === false) return void (foundInARow = 0);
+      if (++foundInARow === prefilteredRowsMax) mayHaveFields = undefined;
       const failure = parser.read(line);
       if (failure !== undefined) errors?.setText(row, failure.error);
-      for (let index = 0, count = parser.count(); index < count; index += 1) {
-        for (const { name, values } of wanted) {
-          if (!(parser.hasName?.(index, name) ?? parser.name(index) === name)) continue;
-          if (parser.showValue === undefined) values.setText(row, parser.value(index));
-          else {
-            parser.showValue(index, range);
-            values.set(row, range);
-          }
-        }
-      }
+      for (let at = 0; at < wanted.length; at += 1) setField(wanted[at] as WantedField, row, parser);
     });
     return columns.map((values) => values.finish());
+  }
+}
+
+/** Takes the field from the line that the parser has read last. */
+function setField({ name, values }: WantedField, row: number, parser: StageParser): void {
+  for (let index = 0, count = parser.count(); index < count; index += 1) {
+    if (!(parser.hasName?.(index, name) ?? parser.name(index) === name)) continue;
+    if (parser.showValue === undefined) values.setText(row, parser.value(index));
+    else {
+      parser.showValue(index, range);
+      values.set(row, range);
+    }
   }
 }

@@ -11,12 +11,13 @@ import { conditionOfLiterals } from '../pipeline/requirements.js';
 import type { CompiledStage, StagePosition } from '../pipeline/stage.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { RowView } from '../segment/row-view.js';
-import { rejected, unsure, type BlockRows } from './block-rows.js';
+import { passed, rejected, unsure, type BlockRows } from './block-rows.js';
 import type { ColumnStep } from './conditions.js';
 import { perBlock } from './derived.js';
-import { rowsContaining } from './outline-search.js';
-import { countState, findState } from '../segment/scanner/scanner.js';
+import { areOutlined, rowsContaining, type FlaggedRows } from './outline-search.js';
+import { changeByCode, countState, findState } from '../segment/scanner/scanner.js';
 
+type RunFilter = (run: Run) => void;
 type RowTest = (run: Run, row: number) => boolean;
 
 /** This record has no line and no attributes, so a filter can match only its labels. */
@@ -40,8 +41,10 @@ export class BlockLineFilter {
   readonly #shapeMarks = new WeakMap<GroupReader, Uint8Array | undefined>();
   /** The runs of the current block whose labels match. */
   #matchingRuns: ReadonlySet<Run> | undefined;
-  /** A flag for each row whose line matches, of the groups whose columns could tell. */
-  readonly #matching = new WeakMap<GroupReader, Uint8Array | undefined>();
+  /** The rows whose lines match, of the groups whose columns could tell. */
+  readonly #flaggedOfGroup = new WeakMap<GroupReader, FlaggedRows | undefined>();
+  /** The same if it holds for the current block. */
+  #flagged: FlaggedRows | undefined;
   #testedRows = 0;
   #rejectedRows = 0;
 
@@ -73,8 +76,7 @@ export class BlockLineFilter {
   prepare(rows: BlockRows): void {
     const { group } = rows;
     const [finder] = this.#finders;
-    if (this.#exact !== undefined && rows.mayMeet !== undefined && !rows.isTextRead && !this.#matching.has(group))
-      this.#matching.set(group, rowsContaining(group, this.#stage.equivalent ?? [], this.#exact, this.#escapes));
+    this.#flagged = this.#searchOutline(rows);
     if (finder === undefined || !this.#looksAtFields) return;
     rows.requireText(['shapes']);
     if (!this.#shapeMarks.has(group)) this.#shapeMarks.set(group, markShapes(finder, group));
@@ -83,17 +85,12 @@ export class BlockLineFilter {
 
   apply(rows: BlockRows): void {
     if (rows.runs.length === 0 || (this.#isNegated && this.#isRuledOut(rows))) return;
-    const { states } = rows;
-    const isNegated = this.#isNegated;
-    let matches: RowTest | undefined;
+    let filter: RunFilter | undefined;
     for (const run of rows.runs) {
       const { from, to } = run;
       const rejectedBefore = countState(from, to, rejected);
-      if (this.#matchingRuns?.has(run) !== true) {
-        matches ??= this.#rowTest(rows);
-        for (let row = from; row < to; row += 1)
-          if (states[row] !== rejected && matches(run, row) === isNegated) states[row] = rejected;
-      } else if (isNegated) states.fill(rejected, from, to);
+      if (this.#matchingRuns?.has(run) !== true) (filter ??= this.#runFilter(rows))(run);
+      else if (this.#isNegated) rows.states.fill(rejected, from, to);
       this.#testedRows += to - from - rejectedBefore;
       this.#rejectedRows += countState(from, to, rejected) - rejectedBefore;
     }
@@ -119,6 +116,33 @@ export class BlockLineFilter {
     return this.#needed !== undefined && !rows.isTextRead && rows.mayMeet?.(this.#needed) === false;
   }
 
+  #searchOutline(rows: BlockRows): FlaggedRows | undefined {
+    // The search would overwrite a text that has been read.
+    if (this.#exact === undefined || rows.mayMeet === undefined || rows.isTextRead || !areOutlined(rows)) return undefined;
+    const { group } = rows;
+    if (!this.#flaggedOfGroup.has(group))
+      this.#flaggedOfGroup.set(group, rowsContaining(group, this.#stage.equivalent ?? [], this.#exact, this.#escapes));
+    return this.#flaggedOfGroup.get(group);
+  }
+
+  /** Returns a function that rejects the rows which fail, in the order of `#rowTest`. */
+  #runFilter(rows: BlockRows): RunFilter {
+    const { states, group } = rows;
+    const isNegated = this.#isNegated;
+    const needsRecords = this.#shapeMarks.get(group) !== undefined || rows.runs.some((run) => rows.hasUnsureIn(run));
+    if (this.#flagged !== undefined && !needsRecords) {
+      const { codes, flags } = this.#flagged;
+      const outcomes = new Uint16Array(flags.length);
+      const stateOf = (code: number): number => (flags[code] === Number(isNegated) ? rejected : passed);
+      return (run) => changeByCode(run, passed, codes, outcomes, stateOf);
+    }
+    const matches = this.#rowTest(rows);
+    return (run) => {
+      for (let row = run.from; row < run.to; row += 1)
+        if (states[row] !== rejected && matches(run, row) === isNegated) states[row] = rejected;
+    };
+  }
+
   /** Rows must be tested in ascending order, and none of `#matchingRuns`. */
   #rowTest(rows: BlockRows): RowTest {
     const isInLine = this.#lineTest(rows);
@@ -130,8 +154,8 @@ export class BlockLineFilter {
 
   /** Returns the test for the rows whose fields have no literal of the filter. */
   #lineTest(rows: BlockRows): RowTest {
-    const matching = this.#matching.get(rows.group);
-    if (matching !== undefined) return (_, row) => matching[row] === 1;
+    const flagged = this.#flagged;
+    if (flagged !== undefined) return (_, row) => flagged.flags[flagged.codes[row] as number] === 1;
     const { text, textStart } = rows;
     const { bounds } = rows.group;
     const startOf = (row: number): number => ((bounds[row] as number) - textStart) | 0;
@@ -144,7 +168,7 @@ export class BlockLineFilter {
     };
     const exact = this.#exact;
     if (exact?.open(text) !== true) return testOfCandidates(this.#finders);
-    const isVerbatim: RowTest = (_, row) => exact.isWithin(startOf(row), startOf(row + 1));
+    const isVerbatim = exactTest(exact, bounds, textStart);
     if (this.#escapes === undefined || !text.includes(backslash)) return isVerbatim;
     const isEscaped = testOfCandidates([this.#escapes]);
     return (run, row) => isVerbatim(run, row) || isEscaped(run, row);
@@ -160,6 +184,19 @@ export class BlockLineFilter {
     this.#view.show(onlyLabels);
     return this.#stage.enter();
   }
+}
+
+/** The finder must be open. Rows before its next candidate cost one comparison. */
+function exactTest(finder: LiteralFinder, bounds: Float64Array, textStart: number): RowTest {
+  let next = 0;
+  return (_, row) => {
+    const end = ((bounds[row + 1] as number) - textStart) | 0;
+    if (next < 0 || next >= end) return false;
+    const start = ((bounds[row] as number) - textStart) | 0;
+    if (finder.isWithin(start, end)) return true;
+    next = finder.find(end);
+    return false;
+  };
 }
 
 /** Returns the runs whose encoded labels have a candidate. */

@@ -1,16 +1,38 @@
 /** Finds the lines of JSON that contain a literal by searching the dictionaries of their columns. */
 import type { Literal } from '../common/records.js';
 import type { LiteralFinder } from '../filter/literal-finder.js';
+import { errorLabel } from '../pipeline/stage.js';
+import { groupRowsMax } from '../segment/directory.js';
 import type { GroupReader } from '../segment/group-reader.js';
-import { firstCode } from '../segment/values.js';
+import { firstCode, noCode } from '../segment/values.js';
+import type { BlockRows } from './block-rows.js';
 
 /** A search may need only one block of the group, whose text is read sooner than more columns are. */
 const columnsMax = 16;
 /** The first bytes of U+212A and U+017F, which `k` and `s` match when case is ignored. */
 const wideForms: Readonly<Record<number, number>> = { 0x6b: 0xe2, 0x73: 0xc5 };
 
+/** A row's line has a literal if the flag of its code is 1. */
+export interface FlaggedRows {
+  readonly codes: Uint16Array;
+  readonly flags: Uint8Array;
+}
+
+const noRows: FlaggedRows = { codes: new Uint16Array(groupRowsMax), flags: Uint8Array.of(0) };
+const allRows: FlaggedRows = { codes: noRows.codes, flags: Uint8Array.of(1) };
+
+/** Whether the outline describes all lines of the remaining runs. */
+export function areOutlined({ group, runs }: BlockRows): boolean {
+  if (group.outline === undefined) return false;
+  const errors = group.column('json', errorLabel);
+  if (typeof errors !== 'object') return errors === '';
+  const { codes } = errors;
+  for (const { from, to } of runs) for (let row = from; row < to; row += 1) if (codes[row] !== noCode) return false;
+  return true;
+}
+
 /**
- * Returns a flag for each row of the group, or undefined if only the lines can tell. Like any use of the finder, this
+ * Returns the flags of the group's outlined rows, or undefined if only the lines can tell. Like any use of the finder, this
  * overwrites the text of a block.
  *
  * @param finder the exact finder of the literals
@@ -21,7 +43,7 @@ export function rowsContaining(
   literals: readonly Literal[],
   finder: LiteralFinder,
   escapes: LiteralFinder | undefined,
-): Uint8Array | undefined {
+): FlaggedRows | undefined {
   const { outline } = group;
   if (outline === undefined) return undefined;
   // A column that is one text has U+FFFD in place of bytes that are not UTF-8.
@@ -34,20 +56,27 @@ export function rowsContaining(
   const wanted = [...outline.columns].filter(([, { alphabet }]) => literals.some((each) => canSpell(alphabet, each)));
   if (wanted.length > columnsMax || wanted.some(([, { isVerbatim }]) => !isVerbatim)) return undefined;
 
-  const found = new Uint8Array(group.rowCount);
+  let found = noRows;
   for (const [name] of wanted) {
     const column = group.column('json', name);
     if (column === undefined || (typeof column === 'object' && column.hasUnknown)) return undefined;
     if (!finder.open(typeof column === 'string' ? Buffer.from(column) : column.bytes)) return undefined;
     if (finder.find(0) < 0) continue;
-    if (typeof column === 'string') return found.fill(1);
+    if (typeof column === 'string') return allRows;
     const { codes, bounds, size } = column;
-    const byCode = new Uint8Array(size);
-    for (let code = firstCode; code < size; code += 1)
-      byCode[code] = Number(finder.isWithin(bounds[code] as number, bounds[code + 1] as number));
-    for (let row = 0; row < found.length; row += 1) (found[row] as number) |= byCode[codes[row] as number] as number;
+    const flags = new Uint8Array(size);
+    for (let code = firstCode; code < size && (bounds[code] as number) < column.bytes.length; code += 1)
+      flags[code] = Number(finder.isWithin(bounds[code] as number, bounds[code + 1] as number));
+    found = found === noRows ? { codes, flags } : either(found, { codes, flags });
   }
   return found;
+}
+
+function either(one: FlaggedRows, other: FlaggedRows): FlaggedRows {
+  const codes = new Uint16Array(one.codes.length);
+  for (let row = 0; row < codes.length; row += 1)
+    codes[row] = (one.flags[one.codes[row] as number] as number) | (other.flags[other.codes[row] as number] as number);
+  return { codes, flags: Uint8Array.of(0, 1) };
 }
 
 function canSpell(alphabet: Buffer, { bytes, ignoresCase }: Literal): boolean {

@@ -131,7 +131,10 @@ function moments(alone: (state: Moments) => number, hasSquares = false): Accumul
       bytes: () => (hasSquares ? 96 : 64),
       of: (value) => add(empty(0), value),
       ofAll(values, from, to, state = empty(0)) {
-        for (let at = from; at < to; at++) add(state, values[at] as number);
+        state.count += to - from;
+        state.sum.addAll(values, from, to);
+        if (state.squares !== undefined)
+          for (let at = from; at < to; at++) state.squares.addSquare(values[at] as number);
         return state;
       },
       merge,

@@ -54,6 +54,17 @@ export class RunningSum {
     else if (value !== 0) this.addExact(exactOf(value));
   }
 
+  /** Adds `values[from, to)`, which may be up to 2^22 values: so many integers of 32 bits have an exact sum as doubles. */
+  addAll(values: Float64Array, from: number, to: number): void {
+    let integers = 0;
+    for (let at = from; at < to; at++) {
+      const value = values[at] as number;
+      if ((value | 0) === value) integers += value;
+      else this.add(value);
+    }
+    this.add(integers);
+  }
+
   addSquare(value: number): void {
     if (Math.abs(value) > tiny && Math.abs(value) < huge) {
       // Veltkamp's split gives two halves of 26 bits, whose products are exact.

@@ -40,6 +40,7 @@ export function patternParser(expression: string, place: StagePosition): StagePa
     throw invalidPattern(place, `has the capture <${twice}> twice. Rename one, or make it <_>.`);
   }
   const [prefix, ...ends] = literals.map((literal) => new Needle(literal)) as [Needle, ...Needle[]];
+  const isNamed = captures.map((name) => name !== unnamed);
   const places = new Int32Array(2 * names.length);
   let source: Buffer = Buffer.alloc(0);
   let count = 0;
@@ -58,7 +59,7 @@ export function patternParser(expression: string, place: StagePosition): StagePa
       for (let index = 0; count < names.length; index += 1) {
         const needle = ends[index] as Needle;
         const found = needle.length === 0 ? -1 : needle.find(bytes, at, end);
-        if (captures[index] !== unnamed) {
+        if (isNamed[index] === true) {
           places[2 * count] = at;
           places[2 * count + 1] = found < 0 ? end : found;
           count += 1;

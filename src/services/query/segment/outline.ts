@@ -1,5 +1,5 @@
 /**
- * The outline of a group whose lines are all JSON. Each line alternates between gaps, such as `","level":"`, and values
+ * The outline of a group's lines of valid JSON. Each line alternates between gaps, such as `","level":"`, and values
  * that went into a column. So a text in a line lies within a gap, lies within such a value, or has the first or last
  * byte of a gap. With the distinct gaps and the alphabet of each column, a search can often do without the lines.
  */

@@ -116,7 +116,7 @@ function noteDerived(path: string): void {
 }
 
 /** A small Buffer lies in a pool, all of which the cache would keep. */
-function withOwnMemory({ bytes }: PartReader): Buffer {
+export function withOwnMemory({ bytes }: PartReader): Buffer {
   return bytes.length === bytes.buffer.byteLength ? bytes : asBuffer(new Uint8Array(bytes));
 }
 

@@ -3,7 +3,29 @@ import { mayHold } from '../filter/bloom.js';
 import { wordBorder, type NeedleWord } from '../filter/words.js';
 import type { WordListParts } from './directory.js';
 import { PartReader } from './part.js';
-import type { SegmentFile } from './segment-file.js';
+import { withOwnMemory, type SegmentFile } from './segment-file.js';
+
+const strideBytes = 256;
+
+interface WordBlocks {
+  readonly bytes: Buffer;
+  /** Where the blocks begin of the word at each multiple of `strideBytes` in the list. */
+  readonly positions: Uint32Array;
+}
+
+/** Skips the blocks of the words that end in `text[from, to)`. */
+function skipWords(input: PartReader, text: Buffer, from: number, to: number): void {
+  for (let at = from; at < to; at += 1) if (text[at] === wordBorder) input.skip(input.number());
+}
+
+function withPositions(input: PartReader, text: Buffer): WordBlocks {
+  const positions = new Uint32Array(Math.ceil(text.length / strideBytes));
+  for (let stride = 1; stride < positions.length; stride += 1) {
+    skipWords(input, text, Math.max(1, (stride - 1) * strideBytes), stride * strideBytes);
+    positions[stride] = input.position;
+  }
+  return { bytes: withOwnMemory(input), positions };
+}
 
 export class WordList {
   readonly #file: SegmentFile;
@@ -11,7 +33,6 @@ export class WordList {
   readonly #blockCount: number;
   readonly #found = new Map<NeedleWord, Uint8Array>();
   #text: Buffer | undefined;
-  #blocks: Buffer | undefined;
 
   constructor(file: SegmentFile, parts: WordListParts, blockCount: number) {
     this.#file = file;
@@ -39,12 +60,18 @@ export class WordList {
     const text = (this.#text ??= this.#file.indexBytes(this.#parts.text));
     let place = text.indexOf(word.bytes);
     if (place < 0) return found;
-    const input = new PartReader((this.#blocks ??= this.#file.indexBytes(this.#parts.blocks)));
+    const { bytes, positions } = this.#file.decoded(this.#parts.blocks, 1.2, (all) => withPositions(all, text));
+    const input = new PartReader(bytes);
     // `at` is where the word begins whose blocks come next in the input.
     for (let at = 1; place >= 0; place = text.indexOf(word.bytes, at - 1)) {
-      for (; at <= place; at += 1) if (text[at] === wordBorder) input.skip(input.number());
+      const stride = Math.floor(place / strideBytes);
+      if (stride * strideBytes > at) {
+        at = stride * strideBytes;
+        input.position = positions[stride] as number;
+      }
+      skipWords(input, text, at, place + 1);
       this.#readBlocks(input, found);
-      at = text.indexOf(wordBorder, at) + 1;
+      at = text.indexOf(wordBorder, Math.max(at, place + 1)) + 1;
       if (at === 0) break;
     }
     return found;

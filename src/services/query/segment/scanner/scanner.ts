@@ -9,6 +9,8 @@ import { unreadable, type PartReader } from '../part.js';
 import { compiled, type KernelFunctions } from './compiled.js';
 
 const codesMax = 2 ** 16;
+/** A loop copies this many rows in the time that it takes to make a view of them. */
+const loopedRowsMax = 24;
 
 const wasm = new WasmInstance<KernelFunctions>(loadModule(compiled));
 const { functions } = wasm;
@@ -25,8 +27,9 @@ export const firstRows = new Uint32Array(buffer, after(codeCounts), groupRowsMax
 const ownCodes = new Uint16Array(buffer, after(firstRows), groupRowsMax);
 const ownOutcomes = new Uint16Array(buffer, after(ownCodes), codesMax);
 const ownSums = new Float64Array(buffer, after(ownOutcomes), groupRowsMax);
+const ownNumbers = new Float64Array(buffer, after(ownSums), groupRowsMax);
 /** Damaged varints may run beyond their end, but not beyond this array. */
-const ownInput = new Uint8Array(buffer, after(ownSums), varintBytesMax * groupRowsMax);
+const ownInput = new Uint8Array(buffer, after(ownNumbers), varintBytesMax * groupRowsMax);
 
 let loadedOutcomes: Uint16Array | undefined;
 
@@ -34,7 +37,8 @@ export const { findState, skipState, countState, changeState } = functions;
 
 /** Returns the address of the copy. */
 function loadCodes(codes: Uint16Array, from: number, to: number): number {
-  ownCodes.set(codes.subarray(from, to), from);
+  if (to - from > loopedRowsMax) ownCodes.set(codes.subarray(from, to), from);
+  else for (let row = from; row < to; row += 1) ownCodes[row] = codes[row] as number;
   return ownCodes.byteOffset;
 }
 
@@ -68,6 +72,18 @@ export function changeByCode(
 
 export function countCodes(from: number, to: number, state: number, codes: Uint16Array): number {
   return functions.countCodes(from, to, state, loadCodes(codes, from, to), codeCounts.byteOffset, firstRows.byteOffset);
+}
+
+/** Returns `findOutside` for these rows, which is valid until the next call. */
+export function outsideFinder(
+  from: number,
+  to: number,
+  state: number,
+  numbers: Float64Array,
+): (row: number, low: number, high: number) => number {
+  ownNumbers.set(numbers.subarray(from, to), from);
+  const numbersAt = ownNumbers.byteOffset;
+  return (row, low, high) => functions.findOutside(row, to, state, numbersAt, low, high);
 }
 
 /** Works like `PartReader.sums` for the rows of a block, but leaves the input's position. @throws SegmentUnreadable */

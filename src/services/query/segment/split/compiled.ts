@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: 9c28260378af7707a24943f818bf6fb4
+// `npm run generate` compiles this from kernels/. Digest of the sources: 0e0dd766e8fb9198676383be5cff845a
 
 export interface KernelFunctions {
   readonly firstFreeAddress: () => number;
