@@ -19,7 +19,7 @@ class OutlinedColumn {
   gap: i32;
 }
 
-/** The outline is given up at the first line that is not JSON. */
+/** Derived version 2 gives the outline up at the first line that is not JSON. */
 export let hasOutline = false;
 let gaps = unset<Dictionary>();
 let gapStart = 0;
@@ -66,7 +66,7 @@ export function endOutlinedLine(end: i32): void {
 
 /** Writes the outline up to the number of its columns. Returns null if the group has none. */
 export function writeOutlineGaps(): Bytes | null {
-  if (!hasOutline) return null;
+  if (!hasOutline || gaps.size === 0) return null;
   const out = newResult();
   out.number(gaps.size);
   for (let gap = 0; gap < gaps.size; gap++) out.sized(gaps.start(gap), gaps.end(gap));

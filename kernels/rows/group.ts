@@ -218,7 +218,7 @@ function addJson(row: i32, start: i32, end: i32): void {
     if (hasOutline) endOutlinedLine(end);
     return;
   }
-  giveUpOutline();
+  if (derivedVersion < 3) giveUpOutline();
   if (result !== JsonResult.Valid) addTrait(Trait.InvalidJson);
   if (result === JsonResult.NotAnObject) jsonColumns.reserved.set(row, notAnObjectError.start, notAnObjectError.end);
   else {

@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: 0e0dd766e8fb9198676383be5cff845a
+// `npm run generate` compiles this from kernels/. Digest of the sources: 057b595e36121389ed6005ee6d64628c
 
 export interface KernelFunctions {
   readonly findState: (row: number, to: number, state: number) => number;
