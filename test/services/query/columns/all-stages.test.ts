@@ -1,6 +1,6 @@
 /** Pipelines of all stages give on a segment what the naive evaluator gives, and need no records to do so. */
 import fc from 'fast-check';
-import { beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
 import { Hit } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
 import { matchBatches } from '../../../../src/services/alerts/search/match-task.js';
@@ -12,6 +12,7 @@ import type { SearchSegment } from '../../../../src/services/query/common/segmen
 import type { ShardSearch } from '../../../../src/services/query/common/shard-search.js';
 import { unpackHits } from '../../../../src/services/query/scan/packing.js';
 import { searchSegments, type SegmentsOutput } from '../../../../src/services/query/scan/segment-search.js';
+import { SegmentBlocks } from '../../../../src/services/query/scan/segment-blocks.js';
 import { SeededRandom, testSeed } from '../../../integration/support/random.js';
 import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
@@ -20,7 +21,7 @@ import * as metrics from '../naive/metrics.js';
 import { asInLoki, keyOf, type StoredRecord } from '../naive/model.js';
 import { times } from '../naive/random-records.js';
 import * as stages from '../naive/stages.js';
-import { batchOf, writeLines, type Line } from '../segment/support.js';
+import { batchOf, writeBatches, writeLines, type Line } from '../segment/support.js';
 
 let folder = '';
 beforeEach(async () => void (folder = await temporaryDirectory()));
@@ -77,6 +78,14 @@ function randomLines(random: SeededRandom): Line[] {
   }));
 }
 
+const recordsOf = (lines: readonly Line[]): StoredRecord[] =>
+  lines.map((line, seq) => ({
+    ...{ topic: 'web', shard: 0, seq, timeNanos: line.timeNanos ?? 0n, timestampNanos: undefined },
+    value: Buffer.from(line.value),
+    labels: Object.entries(line.labels ?? {}),
+    attributes: Object.entries(line.attributes ?? {}),
+  }));
+
 function randomStage(random: SeededRandom): stages.Step {
   const name = (): string => random.pick(names);
   const choices = (): stages.Choice[] => times(2, () => random.pick<stages.Choice>([[name()], [name(), 'x']]));
@@ -102,12 +111,7 @@ it('any pipeline gives what the naive evaluator gives', async () => {
     const random = new SeededRandom(seed);
     const lines = randomLines(random);
     const { segment } = writeLines(folder, lines, { blockBytes: random.pick([256, 2 ** 20]) });
-    const records = lines.map((line, seq): StoredRecord => ({
-      ...{ topic: 'web', shard: 0, seq, timeNanos: BigInt(seq + 1), timestampNanos: undefined },
-      value: Buffer.from(line.value),
-      labels: Object.entries(line.labels ?? {}),
-      attributes: Object.entries(line.attributes ?? {}),
-    }));
+    const records = recordsOf(lines);
     for (let round = 0; round < 12; round += 1) {
       const ending = random.pick(['', asInLoki]);
       const chosen = times(random.between(1, 6), () => randomStage(random));
@@ -139,6 +143,43 @@ it('any pipeline gives what the naive evaluator gives', async () => {
     }
   });
   await fc.assert(property, { numRuns: rounds(25, 250), seed: testSeed() });
+});
+
+it('counts by the summaries of segments that share sources, but not attributes, as the naive evaluator counts', async () => {
+  const random = new SeededRandom(testSeed());
+  const sources: Line['labels'][] = [{ app: 'x', a: 'x' }, { app: 'y', a: '1', b: 'x' }, { app: 'y' }];
+  const parts = times(4, (part) =>
+    randomLines(random).map((line) => ({
+      ...line,
+      labels: random.pick(sources),
+      attributes: part % 2 === 0 ? {} : { [part === 1 ? 'a' : 'b']: random.pick(texts) },
+    })),
+  );
+  const works = parts.map((lines, part) => writeBatches(folder, [batchOf(100 * part, lines)]));
+  const input = { topic: 'web', shard: 0, limits, range: { fromSeq: 0, toSeq: 400 }, budgetMs: Infinity, works };
+  const dropErrors = { ...stages.dropOrKeep('drop', [['__error__']]), text: '| drop __error__' };
+  const parsers = [stages.json, stages.logfmt, dropErrors];
+  const rowsOf = vi.spyOn(SegmentBlocks.prototype, 'rowsOf');
+  onTestFinished(() => rowsOf.mockRestore());
+  for (let round = rounds(60, 600); round > 0; round -= 1) {
+    const [filtered = '', grouped = ''] = times(2, () => random.pick(['app', 'app', 'a', 'b', 'app_extracted']));
+    const filter = stages.labelFilter(stages.equals(filtered, random.pick(['', 'x']), random.below(2) === 0));
+    const range = metrics.overTime({
+      ...{ rangeMs: 10_000, offsetMs: 0, share: 0, isRangeFirst: false },
+      operation: 'count_over_time',
+      log: stages.logQuery([], [...random.pick([parsers, []]), filter]),
+    });
+    const metric = metrics.aggregate('sum', range, { mode: 'by', names: [grouped] }, true);
+    const query = metric.text + random.pick(['', asInLoki]);
+    rowsOf.mockClear();
+    const output = searchSegments({ ...input, search: { type: 'samples', query, leaf: 0, steps } });
+    const series = await seriesOf(query, output.type === 'searched' ? [output.partial] : [], steps);
+    const expected = metric.over(recordsOf(parts.flat()), query)(10_000);
+    expect(new Map(series.map(({ labels, values }) => [keyOf(objectOf(labels)), values[0]])), query).toEqual(
+      new Map(expected.map(({ labels, value }) => [keyOf(labels), value])),
+    );
+    if (filtered === 'app' && grouped === 'app') expect(rowsOf, query).not.toHaveBeenCalled();
+  }
 });
 
 const habits: Record<string, (at: number) => string> = {

@@ -1,6 +1,7 @@
 /** Line filters on the text of whole blocks keep the lines that the naive evaluator keeps. */
 import fc from 'fast-check';
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { BlockRows } from '../../../../src/services/query/columns/block-rows.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { SearchStats } from '../../../../src/services/query/common/shard-search.js';
 import { searchSegments } from '../../../../src/services/query/scan/segment-search.js';
@@ -54,7 +55,8 @@ it('any needles, cut from the lines and across their ends', async () => {
     const segment = segmentOf(values, random.pick([64, 2 ** 20]));
     const records = recordsOf(values);
     const all = values.join('');
-    const cut = (from = random.below(all.length)): string => all.slice(from, from + random.pick([1, 2, 3, 4, 6, 34]));
+    const cut = (from = random.below(all.length)): string =>
+      all.slice(from, from + random.pick([1, 2, 3, 4, 6, 34, 70]));
     const escaped = (): string => cut().replaceAll(/[.[{]/g, '\\$&').replaceAll('\n', '\\n');
     const some = (make: () => string): string[] => times(random.between(1, 3), () => make());
     const filter = (): stages.Step => {
@@ -128,6 +130,66 @@ it('any needles in ragged JSON, which columns may decide', async () => {
   });
   await fc.assert(property, { numRuns: rounds(60, 600), seed: testSeed() });
   expect(decided).toBeGreaterThan(10);
+});
+
+it('any typed words, which labels, attributes or escapes may have', async () => {
+  const decoded = (text: string): string => text.replaceAll('\\u0061', 'a').replaceAll('\\n', '\n');
+  const property = fc.asyncProperty(fc.noBias(fc.noShrink(fc.nat())), async (seed) => {
+    const random = new SeededRandom(seed);
+    const habit = (): (() => string) => {
+      const own = [...times(2, () => random.pick(words)), ...times(random.below(2), () => random.pick(oddWords))];
+      return () => random.pick(own);
+    };
+    const [inLine, inLabel, inAttribute] = [habit(), habit(), habit()];
+    const textShare = random.pick([0, 0, 1, 30]);
+    const lines = times(60, (at) => ({
+      value: random.below(60) < textShare ? `said "${inLine()}"` : `{"a":"${inLine()}","b":"${inLine()}"}`,
+      timeNanos: BigInt(at + 1),
+      labels: { app: `"${inLabel()}`, file: 'ask' },
+      attributes: { n: String(at), note: `"${inAttribute()}` },
+    }));
+    const { segment } = writeLines(folder, lines, { blockBytes: random.pick([256, 2 ** 20]) });
+    const filter = (): { text: string; passes: (line: (typeof lines)[number]) => boolean } => {
+      const needle = random.pick(['ask', 'timed', 'refused', 'true', 'd o', '1,2', 'a\\ns', 'a.k', 'app']);
+      const isNegated = random.below(2) === 0;
+      const operator = random.pick(isNegated ? ['!~', '| n="" or __line__ !~'] : ['|~', '| n="" or __line__ =~']);
+      const isIn = (text: string): boolean => [text, decoded(text)].some((form) => new RegExp(needle, 'iu').test(form));
+      return {
+        text: `${operator} anywhere \`(?i)${needle}\``,
+        passes: ({ value, labels, attributes }) => [value, labels.app, attributes.note].some(isIn) !== isNegated,
+      };
+    };
+    for (let round = 0; round < 12; round += 1) {
+      const filters = times(random.between(1, 3), filter);
+      const text = filters.map((each) => each.text).join(' ');
+      const expected = [...lines.keys()].filter((at) => filters.every(({ passes }) => passes(lines[at]!)));
+      expect((await passing(segment, text)).seqs, text).toEqual(expected);
+    }
+  });
+  await fc.assert(property, { numRuns: rounds(25, 400), seed: testSeed() });
+});
+
+it.each([
+  ['in text', 'it Timed Out', 'web', 1],
+  ['in JSON', '{"msg":"it Timed Out"}', 'web', 0],
+  ['in a label', 'it failed', 'timed out', 0],
+])('makes no record for a typed phrase %s', async (_, value, app, blocksScanned) => {
+  const { segment } = writeLines(folder, [{ value, timeNanos: 1n, labels: { app }, attributes: { n: '0' } }]);
+  const recordAt = vi.spyOn(BlockRows.prototype, 'recordAt');
+  onTestFinished(() => recordAt.mockRestore());
+  expect(await passing(segment, '|~ anywhere "(?i)timed out"')).toMatchObject({ seqs: [0], work: { blocksScanned } });
+  expect(recordAt).not.toHaveBeenCalled();
+});
+
+it('tests the rarest needle first', async () => {
+  const segment = segmentOf(
+    times(2000, (at) => `served ${at} ${at % 50 === 0 ? 'late' : 'soon'}`),
+    2048,
+  );
+  const lineAt = vi.spyOn(BlockRows.prototype, 'lineAt');
+  onTestFinished(() => lineAt.mockRestore());
+  expect((await passing(segment, '|~ `served \\d+` |= "late"')).seqs).toHaveLength(40);
+  expect(lineAt.mock.calls.length).toBeLessThan(400);
 });
 
 it('reads the text for a word that may be in a field whose values are not kept', async () => {
