@@ -58,6 +58,8 @@ export function rowsContaining(
 
   let found = noRows;
   for (const [name] of wanted) {
+    const trigrams = group.trigramsOf(name);
+    if (trigrams !== undefined && !literals.some(({ bytes }) => trigrams.mayContain(bytes))) continue;
     const column = group.column('json', name);
     if (column === undefined || (typeof column === 'object' && column.hasUnknown)) return undefined;
     if (!finder.open(typeof column === 'string' ? Buffer.from(column) : column.bytes)) return undefined;

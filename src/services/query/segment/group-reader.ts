@@ -1,5 +1,7 @@
 /** The columns of one group, each decoded when it is first asked for. All methods throw SegmentUnreadable. */
+import { isAscii } from 'node:buffer';
 import type { Labels } from '../common/records.js';
+import { TrigramSet, trigramSetBytes } from '../filter/trigram-set.js';
 import { readLabels } from '../records/fields.js';
 import { ColumnMemory } from './column-memory.js';
 import { nanosPerMs, type Block, type RowGroup, type GroupPart } from './directory.js';
@@ -123,12 +125,20 @@ export class GroupReader {
     const listed = columns.get(columns.has(name) ? name : otherFields);
     if (typeof listed !== 'object') return listed;
     if (listed.length > this.columnBytesMax && kind !== 'attributes') return undefined;
-    let values = this.#values.get(listed);
-    if (values === undefined) {
-      values = readValues(this.#file.read(listed), this.#memory.codes(this.rowCount));
-      this.#values.set(listed, values);
-    }
-    return values;
+    return this.#values.get(listed) ?? this.#readValues(listed, this.#file.read(listed));
+  }
+
+  /**
+   * Returns the trigrams of a JSON column's values, if they are all known and ASCII. The worker keeps them, so that later searches
+   * for any word need not decompress the columns that lack it.
+   */
+  trigramsOf(name: string): TrigramSet | undefined {
+    const part = this.#fieldList.json.get(name);
+    if (typeof part !== 'object') return undefined;
+    return this.#file.decoded(part, trigramSetBytes / Math.max(1, part.size), (input) => {
+      const { bytes, hasUnknown } = this.#values.get(part) ?? this.#readValues(part, input);
+      return hasUnknown || !isAscii(bytes) ? undefined : new TrigramSet(bytes);
+    });
   }
 
   get outline(): Outline | undefined {
@@ -169,6 +179,12 @@ export class GroupReader {
 
   #read(part: GroupPart): PartReader {
     return this.#file.read(this.#group.parts[part]);
+  }
+
+  #readValues(part: Part, input: PartReader): ByteValues {
+    const values = readValues(input, this.#memory.codes(this.rowCount));
+    this.#values.set(part, values);
+    return values;
   }
 
   #readNumbers(part: GroupPart, decode: BlockDecoder): NumberColumn {

@@ -19,7 +19,8 @@ const entryBytes = 512;
  * @param growth the approximate memory of the decoded part, for each of its uncompressed bytes
  */
 export function cachedPart<Value>(path: string, part: Part, growth: number, decode: () => Value): Value {
-  const entry = cached.get(part) ?? cached.offer(part, { value: decode(), path }, entryBytes + growth * part.size);
+  const entry =
+    cached.get(part) ?? cached.offer(part, { value: decode(), path }, entryBytes + Math.ceil(growth * part.size));
   return entry.value as Value;
 }
 
