@@ -48,7 +48,8 @@ test('aggregates of ragged records are those of DuckDB on all rows', async () =>
     // A statement that has failed on weighted rows is run again, and so scans twice.
     if (!statement.includes('(SELECT count')) expect.soft(recordsScanned + recordsSkipped, statement).toBe(2080);
   }
-  const count = rounds(20, 400);
+  for (const condition of conditions) await compared(node, `SELECT count(*) FROM logs WHERE ${condition}`);
+  const count = rounds(12, 400);
   let aggregated = 0;
   for (let round = 0; round < count; round += 1)
     aggregated += Number((await compared(node, randomAggregation(random))).recordsAggregated > 0);

@@ -122,6 +122,8 @@ export const conditions = [
   "try(line->>'s') LIKE '%imed%'",
   `${number} >= 500`,
   `${number} < 3`,
+  "try((line->>'s')::INT) = 2",
+  "TRY_CAST(try(line->>'$.a.b') AS DOUBLE) > 200.5",
   `time > to_timestamp(${midnightSecond})`,
   "time BETWEEN '2023-11-14 20:00:00.000001Z' AND TIMESTAMP '2023-11-15 02:14:59.5'",
   'time < now() - INTERVAL 1 DAY',

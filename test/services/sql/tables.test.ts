@@ -100,6 +100,8 @@ async function pushdownOfFields(node: TestNode): Promise<void> {
     ["(line->>'status') = '204'", 40],
     ["try(line->>'$.user.id') IN ('u1', 'u22')", 4],
     ["(line->'user'->>'id') = 'u7' AND json_extract_string(line, 'status') = '202'", 2],
+    ["try(line->>'status')::INT >= 203", 80],
+    ["(line->>'status')::DOUBLE BETWEEN 200.5 AND 201", 40],
     ["(line->>'msg') ILIKE 'TIMED%'", 4],
     ["contains(lower(line), 'timed')", 4],
     ["(attributes->>'pod') ILIKE '%ALPH%'", 100],

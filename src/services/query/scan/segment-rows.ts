@@ -8,10 +8,11 @@ import { readTable } from '../segment/batch-table.js';
 import { groupRowsMax, type GroupPart } from '../segment/directory.js';
 import { catchMissing, FetchedBytes } from '../segment/fetched-bytes.js';
 import type { FetchedFile, MissingRanges } from '../../../lib/base/ports/segment-codec.js';
+import { findState } from '../segment/scanner/scanner.js';
 import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
 import { columnQueriesOf, pipelineOf, type ColumnQuery } from './compiled.js';
 import { summaryOf } from '../segment/summary.js';
-import type { InputReader, RunIds } from './inputs/input-reader.js';
+import { idAt, type InputReader, type RunIds } from './inputs/input-reader.js';
 import { readerOf } from './inputs/readers.js';
 import { RowGroups } from './inputs/row-groups.js';
 import { rowAttributesOf } from './row-attributes.js';
@@ -257,8 +258,7 @@ function chosenIds({ runs }: BlockRows, chosen: Uint16Array, idsOfRuns: readonly
   let at = 0;
   for (const [number, { to }] of runs.entries()) {
     const ids = idsOfRuns[number] as RunIds;
-    for (; at < chosen.length && (chosen[at] as number) < to; at += 1)
-      result[at] = typeof ids === 'number' ? ids : (ids[chosen[at] as number] as number);
+    for (; at < chosen.length && (chosen[at] as number) < to; at += 1) result[at] = idAt(ids, chosen[at] as number);
   }
   return result;
 }
@@ -267,7 +267,8 @@ function chosenIds({ runs }: BlockRows, chosen: Uint16Array, idsOfRuns: readonly
 function rowsIn({ runs, states }: BlockRows, state: number): Uint16Array {
   let count = 0;
   for (const { from, to } of runs)
-    for (let row = from; row < to; row += 1) if (states[row] === state) chosenBuffer[count++] = row;
+    for (let row = findState(from, to, state); row < to; row += 1)
+      if (states[row] === state) chosenBuffer[count++] = row;
   return chosenBuffer.subarray(0, count);
 }
 

@@ -83,13 +83,15 @@ export class TextColumn {
     const high = pointer.getUint32(12, true);
 
     const strings = this.#strings;
+    const words = new DataView(text.buffer, text.byteOffset);
     new Uint8Array(strings.buffer).fill(0);
-    for (let row = 0, at = 0; row < rows; row++, at += stringBytes) {
+    for (let row = 0, at = 0; row < rows && this.size > 0; row++, at += stringBytes) {
       const start = this.#starts[row] ?? 0;
       const length = this.#lengths[row] ?? 0;
       strings.setUint32(at, length, true);
-      for (let index = 0, kept = length > inlinedBytesMax ? 4 : length; index < kept; index++) {
-        strings.setUint8(at + 4 + index, text[start + index] as number);
+      for (let index = 0, kept = length > inlinedBytesMax ? 4 : length; index < kept; index += 4) {
+        const mask = kept - index >= 4 ? -1 : (1 << (8 * (kept - index))) - 1;
+        strings.setInt32(at + 4 + index, words.getInt32(start + index, true) & mask, true);
       }
       if (length <= inlinedBytesMax) continue;
       strings.setUint32(at + 8, (low + start) >>> 0, true);

@@ -45,8 +45,11 @@ export class Database {
   readonly #prepared: DuckDBPreparedStatement[] = [];
   /** Preparing these calls takes longer than running them, so they are kept, by their text. */
   readonly #calls = new Map<string, DuckDBPreparedStatement>();
+  readonly #threads: number;
+  #hasOneThread = false;
 
-  private constructor(instance: DuckDBInstance, connection: DuckDBConnection) {
+  private constructor(instance: DuckDBInstance, connection: DuckDBConnection, threads: number) {
+    this.#threads = threads;
     this.#instance = instance;
     this.#connection = connection;
   }
@@ -63,7 +66,7 @@ export class Database {
       memory_limit: `${Math.floor(0.9 * (memoryBytes - overheadBytes))}B`,
       threads: String(threads),
     });
-    const database = new Database(instance, await instance.connect());
+    const database = new Database(instance, await instance.connect(), threads);
     await database.rows(`
       ATTACH ':memory:' AS ${databaseName};
       CREATE SCHEMA ${databaseName}.public;
@@ -73,6 +76,7 @@ export class Database {
       SET TimeZone = 'UTC';
       SET errors_as_json = true;
       SET disabled_filesystems = 'LocalFileSystem';
+      SET allowed_configs = ['threads'];
       SET lock_configuration = true`);
     return database;
   }
@@ -114,6 +118,15 @@ export class Database {
 
   textOf(root: SqlNode, replace?: (node: SqlNode) => SqlNode): Promise<string> {
     return this.#call('SELECT json_deserialize_sql($1::JSON)', serialized(root, replace));
+  }
+
+  /**
+   * While one of DuckDB's threads waits for a scan, another spins, and takes a core from the workers that it waits for. So a
+   * statement that leaves its work to the scans gets one thread.
+   */
+  async useOneThread(isWanted: boolean): Promise<void> {
+    if (isWanted !== this.#hasOneThread) await this.rows(`SET threads = ${isWanted ? 1 : this.#threads}`);
+    this.#hasOneThread = isWanted;
   }
 
   /** An error may end the transaction. The new one has another `now()`. */

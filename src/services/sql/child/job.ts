@@ -196,6 +196,7 @@ class Run {
   async execute({ encoding, noPushdown = false }: Execution): Promise<number> {
     const database = this.#database;
     const reduced = noPushdown || this.#uses.length === 0 ? undefined : await this.#pushDown();
+    await database.useOneThread(reduced !== undefined);
     const original = await database.prepare(this.text);
     if (reduced === undefined) return this.#stream(original, encoding);
     try {

@@ -43,6 +43,8 @@ interface FeedRequest {
 const mib = 2 ** 20;
 /** Tasks are short, because other queries wait behind them. */
 const taskMs = 30;
+/** Each task finds and sends its groups anew, so such tasks are longer. */
+const groupingTaskMs = 100;
 /** A segment of very short records is read in several chunks. */
 const chunkRecordsMax = 2 ** 18;
 /** The limits on a chunk's size as it is sent, and with its text decompressed. A larger chunk is read from its batches. */
@@ -161,7 +163,14 @@ export class SegmentFeed {
     { shard, filter: { query, time }, wanted }: FeedRequest,
     work: Pick<RowsInput, 'segment' | 'range' | 'blocks' | 'fetched' | 'following'>,
   ): Promise<RowsOutput> {
-    const input = { ...work, query, time, wanted, topic: shard.topic, budgetMs: taskMs };
+    const input = {
+      ...work,
+      query,
+      time,
+      wanted,
+      topic: shard.topic,
+      budgetMs: wanted.reduction?.grouping ? groupingTaskMs : taskMs,
+    };
     return this.#parts.workers.run(readRowsTask, input, [], this.#signal, this.#share);
   }
 

@@ -19,9 +19,10 @@ export function clausesOf(select: SqlNode): SqlNode[] {
 }
 
 export class TableReads {
+  /** Attributes come first. They mostly hold for a whole source, and a scan then groups by them once for all its rows. */
   readonly inputs: RowInput[] = [];
-  /** The index in `inputs` of each expression that is one. */
-  readonly indexes = new Map<SqlNode, number>();
+  /** The expressions that are inputs. */
+  readonly expressions = new Map<SqlNode, RowInput>();
   /** The columns whose exact values are needed. */
   readonly columns = new Set<string>();
   readonly #scope: Scope;
@@ -55,9 +56,10 @@ export class TableReads {
   #addInput(node: SqlNode, usage: Usage): boolean {
     const input = inputOf(node, usage, this.#scope);
     if (input === undefined) return false;
-    const known = this.inputs.findIndex((other) => JSON.stringify(other) === JSON.stringify(input));
-    if (known < 0 && this.inputs.length === inputsMax) return false;
-    this.indexes.set(node, known < 0 ? this.inputs.push(input) - 1 : known);
+    const known = this.inputs.find((other) => JSON.stringify(other) === JSON.stringify(input));
+    if (known === undefined && this.inputs.length === inputsMax) return false;
+    if (known === undefined) this.inputs.splice(input.kind === 'attribute' ? 0 : this.inputs.length, 0, input);
+    this.expressions.set(node, known ?? input);
     return true;
   }
 

@@ -93,8 +93,8 @@ class Rewrite {
     if (grouping === undefined && inputs.every(({ kind }) => kept.line && (kind === 'test' || kind === 'length')))
       return;
 
-    for (const [node, index] of reads.indexes) {
-      const value = cast(column(inputColumn(index)), inputTypes[inputs[index]?.kind ?? 'member']);
+    for (const [node, input] of reads.expressions) {
+      const value = cast(column(inputColumn(inputs.indexOf(input))), inputTypes[input.kind]);
       const checks = [{ when_expr: column(reducedColumn), then_expr: value }];
       this.#replace(node, { class: 'CASE', type: 'CASE_EXPR', case_checks: checks, else_expr: { ...node, alias: '' } });
     }

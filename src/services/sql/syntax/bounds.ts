@@ -25,6 +25,13 @@ interface MemberBounds {
   readonly values: readonly string[];
 }
 
+/** If the field at this path matches `spelling`, it is a number that meets the comparison, such as `>= 500`. */
+interface NumberBounds {
+  readonly path: string;
+  readonly spelling: string;
+  readonly comparison: string;
+}
+
 type Groups = readonly (readonly string[])[];
 
 export interface Bounds {
@@ -38,6 +45,7 @@ export interface Bounds {
   /** The same for the line or its form without escapes. */
   readonly decodedLines: Groups;
   readonly members: readonly MemberBounds[];
+  readonly numbers: readonly NumberBounds[];
   /** A log query that the record passes. The scan takes it in place of the bounds on fields and lines. */
   readonly search?: string | undefined;
 }
@@ -51,6 +59,7 @@ export const unbounded: Bounds = {
   lines: [],
   decodedLines: [],
   members: [],
+  numbers: [],
 };
 
 /** These limits keep the query within the limits of LogQL. */
@@ -72,6 +81,7 @@ export const both = (a: Bounds, b: Bounds): Bounds => ({
   lines: [...a.lines, ...b.lines].slice(0, groupsMax),
   decodedLines: [...a.decodedLines, ...b.decodedLines].slice(0, groupsMax),
   members: [...a.members, ...b.members].slice(0, groupsMax),
+  numbers: [...a.numbers, ...b.numbers].slice(0, groupsMax),
   search: a.search ?? b.search,
 });
 
@@ -91,6 +101,7 @@ export const either = (a: Bounds, b: Bounds): Bounds => ({
     const other = b.members.find((member) => member.path === path);
     return other === undefined ? [] : [{ path, values: union(values, other.values) }];
   }),
+  numbers: [],
 });
 
 const eitherGroups = (a: Groups, b: Groups): Groups =>
@@ -166,12 +177,29 @@ export const fieldLike = (name: string, { lines }: Bounds): Bounds =>
 
 const decoded = ({ lines }: Bounds): Bounds => ({ ...unbounded, decodedLines: lines });
 
+const pathOf = (keys: readonly string[]): string => keys.map((key) => `["${key}"]`).join('');
+
+/** A cast to the type reads these numbers as LogQL does, and without an error. */
+const spellingsByType = new Map([
+  ...['int', 'int4', 'int8', 'integer', 'bigint'].map((type) => [type, String.raw`\d{1,9}`] as const),
+  ['double', String.raw`\d{1,9}(?:\.\d+)?`],
+]);
+
+/** Returns the bounds of a JSON line whose field meets the comparison after a cast to the type. */
+export function memberComparing(keys: readonly string[], type: string, comparison: string): Bounds {
+  const spelling = spellingsByType.get(type);
+  return spelling === undefined ? unbounded : { ...unbounded, numbers: [{ path: pathOf(keys), spelling, comparison }] };
+}
+
+/** Returns the bounds of a JSON line that has the field. */
+export const havingMember = (keys: readonly string[]): Bounds => decoded(containing(keys.slice(-1)));
+
 /** Returns the bounds of a JSON line whose field has this text. */
 export function memberBoundsOf(keys: readonly string[], text: string): Bounds {
   // DuckDB writes arrays, objects and fractions anew, so the line may spell them otherwise.
   if (/^$|^[[{]|^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$|\uFFFD/.test(text) && !/^-?\d+$/.test(text))
     return memberContaining([text]);
-  const path = keys.map((key) => `["${key}"]`).join('');
+  const path = pathOf(keys);
   return { ...decoded(containing(text.split('\\'))), members: [{ path, values: text === '0' ? ['0', '-0'] : [text] }] };
 }
 
@@ -196,10 +224,14 @@ export function memberContaining(pieces: readonly string[], options = {}): Bound
 const memberPrefix = `field_${randomBytes(8).toString('hex')}_`;
 
 /** DuckDB also reads some lines that are not JSON to LogQL, such as those with NaN, so lines with an error pass. */
-function stagesOf(members: readonly MemberBounds[]): string {
-  if (members.length === 0) return '';
-  const extractions = members.map(({ path }, index) => `${memberPrefix}${index}=${stringOf(path)}`);
+function stagesOf(members: readonly MemberBounds[], numbers: readonly NumberBounds[]): string {
+  if (members.length + numbers.length === 0) return '';
+  const extractions = [...members, ...numbers].map(({ path }, index) => `${memberPrefix}${index}=${stringOf(path)}`);
   const filters = members.map(({ values }, index) => matchersOf({ name: memberPrefix + index, values, patterns: [] }));
+  for (const { spelling, comparison } of numbers) {
+    const name = memberPrefix + filters.length;
+    filters.push([`${name}!~${stringOf(spelling)} or ${name} ${comparison}`]);
+  }
   return ` | json ${extractions.join()}${filters.map((filter) => ` | ${filter.join()} or __error__!=""`).join('')}`;
 }
 
@@ -212,13 +244,23 @@ function matchersOf({ name, values, patterns, other }: FieldBounds): string[] {
   return other === undefined ? [matcher] : [matcher, `${name}!=${stringOf(other)}`];
 }
 
-export function filterOf({ time, seq, shard, fields, lines, decodedLines, members, search }: Bounds): ScanFilter {
+export function filterOf({
+  time,
+  seq,
+  shard,
+  fields,
+  lines,
+  decodedLines,
+  members,
+  numbers,
+  search,
+}: Bounds): ScanFilter {
   const matchers = fields.flatMap(matchersOf);
   const filtersOf = (operator: string, groups: Groups): string[] =>
     groups
       .filter((group) => group.length <= alternativesMax)
       .map((group) => ` ${operator} ${group.map(stringOf).join(' or ')}`);
-  const stages = [...filtersOf('|~', lines), ...filtersOf('|~ decoded', decodedLines), stagesOf(members)];
+  const stages = [...filtersOf('|~', lines), ...filtersOf('|~ decoded', decodedLines), stagesOf(members, numbers)];
   const selector = `{${matchers.filter((matcher) => isValid(`{${matcher}}`)).join(',')}}`;
   const query = selector + stages.filter((stage) => isValid(`{}${stage}`)).join('');
   const [low, high] = overlap(time, unbounded.time);

@@ -10,8 +10,10 @@ import {
   fieldBoundsOf,
   fieldLike,
   fieldOtherThan,
+  havingMember,
   matching,
   memberBoundsOf,
+  memberComparing,
   memberContaining,
   passing,
   unbounded,
@@ -160,9 +162,23 @@ class Conditions {
     if ((column === 'seq' || column === 'shard') && type !== 'FLOAT' && /^-?\d{1,15}(?:\.\d+)?$/.test(text)) {
       return within(column, [BigInt(Math.floor(Number(text))), BigInt(Math.ceil(Number(text)))]);
     }
+    if (/^(INTEGER|BIGINT|DECIMAL)/.test(type) && /^\d{1,9}(?:\.\d{1,6})?$/.test(text))
+      return this.#compareNumber(subject, `${{ equal: '==', atLeast: '>=', atMost: '<=' }[relation]} ${text}`);
     if (relation !== 'equal' || type !== 'VARCHAR') return unbounded;
     const keys = this.#keysOf(subject);
     return keys === undefined ? this.#consisting(subject, [text], false) : memberBoundsOf(keys, text);
+  }
+
+  /** Returns the bounds of a cast field that meets the comparison. Without `try`, a line that is no JSON must still fail. */
+  #compareNumber(subject: SqlNode, comparison: string): Bounds {
+    const { child = {}, type_expr: type } = withoutTry(subject);
+    const keys = type && this.#keysOf(child);
+    if (keys === undefined) return unbounded;
+    const isTried = [subject, child].some((node) => withoutTry(node) !== node);
+    return both(
+      memberComparing(keys, folded(type?.type_name ?? ''), comparison),
+      isTried ? havingMember(keys) : unbounded,
+    );
   }
 
   /** Returns the bounds of a subject that is not NULL and differs from `other`. */

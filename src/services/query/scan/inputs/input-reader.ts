@@ -1,5 +1,5 @@
 /** The base of the readers that compute one input of a statement for the rows of blocks. */
-import { passed, rejected, unsure, type BlockRows } from '../../columns/block-rows.js';
+import { passed, unsure, type BlockRows } from '../../columns/block-rows.js';
 import { textOfField } from '../../common/searched-text.js';
 import { blockTraits } from '../../filter/traits.js';
 import type { LineBytes } from '../../pipeline/needle.js';
@@ -7,6 +7,7 @@ import type { MutableLine } from '../../pipeline/parser.js';
 import { Dictionary } from '../../segment/dictionary.js';
 import { groupRowsMax } from '../../segment/directory.js';
 import type { Run } from '../../segment/group-reader.js';
+import { codeCounts, countCodes, firstRows } from '../../segment/scanner/scanner.js';
 import { noCode, unknownCode, type Column, type ColumnValues } from '../../segment/values.js';
 import { nullId, type InputValues } from '../row-columns.js';
 
@@ -14,9 +15,19 @@ import { nullId, type InputValues } from '../row-columns.js';
 export const unknownId = -1;
 const unsetId = -2;
 
-/** One id for all rows of a run, or the id of each row of the group. */
-export type RunIds = number | Int32Array;
+/** Each row of the group has a code, and each code an id. */
+export interface CodedIds {
+  readonly codes: Uint16Array;
+  readonly ids: Int32Array;
+}
 
+/** A number is the id of all rows of the run. */
+export type RunIds = number | CodedIds;
+
+export const idAt = (ids: RunIds, row: number): number =>
+  typeof ids === 'number' ? ids : (ids.ids[ids.codes[row] as number] as number);
+
+const rowNumbers = Uint16Array.from({ length: groupRowsMax }, (_, row) => row);
 const shown: MutableLine = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 export const mayHave = (rows: BlockRows, trait: keyof typeof blockTraits): boolean =>
@@ -63,11 +74,11 @@ export abstract class InputReader {
     return id;
   }
 
-  protected idsByRow({ states }: BlockRows, { from, to }: Run, idAt: (row: number) => number): RunIds {
+  protected idsByRow({ states }: BlockRows, { from, to }: Run, idOfRow: (row: number) => number): RunIds {
     const ids = (this.#ids ??= new Int32Array(groupRowsMax));
     for (let row = from; row < to; row += 1)
-      if (states[row] === passed && (ids[row] = idAt(row)) === unknownId) states[row] = unsure;
-    return ids;
+      if (states[row] === passed && (ids[row] = idOfRow(row)) === unknownId) states[row] = unsure;
+    return { codes: rowNumbers, ids };
   }
 
   /**
@@ -89,19 +100,21 @@ export abstract class InputReader {
     const known = this.#idsByCode;
     known[noCode] = absentId;
     known[unknownCode] = unknownId;
-    const ids = (this.#ids ??= new Int32Array(groupRowsMax));
-    const { states } = rows;
     const { codes } = column;
-    for (let row = run.from; row < run.to; row += 1) {
-      if (states[row] === rejected) continue;
-      const code = codes[row] as number;
-      let id = known[code] as number;
-      if (id === unsetId)
-        id = known[code] = this.idOfEntry(column.show?.(code, shown) ?? textOfField(column.text(code)));
-      if (id === unknownId && otherwise !== undefined) id = otherwise(row);
-      if (id === unknownId) states[row] = unsure;
-      ids[row] = id;
+    const distinct = countCodes(run.from, run.to, passed, codes);
+    let isKnown = true;
+    for (let at = 0; at < distinct; at += 1) {
+      const code = codes[firstRows[at] as number] as number;
+      codeCounts[code] = 0;
+      if (known[code] === unsetId)
+        known[code] = this.idOfEntry(column.show?.(code, shown) ?? textOfField(column.text(code)));
+      isKnown &&= known[code] !== unknownId;
     }
-    return ids;
+    const coded = { codes, ids: known };
+    if (isKnown) return distinct === 1 ? idAt(coded, firstRows[0] as number) : coded;
+    return this.idsByRow(rows, run, (row) => {
+      const id = idAt(coded, row);
+      return id === unknownId && otherwise ? otherwise(row) : id;
+    });
   }
 }

@@ -8,9 +8,10 @@ import { detectedLevelLabel, type IndexCondition, type Labels } from '../../comm
 import { errorLabel } from '../../pipeline/stage.js';
 import { groupRowsMax } from '../../segment/directory.js';
 import type { Run } from '../../segment/group-reader.js';
+import { firstCode, unknownCode, type ColumnValues } from '../../segment/values.js';
 import { columnQueriesOf, pipelineOf, type ColumnQuery } from '../compiled.js';
 import { fieldQueryOf, type RowInput } from '../row-columns.js';
-import { InputReader, mayHave, unknownId, type RunIds } from './input-reader.js';
+import { idAt, InputReader, mayHave, unknownId, type RunIds } from './input-reader.js';
 import { MemberReader } from './member-reader.js';
 
 export function readerOf(input: RowInput): InputReader {
@@ -92,8 +93,14 @@ class FieldReader extends InputReader {
 
 class LengthReader extends InputReader {
   readonly #countsBytes: boolean;
-  /** The ids of the usual lengths, or 0. */
-  readonly #known = new Int32Array(4096);
+  /** The code of a row follows from its length, unless that is unusually large. */
+  readonly #lengths: ColumnValues = {
+    codes: new Uint16Array(groupRowsMax),
+    size: 4096,
+    hasUnknown: true,
+    text: (code) => String(code - firstCode),
+    plainNumber: (code) => code - firstCode,
+  };
 
   constructor(unit: 'characters' | 'bytes') {
     super();
@@ -104,13 +111,17 @@ class LengthReader extends InputReader {
     const isStored = isAllAscii(rows);
     if (!isStored && !rows.readsLines) return rows.runs.map((run) => this.sameId(rows, run, unknownId));
     const { bounds } = rows.group;
-    const idAt = (row: number): number => {
-      const length = isStored
-        ? (bounds[row + 1] as number) - (bounds[row] as number)
-        : this.#measure(bytesAt(rows, row));
-      return (this.#known[length] ||= this.idOfText(String(length)));
-    };
-    return rows.runs.map((run) => this.idsByRow(rows, run, idAt));
+    const lengthAt = (row: number): number =>
+      isStored ? (bounds[row + 1] as number) - (bounds[row] as number) : this.#measure(bytesAt(rows, row));
+    const otherwise = (row: number): number => this.idOfText(String(lengthAt(row)));
+    const { codes, size } = this.#lengths;
+    return rows.runs.map((run) => {
+      for (let row = run.from; row < run.to; row += 1) {
+        const code = firstCode + lengthAt(row);
+        codes[row] = code < size ? code : unknownCode;
+      }
+      return this.idsOfColumn(rows, run, this.#lengths, { otherwise });
+    });
   }
 
   #measure(stored: Buffer): number {
@@ -124,12 +135,12 @@ class LengthReader extends InputReader {
 }
 
 const statesBefore = new Uint16Array(groupRowsMax);
-const statesAfter = new Uint16Array(groupRowsMax);
 
 class TestReader extends InputReader {
   readonly #columns: ColumnPipeline;
   readonly #condition: IndexCondition;
   readonly #needsAscii: boolean;
+  readonly #statesAfter = new Uint16Array(groupRowsMax);
 
   constructor(query: string, needsAscii: boolean) {
     super();
@@ -146,14 +157,12 @@ class TestReader extends InputReader {
     if (isExact && !rows.isTextRead && rows.mayMeet?.(this.#condition) === false) return runs.map(() => no);
     statesBefore.set(states);
     this.#columns.filterLines(rows, []);
-    statesAfter.set(states);
+    this.#statesAfter.set(states);
     states.set(statesBefore);
     rows.runs = runs;
-    const idAt = (row: number): number => {
-      if (!isExact && !isAscii(bytesAt(rows, row))) return unknownId;
-      return statesAfter[row] === passed ? yes : no;
-    };
-    return runs.map((run) => this.idsByRow(rows, run, idAt));
+    const outcomes = { codes: this.#statesAfter, ids: new Int32Array(passed + 1).fill(no).fill(yes, passed) };
+    const idOfRow = (row: number): number => (isAscii(bytesAt(rows, row)) ? idAt(outcomes, row) : unknownId);
+    return runs.map((run) => (isExact ? outcomes : this.idsByRow(rows, run, idOfRow)));
   }
 }
 

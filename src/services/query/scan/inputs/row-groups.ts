@@ -2,12 +2,11 @@
 import { passed, type BlockRows } from '../../columns/block-rows.js';
 import type { SegmentPeriod } from '../../columns/period.js';
 import type { Labels, QueryPipeline } from '../../common/records.js';
-import { groupRowsMax } from '../../segment/directory.js';
 import type { Run } from '../../segment/group-reader.js';
-import { countState } from '../../segment/scanner/scanner.js';
+import { codeCounts, countCodes, countState, findState, firstRows } from '../../segment/scanner/scanner.js';
 import type { Summary } from '../../segment/summary.js';
 import { setMicros, type Grouping, type RowColumns, type RowInput } from '../row-columns.js';
-import type { InputReader, RunIds } from './input-reader.js';
+import { idAt, type InputReader, type RunIds } from './input-reader.js';
 import { readerOf } from './readers.js';
 import { TimeClasses } from './time-classes.js';
 import { Tuples } from './tuples.js';
@@ -19,7 +18,16 @@ interface JudgedSource {
   readonly tuple: number;
 }
 
-const rowTuples = new Int32Array(groupRowsMax);
+/** The inputs of a run: the tuple of the first ones, which all its rows share, and the others. */
+interface RunInputs {
+  readonly tuple: number;
+  readonly rest: readonly RunIds[];
+  /** If only one input varies, rows with the same code are of one group. */
+  readonly codes: Uint16Array | undefined;
+}
+
+/** Fewer rows are counted faster one by one. */
+const countedRowsMin = 8;
 
 export class RowGroups {
   readonly readers: readonly InputReader[];
@@ -73,12 +81,11 @@ export class RowGroups {
     // The block is read again if bytes are missing, so that must show before anything is counted.
     if (this.#classes !== undefined) rows.group.require(['times', 'nanos']);
     rows.runs.forEach((run, at) => {
-      let tuples: RunIds = 0;
-      for (const each of ids) tuples = this.#extended(rows, run, tuples, each[at] as RunIds);
-      const timeClass = this.#hasExtremes ? undefined : this.#classes?.common(run.minMs, run.maxMs);
-      if (timeClass !== undefined) this.#addRun(rows, run, this.#extended(rows, run, tuples, timeClass));
-      else if (this.#classes === undefined) this.#addRun(rows, run, tuples);
-      else this.#addTimedRun(rows, run, tuples, this.#classes);
+      const inputs = this.#inputsOf(ids.map((each) => each[at] as RunIds));
+      const classes = this.#classes;
+      const timeClass = this.#hasExtremes ? undefined : classes?.common(run.minMs, run.maxMs);
+      if (classes === undefined || timeClass !== undefined) this.#addRows(rows, run, inputs, timeClass);
+      else this.#addByTime(rows, run, inputs, classes);
     });
   }
 
@@ -143,42 +150,57 @@ export class RowGroups {
     return timeClass === undefined ? undefined : this.#tuples.extended(tuple, timeClass);
   }
 
-  #extended({ states }: BlockRows, { from, to }: Run, before: RunIds, ids: RunIds): RunIds {
+  #inputsOf(rest: RunIds[]): RunInputs {
+    let tuple = 0;
+    while (typeof rest[0] === 'number') tuple = this.#tuples.extended(tuple, rest.shift() as number);
+    const varying = rest.filter((ids) => typeof ids !== 'number');
+    return { tuple, rest, codes: varying.length === 1 ? varying[0]?.codes : undefined };
+  }
+
+  #groupAt(row: number, { tuple, rest }: RunInputs, timeClass: number | undefined): number {
     const tuples = this.#tuples;
-    if (typeof before === 'number' && typeof ids === 'number') return tuples.extended(before, ids);
-    if (typeof before === 'number') rowTuples.fill(before, from, to);
-    let lastTuple = -1;
-    let lastId = -1;
-    let extended = 0;
-    for (let row = from; row < to; row += 1) {
-      if (states[row] !== passed) continue;
-      const tuple = rowTuples[row] as number;
-      const id = typeof ids === 'number' ? ids : (ids[row] as number);
-      if (tuple !== lastTuple || id !== lastId) extended = tuples.extended((lastTuple = tuple), (lastId = id));
-      rowTuples[row] = extended;
+    let group = tuple;
+    for (let at = 0; at < rest.length; at += 1) group = tuples.extended(group, idAt(rest[at] as RunIds, row));
+    return timeClass === undefined ? group : tuples.extended(group, timeClass);
+  }
+
+  /** Counts rows that are all in the class of `minMs`. */
+  #addRows(
+    { states }: BlockRows,
+    { from, to, minMs }: Pick<Run, 'from' | 'to' | 'minMs'>,
+    inputs: RunInputs,
+    timeClass: number | undefined,
+  ): void {
+    const { rest, codes } = inputs;
+    if (rest.length === 0)
+      return this.#add(this.#groupAt(from, inputs, timeClass), countState(from, to, passed), minMs, 0);
+    if (codes === undefined || to - from < countedRowsMin) {
+      for (let row = from; row < to; row += 1)
+        if (states[row] === passed) this.#add(this.#groupAt(row, inputs, timeClass), 1, minMs, 0);
+      return;
     }
-    return rowTuples;
+    for (let at = 0, distinct = countCodes(from, to, passed, codes); at < distinct; at += 1) {
+      const row = firstRows[at] as number;
+      const code = codes[row] as number;
+      this.#add(this.#groupAt(row, inputs, timeClass), codeCounts[code] as number, minMs, 0);
+      codeCounts[code] = 0;
+    }
   }
 
-  #addRun({ states }: BlockRows, { from, to, minMs }: Run, groups: RunIds): void {
-    if (typeof groups === 'number') return this.#add(groups, countState(from, to, passed), minMs, 0);
-    for (let row = from; row < to; row += 1) if (states[row] === passed) this.#add(groups[row] as number, 1, minMs, 0);
-  }
-
-  #addTimedRun({ states, group: columns }: BlockRows, { from, to }: Run, tuples: RunIds, classes: TimeClasses): void {
-    if (typeof tuples === 'number') rowTuples.fill(tuples, from, to);
-    const { times } = columns;
-    for (let row = from, end = row + 1; row < to; row = end++) {
-      if (states[row] !== passed) continue;
-      const ms = times[row] as number;
-      const tuple = rowTuples[row] as number;
-      const group = this.#tuples.extended(tuple, classes.find(ms));
+  /** Cuts the run where the class of time changes, which it seldom does from one row to the next. */
+  #addByTime(rows: BlockRows, run: Run, inputs: RunInputs, classes: TimeClasses): void {
+    const { times } = rows.group;
+    for (let from = run.from, to = from; (from = findState(to, run.to, passed)) < run.to;) {
+      const ms = times[from] as number;
+      const timeClass = classes.find(ms);
       const { fromMs, toMs } = classes;
-      const isExact = this.#hasExtremes || fromMs === toMs;
-      // Neighbouring rows are mostly of one group.
-      for (; !isExact && end < to && states[end] === passed && rowTuples[end] === tuple; end += 1)
-        if ((times[end] as number) < fromMs || (times[end] as number) >= toMs) break;
-      this.#add(group, end - row, ms, isExact ? columns.nanosAt(row) : 0);
+      to = from + 1;
+      if (this.#hasExtremes || fromMs === toMs) {
+        this.#add(this.#groupAt(from, inputs, timeClass), 1, ms, rows.group.nanosAt(from));
+        continue;
+      }
+      while (to < run.to && (times[to] as number) >= fromMs && (times[to] as number) < toMs) to += 1;
+      this.#addRows(rows, { from, to, minMs: ms }, inputs, timeClass);
     }
   }
 
