@@ -55,7 +55,33 @@ export class KeySet {
     this.waitingEnd = this.waiting;
     if (this.keys.length > 4 * keysMax) return;
     if (2 * (this.keys.length + end - this.waiting) > this.slots.length) this.makeSlots(this.slotBits + 1);
-    this.insert(this.waiting, end, this.keys.reserve(end - this.waiting));
+    const displacedEnd = this.insertAtFirstSlots(this.waiting, end);
+    this.insert(this.waiting, displacedEnd, this.keys.end);
+  }
+
+  /**
+   * Inserts most keys without a branch, so that a cache miss holds up no other key. The keys whose first slot has another
+   * move to the front of the range, and this returns their end.
+   */
+  private insertAtFirstSlots(at: i32, end: i32): i32 {
+    const slots = this.slots.start;
+    const shift = 32 - this.slotBits;
+    const factor = i32(hashSeed);
+    let out = this.keys.reserve(end - at);
+    let displacedEnd = at;
+    for (; at < end; at += 4) {
+      const key = load<i32>(at);
+      const slot = slots + 4 * ((key * factor) >>> shift);
+      const found = load<i32>(slot);
+      const ifFree = found >> 31;
+      store<i32>(slot, found & (key | ~ifFree));
+      store<i32>(out, key);
+      out += ifFree & 4;
+      store<i32>(displacedEnd, key);
+      displacedEnd += 4 * i32((found ^ key) > 0);
+    }
+    this.keys.endAt(out);
+    return displacedEnd;
   }
 
   private makeSlots(bits: i32): void {

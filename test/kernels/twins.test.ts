@@ -133,6 +133,16 @@ it('has the attributes, the level, and the fields of JSON and logfmt in its colu
   expectColumns(build(linesAtLimits.map((value) => ({ value }))));
 });
 
+it.each([
+  [2048, 1, true],
+  [2049, 1, false],
+  [2049, 2, true],
+])('with %i hashes in %i rows each, a column is kept: %s', (count, repeats, isKept) => {
+  const jobAt = (row: number): string => `0abcdef${10_000 + Math.floor(row / repeats)}`;
+  const built = build(Array.from({ length: count * repeats }, (_, row) => ({ value: `job=${jobAt(row)}` })));
+  expect(columnsByRow(built, 'logfmt')[0]).toEqual({ job: isKept ? jobAt(0) : unknown });
+});
+
 function bloomBits(keys: Iterable<number>, stripes: number, { stripeBytes, probes }: FilterShape): string {
   expect(stripeBytes).toBeGreaterThan(0);
   const bits = Buffer.alloc(stripes * stripeBytes);

@@ -64,6 +64,18 @@ export const asksForHash: (condition: IndexCondition & { readonly type: 'value' 
   ({ value }) => isHash(value),
 );
 
+/** An id rules out more blocks than a word beside it, which then needs no look at the list of words. */
+export const idsFirst: (parts: readonly IndexCondition[]) => readonly IndexCondition[] = remembered((parts) => [
+  ...parts.filter(asksForId),
+  ...parts.filter((part) => !asksForId(part)),
+]);
+
+function asksForId(condition: IndexCondition): boolean {
+  if (condition.type === 'all') return condition.parts.some(asksForId);
+  if (condition.type === 'any') return condition.parts.every(asksForId);
+  return 'literal' in condition && needleOf(condition.literal).keys.ids.length > 0;
+}
+
 /** Whether the condition can rule out a block by its text. A word of digits alone is in nearly every block. */
 export function usesIndex(condition: IndexCondition, derivedVersion: number): boolean {
   const uses = (part: IndexCondition): boolean => usesIndex(part, derivedVersion);

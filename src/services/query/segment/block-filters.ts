@@ -1,7 +1,7 @@
 /** Tests the blocks of a segment against a query's condition. A part of the index is read when it is first needed. */
 import type { IndexCondition, Literal } from '../common/records.js';
 import { mayHold, stripeOf, type FilterKind, type FilterShape } from '../filter/bloom.js';
-import { asksForHash, keysOfStored, keysOfValue, needleOf } from '../filter/needles.js';
+import { asksForHash, idsFirst, keysOfStored, keysOfValue, needleOf } from '../filter/needles.js';
 import { blockTraits } from '../filter/traits.js';
 import type { Block, Directory } from './directory.js';
 import { unreadable, type Part } from './part.js';
@@ -34,7 +34,7 @@ export class BlockFilters {
   mayMeet(block: number, condition: IndexCondition): boolean {
     switch (condition.type) {
       case 'all':
-        return condition.parts.every((part) => this.mayMeet(block, part));
+        return idsFirst(condition.parts).every((part) => this.mayMeet(block, part));
       case 'any':
         return condition.parts.some((part) => this.mayMeet(block, part));
       case 'text':

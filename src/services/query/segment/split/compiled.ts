@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: 057b595e36121389ed6005ee6d64628c
+// `npm run generate` compiles this from kernels/. Digest of the sources: e997f71bb481ef9b0d40fde3a92af893
 
 export interface KernelFunctions {
   readonly firstFreeAddress: () => number;
