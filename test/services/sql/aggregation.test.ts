@@ -103,8 +103,23 @@ test('statements in the dialect of PostgreSQL are aggregated too', async () => {
   expect(await answerOf(false)).toEqual({ ...(await answerOf(true)), isAggregated: true });
 });
 
-test('a seed does not outlast its statement', async () => {
-  const node = await startTestNode();
+test('neither the counts of a failed metric query nor a seed reach the next statement', async () => {
+  const node = await startTestNode({
+    flags: ['--query-threads=1', '--query-series=2', '--query-block-bytes=2KiB', '--query-index-interval-ms=10'],
+  });
+  const client = clientOf(node);
+  await client.topics.create('logs');
+  await client.append(
+    'logs',
+    Array.from({ length: 1000 }, (_, at) => `{"n":${at % 10}}`),
+  );
+  await indexCaughtUp(node);
+  const metric = client.search.metrics('sum by (n) (count_over_time({} | json [1h]))');
+  await expect(metric).rejects.toMatchObject({ reason: 'QUERY_LIMIT_EXCEEDED' });
+  expect(await compared(node, "SELECT line->>'n', count(*) FROM logs GROUP BY 1")).toMatchObject({
+    recordsAggregated: 1000,
+  });
+
   const afterSeed = (): Promise<unknown> =>
     ask(node, 'SELECT setseed(0.5)').then(() => rowsOf(node, 'SELECT random()'));
   expect(await afterSeed()).not.toEqual(await afterSeed());

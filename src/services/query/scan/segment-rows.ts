@@ -8,7 +8,7 @@ import { readTable } from '../segment/batch-table.js';
 import { groupRowsMax, type GroupPart } from '../segment/directory.js';
 import { catchMissing, FetchedBytes } from '../segment/fetched-bytes.js';
 import type { FetchedFile, MissingRanges } from '../../../lib/base/ports/segment-codec.js';
-import { findState } from '../segment/scanner/scanner.js';
+import { codeCounts, findState } from '../segment/scanner/scanner.js';
 import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
 import { columnQueriesOf, pipelineOf, type ColumnQuery } from './compiled.js';
 import { summaryOf } from '../segment/summary.js';
@@ -107,6 +107,8 @@ export function visitBlocks(
 
 export function readSegmentRows(input: RowsInput): RowsOutput {
   const { reduction, time } = input.wanted;
+  // A metric query that was interrupted has left its counts there.
+  codeCounts.fill(0);
   const groups = reduction?.grouping && new RowGroups(reduction.inputs, reduction.grouping, time);
   const untilMs = performance.now() + input.budgetMs;
   const rows: RowColumns[] = [];

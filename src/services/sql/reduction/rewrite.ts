@@ -16,7 +16,7 @@ import { clausesOf, TableReads } from './reads.js';
 export const scanFunctionName = 'scan_table';
 
 /** The further columns of a scan have this prefix. A statement that has it is not rewritten. */
-export const reservedPrefix = 'logboom_scan_';
+export const reservedPrefix = 'scan_table_';
 export const weightColumn = `${reservedPrefix}weight`;
 export const reducedColumn = `${reservedPrefix}reduced`;
 export const inputColumn = (index: number): string => `${reservedPrefix}${index}`;

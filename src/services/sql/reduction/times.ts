@@ -1,4 +1,5 @@
 /** Recognizes the expressions of the column `time` that stay the same over periods. */
+import { macroPrefix } from '../dialect/nodes.js';
 import { timeTypes } from '../syntax/pushdown.js';
 import { folded, plainCallOf, type SqlNode } from '../syntax/tree.js';
 import { castTypeOf, constantTextOf, type Scope } from './inputs.js';
@@ -78,7 +79,7 @@ export function grainOf(node: SqlNode, scope: Scope): number | undefined {
     case 'strftime':
       return of(first, grainOfFormat(constantTextOf(second, scope)));
     case 'time_bucket':
-    case 'logboom_date_bin': {
+    case `${macroPrefix}date_bin`: {
       const originMicros = third ? scope.constants.get(third)?.unixMicros : 0n;
       const isMidnight = originMicros !== undefined && originMicros % BigInt(1000 * dayMs) === 0n;
       const isPlain = third === undefined || (isMidnight && scope.columnOf(second) === 'time');

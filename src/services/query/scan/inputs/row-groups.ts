@@ -3,7 +3,14 @@ import { passed, type BlockRows } from '../../columns/block-rows.js';
 import type { SegmentPeriod } from '../../columns/period.js';
 import type { Labels, QueryPipeline } from '../../common/records.js';
 import type { Run } from '../../segment/group-reader.js';
-import { codeCounts, countCodes, countState, findState, firstRows } from '../../segment/scanner/scanner.js';
+import {
+  codeCounts,
+  countCodes,
+  countState,
+  findState,
+  firstRows,
+  outsideFinder,
+} from '../../segment/scanner/scanner.js';
 import type { Summary } from '../../segment/summary.js';
 import { setMicros, type Grouping, type RowColumns, type RowInput } from '../row-columns.js';
 import { idAt, type InputReader, type RunIds } from './input-reader.js';
@@ -190,6 +197,7 @@ export class RowGroups {
   /** Cuts the run where the class of time changes, which it seldom does from one row to the next. */
   #addByTime(rows: BlockRows, run: Run, inputs: RunInputs, classes: TimeClasses): void {
     const { times } = rows.group;
+    const findOutside = outsideFinder(run.from, run.to, passed, times);
     for (let from = run.from, to = from; (from = findState(to, run.to, passed)) < run.to;) {
       const ms = times[from] as number;
       const timeClass = classes.find(ms);
@@ -199,7 +207,7 @@ export class RowGroups {
         this.#add(this.#groupAt(from, inputs, timeClass), 1, ms, rows.group.nanosAt(from));
         continue;
       }
-      while (to < run.to && (times[to] as number) >= fromMs && (times[to] as number) < toMs) to += 1;
+      to = findOutside(to, fromMs - 1, toMs);
       this.#addRows(rows, { from, to, minMs: ms }, inputs, timeClass);
     }
   }
