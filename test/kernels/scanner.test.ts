@@ -26,6 +26,8 @@ it('finds, counts and changes the rows of a range, and no others', () => {
     const findOutside = scanner.outsideFinder(from, to, 1, Float64Array.from(codes));
     expect(findOutside(from, 0, 65_535)).toBe(open.find(({ code }) => code !== 2)?.row ?? to);
 
+    // A query of another test may have ended at a limit, and left its counts.
+    scanner.codeCounts.fill(0);
     const firstRows = [...scanner.firstRows.subarray(0, scanner.countCodes(from, to, 1, codes))];
     const counted = firstRows.map((row) => [row, scanner.codeCounts[codes[row]!]]);
     scanner.codeCounts.fill(0);

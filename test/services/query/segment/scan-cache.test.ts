@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { duringSearch, ScanCache } from '../../../../src/services/query/segment/scan-cache.js';
 
-let searchCount = 0;
+/** Other tests may have run searches in this thread, and these must count as later ones. */
+let searchCount = 2 ** 29;
 
 /** Visits the keys `[from, to)` as one search, and returns how many were cached. */
 function hitsOfScan(cache: ScanCache<number, number>, from: number, to: number): number {
