@@ -2,6 +2,7 @@
 import { ApiError, lostConnection, refusesOneOf, request, textOf, type ErrorJson } from '../lib/api.js';
 import { formatBytes } from '../lib/format.js';
 import type { Params } from '../lib/router.js';
+import { isStale } from '../lib/stale.js';
 import type { ChartProps } from '../ui/chart.js';
 import { parseKeepingNumbers } from './hits.js';
 import type { Gap } from './queries.js';
@@ -36,7 +37,8 @@ async function* answerOf(statement: string, format: 'json' | 'csv', signal: Abor
     return line === undefined ? lostConnection(error) : errorIn(line);
   };
   const send = (params: Params): Promise<Response> => request('/v1/sql', { params, json: { statement }, signal });
-  const optional = format === 'json' ? { progress: true } : {};
+  // The age of a stale result is in a header, which cannot follow a line of progress.
+  const optional = format === 'json' && !isStale.value ? { progress: true } : {};
   const response = await send({ format, ...optional }).catch((error: unknown) => {
     if (!refusesOneOf(optional, error)) throw error;
     return send({ format });

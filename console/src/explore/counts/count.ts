@@ -10,14 +10,14 @@ import { bucketsLeft, histogramOf, isIn, seriesOfHits, type Histogram, type Tall
 /** Is called with the counts so far, while there is more to count. */
 export type OnPartial = (tally: Tally) => void;
 
-export interface CountRequest {
+interface CountRequest {
   readonly view: View;
   readonly span: Span;
   readonly fields: readonly Field[];
 }
 
 /** The first hits of a search, in its order and without a hole. */
-export interface KnownHits {
+interface KnownHits {
   readonly hits: readonly Hit[];
   readonly progress: Progress | undefined;
 }
