@@ -1,4 +1,5 @@
 /** Implements SelectShardRanges and LoadShardRange on this node's replicas. */
+import { setMaxListeners } from 'node:events';
 import { withAnySignal } from '../../../lib/async/abort.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
@@ -55,6 +56,8 @@ export class LocalShards {
     const range = { fromSeq: request.fromSeq, toSeq: request.toSeq };
     const prefetches = new AbortController();
     const answer = async (stop: AbortSignal): Promise<SelectShardRangesResponse> => {
+      // Each prefetch adds listeners.
+      setMaxListeners(0, stop);
       const feed = this.segmentFeed(stop, { requests: 0, bytes: 0, cachedBytes: 0 });
       let rows: RowColumns[] = [];
       let nextSeq = range.fromSeq;
