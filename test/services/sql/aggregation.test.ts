@@ -39,7 +39,7 @@ test('aggregates of ragged records are those of DuckDB on all rows', async () =>
     "SELECT line->'a'->>'b', sum((line->>'n')::INT) FROM logs WHERE (attributes->>'app') = 'json' GROUP BY 1",
     "WITH t AS (SELECT attributes->>'app' AS app FROM logs) SELECT app, count(*) FROM t GROUP BY 1",
     "SELECT try(line->>'id'), line ILIKE '%TASK%', line LIKE '%done%', count(*) FROM logs GROUP BY ALL",
-    ...['{app=~"odd.*"}', '{} != "task"', '{} | json | a_b = "500"', '{} | detected_level = "error"'].map(
+    ...['{app=~"odd.*"}', '{} != "task"', '{} | json | a_b = "500"', '{} | detected_level != "warn"'].map(
       (query) => `SELECT count(*) FROM logs WHERE logql_matches(line, attributes, '${query}')`,
     ),
   ]) {
@@ -68,6 +68,8 @@ test('a statement that needs every row gets them in order, and errors are those 
     'SELECT count(DISTINCT time), count(DISTINCT uuid()) FROM logs',
     'SELECT sum(line.length()), count(DISTINCT logs) FROM logs',
     "SELECT sum(list_sum(list_transform(['a'], lambda line: length(line)))) FROM logs",
+    'SELECT alias(count(*)) FROM logs',
+    'SELECT length(line) FROM logs ORDER BY COLUMNS(* EXCLUDE (time, seq, shard, append_time)) DESC LIMIT 3',
     'SELECT sum((SELECT length(line))) FROM logs',
     'SELECT (SELECT sum(x) FROM logs LIMIT 1) FROM range(3) t(x)',
   ]) {
@@ -82,6 +84,29 @@ test('a statement that needs every row gets them in order, and errors are those 
   ]) {
     const { reason, message, facts } = await failureOf(ask(node, statement, { noPushdown: true }));
     expect.soft(await failureOf(ask(node, statement)), statement).toMatchObject({ reason, message, facts });
+  }
+});
+
+test('a scan follows logql_matches where a search would tell labels from attributes', async () => {
+  const node = await startTestNode({ flags: ['--query-block-bytes=2KiB', '--query-index-interval-ms=10'] });
+  const client = clientOf(node);
+  await client.topics.create('logs');
+  const fields: Record<string, string>[] = [{ lvl: 'fatal' }, { stream: 'stderr' }, { zone: 'stderr' }];
+  const records = Array.from({ length: 300 }, (_, at) => ({
+    value: `request ${at}`,
+    attributes: fields[at % 3] ?? {},
+  }));
+  for (const labels of [{ severity: 'warn' }, { app: 'web' }, { app_level: 'debug' }])
+    await client.append('logs', records, { labels });
+  await indexCaughtUp(node);
+  for (const query of ['{detected_level="fatal"} |= "7"', '{detected_level="debug"}', '{} |= anywhere "stderr"']) {
+    for (const selected of ['seq', "count(*), count_if(line LIKE '%1%'), max(length(line))"]) {
+      const stats = await compared(
+        node,
+        `SELECT ${selected} FROM logs WHERE logql_matches(line, attributes, '${query}')`,
+      );
+      expect.soft(stats.recordsSkipped, query).toBeGreaterThan(0);
+    }
   }
 });
 
@@ -116,7 +141,7 @@ test('neither the counts of a failed metric query nor a seed reach the next stat
   await indexCaughtUp(node);
   const metric = client.search.metrics('sum by (n) (count_over_time({} | json [1h]))');
   await expect(metric).rejects.toMatchObject({ reason: 'QUERY_LIMIT_EXCEEDED' });
-  expect(await compared(node, "SELECT line->>'n', count(*) FROM logs GROUP BY 1")).toMatchObject({
+  expect(await compared(node, "SELECT line->>'n', count(*) FROM logs GROUP BY 1 ORDER BY ALL")).toMatchObject({
     recordsAggregated: 1000,
   });
 

@@ -1,6 +1,7 @@
 /** Rows of a segment as typed arrays, for SQL. A worker makes them, and a process that runs a statement reads them. */
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
-import { detectedLevelLabel, topicLabel, type Labels } from '../common/records.js';
+import { detectedLevelLabel, topicLabel, type Labels, type RecordView } from '../common/records.js';
+import { isSearched } from '../common/searched-text.js';
 import { decompressPart } from '../segment/split/decompress.js';
 
 export interface WantedColumns {
@@ -47,6 +48,26 @@ export interface Grouping {
 /** Returns the log query of which `logql_field` gives a label. */
 export const fieldQueryOf = (name: string): string =>
   name === detectedLevelLabel ? '{}' : '{} | json | logfmt | drop __error__';
+
+/**
+ * Returns a function that makes a record of a line, as SQL's functions see it. A row does not tell labels from attributes.
+ * That matters for the labels that `anywhere` skips, so those names are labels.
+ */
+export function recordsWith(fields: readonly (readonly [string, unknown])[]): (line: Buffer) => RecordView {
+  const labels = new Map<string, string>();
+  const attributes = new Map<string, string>();
+  for (const [name, value] of fields)
+    if (typeof value === 'string' && value !== '') (isSearched('labels', name) ? attributes : labels).set(name, value);
+  return (bytes) => ({
+    seq: 0,
+    bytes,
+    start: 0,
+    end: bytes.length,
+    labels,
+    timeNanos: () => 0n,
+    attributes: () => attributes,
+  });
+}
 
 /** Some rows of one block, or groups of the rows of many, in no order, with the columns that were wanted. */
 export interface RowColumns {

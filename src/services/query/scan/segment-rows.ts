@@ -10,8 +10,9 @@ import { catchMissing, FetchedBytes } from '../segment/fetched-bytes.js';
 import type { FetchedFile, MissingRanges } from '../../../lib/base/ports/segment-codec.js';
 import { codeCounts, findState } from '../segment/scanner/scanner.js';
 import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
-import { columnQueriesOf, pipelineOf, type ColumnQuery } from './compiled.js';
+import { pipelineOf } from './compiled.js';
 import { summaryOf } from '../segment/summary.js';
+import { selectRows } from './inputs/flat-fields.js';
 import { idAt, type InputReader, type RunIds } from './inputs/input-reader.js';
 import { readerOf } from './inputs/readers.js';
 import { RowGroups } from './inputs/row-groups.js';
@@ -75,7 +76,6 @@ export function visitBlocks(
   const fetched = input.fetched && new FetchedBytes(input.fetched);
   const read = (file: SegmentFile): BlocksRead => {
     const untilMs = performance.now() + budgetMs;
-    const { columns } = columnQueriesOf(query)[0] as ColumnQuery;
     const period = new SegmentPeriod(time);
     const blocks = new SegmentBlocks(file, topic, new WantedRecords(wantedRangesOf(input.segment, range)));
     const pipeline = pipelineOf(query);
@@ -89,8 +89,8 @@ export function visitBlocks(
     fetched?.leaveIndex();
     const readBlock = (number: number): void => {
       const rows = blocks.rowsOf(number, groups !== undefined && fetched === undefined);
-      columns.select(rows, period);
-      if (rows.runs.length > 0) visit(rows, () => columns.filterLines(rows, pipeline.requirements.values), file);
+      const filterLines = selectRows(rows, query, period);
+      if (rows.runs.length > 0) visit(rows, filterLines, file);
     };
     const left = numbers.filter(
       (number, at) => (at > 0 && performance.now() >= untilMs) || catchMissing(() => readBlock(number)) !== undefined,

@@ -2,9 +2,8 @@
 import { BOOLEAN, DuckDBScalarFunction, VARCHAR, type DuckDBType } from '@duckdb/node-api';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { labelName, type RecordView } from '../../query/common/records.js';
-import { isSearched } from '../../query/common/searched-text.js';
 import { pipelineOf } from '../../query/scan/compiled.js';
-import { fieldQueryOf } from '../../query/scan/row-columns.js';
+import { fieldQueryOf, recordsWith } from '../../query/scan/row-columns.js';
 import { invalidStatement } from '../common/errors.js';
 
 /** Each function takes a line, its attributes, and an argument that seldom changes from row to row. */
@@ -45,15 +44,7 @@ function membersOf(json: string): [string, unknown][] {
   throw invalidStatement('The second argument must be a JSON object, such as the column attributes.');
 }
 
-/** A row does not tell labels from attributes. That matters for the labels that `anywhere` skips, so those names are labels. */
-function recordOf(line: string, json: string): RecordView {
-  const labels = new Map<string, string>();
-  const attributes = new Map<string, string>();
-  for (const [name, value] of membersOf(json))
-    if (typeof value === 'string' && value !== '') (isSearched('labels', name) ? attributes : labels).set(name, value);
-  const bytes = Buffer.from(line);
-  return { seq: 0, bytes, start: 0, end: bytes.length, labels, timeNanos: () => 0n, attributes: () => attributes };
-}
+const recordOf = (line: string, json: string): RecordView => recordsWith(membersOf(json))(Buffer.from(line));
 
 /** @param onFailure gets the error of which DuckDB keeps only the message */
 export function logqlFunctions(onFailure: (error: unknown) => void): DuckDBScalarFunction[] {

@@ -5,11 +5,15 @@ import { childrenOf, folded, nodesOf, plainCallOf, type SqlNode } from '../synta
 import { inputOf, plainUsage, usageWithin, type Scope, type Usage } from './inputs.js';
 import { commonGrain, cutsOf, grainOf } from './times.js';
 
+/** `ALL` is parsed as `COLUMNS(*)`. With a list, such as that of `EXCLUDE`, the star means the columns of the table. */
+const isAll = (node: SqlNode): boolean =>
+  node.columns === true && !node.expr && !Object.values(node).some((value) => Array.isArray(value) && value.length > 0);
+
 /** Returns the parts of a SELECT that are evaluated on its rows, which `ORDER BY ALL` and `ORDER BY alias` are not. */
 export function clausesOf(select: SqlNode): SqlNode[] {
   const aliases = (select.select_list ?? []).map(({ alias = '' }) => folded(alias));
   const isOfResult = ({ expression = {} }: SqlNode): boolean =>
-    (expression.columns === true && !expression.expr) ||
+    isAll(expression) ||
     (expression.column_names?.length === 1 && aliases.includes(folded(expression.column_names.join())));
   return childrenOf(select)
     .filter((child) => child !== select.from_table && child !== select.cte_map)

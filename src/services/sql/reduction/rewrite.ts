@@ -59,7 +59,9 @@ class Rewrite {
   async finish(): Promise<SqlNode | undefined> {
     // These make names of columns from the text of expressions, or show that text.
     const showsText = (node: SqlNode): boolean =>
-      node.type === 'PIVOT' || node.type === 'SHOW_REF' || folded(node.function_name ?? '') === 'current_query';
+      node.type === 'PIVOT' ||
+      node.type === 'SHOW_REF' ||
+      ['alias', 'current_query'].includes(folded(node.function_name ?? ''));
     if (this.#nodes.some(showsText)) return undefined;
     for (const node of this.#nodes)
       if (this.#isOfTable(node) && this.#namesItsColumns(node, columnNames)) this.#reduce(node);

@@ -1,6 +1,6 @@
 /**
  * Allows only statements that read. This is the first of three defences: DuckDB also has external access off and its
- * settings locked (child/database.ts), and the statement runs in a read-only transaction of a database that is dropped
+ * settings locked (child/database.ts), and the statement runs in a read-only transaction of a database that is emptied
  * afterwards.
  */
 import { sqlNotAllowed } from '../common/errors.js';

@@ -1,16 +1,15 @@
 /** Has a reader for each kind of input. */
 import { isAscii, isUtf8 } from 'node:buffer';
-import { bearsOnLevel, levelOfFields } from '../../../../lib/parsers/level.js';
 import { passed, type BlockRows } from '../../columns/block-rows.js';
 import type { ColumnPipeline } from '../../columns/column-pipeline.js';
 import { leaveUnknown } from '../../columns/conditions.js';
-import { detectedLevelLabel, type IndexCondition, type Labels } from '../../common/records.js';
+import { detectedLevelLabel, type IndexCondition } from '../../common/records.js';
 import { errorLabel } from '../../pipeline/stage.js';
 import { groupRowsMax } from '../../segment/directory.js';
-import type { Run } from '../../segment/group-reader.js';
 import { firstCode, unknownCode, type ColumnValues } from '../../segment/values.js';
 import { columnQueriesOf, pipelineOf, type ColumnQuery } from '../compiled.js';
 import { fieldQueryOf, type RowInput } from '../row-columns.js';
+import { sameLevelTest } from './flat-fields.js';
 import { idAt, InputReader, mayHave, unknownId, type RunIds } from './input-reader.js';
 import { MemberReader } from './member-reader.js';
 
@@ -27,7 +26,7 @@ export function readerOf(input: RowInput): InputReader {
     case 'test':
       return new TestReader(input.query, input.needsAscii);
     case 'search':
-      return new SearchReader(input.readsLevel);
+      return new SearchReader();
   }
 }
 
@@ -52,21 +51,6 @@ class AttributeReader extends InputReader {
     const name = this.#name;
     return rows.runs.map((run) => this.idsOfColumn(rows, run, run.labels.get(name) ?? rows.column('attributes', name)));
   }
-}
-
-const labelsBearOnLevel = new WeakMap<Labels, boolean>();
-
-/**
- * SQL's functions weigh labels and attributes as one list, whereas a search asks the labels first. The returned function
- * tells whether both find the same level in a run.
- */
-function sameLevelTest({ group }: BlockRows): (run: Run) => boolean {
-  const hasOwn = group.fieldNames('attributes')?.some((name) => name !== detectedLevelLabel && bearsOnLevel(name));
-  return ({ labels }) => {
-    if (!labelsBearOnLevel.has(labels)) labelsBearOnLevel.set(labels, [...labels.keys()].some(bearsOnLevel));
-    if (labelsBearOnLevel.get(labels) === false) return true;
-    return hasOwn === false && !labels.has('facility') && levelOfFields(labels).hint === undefined;
-  };
 }
 
 class FieldReader extends InputReader {
@@ -168,20 +152,11 @@ class TestReader extends InputReader {
 
 /** The scan's own query has rejected the rows that do not match. */
 class SearchReader extends InputReader {
-  readonly #readsLevel: boolean;
-
-  constructor(readsLevel: boolean) {
-    super();
-    this.#readsLevel = readsLevel;
-  }
-
   read(rows: BlockRows): RunIds[] {
     const yes = this.idOfText('true');
-    const isKnown = this.#readsLevel ? sameLevelTest(rows) : undefined;
     const mayBeRepaired = rows.isTextRead && !isAllAscii(rows);
-    return rows.runs.map((run) => {
-      if (isKnown?.(run) === false) return this.sameId(rows, run, unknownId);
-      return mayBeRepaired ? this.idsByRow(rows, run, (row) => (isUtf8(bytesAt(rows, row)) ? yes : unknownId)) : yes;
-    });
+    return rows.runs.map((run) =>
+      mayBeRepaired ? this.idsByRow(rows, run, (row) => (isUtf8(bytesAt(rows, row)) ? yes : unknownId)) : yes,
+    );
   }
 }
