@@ -25,6 +25,7 @@ const range = 'from=2026-01-31T12:00:00Z&to=2026-01-31T12:10:00Z';
 
 beforeAll(async () => {
   const fields = 'message_field=msg&time_field=ts&label_fields=host';
+  // The first 500 hits leave 33 of these 45 segments to count. The tests need that to take more than one page.
   for (let at = 0; at < records.length; at += 40)
     await node.call(`/v1/topics/shop/records?${fields}`, records.slice(at, at + 40));
   const sealed = { shards: [{ sealed_records: records.length }] };

@@ -105,7 +105,7 @@ function Values({ counts: all, field, sampleSize }: FacetProps): JSX.Element {
   const isFinal = tally !== undefined && tally.pending === undefined;
   // An id has more values than a query may have series.
   const isSample = !isFinal && error?.reason === 'QUERY_LIMIT_EXCEEDED';
-  const isPartial = !isFinal && !isSample;
+  const isPartial = isFinal ? tally.gaps.length > 0 : !isSample;
   const counts = useMemo(
     (): ValueCount[] | undefined =>
       isSample ? [...field.counts].sort((a, b) => b[1] - a[1]) : tally && valueCountsOf(tally.series, field.name),

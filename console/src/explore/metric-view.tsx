@@ -14,6 +14,8 @@ import { rangeOf } from './time-range.js';
 import { search, type View } from './view.js';
 
 const seriesMax = 50;
+/** A query that runs once and shows its progress may take longer than one that repeats. */
+const singleRunLimitMs = 600_000;
 
 export interface MetricSeries extends ChartSeries {
   /** The last value, the mean and the maximum. */
@@ -44,10 +46,11 @@ export function seriesOf({ series, xs }: MetricAnswer & { readonly xs: readonly 
 
 export function MetricView({ view }: { readonly view: View }): JSX.Element {
   const refreshMs = view.live === 'on' ? 3000 : undefined;
+  const limitMs = view.live === 'on' ? undefined : singleRunLimitMs;
   const [share, setShare] = useState<number>();
   const report = (progress: Progress | undefined): void => setShare(progress?.share);
   const { data, error, isLoading } = useLoad(
-    (signal) => loadMetric({ view, nowMs: Date.now() }, { ...backgroundJob(signal), report }),
+    (signal) => loadMetric({ view, nowMs: Date.now() }, { ...backgroundJob(signal, limitMs), report }),
     [],
     { refreshMs },
   );

@@ -14,7 +14,7 @@ import { sumOf } from '../lib/sum.js';
 import { compile } from './compile.js';
 import { timeMsOf, type Hit } from './hits.js';
 import { countQueryOf, logQueryOf, stagesOf, type Field } from './logql.js';
-import { backgroundJob, type Job, type Progress } from './progress/jobs.js';
+import { backgroundJob, limitExceeded, type Job, type Progress } from './progress/jobs.js';
 import { addSeries, valueCountsOf, type Series, type ValueCount } from './counts/series.js';
 import { boundsOf, nanosOf, spanAround, spanOf, stepMsFor, type Span } from './time-range.js';
 import type { View } from './view.js';
@@ -132,6 +132,7 @@ export async function loadHits(run: Run, limit: number, job: Job): Promise<HitsP
     gaps.push(...page.gaps);
     pageToken = page.next_page_token;
     if (pageToken === '' || hits.length >= limit) return { ...page, hits, gaps };
+    job.report(progressOf(page));
   }
 }
 
@@ -180,6 +181,9 @@ export function bucketQueries({ fromMs, toMs }: Span, stepMs: number, over: Quer
   ];
 }
 
+/** This is the default of `query.series`. */
+const seriesMax = 10_000;
+
 /**
  * Adds up all pages of some metric queries. Only counts have more than one page.
  *
@@ -202,6 +206,8 @@ export async function loadSeries(
       .map((params, at) => ({ ...params, page_token: pages[at]?.next_page_token }))
       .filter((next) => next.page_token);
     if (open.length === 0) return sum;
+    if (sum.series.length > seriesMax)
+      throw limitExceeded('series', 'The answer has too many series. Group by fewer labels, or use topk.');
     const unfinished = pages.filter((page) => page.next_page_token).map(progressOf);
     onPartial?.(sum, { share: unfinished[0]?.share ?? 0, reachedMs: unfinished.at(-1)?.reachedMs });
   }
@@ -276,7 +282,8 @@ export async function loadTopValues(run: Run, field: Field, limit: number, signa
     const all = await load(byValue);
     return topValuesOf(all, all);
   } catch (error) {
-    if (asApiError(error).reason !== 'QUERY_LIMIT_EXCEEDED') throw error;
+    const { reason, facts } = asApiError(error);
+    if (reason !== 'QUERY_LIMIT_EXCEEDED' || facts['limit'] === 'time') throw error;
   }
   // `topk` has no pages, but it may take in many more series than an answer may have.
   const inAll = await counting(view, [], signal);

@@ -158,6 +158,8 @@ export class Results {
 
   #update(change: Partial<ResultsState>, gaps: readonly Gap[] = []): void {
     const { value } = this.state;
-    this.state.set({ ...value, ...change, gaps: [...value.gaps, ...gaps].slice(0, gapsMax) });
+    // Every page may report the same gap, which must not crowd out later ones.
+    const distinct = new Map([...value.gaps, ...gaps].map((gap) => [JSON.stringify(gap), gap]));
+    this.state.set({ ...value, ...change, gaps: [...distinct.values()].slice(0, gapsMax) });
   }
 }

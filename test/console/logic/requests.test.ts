@@ -13,6 +13,8 @@ function stubBrowser(): void {
 stubBrowser();
 const { ApiError } = await import('../../../console/src/lib/api.js');
 const { keepLoading } = await import('../../../console/src/lib/use-load.js');
+const { backgroundJob, Jobs } = await import('../../../console/src/explore/progress/jobs.js');
+const { loadHits, loadTopValues } = await import('../../../console/src/explore/queries.js');
 const { Results } = await import('../../../console/src/explore/results.js');
 const { loadCsv, runSql } = await import('../../../console/src/explore/sql-result.js');
 beforeEach(stubBrowser);
@@ -139,4 +141,63 @@ test('a refresh waits as long as a slow answer took, and ends at a limit of the 
   void keepLoading(load, () => {}, { refreshMs: 3000 }, signal);
   await vi.advanceTimersByTimeAsync(600_000);
   expect(starts).toEqual([0, 3000, 43_000]);
+});
+
+/** Answers each query with a page that is not the last, unless `pageOf` says so. Returns the queries as they are sent. */
+function servePages(pageOf: (page: number) => object): string[] {
+  const queries: string[] = [];
+  vi.stubGlobal('fetch', (_: URL, { body }: { body: URLSearchParams }) => {
+    const query = body.get('query')!;
+    const empty = { hits: [], series: [], gaps: [], next_page_token: 'next', searched: { share: 0.5 } };
+    return Promise.resolve(Response.json({ ...empty, ...pageOf(queries.push(query)) }));
+  });
+  return queries;
+}
+
+test('work without a Stop ends after a minute, and is neither refreshed nor tried in another way', async () => {
+  useFakeTime();
+  const queries = servePages(() => {
+    vi.advanceTimersByTime(25_000);
+    return {};
+  });
+  const tell = vi.fn();
+  await keepLoading(() => loadTopValues({ view, nowMs: 0 }, { name: 'id' }, 5, signal), tell, { refreshMs: 1 }, signal);
+  expect(tell.mock.calls).toMatchObject([[{ error: { reason: 'QUERY_LIMIT_EXCEEDED' } }]]);
+  expect(queries).toHaveLength(3);
+});
+
+test('top values fall back to topk when the pages together have too many series', async () => {
+  const seriesOf = (id: string) => ({ labels: { id }, times_unix_ms: [0], values: [1] });
+  const queries = servePages((page) =>
+    page <= 3
+      ? { series: Array.from({ length: 4000 }, (_, at) => seriesOf(`${page}-${at}`)) }
+      : { series: [seriesOf('top')], next_page_token: '' },
+  );
+  const { counts } = await loadTopValues({ view, nowMs: 0 }, { name: 'id' }, 5, signal);
+  expect(counts).toEqual([['top', 1]]);
+  expect(queries[3]).toMatch(/^topk/);
+});
+
+test('the search for a first hit reports its progress', async () => {
+  servePages((page) => ({ hits: page === 3 ? hitsOf(0) : [], searched: { share: page / 4 } }));
+  const report = vi.fn();
+  await loadHits({ view, nowMs: 0 }, 1, { ...backgroundJob(signal), report });
+  expect(report.mock.calls).toMatchObject([[{ share: 0.25 }], [{ share: 0.5 }]]);
+});
+
+test.each(['QUERY_INVALID', 'PERMISSION_DENIED', 'PAGE_TOKEN_INVALID'])('%s ends a job halfway', async (reason) => {
+  const error = new ApiError(400, { reason, message: '', retryable: false });
+  const running = new Jobs().run('Counting', signal, (job) => {
+    job.report({ share: 0.5, reachedMs: undefined });
+    return job.send(() => Promise.reject(error));
+  });
+  await expect(running).rejects.toBe(error);
+});
+
+test('a gap that every page reports does not hide a later one', async () => {
+  const gapOf = (shard: number) => ({ topic: 'shop', shard, message: 'down' });
+  servePages((page) => (page <= 100 ? { gaps: [gapOf(0)] } : { gaps: [gapOf(1)], next_page_token: '' }));
+  const results = new Results({ view, nowMs: 0 });
+  await results.more();
+  expect(results.state.value.gaps).toEqual([gapOf(0), gapOf(1)]);
 });

@@ -7,7 +7,7 @@ import { stepMsFor, type Span } from '../time-range.js';
 import type { View } from '../view.js';
 import { bucketsLeft, histogramOf, isIn, seriesOfHits, type Histogram, type Tally } from './tally.js';
 
-/** Is called with the counts so far, while there is more to count. */
+/** A count calls this with its sums so far, while there is more to count. */
 export type OnPartial = (tally: Tally) => void;
 
 interface CountRequest {

@@ -122,10 +122,12 @@ export function useFacetCounts({ search, wanted, shared, tally }: Counts, field:
     if (isWanted) wanted.add(field);
     return () => void wanted.delete(field);
   }, [isWanted]);
+  // Until the node's count begins, the tally is of the hits, and so has all of their labels.
   const isShared = mayShare && (shared?.some(({ name }) => name === field.name) ?? true);
   const countAlone: Count = (run, job, onPartial) => {
     const whole = wholeSpanOf(run);
-    // Only the node parses lines exactly as a filter does, but it need not look where there is no hit.
+    // The node counts even if the list has all hits, because the console may parse a line differently.
+    // It then reads only the time from the first hit to the last.
     const ofHits = hasAllHits(search) && filters.length === view.filters.length ? spanOfHits(results.hits) : undefined;
     const span = ofHits && overlapOf(whole, ofHits);
     return countWhole({ view: { ...view, filters }, span: span ?? whole, fields: [field] }, job, onPartial);

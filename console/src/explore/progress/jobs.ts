@@ -1,5 +1,5 @@
 /** The work that one search has in progress. A job is a sequence of requests, which the user can stop and continue. */
-import { asApiError, backOff, type ApiError } from '../../lib/api.js';
+import { ApiError, asApiError, backOff } from '../../lib/api.js';
 import { Store } from '../../lib/store.js';
 
 export interface Progress {
@@ -23,8 +23,29 @@ export interface Job {
   report(progress: Progress | undefined): void;
 }
 
-/** A job that the user neither sees nor stops. It sends each request once. */
-export const backgroundJob = (signal: AbortSignal): Job => ({ send: (request) => request(signal), report: () => {} });
+/** The node's limits hold for each page, so the console sets its own for all pages together. */
+export const limitExceeded = (limit: 'time' | 'series', message: string): ApiError =>
+  new ApiError(0, { reason: 'QUERY_LIMIT_EXCEEDED', message, retryable: false, facts: { limit } });
+
+/** The user cannot stop this job, so it begins no request after `limitMs`. It sends each request once. */
+export function backgroundJob(signal: AbortSignal, limitMs = 60_000): Job {
+  const endMs = performance.now() + limitMs;
+  const message = `The query took over ${limitMs / 1000} seconds. Choose a shorter time range, or filter by a label.`;
+  return {
+    send: (request) => (performance.now() < endMs ? request(signal) : Promise.reject(limitExceeded('time', message))),
+    report: () => {},
+  };
+}
+
+/** After these errors, the same request would fail again. */
+const permanentReasons = new Set([
+  'INVALID_ARGUMENT',
+  'PAGE_TOKEN_INVALID',
+  'PERMISSION_DENIED',
+  'QUERY_INVALID',
+  'QUERY_LIMIT_EXCEEDED',
+  'QUERY_NOT_SUPPORTED',
+]);
 
 class StoppableJob implements Job {
   readonly state: Store<JobState>;
@@ -54,9 +75,9 @@ class StoppableJob implements Job {
       } catch (thrown) {
         if (signal.aborted) continue;
         const error = asApiError(thrown);
-        // A job that has made progress is kept, unless the same request is sure to fail again.
-        const isKept = this.state.value.progress !== undefined && error.reason !== 'QUERY_LIMIT_EXCEEDED';
-        if (!error.retryable && !isKept) throw error;
+        // A job that has made progress stops instead of failing, so that the user can continue it.
+        const canContinue = this.state.value.progress !== undefined && !permanentReasons.has(error.reason);
+        if (!error.retryable && !canContinue) throw error;
         this.#update({ error, isStopped: !error.retryable });
         if (error.retryable) await backOff(++failures, signal);
       }
