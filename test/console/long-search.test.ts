@@ -151,7 +151,7 @@ test('counts are exact in both orders, for a short last bar, for all time, live,
   for (const parameters of ['topic=shop&from=all', 'topic=shop&from=all&live=on', `topic=pods&q=order&${range}`]) {
     const row = await rowsOf(page).first().elementHandle();
     await page.goto(`${node.url}/#/explore?${parameters}`);
-    await row!.waitForElementState('hidden');
+    await row.waitForElementState('hidden');
     await expectCounts(page, ['error 180', 'info 1,620'], 600);
   }
   await button(page, 'pod-0 90').waitFor();
