@@ -2,18 +2,17 @@
  * Lets a tool answer in time with what it has, and go on in a later call. The pages so far stay in this process, because an
  * assistant would have to copy long tokens and add up counts.
  */
-import type { Gap, Hit, HitOptions, HitPage, MetricOptions, Search, Series } from '../../client/index.js';
+import type { Gap, Hit, HitOptions, HitPage, MetricOptions, Search, Searched, Series } from '../../client/index.js';
 import { addSeries } from '../../client/search/series-sum.js';
 import { searchedText } from '../search/query-run.js';
 
-/** A page may take 30 times as long, which must still fit into the minute that assistants wait. */
 const pageBudgetMs = 500;
 const keptMax = 8;
 
 interface Progress {
   hits: readonly Hit[];
   series: readonly Series[];
-  readonly gaps: Gap[];
+  readonly gaps: Map<string, Gap>;
   pageToken: string | undefined;
   isDone: boolean;
 }
@@ -26,6 +25,7 @@ export class LongSearch {
   readonly #search: Search;
   readonly #queries = new Map<string, Progress>();
   #untilMs = 0;
+  #searched: Searched | undefined;
 
   constructor(search: Search) {
     this.#search = search;
@@ -34,6 +34,7 @@ export class LongSearch {
   beginCall(timeMs: number): void {
     this.#untilMs = performance.now() + timeMs;
     this.unfinished = undefined;
+    this.#searched = undefined;
   }
 
   async hits(query: string, options: HitOptions & { readonly limit: number }): Promise<readonly Hit[]> {
@@ -62,9 +63,15 @@ export class LongSearch {
   /** The gaps of earlier calls are reported again, because their records are missing from this answer too. */
   #progressOf(query: string, { endNanos, onGap }: MetricOptions): Progress {
     const key = `${endNanos} ${query}`;
-    const progress = this.#queries.get(key) ?? { hits: [], series: [], gaps: [], pageToken: undefined, isDone: false };
+    const progress: Progress = this.#queries.get(key) ?? {
+      hits: [],
+      series: [],
+      gaps: new Map(),
+      pageToken: undefined,
+      isDone: false,
+    };
     this.#queries.set(key, progress);
-    for (const gap of progress.gaps) onGap?.(gap);
+    for (const gap of progress.gaps.values()) onGap?.(gap);
     return progress;
   }
 
@@ -79,9 +86,12 @@ export class LongSearch {
   ): boolean {
     progress.pageToken = page.nextPageToken;
     progress.isDone = page.nextPageToken === undefined;
-    progress.gaps.push(...page.gaps);
+    for (const gap of page.gaps) progress.gaps.set(JSON.stringify(gap), gap);
     if (progress.isDone || page.searched === undefined || performance.now() < this.#untilMs) return true;
-    this.unfinished ??= searchedText(page.searched, isBackward);
+    // A count may have two queries. The first has the newest records, and so decides how far back it is complete.
+    const first = this.#searched ?? page.searched;
+    this.#searched = { ...first, share: Math.min(first.share, page.searched.share) };
+    this.unfinished = searchedText(this.#searched, isBackward);
     return false;
   }
 }

@@ -37,7 +37,8 @@ function serverOf(
       const answer = new Answer();
       const { resume, ...asked } = input;
       const key = JSON.stringify([name, asked]);
-      const search = (resume === true ? kept.take(key) : undefined) ?? new LongSearch(client.search);
+      const resumed = resume === true ? kept.take(key) : undefined;
+      const search = resumed ?? new LongSearch(client.search);
       search.beginCall(Math.min(callMs, (deadlineMs ?? Infinity) / 2));
       try {
         await run(input, { client, answer, search, options: { signal, deadlineMs, onGap: answer.onGap } });
@@ -49,6 +50,7 @@ function serverOf(
         }
         return { content: [{ type: 'text', text: answer.text() }] };
       } catch (error) {
+        if (resumed !== undefined) kept.keep(key, resumed);
         return { content: [{ type: 'text', text: failureText(error) }], isError: true };
       }
     });

@@ -55,6 +55,7 @@ const search = tool(
     const limit = input.skip + input.limit + 1;
     const hits = await call.search.hits(scope.logql, { ...scope.request, limit, reverse: !input.oldest_first });
     if (hits.length === 0) return scope.explainEmpty();
+    if (hits.length <= input.skip && call.search.unfinished !== undefined) return;
     if (hits.length <= input.skip) return call.answer.note(`There are only ${plural(hits.length, 'hit')}.`);
     const next = hits
       .slice(input.skip)
@@ -93,6 +94,7 @@ const count = tool(
     const series = isMetric
       ? await call.search.series(scope.logql, { ...scope.request, stepMs })
       : await countsOf(call, scope, by, stepMs, untilMs);
+    if (series.length === 0 && isMetric && call.search.unfinished !== undefined) return;
     if (series.length === 0) return isMetric ? answer.note('No series.') : scope.explainEmpty();
     const sorted = /^\s*sort/i.test(scope.logql) ? series : series.toSorted((a, b) => totalOf(b) - totalOf(a));
     for (const { labels, values, timesMs } of sorted.slice(0, input.limit)) {

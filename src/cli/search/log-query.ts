@@ -6,7 +6,7 @@ import type { ContextGroups } from './context-groups.js';
 import { MatchHistogram } from './histogram.js';
 import { HitPrinter, jsonLine, timeMsOf } from './hit-output.js';
 import type { HitStyle } from './hit-output.js';
-import { pageBudgetMs, type QueryCommandRun } from './query-run.js';
+import type { QueryCommandRun } from './query-run.js';
 
 export interface PrintedLogQuery {
   readonly query: string;
@@ -75,7 +75,7 @@ class Printing {
     const run = this.#run;
     const { query, topics, groups } = this.#query;
     const { reverse, limit, pageToken } = run.options;
-    const budgetMs = groups && run.context.io.stdout.isTTY !== true ? longBudgetMs : pageBudgetMs;
+    const budgetMs = groups && run.context.io.stdout.isTTY !== true ? run.budgetMs(longBudgetMs) : run.budgetMs();
     const pages = run.client.search.pages(query, { ...run.request, topics, reverse, limit, pageToken, budgetMs });
     try {
       for (;;) {

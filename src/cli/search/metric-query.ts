@@ -2,7 +2,7 @@
 import type { MetricOptions, MetricPage, MetricResult } from '../../client/index.js';
 import { addSeries } from '../../client/search/series-sum.js';
 import { isLogboomError } from '../../lib/base/errors.js';
-import { pageBudgetMs, type QueryCommandRun } from './query-run.js';
+import type { QueryCommandRun } from './query-run.js';
 
 /** Steps that have reached the server's time limit are tried again in this many slices. */
 const slicesPerRetry = 4n;
@@ -42,6 +42,11 @@ async function* resultsOf(
   options: MetricOptions,
 ): AsyncGenerator<Omit<MetricPage, 'nextPageToken'>> {
   const { search } = run.client;
+  const budgetMs = run.budgetMs();
+  if (budgetMs === undefined) {
+    yield await search.metrics(query, options);
+    return;
+  }
   const { startNanos = 0n, endNanos = BigInt(Date.now()) * 1_000_000n, stepMs } = options;
   const stepNanos = BigInt(Math.floor(stepMs ?? 0)) * 1_000_000n;
   const steps = stepNanos === 0n ? 1n : (endNanos - startNanos) / stepNanos + 1n;
@@ -51,7 +56,8 @@ async function* resultsOf(
   };
   let width: bigint;
   try {
-    return yield* search.metricPages(query, { ...options, budgetMs: pageBudgetMs });
+    yield* search.metricPages(query, { ...options, budgetMs });
+    return;
   } catch (error) {
     width = narrowedAfter(error, steps);
   }

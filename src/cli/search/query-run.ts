@@ -54,7 +54,7 @@ const summed = [
 
 const progressDelayMs = 100;
 /** A hit waits about this long to be printed. */
-export const pageBudgetMs = 1000;
+const pageBudgetMs = 1000;
 
 /** Returns a text such as `42 % searched, complete back to 2026-01-31T12:00:00.000Z`. */
 export function searchedText({ share, timeNanos }: Searched, isBackward: boolean): string {
@@ -95,6 +95,11 @@ export class QueryCommandRun {
       deadlineMs: pageDeadlineMs,
       signal: this.context.signal,
     };
+  }
+
+  /** With `--deadline` pages have no budget, because each would end in time and the command could run for any time. */
+  budgetMs(wantedMs = pageBudgetMs): number | undefined {
+    return this.options.pageDeadlineMs === undefined ? wantedMs : undefined;
   }
 
   /** The query that an error is about. */
@@ -296,6 +301,8 @@ async function hintOf(
     );
   if (reason === 'DEADLINE_EXCEEDED')
     return 'Narrow the query with --since or with labels, or raise --deadline and the server’s query.timeoutMs.';
+  if (facts['limit'] === 'query.timeoutMs' && options.pageDeadlineMs !== undefined)
+    return 'Without --deadline, a search or a count runs in pages that stay within this limit.';
   if (reason.startsWith('PAGE_TOKEN_'))
     return 'Give the token as it was printed, with the same query, --since, --until and direction.';
   return undefined;

@@ -13,7 +13,7 @@ import type { PatternMatcher } from './matcher.js';
 import { evaluateMetrics } from './metric-query.js';
 import { widestScopeOf } from './patterns.js';
 import type { Patterns } from './patterns.js';
-import { pageBudgetMs, withQueryRun } from './query-run.js';
+import { withQueryRun } from './query-run.js';
 import type { QueryCommandOptions, QueryCommandRun } from './query-run.js';
 
 export interface SearchOptions extends QueryCommandOptions {
@@ -181,7 +181,7 @@ async function findFirst(run: QueryCommandRun, { query, topics }: Search): Promi
     ...run.request,
     topics,
     limit: 1,
-    budgetMs: pageBudgetMs,
+    budgetMs: run.budgetMs(),
   })) {
     run.count(page.stats, page.searched);
     found += page.hits.length;

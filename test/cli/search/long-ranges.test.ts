@@ -63,6 +63,21 @@ describe('the commands', () => {
     expect((await count(['query', 'count_over_time({} [30d])', '-o', 'raw'])).text).toBe('api\t1\nweb\t5\n');
   });
 
+  test.each([
+    ['search', 'web', 'x'],
+    ['search', 'web', 'x', '-q'],
+    ['search', 'web', 'x', '-c'],
+    ['query', 'rate({} [1m])', '--step=1m', '--since=1h'],
+  ])('with --deadline there is one request, which has no budget: %s %s %s %s', async (...args) => {
+    const budgets: unknown[] = [];
+    const run = await scripted((_, { budgetMs }) => {
+      budgets.push(budgetMs);
+      throw new Refusal('QUERY_LIMIT_EXCEEDED', { limit: 'query.timeoutMs' });
+    });
+    expect((await run([...args, '--deadline=5m'])).errors).toContain('Without --deadline');
+    expect(budgets).toEqual([undefined]);
+  });
+
   test('an interrupt keeps the hits, and says how far the search got and how to go on', async () => {
     const run = await paged([hits('a'), hits(), undefined, hits('b')]);
     const { code, text, errors } = await run(['search', 'web', 'x'], interruptedAt('50 %'));
@@ -138,6 +153,7 @@ describe('a node', () => {
   test('the explanation of an empty result does not repeat a search that the caller has finished', async () => {
     const { search } = served.client;
     expect(await search.whyEmpty('needle')).toMatchObject({ cause: 'unknown' });
+    // The term has hits, so it can be blamed only if the search was skipped.
     expect(await search.whyEmpty('needle', { knownEmpty: true })).toMatchObject({ cause: 'term' });
   });
 

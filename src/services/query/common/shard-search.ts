@@ -171,12 +171,9 @@ export interface ShardBacklog {
   readonly held: readonly HitKey[];
 }
 
-/** The times are those of the monotonic clock. */
 export interface ShardBudget {
-  /** From this time on, the search begins no further segment. */
+  /** From this time of the monotonic clock on, the search begins no further segment. */
   readonly endMs: number;
-  /** The search goes on until this time if it would otherwise drop most of its hits. */
-  readonly overtimeEndMs: number;
   /** Without a backlog, all records are searched. */
   readonly backlog?: ShardBacklog | undefined;
 }

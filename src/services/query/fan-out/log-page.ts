@@ -10,7 +10,7 @@ import { pageStartOf } from './page-start.js';
 import { encodeQueryPageToken } from './page-token.js';
 import type { QueryOutput, QueryRun, JointJob } from './query-run.js';
 import { directionOf, limitOf, timeOf } from './requests.js';
-import { rangeInShard } from './shards.js';
+import { rangeInShard, type PinnedShard } from './shards.js';
 import { encodeTailToken } from './tail-token.js';
 
 const defaultLimit = 100;
@@ -28,7 +28,7 @@ export async function logPage(
   const direction = directionOf(request.direction);
   const scope = { query, topics, time, direction };
   const start = await pageStartOf(parts, run, request, { query: log, scope });
-  const { shards, isPartial, last } = start;
+  const { shards, last } = start;
   const budget = pageBudgetOf(parts, run, request, { direction, progress: start.progress });
   const horizon = start.progress?.backlog?.horizon;
 
@@ -52,16 +52,24 @@ export async function logPage(
   };
   await run.searchTogether([job]);
 
-  const { next, backlog }: PageEnd = budget === undefined ? merge : endPage(merge, budget, start, direction);
-  const progress = budget && { ...budget.records, backlog };
+  const { next, backlog, needsOvertime }: PageEnd =
+    budget === undefined ? merge : endPage(merge, budget, start, direction);
+  const progress = budget && { ...budget.records, backlog, needsOvertime };
+  // A shard that has become a gap is not asked again, or each of many short pages would wait for it.
+  const isGivenUp = (shard: PinnedShard, rank: number): boolean =>
+    budget?.next !== undefined &&
+    !budget.unsearched.has(rank) &&
+    shard.firstSeq < shard.nextSeq &&
+    !run.isDeleted(shard);
+  const isPartial = start.isPartial || shards.some(isGivenUp);
   const lowestHits = new Map<number, number>();
   for (const { rank, seq } of merge.hits) lowestHits.set(rank, Math.min(seq, lowestHits.get(rank) ?? seq));
   // Each range advances past the records that were returned or ruled out. Later pages skip those, and retention may
   // delete them without a gap.
   const rest = shards.map((shard, rank) => {
-    // The records outside a backlog may have hits beyond its horizon, of which the shard knows nothing.
+    // A shard reports only on its backlog, but its other records may have hits beyond the horizon.
     const reported = horizon === undefined ? merge.restFromSeq(rank) : undefined;
-    const restFromSeq = run.isDeleted(shard) ? shard.nextSeq : (reported ?? shard.firstSeq);
+    const restFromSeq = run.isDeleted(shard) || isGivenUp(shard, rank) ? shard.nextSeq : (reported ?? shard.firstSeq);
     const lost = trimmed.get(rank);
     const { stream, topic, index, epoch, nextSeq, erasedLsn } = shard;
     if (lost === undefined) return { stream, topic, index, epoch, firstSeq: restFromSeq, nextSeq, erasedLsn };

@@ -11,32 +11,28 @@ import type { PageKey, PageProgress } from './page-token.js';
 import type { QueryRun } from './query-run.js';
 import { rangeInShard, type ShardGroup } from './shards.js';
 
-/** A page may take this many budgets if ending it would drop most of its hits. */
-const overtimeFactor = 30;
+/** A page begins segments for at most this share of its time limit. The rest is for finishing them, and for the response. */
+const limitShare = { usual: 0.5, overtime: 0.9 } as const;
 /** Only the last page reports that all was searched. */
 const unfinishedShareMax = 0.999;
 
-/** Returns undefined if the page must be whole: none was asked for, or a node of an earlier release could not continue it. */
+/** Returns undefined if the page must be whole: the request has no budget, or a node of an earlier release could not continue it. */
 export function pageBudgetOf(
   { cluster, configuration, environment: { clock } }: QueryParts,
   run: QueryRun,
   { budgetMs }: Pick<QueryRequest, 'budgetMs'>,
   { direction, progress }: { readonly direction: Direction; readonly progress: PageProgress | undefined },
 ): PageBudget | undefined {
-  if (budgetMs === undefined)
-    return progress && new PageBudget({ endMs: Infinity, overtimeEndMs: Infinity }, direction, progress);
+  if (budgetMs === undefined) return progress && new PageBudget(Infinity, direction, progress);
   const hasOlderNode = cluster.nodes.known.some(({ id }) => cluster.levelOfNode(id) < fifthFeatureLevel);
   if (hasOlderNode && progress === undefined) return undefined;
   const nowMs = clock.monotonicMs();
   const { deadlineUnixMs = Infinity } = run.context;
-  // The other half of the time is for the segments that have been begun, and for the response.
-  const limitMs = Math.min(run.receivedMs + configuration.query.timeoutMs - nowMs, deadlineUnixMs - clock.wallMs()) / 2;
-  const endMs = nowMs + Math.min(budgetMs, limitMs);
-  return new PageBudget(
-    { endMs, overtimeEndMs: nowMs + Math.min(overtimeFactor * budgetMs, limitMs) },
-    direction,
-    progress,
-  );
+  const limitMs = Math.min(run.receivedMs + configuration.query.timeoutMs - nowMs, deadlineUnixMs - clock.wallMs());
+  const leftMs = progress?.needsOvertime
+    ? limitShare.overtime * limitMs
+    : Math.min(budgetMs, limitShare.usual * limitMs);
+  return new PageBudget(nowMs + leftMs, direction, progress);
 }
 
 export class PageBudget {
@@ -44,14 +40,14 @@ export class PageBudget {
   next: PageKey | undefined;
   /** The unsearched ranges of each shard that has responded, by its rank. */
   readonly unsearched = new Map<number, SeqRange[]>();
-  readonly #times: Omit<ShardBudget, 'backlog'>;
+  readonly #endMs: number;
   readonly #direction: Direction;
   readonly #earlier: PageProgress | undefined;
   #recordsLeft = 0;
   #recordsTotal = 0;
 
-  constructor(times: Omit<ShardBudget, 'backlog'>, direction: Direction, earlier: PageProgress | undefined) {
-    this.#times = times;
+  constructor(endMs: number, direction: Direction, earlier: PageProgress | undefined) {
+    this.#endMs = endMs;
     this.#direction = direction;
     this.#earlier = earlier;
   }
@@ -64,7 +60,7 @@ export class PageBudget {
 
   of({ ranks, joint }: ShardGroup): ShardBudget {
     const backlog = this.#earlier?.backlog;
-    if (backlog === undefined) return this.#times;
+    if (backlog === undefined) return { endMs: this.#endMs };
     const unsearched = ranks.flatMap((rank, at) =>
       (backlog.unsearched[rank] ?? []).map((range) => shifted(range, joint.starts[at] as number)),
     );
@@ -72,7 +68,7 @@ export class PageBudget {
       const start = joint.starts[ranks.indexOf(rank)];
       return start === undefined ? [] : [{ timeNanos, seq: start + seq }];
     });
-    return { ...this.#times, backlog: { unsearched, held } };
+    return { endMs: this.#endMs, backlog: { unsearched, held } };
   }
 
   /** @param rest is undefined if a node of an earlier release has searched the group, which finishes its page */

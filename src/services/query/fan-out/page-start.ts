@@ -37,7 +37,7 @@ function laterStart(run: QueryRun, scope: PageScope, { pageToken, allowPartial, 
     const message = 'The page token is of a partial result. Allow partial results, or begin without a token.';
     throw new LogboomError('PAGE_TOKEN_INVALID', message);
   }
-  const message = 'the shards that the first page could not reach are missing from every page';
+  const message = 'the shards that an earlier page could not reach are missing from every later page';
   run.miss(gapOf(shardOf(''), { reason: 'NODE_UNREACHABLE', message }));
   return position;
 }

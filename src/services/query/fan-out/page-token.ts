@@ -27,7 +27,7 @@ export interface PageKey extends HitKey {
   readonly rank: number;
 }
 
-/** Up to its horizon, a backlog has every hit that is yet to be returned, so a page reads nothing else. */
+/** A backlog has every hit that is yet to be returned, up to a key called its horizon. So a page reads nothing else. */
 export interface Backlog {
   /** The ascending ranges of each shard, by its rank. */
   readonly unsearched: readonly (readonly SeqRange[])[];
@@ -41,12 +41,14 @@ export interface PageProgress {
   readonly recordsTotal: number;
   readonly recordsLeft: number;
   readonly backlog: Backlog | undefined;
+  /** The page has dropped most of its hits, so the next one ignores its budget. */
+  readonly needsOvertime?: boolean | undefined;
 }
 
 interface PagePosition {
   /** The shards are sorted. A shard without further hits has an empty range. */
   readonly shards: readonly PinnedShard[];
-  /** Some shards could not be pinned. */
+  /** Some shards could not be pinned, or were given up. */
   readonly isPartial: boolean;
   readonly last: PageKey;
   /** Only pages with a time budget have this. */
@@ -57,8 +59,15 @@ interface PagePosition {
 export type PageStart = Omit<PagePosition, 'last'> & Partial<PagePosition>;
 
 const directions = ['forward', 'backward'] as const;
-/** A token has no erasures while its shards have none, so nodes of earlier releases can read it. */
-const flag = { isPartial: 1, hasErasures: 2, hasProgress: 4, isBeforeShard: 8 } as const;
+const flag = {
+  isPartial: 1,
+  /** A token has no erasures while its shards have none, so nodes of earlier releases can read it. */
+  hasErasures: 2,
+  hasProgress: 4,
+  /** The page has ended before seq 0, and a token cannot hold the number -1. */
+  isBeforeShard: 8,
+  needsOvertime: 16,
+} as const;
 
 export function encodeQueryPageToken(scope: PageScope, { shards, isPartial, last, progress }: PagePosition): string {
   const writer = new TokenWriter('page');
@@ -68,6 +77,7 @@ export function encodeQueryPageToken(scope: PageScope, { shards, isPartial, last
     (isPartial ? flag.isPartial : 0) |
     (hasErasures ? flag.hasErasures : 0) |
     (progress === undefined ? 0 : flag.hasProgress) |
+    (progress?.needsOvertime ? flag.needsOvertime : 0) |
     (last.seq < 0 ? flag.isBeforeShard : 0);
   writeKey(writer, { ...last, seq: Math.max(0, last.seq) });
   writer.numbers(flags);
@@ -91,7 +101,8 @@ export function decodeQueryPageToken(scope: PageScope, token: string): PagePosit
   if (hash !== hashOf(scope, hasProgress))
     throw reader.invalid('it belongs to another query, other topics or other times');
   const last = (flags & flag.isBeforeShard) === 0 ? key : { ...key, seq: -1 };
-  const progress = hasProgress ? readProgress(reader) : undefined;
+  const needsOvertime = (flags & flag.needsOvertime) !== 0;
+  const progress = hasProgress ? { ...readProgress(reader), needsOvertime } : undefined;
   const isPartial = (flags & flag.isPartial) !== 0;
   const shards: PinnedShard[] = [];
   while (reader.hasMore) {

@@ -142,11 +142,10 @@ export function shardSearchOf(
 const keyMessageOf = ({ timeNanos, seq }: HitKey): ShardKey => ({ timeUnixNanos: String(timeNanos), seq });
 const keyOf = ({ timeUnixNanos, seq }: ShardKey): HitKey => ({ timeNanos: BigInt(timeUnixNanos), seq });
 
-/** The message has durations, because each node has its own clock. */
-export function budgetMessageOf({ endMs, overtimeEndMs, backlog }: ShardBudget, nowMs: number): Init<ShardTimeBudget> {
+/** The message has a duration, because each node has its own clock. */
+export function budgetMessageOf({ endMs, backlog }: ShardBudget, nowMs: number): Init<ShardTimeBudget> {
   return {
     leftMs: endMs - nowMs,
-    overtimeLeftMs: overtimeEndMs - nowMs,
     backlog: backlog && { unsearched: backlog.unsearched, held: backlog.held.map(keyMessageOf) },
   };
 }
@@ -154,15 +153,15 @@ export function budgetMessageOf({ endMs, overtimeEndMs, backlog }: ShardBudget, 
 /** @throws LogboomError INVALID_ARGUMENT */
 export function shardBudgetOf({ budget }: Pick<SearchShardRequest, 'budget'>, nowMs: number): ShardBudget | undefined {
   if (budget === undefined) return undefined;
-  const times = { endMs: nowMs + budget.leftMs, overtimeEndMs: nowMs + budget.overtimeLeftMs };
-  if (budget.backlog === undefined) return times;
+  const endMs = nowMs + budget.leftMs;
+  if (budget.backlog === undefined) return { endMs };
   const { unsearched, held } = budget.backlog;
   const isAscending = unsearched.every(
     ({ fromSeq, toSeq }, at) => fromSeq < toSeq && fromSeq >= (unsearched[at - 1]?.toSeq ?? 0),
   );
   if (!isAscending || held.length > heldHitsMax)
     throw invalidField('backlog', `must have ascending ranges, and at most ${heldHitsMax} held hits`);
-  return { ...times, backlog: { unsearched, held: held.map(keyOf) } };
+  return { endMs, backlog: { unsearched, held: held.map(keyOf) } };
 }
 
 export function* shardResponsesOf(result: ShardResult): Generator<Init<SearchShardResponse>> {

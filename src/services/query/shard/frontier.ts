@@ -24,10 +24,6 @@ export class Frontier {
     else this.#order = search.type === 'hits' ? byKey : (a, b) => b.toSeq - a.toSeq;
   }
 
-  get parts(): readonly ShardPart[] {
-    return this.#parts;
-  }
-
   get next(): ShardPart | undefined {
     return this.#parts.at(-1);
   }

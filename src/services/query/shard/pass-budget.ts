@@ -1,5 +1,5 @@
 /** Ends a search pass at its time budget, and reports what it leaves for the next page. */
-import { heldHitsMax, type HitKey, type ShardBudget, type ShardRest } from '../common/shard-search.js';
+import type { HitKey, ShardBudget, ShardRest } from '../common/shard-search.js';
 import { isIn, joinSeqRanges } from '../common/spans.js';
 import { firstKey, isBehind, keyOrder } from '../scan/top-hits.js';
 import { directionOfSearch, isBegun } from './frontier.js';
@@ -31,10 +31,8 @@ export class PassBudget {
    */
   enforce(): void {
     const { frontier } = this.#pending;
-    const isSpent = this.#result.hasOutput && this.#isTimeUp();
-    // The last jobs may have found so many hits that the page goes into overtime after all.
-    if (!isSpent) frontier.add(this.#deferred.splice(0));
-    else this.#deferred = this.#deferred.concat(frontier.remove((part) => !isBegun(part)));
+    if (this.#result.hasOutput && this.#context.clock.monotonicMs() >= this.#budget.endMs)
+      this.#deferred = this.#deferred.concat(frontier.remove((part) => !isBegun(part)));
     // Begun parts come first, so one that is not needed would hide the parts behind it.
     while (frontier.next !== undefined && isBegun(frontier.next) && !this.#result.needs(frontier.next))
       this.#unneeded.push(frontier.take() as ShardPart);
@@ -57,23 +55,6 @@ export class PassBudget {
       recordsLeft: this.#recordsIn(left) + (bound === undefined ? 0 : this.#recordsIn(listed, bound)),
       recordsTotal: this.#recordsIn(listed),
     };
-  }
-
-  #isTimeUp(): boolean {
-    const nowMs = this.#context.clock.monotonicMs();
-    return nowMs >= this.#budget.overtimeEndMs || (nowMs >= this.#budget.endMs && !this.#wouldDropMostHits());
-  }
-
-  /** Where times are out of order, hits must wait for unsearched parts, and a token holds only a few of them. */
-  #wouldDropMostHits(): boolean {
-    const waiting = [...this.#deferred, ...this.#pending.frontier.parts.filter((part) => !isBegun(part))];
-    const next = this.#firstKeyOf(waiting);
-    if (next === undefined) return false;
-    const order = keyOrder(directionOfSearch(this.#context.taskInput.search));
-    const { hits } = this.#result;
-    const returned = hits.filter((hit) => order(hit, next) < 0).length;
-    const held = hits.length - returned + waiting.filter((part) => this.#pending.isHeld(part)).length;
-    return held > Math.max(heldHitsMax, returned);
   }
 
   #firstKeyOf(parts: readonly ShardPart[]): HitKey | undefined {

@@ -52,10 +52,6 @@ export class ResultBuilder {
     return this.#page?.bound;
   }
 
-  get hits(): readonly HitKey[] {
-    return this.#page?.settle() ?? [];
-  }
-
   get statsSoFar(): SearchStats {
     return { ...this.stats, ...remoteWorkOf(this.#walks.usage) };
   }

@@ -2,6 +2,7 @@
 import { mkdtempSync } from 'node:fs';
 import fc from 'fast-check';
 import { beforeEach, expect, test } from 'vitest';
+import { LogboomError } from '../../../../src/lib/base/errors.js';
 import type { Workers } from '../../../../src/lib/platform/worker-pool.js';
 import { Hit, QueryRequest } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
 import { methods } from '../../../../src/lib/proto/methods.js';
@@ -60,15 +61,18 @@ interface Paging {
   /** Whether a node of release 0.4.0, which ignores the budget, answers the next search. */
   readonly isOlder?: () => boolean;
   readonly level?: number;
+  /** If set, every page must report a gap. */
+  readonly allowPartial?: boolean;
+  readonly timeoutMs?: number;
 }
 
 /** Checks every page against the sorted lines. */
 async function readAll(paging: Paging): Promise<{ pages: number; recordsScanned: number; longestMs: number }> {
-  const { lines, direction, limit, level = 5 } = paging;
+  const { lines, direction, limit, level = 5, allowPartial = false, timeoutMs = 60_000 } = paging;
   let nowMs = 0;
   const tokens = new Set<string>();
   const clock = { monotonicMs: () => nowMs, wallMs: () => nowMs } as never;
-  const configuration = { query: { ...limits, threads: 2, hits: 1000, timeoutMs: 60_000 } };
+  const configuration = { query: { ...limits, threads: 2, hits: 1000, timeoutMs } };
   const { request: asked, response: answered } = methods.SearchShard;
   async function search(call: RoutedSearch): Promise<ShardResult> {
     const { index, firstSeq, nextSeq } = call.shards[0]!;
@@ -129,6 +133,7 @@ async function readAll(paging: Paging): Promise<{ pages: number; recordsScanned:
       query,
       limit,
       pageToken,
+      allowPartial,
       budgetMs: paging.budgetMs(),
       direction: direction === 'forward' ? 0 : 1,
     } as const;
@@ -137,9 +142,10 @@ async function readAll(paging: Paging): Promise<{ pages: number; recordsScanned:
       { clock, threads: 2, receivedMs: nowMs },
       context as never,
       {} as never,
-      false,
+      allowPartial,
     );
     const { hits = [], nextPageToken = '', searched } = await logPage(parts as never, run, request, logQueryOf(query));
+    expect(run.gaps.length > 0).toBe(allowPartial);
     expect(hits.length).toBeLessThanOrEqual(limit);
     expect(hits.map(({ bytes }) => String(Buffer.from(Hit.decode(bytes).line)))).toEqual(
       left.splice(0, hits.length).map(({ line }) => line),
@@ -186,6 +192,7 @@ test('pages with tiny budgets have every hit once and in order, while the files 
       limit: random.pick([5, 30, 1000]),
       budgetMs: () => budgets[random.below(budgets.length)],
       shardAt: (index) => random.pick(layouts[index]!),
+      timeoutMs: random.pick([4, 60_000]),
       isOlder: () => hasOlder && random.below(4) === 0,
     });
   });
@@ -211,8 +218,53 @@ test.each(Object.keys(timings) as Timing[])(
   },
 );
 
-test('a page goes on beyond its budget rather than drop most of its hits', async () => {
-  expect(await readAll(oneShard('shuffled', 1))).toMatchObject({ pages: 1, recordsScanned: 600 });
+/** Without an index any record may be the first, so every hit waits for the end of the scan. */
+function unindexed(hitEvery: readonly number[]): Paging {
+  const lines = hitEvery.map((every, shard) => linesOf(new SeededRandom(shard + 1), shard, 600, 'in order', every));
+  const layout = { batchRecords: 10, segmentBatches: 2, blockBytes: 4096, isSlow: true, batchesMax: 2 };
+  const shards = lines.map((own) => new FakeShard(mkdtempSync(`${folder}/`), own, { ...layout, states: ['absent'] }));
+  return { lines, direction: 'backward', limit: 1000, budgetMs: () => 1, shardAt: (index) => shards[index]! };
+}
+
+test.each([
+  ['one node', () => unindexed([2])],
+  // With this budget no hit is held, for which the clock would charge as much as for a thirtieth of the scan.
+  ['one node that needs most of the time limit', () => ({ ...unindexed([1]), timeoutMs: 40, budgetMs: () => 4 })],
+  ['one node with shuffled times', () => oneShard('shuffled', 1)],
+  ['three nodes', () => unindexed([4, 4, 4])],
+  ['three nodes of which one has the hits', () => unindexed([1, 1000, 1000])],
+  ['three nodes that fill several pages', () => ({ ...unindexed([4, 4, 4]), limit: 200 })],
+])('a budget adds little to the records scanned when many hits must wait: %s', async (_, pagingOf) => {
+  const paging = pagingOf();
+  for (const direction of ['forward', 'backward'] as const) {
+    const whole = await readAll({ ...paging, direction, budgetMs: () => undefined });
+    const paged = await readAll({ ...paging, direction });
+    expect(paged.pages).toBeGreaterThan(whole.pages);
+    expect(paged.recordsScanned).toBeLessThan(1.5 * whole.recordsScanned);
+  }
+});
+
+test('pages end at about the time limit when many hits must wait for a longer scan', async () => {
+  const { longestMs } = await readAll({ ...unindexed([3]), timeoutMs: 15 });
+  // The tasks that have begun are finished, and the whole scan has 30.
+  expect(longestMs).toBeLessThan(20);
+});
+
+test('short pages with partial results wait only once for a shard that is down', async () => {
+  const paging = oneShard('in order', 50);
+  let attempts = 0;
+  const { pages } = await readAll({
+    ...paging,
+    lines: [...paging.lines, [{ line: 'other', timeNanos: 0n, labels: {} }]],
+    allowPartial: true,
+    shardAt: (index) => {
+      if (index === 0) return paging.shardAt(index);
+      attempts += 1;
+      throw new LogboomError('NODE_UNREACHABLE', 'the node is down');
+    },
+  });
+  expect(pages).toBeGreaterThan(3);
+  expect(attempts).toBe(1);
 });
 
 test('pages are whole while the cluster has a node of release 0.4.0', async () => {

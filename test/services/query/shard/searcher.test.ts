@@ -460,7 +460,7 @@ test('pages of a count without time to spare count each record once, although th
     for (let page = 0; backlog?.unsearched.length !== 0; page += 1) {
       expect(page).toBeLessThanOrEqual(drawn.lines.length);
       const { shard, range } = layouts[page % 2]!;
-      const budget = { endMs: -Infinity, overtimeEndMs: -Infinity, backlog };
+      const budget = { endMs: -Infinity, backlog };
       const { partial, rest } = await shard
         .searcher()
         .search(alone(shard, range), { type: 'samples', query, leaf: 0, steps }, { ...options, time, budget });

@@ -373,8 +373,6 @@ export interface SearchShardRequest {
 export interface ShardTimeBudget {
   /** After this time the search begins no further segment. */
   readonly leftMs: number;
-  /** It goes on for this time if it would otherwise drop most of its hits. */
-  readonly overtimeLeftMs: number;
   /** Only these records are searched. Not set: all. */
   readonly backlog?: ShardBacklog | undefined;
 }
@@ -3415,7 +3413,7 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
 };
 
 function createBaseShardTimeBudget(): ShardTimeBudget {
-  return { leftMs: 0, overtimeLeftMs: 0, backlog: undefined };
+  return { leftMs: 0, backlog: undefined };
 }
 
 export const ShardTimeBudget: MessageFns<ShardTimeBudget> = {
@@ -3423,11 +3421,8 @@ export const ShardTimeBudget: MessageFns<ShardTimeBudget> = {
     if (message.leftMs !== 0) {
       writer.uint32(9).double(message.leftMs);
     }
-    if (message.overtimeLeftMs !== 0) {
-      writer.uint32(17).double(message.overtimeLeftMs);
-    }
     if (message.backlog !== undefined) {
-      ShardBacklog.encode(message.backlog, writer.uint32(26).fork()).join();
+      ShardBacklog.encode(message.backlog, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -3454,15 +3449,7 @@ export const ShardTimeBudget: MessageFns<ShardTimeBudget> = {
             continue;
           }
           case 2: {
-            if (tag !== 17) {
-              break;
-            }
-
-            message.overtimeLeftMs = reader.double();
-            continue;
-          }
-          case 3: {
-            if (tag !== 26) {
+            if (tag !== 18) {
               break;
             }
 
@@ -3487,7 +3474,6 @@ export const ShardTimeBudget: MessageFns<ShardTimeBudget> = {
   fromPartial(object: DeepPartial<ShardTimeBudget>): ShardTimeBudget {
     const message = createBaseShardTimeBudget() as any;
     message.leftMs = object.leftMs ?? 0;
-    message.overtimeLeftMs = object.overtimeLeftMs ?? 0;
     message.backlog = (object.backlog !== undefined && object.backlog !== null)
       ? ShardBacklog.fromPartial(object.backlog)
       : undefined;
