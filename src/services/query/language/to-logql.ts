@@ -1,10 +1,9 @@
 /** Writes the tree of a search as LogQL, with each condition in the form that the index serves best. */
 import { detectedLevelLabel, labelName, topicLabel } from '../common/records.js';
-import { namesField } from '../common/searched-text.js';
-import { lineName } from '../common/syntax.js';
 import { quoted } from '../logql/format.js';
 import { stageWords } from '../logql/words.js';
-import { joined, literalPattern, not, type FieldTest, type Ordering, type SearchTree, type Unit } from './terms.js';
+import { joined, not, type FieldTest, type Ordering, type SearchTree, type Unit } from './terms.js';
+import { lineFilterOf, textConditionOf, wantedTexts } from './text-filters.js';
 
 /** A line that a parser cannot read only lacks the field. */
 export const parserStages = '| json | logfmt | drop __error__';
@@ -32,8 +31,8 @@ export function toLogql(search: SearchTree): Translation {
   const labelFilters: string[] = [];
   for (const part of tree.type === 'and' ? tree.parts : [tree]) {
     const inner = part.type === 'not' ? part.parts[0] : part;
-    const texts = alternativeTexts(inner);
-    if (texts !== undefined) lineFilters.push(`${inner === part ? '|~' : '!~'} ${anywhere(texts)}`);
+    const lineFilter = lineFilterOf(inner, inner !== part);
+    if (lineFilter !== undefined) lineFilters.push(lineFilter);
     else if (inner.type === 'field' && !('unit' in inner) && isAlwaysSet(inner.name)) selector.push(conditionOf(part));
     else labelFilters.push(`| ${'unit' in part ? comparisonOf(part, part.operator) : conditionOf(part)}`);
   }
@@ -65,24 +64,6 @@ function fieldTestsOf(tree: SearchTree): FieldTest[] {
   return tree.type === 'field' ? [tree] : [];
 }
 
-function wantedTexts(tree: SearchTree): string[] {
-  if (tree.type === 'text' || tree.type === 'pair') return [tree.value];
-  return tree.type === 'and' || tree.type === 'or' ? tree.parts.flatMap(wantedTexts) : [];
-}
-
-/** Returns the texts if one line filter can test them. A text with `=` would let the others match names of labels too. */
-function alternativeTexts(tree: SearchTree): string[] | undefined {
-  const isPlain = (part: SearchTree): boolean => part.type === 'text' && !namesField(part.value);
-  return tree.type === 'text' || (tree.type === 'or' && tree.parts.every(isPlain)) ? wantedTexts(tree) : undefined;
-}
-
-const anywhere = (texts: readonly string[]): string =>
-  `anywhere ${texts.map((text) => quoted(`(?i)${literalPattern(text)}`)).join(' or ')}`;
-
-/** `id=5` is in `(id=5)`, `--id=5` and `id=5.`, but not in `user-id=5`, `id=50` or `id=5.1`. */
-const patternOfPair = (pair: string): string =>
-  String.raw`(^|[^\w.-])-*${literalPattern(pair)}[.:!?]*($|[\s,;&|"')\]}<>])`;
-
 const comparisonOf = ({ name, value }: FieldTest, operator: Ordering): string =>
   `${labelName(name)} ${operator} ${value}`;
 
@@ -92,9 +73,8 @@ function conditionOf(tree: SearchTree, isNegated = false): string {
     case 'not':
       return conditionOf(tree.parts[0], true);
     case 'text':
-      return `${lineName} ${matches} ${anywhere([tree.value])}`;
     case 'pair':
-      return `${lineName} ${matches} anywhere ${quoted(patternOfPair(tree.value))}`;
+      return textConditionOf(tree, isNegated);
     case 'field': {
       const name = labelName(tree.name);
       if ('unit' in tree) {
