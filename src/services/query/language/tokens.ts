@@ -28,7 +28,7 @@ export type SearchToken = Span &
     | { readonly kind: 'term'; readonly tree: SearchTree; readonly field?: WrittenField }
   );
 
-const name = String.raw`[a-zA-Z_@][\w.@-]{0,200}`;
+const name = String.raw`[\p{L}_@][\p{L}\p{M}\p{N}_.@/-]{0,200}`;
 const patterns = {
   space: /\s*/y,
   // `404 NOT FOUND` must not exclude the very lines that it was copied from.
@@ -37,15 +37,15 @@ const patterns = {
   // `-1`, `--flag` and `->` are text.
   minus: /-(?=[\p{L}"“„/(_@])/uy,
   phrase: /"((?:\\"|[^"])+)"|[“„”]([^“”]+)[”“]/y,
-  head: new RegExp(String.raw`(${name})(:?[<>]=?|[=!]~(?=["“])|!=|==?|:)`, 'y'),
-  spacedHead: new RegExp(String.raw`(${name}) *([<>]=?|!=|==?(?= )) *`, 'y'),
-  listHead: new RegExp(String.raw`(${name})(:|!?=)(?=\()`, 'y'),
+  head: new RegExp(String.raw`(${name})(:?[<>]=?|[=!]~(?=["“])|!=|==?|:)`, 'uy'),
+  spacedHead: new RegExp(String.raw`(${name}) *([<>]=?|!=|==?(?= )) *`, 'uy'),
+  listHead: new RegExp(String.raw`(${name})(:|!?=)(?=\()`, 'uy'),
   quotedValue: /"((?:[^"\\]|\\[^])*)"|[“„”]([^“”]*)[”“]|'([^']*)'/y,
   stage: /\|(?:[=~] *["`]| *(?:json|logfmt)(?=\s|$))/y,
   nextValue: /\s+(?!(?:AND|OR|NOT)\b)[\p{L}\d"/]/uy,
   range: /\[\S+ TO \S+\]/y,
 };
-const beforeGroup = new RegExp(String.raw`(?:^|\s|\)(?=AND|OR))(?:[-(]|AND|OR|NOT)*(?:${name}(?::|!?=)\(*)?$`);
+const beforeGroup = new RegExp(String.raw`(?:^|\s|\)(?=AND|OR))(?:[-(]|AND|OR|NOT)*(?:${name}(?::|!?=)\(*)?$`, 'u');
 const parenthesesAndQuotes = /[()]|(?<=^|[\s(:=~-])(?:"(?:\\"|[^"])*"|[“„][^“”]*[”“])(?=[\s)]|$)/g;
 
 /** @throws LogboomError QUERY_INVALID */
@@ -226,6 +226,8 @@ function unescaped(body: string): string {
 /** These are `code = Unavailable`, `q=a&page=2`, `user='root'`, `Stock.java:88`, `localhost:8080` and `fd00:1::2`. */
 function mayBeText({ name: fieldName, operator, value, isQuoted }: WrittenField, written: string): boolean {
   if (!/^(?::|==?)$/.test(operator)) return false;
+  // Chinese has no spaces, so all that precedes a colon looks like a name. So does a path.
+  if (/[^\w.@-]/.test(fieldName)) return true;
   if (written[fieldName.length] === ' ' || written.endsWith("'")) return true;
   if (isQuoted) return false;
   if (/[=&,;"<\]})]/.test(value)) return true;

@@ -35,6 +35,7 @@ test.each([
 test.each([
   ...['Stock.java:88', 'localhost:8080', 'db-1:5432', 'fd00:1::2', 'aa:bb:cc:dd:ee:ff', 'arn:aws:s3:::logs'],
   ...['git@example.com:a/b.git', 'q=lamp&page=2', 'code = Unavailable', "user='root'", '{pid=5}'],
+  ...['状态:失败', 'città=Roma', 'स्थिति:ठीक', 'app.kubernetes.io/name:shop', 'src/main.go:88'],
 ])('%s is a field or text', (text) => {
   expect(parsed(text)).toMatchObject({ type: 'or', parts: [{ type: 'field' }, { value: text }] });
 });
@@ -59,6 +60,7 @@ test.each([
   ['Level:WARNING level:30', 'and(detected_level = warn, level = 30)'],
   ['level:SEVERE', 'and(detected_level = error, «severe»)'],
   ['404 NOT FOUND NOT GET', 'and(«404», «NOT», «FOUND», not(«GET»))'],
+  ['耗时>500 статус:(a OR b)', 'and(耗时 > 500, or(статус = a, статус = b))'],
   ['http.status:502', 'http.status = 502'],
   [String.raw`"user \"bob\" failed" "C:\new\"`, String.raw`and(«user "bob" failed», «C:\new\»)`],
   ['level>warn', 'detected_level =~ error|critical|fatal'],
