@@ -88,7 +88,7 @@ const areas = {
     restore: [...basics, ...storage, 'zstd', 'config', 'platform', 'cluster'],
   },
   services: {
-    ingest: [...basics, 'records', 'parsers', 'zstd', 'streams', 'platform', 'auth', 'api'],
+    ingest: [...basics, 'records', 'parsers', 'proto', 'zstd', 'streams', 'platform', 'auth', 'api'],
     'ingest-rules': [...basics, 'records', 'parsers', 'proto', 'pipelines', 'api', 'ingest'],
     groups: [...basics, 'streams', 'proto', 'config', 'auth', 'cluster', 'api'],
     query: [

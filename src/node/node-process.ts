@@ -347,6 +347,7 @@ class NodeProcess implements RunningNode {
       api: server.api,
       ingestApi: server.ingestApi,
       rules: server.ingestRules,
+      pass: server.pass,
       groups: server.groups.external,
       sql: server.sql,
       queryWorkers: this.#queryWorkers,

@@ -102,6 +102,7 @@ export class NodeServer {
   #services: Services | undefined;
   #ingestApi: IngestApi | undefined;
   #ingestRules: IngestRuleService | undefined;
+  #pass: PassSharing | undefined;
   #api: Api | undefined;
   #agentFindings: FetchFindings | undefined;
   #nodeServices: NodeServices | undefined;
@@ -145,6 +146,10 @@ export class NodeServer {
   /** `api`, `groups` and `sql` are available once `onApi` is called. */
   get api(): Api {
     return opened(this.#api);
+  }
+
+  get pass(): PassSharing {
+    return opened(this.#pass);
   }
 
   get ingestApi(): IngestApi {
@@ -294,6 +299,7 @@ export class NodeServer {
     const { nodeId } = this.#storage.directory.identity;
     const { readBudget } = parts.services;
     const pass = new PassSharing({ ...parts.cluster, clock: parts.environment.clock, authenticator, nodeId });
+    this.#pass = pass;
     const { checkRuleSets } = this.#parts;
     const isLevelUnconfirmed = (): boolean => opened(this.#storage.member).isUnconfirmed;
     this.#ingestRules =

@@ -1,5 +1,6 @@
 /** This is the entry point of the ingest worker threads. */
 import { decodeTask } from '../services/ingest/decode-task.js';
+import { compareTask } from '../services/ingest/repeats/compare-task.js';
 import { serveTasks } from '../lib/platform/worker-pool.js';
 import { jsonFormat } from '../services/protocols/http/records/json-format.js';
 import { linesFormat } from '../services/protocols/http/records/lines-format.js';
@@ -39,6 +40,7 @@ const loadRules = async (): Promise<OpenRules> => (await import('../services/ing
 
 serveTasks([
   decodeTask(formats, loadRules),
+  compareTask(loadRules),
   renderTask,
   countEvents,
   splitTask([bulkFormat, hecFormat]),

@@ -24,7 +24,7 @@ const readOtherwise = [
 ] as const;
 
 test.runIf(isSoak)(
-  'a repeat is recognized, unless its time is now read otherwise, and nothing is stored twice',
+  'a repeat is recognized, even if its time is now read otherwise, and nothing is stored twice',
   async () => {
     const release = await buildOf('480e0bbe');
     const port = await freePorts(1);
@@ -56,8 +56,7 @@ test.runIf(isSoak)(
 
     expect(await sendAll(release, 0)).toMatchObject({ accepted: 1 });
     await node.process.kill();
-    // The stored record has nothing else of the field, so this cannot be told from another event with the same message.
-    expect(JSON.stringify(await sendAll(today, 1))).toMatch(/PRODUCER_CONFLICT.*"next_record_number":"?1\b/);
+    expect(await sendAll(today, 1)).toMatchObject({ accepted: 1, repeated: 1 });
     expect([...(await node.client().readPage('web', { fromSeq: 0 }))]).toHaveLength(10);
   },
   buildTimeoutMs,

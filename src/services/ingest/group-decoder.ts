@@ -36,6 +36,8 @@ export interface DecodedRequest {
   /** The return value of `Format.decode`. */
   readonly report: unknown;
   readonly ruled?: RuleReport;
+  /** This is set for a producer's request whose time fields have only one reading. */
+  readonly statesOffsets?: boolean;
 }
 
 /** A refusal is sent as plain data, because an error loses its class between threads. */
@@ -121,7 +123,8 @@ export class GroupDecoder {
     const { shards, accepted, remarks } = out.finish();
     const ruled = accepted > 0 ? rules?.report() : undefined;
     if (!ruled?.missing.size) shards.forEach((batches, shard) => this.#batches.add(place, shard, batches));
-    return ruled ? { accepted, remarks, report, ruled } : { accepted, remarks, report };
+    const decoded = ruled ? { accepted, remarks, report, ruled } : { accepted, remarks, report };
+    return isPinned && out.times.statesOffsets ? { ...decoded, statesOffsets: true } : decoded;
   }
 
   #read({ format: name, encodings = [], options }: RequestJob, body: Uint8Array, out: RecordWriter): unknown {

@@ -18,6 +18,7 @@ export interface Timing extends TimeSetting {
 const usualNanosMin = 10n ** 18n;
 const usualHighMin = Number(usualNanosMin >> 32n);
 const clockSkewMs = 3_600_000;
+const countOrOffset = /^[\d.e+]+$|(?:Z|[+-]\d\d:?\d\d)$/i;
 const zonesMax = 64;
 const zones = new Map<string, TimeZone | undefined>();
 
@@ -40,6 +41,8 @@ export class RecordTimes {
   problem = '';
   /** The reason why the time that `read` has found may be wrong. */
   doubt: string | undefined;
+  /** Whether the first time that `read` has found is a count or has its offset, so that no zone or year was supplied. */
+  statesOffsets: boolean | undefined;
   readonly #parser: TimeParser | undefined;
   readonly #usualHighMax: number;
 
@@ -67,6 +70,7 @@ export class RecordTimes {
       return false;
     }
     this.doubt = reader === parser ? undefined : this.finder.problem;
+    this.statesOffsets ??= countOrOffset.test(bytes.toString('latin1', start, end));
     this.low = reader.low;
     this.high = reader.high;
     return true;

@@ -30,10 +30,11 @@ import type { StoredRequest } from './ingest-metrics.js';
 import type { IngestLimits } from './limits.js';
 import type { TimeSetting } from './record-times.js';
 import type { Mark, RecordProblem, RecordWriter } from './record-writer.js';
+import type { RepeatCheckParts } from './repeats/repeat-check.js';
 import type { RulePlan, RuleSource } from './rules.js';
 import type { WriteBody, IngestProducer, Write } from './write.js';
 
-export interface SinkParts {
+export interface SinkParts extends Pick<RepeatCheckParts, 'pass'> {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'metrics' | 'random'>;
   readonly api: Api;
   readonly ingestApi: Pick<IngestApi, 'append' | 'recentStream'>;

@@ -11,23 +11,21 @@ import { shardName } from '../../lib/base/shards.js';
 import { freeBytes } from '../../lib/platform/free-bytes.js';
 import { callerGaveUp } from '../../server/api/common/calls.js';
 import { isRateLimited, isTransient } from './errors.js';
-import { retrying, type RetryParts } from './retrying.js';
+import { RepeatCheck, type RepeatCheckParts } from './repeats/repeat-check.js';
+import { retrying } from './retrying.js';
 import { streamOf } from './rules.js';
 import type { RequestContext } from '../../server/api/api.js';
 import type { IngestApi } from '../../server/api/ingest-api.js';
 import type { InlineDecoder } from './inline-decoder.js';
 import type { Semaphore } from '../../lib/async/semaphore.js';
-import type { Workers } from '../../lib/platform/worker-pool.js';
+import type { EncodedBatch } from './batch-maker.js';
 import type { DecodedGroup, DecodedRequest, DecodeJob, RequestJob } from './group-decoder.js';
 import type { BatchesOfShard, GroupBatch } from './group-batches.js';
-import type { IngestLimits } from './limits.js';
 import type { IngestProducer, Write } from './write.js';
 
-export interface WriteGroupParts extends RetryParts {
+export interface WriteGroupParts extends RepeatCheckParts {
   readonly ingestApi: Pick<IngestApi, 'append'>;
   readonly inlineDecoder: Pick<InlineDecoder, 'decode'>;
-  readonly workers: Workers;
-  readonly limits: IngestLimits;
   /** The memory for batches that are larger than their bodies. */
   readonly growth: Semaphore;
   /** Whether other senders wait for the memory that a write keeps while it is retried. */
@@ -80,6 +78,7 @@ export class WriteGroup {
   #hasFailedAppend = false;
   /** The refusal by a rate limit at which the group gave up. No append follows it. */
   #refusal: LogboomError | undefined;
+  #repeatCheck: RepeatCheck | undefined;
 
   /** @param writes must have the same topic, token, routing and plan */
   constructor(parts: WriteGroupParts, writes: readonly Write[]) {
@@ -210,9 +209,11 @@ export class WriteGroup {
       // After a fault of the node nothing more is tried. After a refusal, only the rest of that request is left out.
       if (failed !== undefined && !isTransient(failed.error) && failed.batch.requests[0] !== batch.requests[0])
         failed = undefined;
-      let isRepeated = false;
+      let repeated = 0;
       try {
-        if (failed === undefined) isRepeated = await this.#append(first, shard, batch, producer);
+        if (failed === undefined && producer === undefined) await this.#append(first, shard, batch, undefined);
+        else if (failed === undefined)
+          repeated = await this.#appendOnce(first, shard, batch, producer as IngestProducer);
       } catch (error) {
         failed = { error, batch };
       }
@@ -221,10 +222,27 @@ export class WriteGroup {
       for (const member of this.#membersOf(batch)) {
         if (isDoubtful) (member.doubtfulShards ??= new Set()).add(shard);
         else member.failure ??= failed;
-        if (isRepeated) member.repeated += batch.recordCount;
+        member.repeated += repeated;
         member.batchesLeft -= 1;
         if (member.batchesLeft === 0) this.#settle(member);
       }
+    }
+  }
+
+  /** Returns how many of the records the producer had stored before. A producer's write is alone in its group. */
+  async #appendOnce(write: Write, shard: number, batch: EncodedBatch, producer: IngestProducer): Promise<number> {
+    try {
+      return (await this.#append(write, shard, batch, producer)) ? batch.recordCount : 0;
+    } catch (error) {
+      this.#repeatCheck ??= new RepeatCheck(this.#parts, {
+        stream: shardName(write.topic, shard),
+        plan: write.plan,
+        statesOffsets: this.#members[0]?.decoded.statesOffsets === true,
+        signal: this.#ended.signal,
+      });
+      const { storedCount, rest } = await this.#repeatCheck.recognize(error, batch, producer);
+      const firstRecordNumber = producer.firstRecordNumber + storedCount;
+      return storedCount + (rest ? await this.#appendOnce(write, shard, rest, { ...producer, firstRecordNumber }) : 0);
     }
   }
 
@@ -232,7 +250,7 @@ export class WriteGroup {
   async #append(
     { topic, routing, plan, context: { authorization }, onThrottled }: Write,
     shard: number,
-    { recordCount, uncompressedBytes, compressed, contentCrc }: GroupBatch,
+    { recordCount, uncompressedBytes, compressed, contentCrc }: EncodedBatch,
     producer: IngestProducer | undefined,
   ): Promise<boolean> {
     const codec = routing.hasLabelCodec ? Codec.zstdLabels : Codec.zstd;
