@@ -3,8 +3,11 @@ import { isUtf8 } from '../../lib/base/protobuf.js';
 import { decodeEscapes } from '../../lib/parsers/common/escapes.js';
 import type { UserRegexp, MatchSpan } from '../../lib/parsers/pattern.js';
 import type { CompiledRedaction } from './check-parsing.js';
+import { findThroughColours, startOfUnfinishedColour, withoutColours } from './colour-codes.js';
 import { blurred, garbledPattern, hasTextBeyondAscii, isGarbledUtf16, mayBeGarbled } from './garbled-text.js';
+import { keepingJson } from './masked-json.js';
 import { isAnchored, partialPattern } from './partial-match.js';
+import { merged, replaced, shifted, uncovered, within, type Replacement } from './replacements.js';
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -92,13 +95,6 @@ interface PartialRules {
   readonly fromSecret: MaskRules;
 }
 
-/** `start` and `end` are byte offsets. */
-interface Replacement {
-  readonly start: number;
-  readonly end: number;
-  readonly text: string;
-}
-
 /** A cut may fall inside a secret, whose first part then matches no pattern. So this much before a cut is left out too. */
 const cutMarginBytes = 8 * 1024;
 const leadingWildcard = /^(\(\?\w+\))?\^?\.\*\??/;
@@ -172,6 +168,13 @@ export class Redactor {
 
   #mayHideMatch(bytes: Buffer, includesDrops: boolean): boolean {
     if (this.#beyondAscii.length === 0 || !mayBeGarbled(bytes)) return false;
+    const plain = withoutColours(bytes)?.bytes;
+    return (
+      this.#mayHideAsWritten(bytes, includesDrops) || (plain !== undefined && this.#mayHideAsWritten(plain, false))
+    );
+  }
+
+  #mayHideAsWritten(bytes: Buffer, includesDrops: boolean): boolean {
     const rules = this.#beyondAscii.filter(({ pattern }) => includesDrops || !this.#rules.drop.includes(pattern));
     if (isGarbledUtf16(bytes)) return rules.length > 0;
     const isRaw = !isUtf8(bytes, 0, bytes.length);
@@ -222,14 +225,14 @@ export class Redactor {
     const starts = this.#find(wholeCharactersOf(bytes), this.#partial().fromStart, matchesAtEnd).map(
       ({ start }) => start,
     );
-    return bytes.subarray(Math.min(bytes.length, ...starts));
+    return bytes.subarray(Math.min(startOfUnfinishedColour(bytes), ...starts));
   }
 
   /** Returns the same Buffer if nothing is replaced. */
   mask(bytes: Buffer, isCut = false, piece: Piece = whole): Masked {
     return this.#replace(
       bytes,
-      this.#findDecoded(bytes).concat(this.#findInFields(bytes, isCut || piece.joint !== undefined)),
+      this.#findInAllForms(bytes).concat(this.#findInFields(bytes, isCut || piece.joint !== undefined)),
       isCut,
       piece,
     );
@@ -283,25 +286,29 @@ export class Redactor {
       const spelled = Buffer.concat([prefix, value, Buffer.from(isOpen ? '' : after)]);
       if (this.#mayHideMatch(spelled, false))
         return within([{ start: 0, end: Infinity, text: '***' }], 0, value.length);
-      const found = this.#findDecoded(spelled).concat(isOpen ? this.#partialSecrets(spelled, '') : []);
+      const found = this.#findInAllForms(spelled).concat(isOpen ? this.#partialSecrets(spelled, '') : []);
       return within(shifted(found, -prefix.length), 0, value.length);
     });
   }
 
   #findInFields(outer: Buffer, isOpen: boolean, outerName?: string): Replacement[] {
-    return this.#findDecoded(outer, (bytes) =>
-      (this.#reach?.fieldsIn(bytes, outerName) ?? []).flatMap(({ name, start, end }) =>
-        shifted(this.#findInField(name, bytes.subarray(start, end), isOpen && end === bytes.length), start),
-      ),
+    const reach = this.#reach;
+    if (reach === undefined) return [];
+    return this.#findInAllForms(outer, (bytes) =>
+      reach
+        .fieldsIn(bytes, outerName)
+        .flatMap(({ name, start, end }) =>
+          shifted(this.#findInField(name, bytes.subarray(start, end), isOpen && end === bytes.length), start),
+        ),
     );
   }
 
+  #findInAllForms(bytes: Buffer, find = (text: Buffer): Replacement[] => this.#findAsWritten(text)): Replacement[] {
+    return findThroughColours(bytes, (text) => this.#findDecoded(text, find, this.#reach?.escapeDepth ?? 0));
+  }
+
   /** A match in the decoded text masks the bytes that it was decoded from. */
-  #findDecoded(
-    bytes: Buffer,
-    find = (text: Buffer): Replacement[] => this.#find(text),
-    depth = this.#reach?.escapeDepth ?? 0,
-  ): Replacement[] {
+  #findDecoded(bytes: Buffer, find: (text: Buffer) => Replacement[], depth: number): Replacement[] {
     const found = find(bytes);
     if (depth === 0 || !bytes.includes(0x5c)) return found;
     const origins: [start: number, end: number][] = [];
@@ -359,8 +366,12 @@ export class Redactor {
     return partial.map((one) => (one.end === text.length ? { ...one, end: bytes.length } : one));
   }
 
+  #find(bytes: Buffer, rules?: MaskRules, spansOf?: SpanFinder): Replacement[] {
+    return findThroughColours(bytes, (text) => this.#findAsWritten(text, rules, spansOf));
+  }
+
   /** Every pattern sees the original text, so that one mask cannot remove the text that another matches on. */
-  #find(bytes: Buffer, rules: MaskRules = this.#rules.mask, spansOf: SpanFinder = secretsIn): Replacement[] {
+  #findAsWritten(bytes: Buffer, rules: MaskRules = this.#rules.mask, spansOf: SpanFinder = secretsIn): Replacement[] {
     if (rules.length === 0) return [];
     const text = bytes.toString();
     // UTF-16 that is taken for UTF-8 has a NUL beside each letter.
@@ -387,21 +398,15 @@ export class Redactor {
     let keptEnd = hasMargin ? Math.min(marginStart, ...doubtful.map(({ start }) => start)) : bytes.length;
     // The margin must not split a UTF-8 character.
     for (let steps = 0; steps < 3 && ((bytes[keptEnd] ?? 0) & 0xc0) === 0x80; steps += 1) keptEnd += 1;
-    const parts: Buffer[] = [];
-    let at = piece.start;
-    let isAfterMatch = false;
-    for (const { start, end, text } of found.sort((left, right) => left.start - right.start)) {
-      if (start >= keptEnd) break;
-      if (start > at || (start === at && !(isAfterMatch && doubtful.length > 0))) {
-        parts.push(bytes.subarray(at, start), Buffer.from(text));
-        this.counts.maskedMatches += 1;
-      }
-      at = Math.max(at, end);
-      isAfterMatch = true;
-    }
-    parts.push(bytes.subarray(at, Math.max(at, keptEnd)));
+    const ranges = merged(
+      found.filter(({ start }) => start < keptEnd),
+      doubtful.length > 0,
+    );
+    this.counts.maskedMatches += ranges.length;
+    const isWhole = piece.start === 0 && !hasMargin;
+    const masked = replaced(bytes, isWhole ? keepingJson(bytes, ranges) : ranges, piece.start, keptEnd);
     const withheldBytes = isCut ? 0 : doubtful.reduce((sum, { start, end }) => sum + end - start, 0);
-    return { bytes: Buffer.concat(parts), cutBytes: bytes.length - keptEnd, withheldBytes };
+    return { bytes: masked, cutBytes: bytes.length - keptEnd, withheldBytes };
   }
 }
 
@@ -437,26 +442,6 @@ function secretsOf(matches: readonly Match[], pattern: UserRegexp): MatchSpan[] 
 
 function regrouped(bytes: Buffer, { above, from }: Grouping): Buffer {
   return Buffer.concat([above, bytes.subarray(from)]);
-}
-
-function shifted(ranges: readonly Replacement[], bytes: number): Replacement[] {
-  return ranges.map(({ start, end, text }) => ({ start: start + bytes, end: end + bytes, text }));
-}
-
-function within(ranges: readonly Replacement[], from: number, to: number): Replacement[] {
-  return ranges
-    .map(({ start, end, text }) => ({ start: Math.max(start, from), end: Math.min(end, to), text }))
-    .filter(({ start, end }) => start < end);
-}
-
-/** Returns the ranges from their first byte on that `covers` does not have. */
-function uncovered(ranges: readonly Replacement[], covers: readonly Replacement[]): Replacement[] {
-  const sorted = covers.toSorted((left, right) => left.start - right.start);
-  return ranges.flatMap((range) => {
-    let { start } = range;
-    for (const cover of sorted) if (cover.start <= start) start = Math.max(start, cover.end);
-    return start < range.end ? [{ ...range, start }] : [];
-  });
 }
 
 /** Maps each UTF-16 unit of `text`, except NULs, to its range in the bytes that it was decoded from. */

@@ -2,6 +2,7 @@
 import { decodeEscapes } from '../../lib/parsers/common/escapes.js';
 import { indexOfByte } from '../../lib/parsers/common/fields.js';
 import { UserRegexp } from '../../lib/parsers/pattern.js';
+import { withoutColours } from '../../server/pipelines/colour-codes.js';
 import { Redactor, type FieldInText } from '../../server/pipelines/redactor.js';
 import { someItem, somePair, type PairTest } from './json-pairs.js';
 import { escapeDepth, Prefilter } from './prefilter.js';
@@ -15,6 +16,8 @@ export interface RuleId {
 
 /** Finding one match takes linear time, but finding all of them may take quadratic time. */
 const searchMsMax = 2000;
+
+const escapeCharacter = new UserRegexp('\\x1b').program;
 
 export class SlowMask extends Error {}
 
@@ -62,6 +65,8 @@ export class CompiledRules {
   readonly redactor: Redactor;
   readonly hasMasks: boolean;
   readonly #prefilter: Prefilter | undefined;
+  /** With masks, `#prefilter` passes every text with an ESC. This one treats ESC as any other character. */
+  readonly #literalPrefilter: Prefilter;
 
   constructor(sets: readonly RuleSet[]) {
     const drop: RulePattern[] = [];
@@ -82,34 +87,41 @@ export class CompiledRules {
       route.map((each, index) => ({ ...each, set, rule: `route[${index}]` })),
     );
     const programs = [...drop, ...mask.map(({ pattern }) => pattern)].map(({ program }) => program);
-    this.#prefilter = programs.length === 0 ? undefined : new Prefilter(programs);
     this.hasMasks = mask.length > 0;
+    this.#literalPrefilter = new Prefilter(programs);
+    if (this.hasMasks) this.#prefilter = new Prefilter([...programs, escapeCharacter]);
+    else if (drop.length > 0) this.#prefilter = this.#literalPrefilter;
     const reach = { escapeDepth, fieldsIn: (bytes: Buffer, name?: string) => this.#fieldsIn(bytes, name) };
     this.redactor = new Redactor({ drop, mask }, { droppedRecords: 0, maskedMatches: 0 }, reach);
   }
 
   mayMatchValue(bytes: Buffer, start: number, end: number): boolean {
     const prefilter = this.#prefilter;
-    if (prefilter === undefined || prefilter.isPlain(bytes, start, end)) return false;
+    if (prefilter === undefined || !this.#mayMatchText(prefilter, bytes, start, end)) return false;
+    const plain = this.hasMasks ? withoutColours(bytes.subarray(start, end))?.bytes : undefined;
+    if (plain === undefined) return true;
     return (
-      prefilter.mayMatch(bytes, start, end) || (this.hasMasks && this.#mayMatchWithin(bytes, start, end, escapeDepth))
+      this.#mayMatchText(prefilter, plain, 0, plain.length) ||
+      this.#mayMatchText(this.#literalPrefilter, bytes, start, end)
     );
   }
 
-  readonly mayMatchField: PairTest = (bytes, nameStart, nameEnd, start, end) =>
-    this.#mayMatchPair(bytes, nameStart, nameEnd, start, end) ||
-    someItem(bytes, nameStart, nameEnd, start, end, this.#mayMatchPair) ||
-    this.#mayMatchWithin(bytes, start, end, escapeDepth);
+  readonly mayMatchField: PairTest = (bytes, nameStart, nameEnd, start, end) => {
+    const test = (this.#prefilter ?? this.#literalPrefilter).mayMatchPair;
+    return (
+      test(bytes, nameStart, nameEnd, start, end) ||
+      someItem(bytes, nameStart, nameEnd, start, end, test) ||
+      somePairWithin(bytes, start, end, test, escapeDepth)
+    );
+  };
 
-  #mayMatchWithin(bytes: Buffer, start: number, end: number, depth: number): boolean {
-    if (somePair(bytes, start, end, this.#mayMatchPair)) return true;
-    if (depth === 0 || indexOfByte(bytes, 0x5c, start, end) < 0) return false;
-    const decoded = decodeEscapes({ bytes, start, end }, (size) => Buffer.allocUnsafe(size));
-    return decoded !== undefined && this.#mayMatchWithin(decoded.bytes, 0, decoded.end, depth - 1);
+  #mayMatchText(prefilter: Prefilter, bytes: Buffer, start: number, end: number): boolean {
+    if (prefilter.isPlain(bytes, start, end)) return false;
+    return (
+      prefilter.mayMatch(bytes, start, end) ||
+      (this.hasMasks && somePairWithin(bytes, start, end, prefilter.mayMatchPair, escapeDepth))
+    );
   }
-
-  readonly #mayMatchPair: PairTest = (bytes, nameStart, nameEnd, start, end) =>
-    this.#prefilter?.mayMatchField(bytes, nameStart, nameEnd, start, end) ?? false;
 
   #fieldsIn(value: Buffer, name = ''): FieldInText[] {
     const fields: FieldInText[] = [];
@@ -117,7 +129,7 @@ export class CompiledRules {
     const offset = text.length - value.length;
     const collect: PairTest = (bytes, nameStart, nameEnd, start, end) => {
       // A value that reaches the end may be the beginning of a match.
-      if (end === text.length || this.#mayMatchPair(bytes, nameStart, nameEnd, start, end))
+      if (end === text.length || this.#literalPrefilter.mayMatchField(bytes, nameStart, nameEnd, start, end))
         fields.push({ name: bytes.toString('utf8', nameStart, nameEnd), start: start - offset, end: end - offset });
       return false;
     };
@@ -125,6 +137,14 @@ export class CompiledRules {
     somePair(text, offset, text.length, collect);
     return fields;
   }
+}
+
+/** Works like `somePair`, and also looks behind escapes. */
+function somePairWithin(bytes: Buffer, start: number, end: number, test: PairTest, depth: number): boolean {
+  if (somePair(bytes, start, end, test)) return true;
+  if (depth === 0 || indexOfByte(bytes, 0x5c, start, end) < 0) return false;
+  const decoded = decodeEscapes({ bytes, start, end }, (size) => Buffer.allocUnsafe(size));
+  return decoded !== undefined && somePairWithin(decoded.bytes, 0, decoded.end, test, depth - 1);
 }
 
 /** The DFAs of one combination of sets take up to a few megabytes. */

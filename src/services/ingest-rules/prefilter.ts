@@ -8,6 +8,7 @@ import { indexOfByte } from '../../lib/parsers/common/fields.js';
 import { UserRegexp } from '../../lib/parsers/pattern.js';
 import { Dfa } from '../../lib/parsers/regexp-dfa.js';
 import { ops, takes, unionOf, type Program } from '../../lib/parsers/regexp-program.js';
+import type { PairTest } from './json-pairs.js';
 
 /** JSON within JSON within JSON is as deep as collectors wrap a line. */
 export const escapeDepth = 3;
@@ -100,6 +101,9 @@ export class Prefilter {
       return this.mayMatchField(field, 0, length, length, field.length, depth + 1);
     });
   }
+
+  readonly mayMatchPair: PairTest = (bytes, nameStart, nameEnd, start, end) =>
+    this.mayMatchField(bytes, nameStart, nameEnd, start, end);
 
   /** The spellings mostly lead to one state after the value's first byte, so the value is read once. */
   #testSpellings(bytes: Buffer, nameStart: number, nameEnd: number, start: number, end: number): boolean | undefined {

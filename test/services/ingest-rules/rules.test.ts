@@ -5,52 +5,13 @@ import { UserRegexp } from '../../../src/lib/parsers/pattern.js';
 import { compileRedaction } from '../../../src/server/pipelines/check-parsing.js';
 import { Redactor } from '../../../src/server/pipelines/redactor.js';
 import { escapeDepth, Prefilter } from '../../../src/services/ingest-rules/prefilter.js';
-import { openRules } from '../../../src/services/ingest-rules/request-rules.js';
-import { checkRuleSets } from '../../../src/services/ingest-rules/written.js';
-import { decodeTask } from '../../../src/services/ingest/decode-task.js';
-import type { DecodedRequest } from '../../../src/services/ingest/group-decoder.js';
-import type { RecordWriter } from '../../../src/services/ingest/record-writer.js';
-import type { Target } from '../../../src/services/ingest/rules.js';
 import { writeFittingValue } from '../../../src/services/protocols/common/fitting.js';
 import { keepUnread } from '../../../src/services/protocols/common/malformed.js';
-import { recordsOf, testLimits } from '../../support/ingest.js';
 import { rounds } from '../../support/rounds.js';
+import { line, run, setsOf, type Write } from './decoder.js';
 
 const password = 'password=(?<value>[^\\s"]+)';
 const card = '\\b\\d{4}(-\\d{4}){3}\\b';
-const setsOf = (...sets: object[]) =>
-  checkRuleSets(sets.map((set) => JSON.stringify({ name: 'a', topics: 'web', ...set })));
-
-type Write = (out: RecordWriter) => void;
-
-const line =
-  (text: string | Buffer, attributes: Record<string, string> = {}, labels: Record<string, string> = {}): Write =>
-  (out) => {
-    out.begin();
-    out.timestamp(7n);
-    out.value(Buffer.from(text));
-    for (const [key, value] of Object.entries(attributes)) out.attribute(key, value);
-    out.end(out.labels(Object.entries(labels)));
-  };
-
-async function run(sets: object[], writes: Write[], targets: Record<string, Target | string> = {}) {
-  const format = { name: 'given', decode: (_: Buffer, out: RecordWriter) => writes.forEach((write) => write(out)) };
-  const { shards, outcomes } = await decodeTask([format], async () => openRules).run({
-    body: Buffer.alloc(0),
-    requests: [{ format: 'given', options: undefined, encodings: [], defaultShard: 0, bodyBytes: 0, nowMs: 0 }],
-    limits: { ...testLimits, records: { ...testLimits.records, recordBytesMax: 40_000 } },
-    routing: { shardCount: 1, isPinned: false, hasLabelCodec: true },
-    plan: {
-      id: 1,
-      text: JSON.stringify(setsOf(...sets)),
-      topic: 'web',
-      targets: new Map(Object.entries(targets)),
-      isFinal: false,
-    },
-  });
-  const records = shards.flatMap(({ shard, batches }) => batches.flatMap((batch) => recordsOf(batch, shard)));
-  return { ...(outcomes[0] as DecodedRequest), records, texts: records.map(({ text }) => text) };
-}
 
 const masks = [{ mask: [password, card, 'contraseña=(?<value>\\S+)'] }];
 
@@ -62,7 +23,7 @@ test.each([
   ['{"user": {"password" : "hunter2"}, "n": 1}', '{"user": {"password" : "***"}, "n": 1}'],
   ['{"broken:1,"password":"hunter2', '{"broken:1,"password":"***'],
   [Buffer.from('contraseña=hunter2', 'latin1'), '***'],
-  ['{"password":["hunter2", 7],"a":["b"]}', '{"password":["***", ***],"a":["b"]}'],
+  ['{"password":["hunter2", 7],"a":["b"]}', '{"password":["***", "***"],"a":["b"]}'],
   ['12:00 stdout F {"password":"hunter2"}', '12:00 stdout F {"password":"***"}'],
   [String.raw`{"body":"{\"password\":\"hunter2\"}"}`, String.raw`{"body":"{\"password\":\"***\"}"}`],
   ['nothing to hide', 'nothing to hide'],
@@ -97,7 +58,12 @@ test('a mask that is written for the JSON of a sender finds a field that was tak
     [{ mask }],
     [line('a', { 'user.password': 'x', 'all.pin': '[1, 2]', pin: '1234', spin: '1' })],
   );
-  expect(records[0]?.attributes).toEqual({ 'user.password': '***', 'all.pin': '[***, ***]', pin: '***', spin: '1' });
+  expect(records[0]?.attributes).toEqual({
+    'user.password': '***',
+    'all.pin': '["***", "***"]',
+    pin: '***',
+    spin: '1',
+  });
 });
 
 test('an attribute that resembles the one before it is looked at anew', async () => {

@@ -173,6 +173,26 @@ test.each(['docker', 'cri'] as const)(
   },
 );
 
+test('colour codes hide no secret, wherever a pause or the runtime cuts the line', async () => {
+  const text = '2026-1 \x1b[36mpassword\x1b[0m=QQ \x1b[33m7777 77\x1b[1m77 7777 7777\x1b[39m ok';
+  const [file, docker, cri] = await Promise.all(
+    (['plain', 'docker', 'cri'] as const).map((format) => sourceOf({}, { format })),
+  );
+  for (let at = 1; at < text.length; at += 1) {
+    const parts = [text.slice(0, at), `${text.slice(at)}\n`];
+    for (const [source, written] of [
+      [file!(), parts],
+      [docker!(), parts.map((part) => piece('docker', 'stdout', part))],
+      [cri!(), parts.map((part) => piece('cri', 'stdout', part))],
+    ] as const) {
+      source.write(written[0]!);
+      source.pause(longMs);
+      source.write(written[1]!);
+      expect(source.end().texts.join(''), `cut at ${at}`).toMatch(/^2026-1 [^Q7]*k$/);
+    }
+  }
+});
+
 test('a pause sends what is decided, and the rest follows as a record of its own', async () => {
   const source = (await sourceOf({}))();
   source.write('login password=QQ');

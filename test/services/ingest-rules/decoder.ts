@@ -1,0 +1,42 @@
+/** Runs rules in a decoder, without a node. */
+import { openRules } from '../../../src/services/ingest-rules/request-rules.js';
+import { checkRuleSets } from '../../../src/services/ingest-rules/written.js';
+import { decodeTask } from '../../../src/services/ingest/decode-task.js';
+import type { DecodedRequest } from '../../../src/services/ingest/group-decoder.js';
+import type { RecordWriter } from '../../../src/services/ingest/record-writer.js';
+import type { Target } from '../../../src/services/ingest/rules.js';
+import { recordsOf, testLimits } from '../../support/ingest.js';
+
+export const setsOf = (...sets: object[]) =>
+  checkRuleSets(sets.map((set) => JSON.stringify({ name: 'a', topics: 'web', ...set })));
+
+export type Write = (out: RecordWriter) => void;
+
+export const line =
+  (text: string | Buffer, attributes: Record<string, string> = {}, labels: Record<string, string> = {}): Write =>
+  (out) => {
+    out.begin();
+    out.timestamp(7n);
+    out.value(Buffer.from(text));
+    for (const [key, value] of Object.entries(attributes)) out.attribute(key, value);
+    out.end(out.labels(Object.entries(labels)));
+  };
+
+export async function run(sets: object[], writes: Write[], targets: Record<string, Target | string> = {}) {
+  const format = { name: 'given', decode: (_: Buffer, out: RecordWriter) => writes.forEach((write) => write(out)) };
+  const { shards, outcomes } = await decodeTask([format], async () => openRules).run({
+    body: Buffer.alloc(0),
+    requests: [{ format: 'given', options: undefined, encodings: [], defaultShard: 0, bodyBytes: 0, nowMs: 0 }],
+    limits: { ...testLimits, records: { ...testLimits.records, recordBytesMax: 40_000 } },
+    routing: { shardCount: 1, isPinned: false, hasLabelCodec: true },
+    plan: {
+      id: 1,
+      text: JSON.stringify(setsOf(...sets)),
+      topic: 'web',
+      targets: new Map(Object.entries(targets)),
+      isFinal: false,
+    },
+  });
+  const records = shards.flatMap(({ shard, batches }) => batches.flatMap((batch) => recordsOf(batch, shard)));
+  return { ...(outcomes[0] as DecodedRequest), records, texts: records.map(({ text }) => text) };
+}
