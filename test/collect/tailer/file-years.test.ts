@@ -63,3 +63,15 @@ test('a last line from a wrong clock moves the days before the present into no o
     written(timesMs).map((at, index) => at + marks[index]),
   );
 });
+
+test.each([
+  [['2019-01-02', '2019-01-03', '2019-07-01', '2019-12-31']],
+  [['2019-01-01', '2019-01-02', '2019-12-20', '2019-12-31']],
+  [['2019-01-02', '2019-12-31']],
+  [['2018-06-12', '2019-06-10']],
+  // The zone of these writers is ahead.
+  [['2019-12-31', '2020-01-01', '2019-12-31']],
+])('the lines of the sparse log %j get their years', async (days) => {
+  const timesMs = days.map(Date.parse);
+  expect(await readBack(timesMs, timesMs.at(-1)! + 11 * hourMs)).toEqual(written(timesMs));
+});

@@ -58,6 +58,10 @@ export class YearSamples {
 
   /** Returns undefined if the time of the last write is enough for all lines. */
   years(writtenMs: number): LogYears | undefined {
+    return this.#countedBack(writtenMs) ?? this.#beginningAYearBack(writtenMs);
+  }
+
+  #countedBack(writtenMs: number): LogYears | undefined {
     const [first] = this.#lines;
     if (first === undefined) return undefined;
     const latestMs = Math.min(writtenMs, Date.now()) + aheadMsMax;
@@ -77,6 +81,19 @@ export class YearSamples {
       while (offset > (points[index]?.endOffset ?? Infinity)) index -= 1;
       return Math.min(writtenMs, (points[index]?.dateMs ?? Infinity) + halfYearMs);
     };
+  }
+
+  /**
+   * A sparse log cannot be counted back. If it begins with dates just after its last write and then steps back by days, those
+   * dates are of the year before, and not of a clock that is ahead.
+   */
+  #beginningAYearBack(writtenMs: number): LogYears | undefined {
+    const lastWriteMs = Math.min(writtenMs, Date.now());
+    const datesMs = this.#lines.map(({ date }) => dateMsOf(date, lastWriteMs + aheadMsMax));
+    const after = datesMs.findIndex((dateMs) => dateMs <= lastWriteMs);
+    if (!((datesMs[after - 1] ?? NaN) - (datesMs[after] ?? NaN) > dayMs)) return undefined;
+    const { endOffset } = this.#lines[after] as DatedLine;
+    return (offset) => (offset < endOffset ? lastWriteMs - aheadMsMax : writtenMs);
   }
 }
 
