@@ -569,6 +569,10 @@ paths:
                       properties:
                         name: { type: string }
                         type: { type: string, description: As DuckDB names it. }
+                  notices:
+                    type: array
+                    description: What a reader must know, such as the filter of an archive. The header X-Logboom-Notice has it too.
+                    items: { type: string }
                   rows: { type: array, items: { type: object, description: Keyed by column name. } }
                   gaps: { $ref: '#/components/schemas/Gaps' }
                   staleness: { $ref: '#/components/schemas/Staleness' }

@@ -25,6 +25,7 @@ export interface SqlResult {
   readonly isCut: boolean;
   /** Only a stale result has gaps. They follow the rows, so those of a result that is cut are not known. */
   readonly gaps?: readonly Gap[] | undefined;
+  readonly notices?: readonly string[] | undefined;
 }
 
 const errorIn = (line: string): ApiError => new ApiError(200, (JSON.parse(line) as { error: ErrorJson }).error);
@@ -144,8 +145,8 @@ function resultOf(json: string, isCut: boolean): SqlResult {
   }
   const cellOf = (value: unknown): string | null =>
     value === null || typeof value === 'string' ? value : jsonOf(value);
-  const { gaps } = JSON.parse(json) as Pick<SqlResult, 'gaps'>;
-  return { columns, gaps, rows: rows.map((row) => [...keys].map((key) => cellOf(row[key] ?? null))), isCut };
+  const { gaps, notices } = JSON.parse(json) as Pick<SqlResult, 'gaps' | 'notices'>;
+  return { columns, gaps, notices, rows: rows.map((row) => [...keys].map((key) => cellOf(row[key] ?? null))), isCut };
 }
 
 export const isNumeric = ({ type }: Column): boolean =>

@@ -152,6 +152,11 @@ function Result({ statement, result }: ResultProps): JSX.Element {
   return (
     <>
       <Gaps gaps={result.gaps ?? []} />
+      {result.notices?.map((notice) => (
+        <Notice key={notice} tone="warn">
+          <Text value={notice} />
+        </Notice>
+      ))}
       <div class="row wrap">
         <strong class="total">
           {isCut ? `The first ${counted(rows.length, 'row')}` : counted(rows.length, 'row')}

@@ -242,7 +242,8 @@ const sql = tool(
   { statement: z.string(), limit: limitInput(100) },
   async ({ statement, limit }, { client, answer, options }) => {
     let rowCount: number | undefined;
-    for await (const { columns, rows } of client.sql.pages(statement, { ...options, keepJson: true })) {
+    const onNotice = (notice: string): void => answer.note(notice);
+    for await (const { columns, rows } of client.sql.pages(statement, { ...options, keepJson: true, onNotice })) {
       if (rowCount === undefined) answer.add(columns.map(({ name }) => cellText(name)).join(','));
       rowCount ??= 0;
       for (const row of rows) {

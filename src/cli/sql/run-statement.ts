@@ -40,6 +40,7 @@ export interface SqlRun {
 export async function runStatement(run: SqlRun, statement: string): Promise<void> {
   const { client, context, options } = run;
   const gaps: Gap[] = [];
+  const notices: string[] = [];
   let stats: SqlStats | undefined;
   const progress = new StatementProgress(context);
   const request: SqlOptions = {
@@ -49,6 +50,7 @@ export async function runStatement(run: SqlRun, statement: string): Promise<void
     signal: context.signal,
     onGap: options.partial ? (gap) => void gaps.push(gap) : undefined,
     onProgress: context.io.stderr.isTTY === true ? (told) => progress.show(told) : undefined,
+    onNotice: (notice) => void notices.push(notice),
     onStats: (told) => void (stats = told),
   };
   try {
@@ -68,7 +70,7 @@ export async function runStatement(run: SqlRun, statement: string): Promise<void
     if (hint !== undefined) setHint(error, hint);
     throw error;
   }
-  report(context, gaps, options.explain ? stats : undefined);
+  report(context, { gaps, notices }, options.explain ? stats : undefined);
   run.resetStaleness();
 }
 
@@ -112,9 +114,15 @@ async function printLines({ io, output, format }: CommandContext, chunks: AsyncI
 }
 
 /** Writes to standard error in every format, because standard output has only rows. */
-function report(context: CommandContext, gaps: readonly Gap[], stats: SqlStats | undefined): void {
-  if (context.format === 'json' && (gaps.length > 0 || stats))
-    context.io.stderr.write(`${escapeQuotedControls(toJsonLine({ gaps, explain: stats }).trimEnd())}\n`);
+function report(
+  context: CommandContext,
+  { gaps, notices }: { gaps: readonly Gap[]; notices: readonly string[] },
+  stats: SqlStats | undefined,
+): void {
+  const remarks = { gaps, ...(notices.length > 0 && { notices }), explain: stats };
+  if (context.format === 'json' && (gaps.length + notices.length > 0 || stats))
+    context.io.stderr.write(`${escapeQuotedControls(toJsonLine(remarks).trimEnd())}\n`);
+  for (const notice of notices) context.note(context.messagePalette.yellow(escapeControls(notice)));
   for (const gap of gaps) {
     const text = `incomplete: ${gapText(gap)} (${gap.reason})`;
     context.note(context.messagePalette.yellow(escapeControls(text)));

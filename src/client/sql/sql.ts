@@ -25,6 +25,8 @@ export interface SqlOptions extends CallOptions, GapOptions, StaleOptions {
   readonly noPushdown?: boolean | undefined;
   /** Is called a few times a second while a statement runs. Servers up to 0.4.0 report no progress. */
   readonly onProgress?: ((progress: SqlProgress) => void) | undefined;
+  /** Receives, before the rows, what a reader must know to understand them, such as the filter of an archive. */
+  readonly onNotice?: ((notice: string) => void) | undefined;
   /** Receives the statistics at the end. */
   readonly onStats?: ((stats: SqlStats) => void) | undefined;
 }
@@ -133,6 +135,7 @@ export class Sql {
     try {
       for (;;) {
         const message = ahead.shift() ?? (await nextOf(rest, onProgress));
+        for (const notice of message.notices) options.onNotice?.(notice);
         if (!message.done) {
           yield message;
           continue;

@@ -47,7 +47,8 @@ export class SqlService implements SqlEngine {
       executeSql: async (request, sink, context) => {
         const execution = executionOf(request);
         await this.#statements.run({ type: 'execute', ...execution }, context, (event) => {
-          if (event.type === 'columns') return sink.write({ columns: event.columns, done: false });
+          if (event.type === 'columns')
+            return sink.write({ columns: event.columns, notices: event.notices, done: false });
           if (event.type === 'progress') return sink.write({ progress: event.progress, done: false });
           if (event.type === 'done') return sink.write({ done: true, stats: event.stats, gaps: event.gaps });
           return sink.write(execution.encoding.kind === 'rows' ? event.bytes : { data: event.bytes, done: false });

@@ -72,7 +72,9 @@ export class Statements {
       // The caller takes one event at a time, and progress is reported beside the rows.
       let emitted = Promise.resolve();
       const emitInTime: Emit = (event) => (emitted = emitted.then(() => orAborted(emit(event), context.signal)));
-      const conversation = new Conversation(this.#parts, tables, context, emitInTime);
+      const conversation = new Conversation(this.#parts, tables, context, (event) =>
+        emitInTime(event.type === 'columns' ? { ...event, notices: tables.notices } : event),
+      );
       const run = (): Promise<JobOutcome> => this.#runInSlot(job, conversation, context);
       const report = (): Promise<void> => emitInTime({ type: 'progress', progress: tables.progress });
       const showsProgress = job.type === 'execute' && job.progress === true;

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { SeededRandom, testSeed } from '../../integration/support/random.js';
 import { startSecuredNode } from '../../support/secured-node.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { startTestNode } from '../../support/test-node.js';
 import { appendRandomRows } from './random-data.js';
 import { ask, clientOf, failureOf, rowsOf } from './support.js';
 
@@ -40,4 +41,26 @@ test("an export's files are a table with the rows of its topic, also after reten
   expect((await failureOf(ask(node, 'FROM archive."web-files"', other))).reason).toMatch(
     /^(PERMISSION_DENIED|EXPORT_NOT_FOUND)$/,
   );
+});
+
+test('a statement over a filtered archive names the filter', async () => {
+  const location = await temporaryDirectory();
+  const node = await startTestNode({ flags: ['--api-enabled', `--export-allowed-locations=${location}`] });
+  const { api, addresses } = node.node;
+  await fetch(`${addresses.api}/v1/topics/web/records`, { method: 'POST', body: 'ошибка\nfine' });
+  for (const [name, filter] of Object.entries({ some: '{} |= "ошибка"', every: '' })) {
+    await api.call('CreateExport', { definition: { name, topic: 'web', location: `${location}/${name}`, filter } }, {});
+    await api.call('FlushExport', { name }, {});
+  }
+  const notices: string[] = [];
+  const statement = 'SELECT count(*)::INTEGER AS n FROM archive.some JOIN archive.every USING (seq)';
+  const { rows } = await clientOf(node).sql.query(statement, { onNotice: (notice) => void notices.push(notice) });
+  expect([rows, notices]).toEqual([
+    [{ n: 1 }],
+    ['archive.some has only the records that passed its filter: {} |= "ошибка"'],
+  ]);
+  const post = (format: string) =>
+    fetch(`${addresses.api}/v1/sql?format=${format}`, { method: 'POST', body: statement });
+  expect(await (await post('json')).json()).toMatchObject({ notices, rows });
+  expect((await post('csv')).headers.get('x-logboom-notice')).toContain('passed its filter');
 });

@@ -23,6 +23,7 @@ const bodyBytesMax = 256 * 1024;
 /** This much of a response is buffered, so that a statement with a small result gets an HTTP error status if it fails. */
 const heldBytesMax = 256 * 1024;
 
+const noticeCharactersMax = 2000;
 const lineFeed = 0x0a;
 const comma = 0x2c;
 
@@ -67,7 +68,7 @@ export function sqlRoute(parts: ListenerParts): HttpRoute {
         stale,
         allowPartial: allowsPartial,
       };
-      const messages = withStalenessHeader(exchange, parts.api.stream('ExecuteSql', request, exchange.context));
+      const messages = withHeaders(exchange, parts.api.stream('ExecuteSql', request, exchange.context));
       const checked = allowsPartial ? messages : withoutGaps(messages);
       await send(parts, exchange, format.type, name === 'json' ? asObject(checked) : asLines(checked));
     },
@@ -90,12 +91,19 @@ function valueMessage(value: null | boolean | number | string): Init<SqlValue> {
   return Number.isSafeInteger(value) ? { integer: String(value) } : { real: value };
 }
 
-async function* withStalenessHeader(
+async function* withHeaders(
   exchange: Exchange,
   messages: AsyncIterable<ExecuteSqlResponse>,
 ): AsyncGenerator<ExecuteSqlResponse> {
   for await (const message of messages) {
-    if (!exchange.response.headersSent) setStalenessHeader(exchange, message);
+    const { response } = exchange;
+    if (!response.headersSent) setStalenessHeader(exchange, message);
+    // A header holds printable ASCII only, and clients refuse a long one.
+    const notice = message.notices
+      .join('; ')
+      .slice(0, noticeCharactersMax)
+      .replace(/[^ -~]/g, '?');
+    if (notice !== '' && !response.headersSent) response.setHeader('x-logboom-notice', notice);
     yield message;
   }
 }
@@ -127,12 +135,12 @@ async function* asLines(messages: AsyncIterable<ExecuteSqlResponse>): AsyncGener
 async function* asObject(messages: AsyncIterable<ExecuteSqlResponse>): AsyncGenerator<Chunk> {
   let isFirst = true;
   let hasRows = false;
-  for await (const { columns, data, done, gaps, stats, staleness, progress } of messages) {
+  for await (const { columns, notices, data, done, gaps, stats, staleness, progress } of messages) {
     if (progress !== undefined) {
       yield { progress };
       continue;
     }
-    if (isFirst) yield `{"columns":${JSON.stringify(columns)},"rows":[`;
+    if (isFirst) yield `${JSON.stringify({ columns, ...(notices.length > 0 && { notices }) }).slice(0, -1)},"rows":[`;
     isFirst = false;
     if (data.length > 0) {
       // JSON has line feeds only between rows.

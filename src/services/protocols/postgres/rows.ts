@@ -22,6 +22,7 @@ export class ResultRows {
   #fields: readonly ResultField[] | undefined;
   /** The buffer holds whole DataRow or CopyData messages. */
   #unsent: Buffer = Buffer.alloc(0);
+  #notices: string[] = [];
   #state: State = 'new';
 
   constructor(
@@ -44,7 +45,10 @@ export class ResultRows {
     if (this.#state === 'new') {
       this.#state = 'running';
       const event = await this.#until(signal, () => this.#next());
-      if (event?.type === 'columns') this.#fields = resultFieldsOf(event);
+      if (event?.type === 'columns') {
+        this.#fields = resultFieldsOf(event);
+        this.#notices = [...(event.notices ?? [])];
+      }
     }
     this.#ended.signal.throwIfAborted();
     return this.#fields ?? [];
@@ -56,6 +60,8 @@ export class ResultRows {
    */
   async send(channel: Channel, rowsMax: number, isSkipped: boolean, signal: AbortSignal): Promise<number> {
     await this.fields(signal);
+    for (const notice of this.#notices.splice(0))
+      channel.send(report('WARNING', new PostgresError(SqlState.warning, notice)));
     return this.#until(signal, async () => {
       let count = 0;
       while (count < rowsMax && this.#state === 'running') {

@@ -82,7 +82,7 @@ export interface StatementDescription {
 /** Apart from `progress`, `columns` comes first. `done` comes last. */
 export type SqlEvent =
   | { readonly type: 'progress'; readonly progress: SqlProgress }
-  | { readonly type: 'columns'; readonly columns: readonly SqlColumn[] }
+  | { readonly type: 'columns'; readonly columns: readonly SqlColumn[]; readonly notices?: readonly string[] }
   /** `bytes` always holds whole rows. */
   | { readonly type: 'rows'; readonly bytes: Buffer }
   | { readonly type: 'done'; readonly stats: SqlStats; readonly gaps: readonly Gap[] };

@@ -37,6 +37,7 @@ const groupingShardsMax = 8;
 export class Tables {
   readonly work = { shards: 0, recordsSkipped: 0, recordsScanned: 0, recordsAggregated: 0, bytesScanned: 0 };
   readonly usage: ColdUsage = { requests: 0, bytes: 0, cachedBytes: 0 };
+  readonly notices: string[] = [];
   readonly #parts: TableParts;
   readonly #local: LocalShards;
   readonly #segments: SegmentFeed;
@@ -131,6 +132,8 @@ export class Tables {
       schema === 'archive'
         ? { archive: await this.#parts.archives().open(name, this.#context) }
         : await this.#pin(name);
+    if ('archive' in table && table.archive.filter !== '')
+      this.notices.push(`archive.${name} has only the records that passed its filter: ${table.archive.filter}`);
     this.work.shards += ('archive' in table ? table.archive : table).shards.length;
     this.#numbers.set(key, this.#tables.length);
     return this.#tables.push(table) - 1;

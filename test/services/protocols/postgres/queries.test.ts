@@ -132,6 +132,16 @@ test('a result that lacks records is an error, unless the session allows it', as
   ]);
 });
 
+test('a query of a filtered archive warns of the filter', async () => {
+  const location = await temporaryDirectory();
+  const { url, node } = await startPostgresNode([`--export-allowed-locations=${location}`]);
+  const definition = { name: 'some', topic: 'web', location, filter: '{} |= "nothing"' };
+  await node.api.call('CreateExport', { definition }, { authorization: `Bearer ${tokens.ops.token}` });
+  const client = await logIn(url, tokens.reader.token);
+  expect(await client.query('SELECT count(*) FROM archive.some')).toContain('WARNING 01000');
+  expect(client.text).toContain('passed its filter: {} |= "nothing"');
+});
+
 test('a statement ends by its key, by statement_timeout, and when its client leaves', async () => {
   const { url, metrics } = await startPostgresNode(['--sql-concurrent=1']);
   const [client, other] = [await logIn(url, tokens.reader.token), await logIn(url, tokens.reader.token)];

@@ -118,7 +118,11 @@ export interface ExecuteSqlResponse {
   /** Records that retention deleted while the statement ran, or that an archive lacks. Empty if the result is complete. */
   readonly gaps: readonly Gap[];
   /** Only in the messages that `progress` of the request asks for. */
-  readonly progress?: SqlProgress | undefined;
+  readonly progress?:
+    | SqlProgress
+    | undefined;
+  /** In the first message only: what a reader must know to understand the result, such as the filter of an archive. */
+  readonly notices: readonly string[];
   readonly staleness?: Staleness | undefined;
 }
 
@@ -792,6 +796,7 @@ function createBaseExecuteSqlResponse(): ExecuteSqlResponse {
     stats: undefined,
     gaps: [],
     progress: undefined,
+    notices: [],
     staleness: undefined,
   };
 }
@@ -818,6 +823,9 @@ export const ExecuteSqlResponse: MessageFns<ExecuteSqlResponse> = {
     }
     if (message.progress !== undefined) {
       SqlProgress.encode(message.progress, writer.uint32(58).fork()).join();
+    }
+    for (const v of message.notices) {
+      writer.uint32(66).string(v!);
     }
     if (message.staleness !== undefined) {
       Staleness.encode(message.staleness, writer.uint32(114).fork()).join();
@@ -894,6 +902,14 @@ export const ExecuteSqlResponse: MessageFns<ExecuteSqlResponse> = {
             message.progress = SqlProgress.decode(reader, reader.uint32());
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.notices.push(reader.string());
+            continue;
+          }
           case 14: {
             if (tag !== 114) {
               break;
@@ -930,6 +946,7 @@ export const ExecuteSqlResponse: MessageFns<ExecuteSqlResponse> = {
     message.progress = (object.progress !== undefined && object.progress !== null)
       ? SqlProgress.fromPartial(object.progress)
       : undefined;
+    message.notices = object.notices?.map((e) => e) || [];
     message.staleness = (object.staleness !== undefined && object.staleness !== null)
       ? Staleness.fromPartial(object.staleness)
       : undefined;
