@@ -23,6 +23,11 @@ export function bodyTooLarge(bytesMax: number, state: '' | 'decompressed ' = '')
   );
 }
 
+export function tooManyItems(what: string, max: number): LogboomError {
+  const message = `the request has more than ${max} ${what}; nothing was stored, send less at a time`;
+  return new LogboomError('REQUEST_TOO_LARGE', message, { facts: { max } });
+}
+
 /** The sender has seldom set a deadline itself, so "the deadline has passed" would tell it nothing. */
 export function writeNotConfirmed(cause: LogboomError): LogboomError {
   const message =

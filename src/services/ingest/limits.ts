@@ -7,3 +7,6 @@ export interface IngestLimits {
   readonly nesting: number;
   readonly records: StreamsLimits;
 }
+
+/** A request may have this many items. A small body can unpack to millions, which would occupy a worker for minutes. */
+export const itemsMax = 500_000;

@@ -6,6 +6,8 @@ import { TimeParser } from '../../lib/parsers/time/time.js';
 export interface TimeSetting {
   /** With a mode, a record that comes without a time gets the one in its line. */
   readonly mode?: TimeMode | 'none' | undefined;
+  /** The mode that applies unless the topic has one. */
+  readonly defaultMode?: TimeMode | undefined;
   /** The name of the time zone for times that state none. */
   readonly zone?: string | undefined;
 }

@@ -17,10 +17,11 @@ import { shardOfKey } from '../../lib/base/shards.js';
 import { fieldHeadBytesMax, utf8Bytes, type ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { replacedTextMark } from '../../lib/parsers/common/valid-text.js';
 import { mayBeMeant } from '../../lib/parsers/event-time/finder.js';
+import { tooManyItems } from './errors.js';
+import { itemsMax, type IngestLimits } from './limits.js';
 import { RecordTimes, type Timing } from './record-times.js';
 import { batchBytesOf, ShardBatches } from './shard-batches.js';
 import type { Reason } from '../../lib/base/errors.js';
-import type { IngestLimits } from './limits.js';
 import type { RequestRules } from './rules.js';
 import type { BatchMaker } from './batch-maker.js';
 import { shardOfLabels, type LabelPair, type EncodedLabelSet, type LabelSets } from './label-sets.js';
@@ -89,6 +90,8 @@ export class RecordWriter {
   line = 0;
   /** The request broke off within this body, so masks treat the end of each record as a possible part of a secret. */
   isBodyCut = false;
+  /** The body is a piece of a stream, which has no limit on its records. */
+  isStreamed = false;
   readonly times: RecordTimes;
   readonly labelSets: LabelSets;
   readonly #routing: Routing;
@@ -330,7 +333,7 @@ export class RecordWriter {
     if (verdict === undefined) {
       this.#count(this.#fields.length);
       this.#accepted += 1;
-      this.#seen += 1;
+      this.#countItem();
       return undefined;
     }
     // A cause may quote the record, and goes to the node's log too.
@@ -349,7 +352,7 @@ export class RecordWriter {
     const batches = (this.#shards[shard] ??= new ShardBatches(this.#maker));
     this.#count(batches.add(this.#fields, labels));
     this.#accepted += 1;
-    this.#seen += 1;
+    this.#countItem();
     if (mark !== undefined) this.#countMark(mark.kind, mark.cause);
     return undefined;
   }
@@ -367,7 +370,7 @@ export class RecordWriter {
    * line or record.
    */
   reject(reason: Reason, message: string): void {
-    this.#seen += 1;
+    this.#countItem();
     this.#rejected.set(reason, (this.#rejected.get(reason) ?? 0) + 1);
     if (this.#problems.length < problemsMax)
       this.#problems.push({
@@ -398,6 +401,11 @@ export class RecordWriter {
             marks: this.#marks,
           };
     return { shards: this.#shards, accepted: this.#accepted, remarks };
+  }
+
+  #countItem(): void {
+    this.#seen += 1;
+    if (this.#seen > itemsMax && !this.isStreamed) throw tooManyItems('records', itemsMax);
   }
 
   #countMark(kind: MarkKind, cause: string): void {

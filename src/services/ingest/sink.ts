@@ -67,7 +67,7 @@ export interface IngestRequest<Options, Report = unknown> {
   /** A producer makes the write idempotent. Without one, a record may be stored twice when a leader changes. */
   readonly producer?: IngestProducer | undefined;
   /** Each field that is set here overrides the same field of the topic's setting. */
-  readonly time?: TimeSetting;
+  readonly time?: TimeSetting | undefined;
   /**
    * A random number that selects the shard for records without a key or labels. Writes with the same number use the
    * same shard.
@@ -145,6 +145,11 @@ export class Sink {
     } finally {
       caller.leave();
     }
+  }
+
+  /** Creates the topic if it is missing, so that a request to several topics can fail before it stores anything. */
+  async prepare(topic: string, context: RequestContext): Promise<void> {
+    if (this.#topics.known(topic) === undefined) await this.#lookUp(topic, undefined, context);
   }
 
   /**
@@ -357,7 +362,11 @@ export class Sink {
         },
         plan,
         defaultShard: pinnedShard ?? shardChoice,
-        timing: { mode: given?.mode ?? time.mode, zone: given?.zone ?? time.zone, nowMs: environment.clock.wallMs() },
+        timing: {
+          mode: given?.mode ?? time.mode ?? given?.defaultMode,
+          zone: given?.zone ?? time.zone,
+          nowMs: environment.clock.wallMs(),
+        },
         context,
         onlyShards: undefined,
         onLeft: undefined,

@@ -20,6 +20,8 @@ interface Options {
   readonly shows?: string;
   /** The status for a token with the right, if it is an error. */
   readonly status?: number;
+  /** The status for a token without the right, if it is not 403. */
+  readonly refusal?: number;
   /** A further right that the request takes. */
   readonly also?: string;
 }
@@ -82,17 +84,23 @@ const rows: readonly Row[] = [
   ],
   [
     'POST PUT',
-    elastic('/_bulk', '/:index/_bulk', '/:index/:type/_bulk'),
+    elastic('/_bulk', '/:index/_bulk', '/:index/:type/_bulk', '/:index/_doc/_bulk'),
     ['append'],
-    { body: `{"index":{"_index":"${name}"}}\n{"message":"line"}\n`, shows: '"status":201' },
+    { body: `{"index":{"_index":"${name}"}}\n{"message":"line"}\n`, shows: '"status":201', refusal: 429 },
+  ],
+  [
+    'POST PUT',
+    elastic('/:index/_doc', '/:index/_doc/:id', '/:index/_create/:id'),
+    ['append'],
+    { body: { message: 'line' }, refusal: 429 },
   ],
   ['GET POST', elastic('/_refresh', '/:index/_refresh'), 'any token'],
   ['GET HEAD', elastic('', '/_license', '/_xpack', '/_cluster/health', '/_cat/health'), 'any token'],
-  ['GET HEAD', elastic('/_cat/templates/:name'), 'any token'],
+  ['GET HEAD', elastic('/_cat/templates/:name', '/_nodes/ingest'), 'any token'],
   ['GET HEAD PUT POST', elasticSetup.split(' ').flatMap((path) => elastic(`/${path}/:name`)), 'any token'],
   ['PUT HEAD', elastic('/:index'), 'any token'],
   ['GET POST PUT DELETE', elastic('/*'), 'any token', { status: 400 }],
-  ['POST', hec('', '/event', '/raw'), ['append'], { query: `index=${name}`, body: { event: 'line' } }],
+  ['POST', hec('', '/event', '/raw'), ['append'], { query: `index=${name}`, body: { event: 'line' }, refusal: 429 }],
   ['POST', hec('/ack'), 'any token', { body: { acks: [1] } }],
   ['GET', hec('/health'), 'public'],
   ['OPTIONS', hec('', '/event', '/raw'), 'public'],
@@ -264,7 +272,8 @@ test('every route refuses a request without a token or without its right, and ta
     const isServed = (status: number, content: string): boolean =>
       (each.status === undefined ? status < 300 : status === each.status) && content.includes(shows ?? '');
     const isRefused = (status: number, content: string): boolean =>
-      status === 403 || (shows !== undefined && (status === 404 || (status === 200 && !content.includes(shows))));
+      status === (each.refusal ?? 403) ||
+      (shows !== undefined && (status === 404 || (status === 200 && !content.includes(shows))));
     await check('without a token', undefined, anyOf === 'public' ? isServed : (status) => status === 401);
     if (typeof anyOf !== 'string') await check('with every other right', each.wrong.token, isRefused);
     if (anyOf !== 'public') await check('with the right', each.right.token, isServed);

@@ -8,6 +8,7 @@ import { topicOfIndex } from '../../../../src/services/protocols/shippers/common
 import { splitBody, type ItemFormat } from '../../../../src/services/protocols/shippers/common/split.js';
 import { bulkFormat } from '../../../../src/services/protocols/shippers/elasticsearch/format.js';
 import { fluentFormat } from '../../../../src/services/protocols/shippers/fluent/format.js';
+import { fluentJsonFormat } from '../../../../src/services/protocols/shippers/fluent/json-messages.js';
 import { MessageReader } from '../../../../src/services/protocols/shippers/fluent/message-reader.js';
 import { hecFields, hecFormat } from '../../../../src/services/protocols/shippers/hec/format.js';
 import { byMark, decodeRecords } from '../../../support/ingest.js';
@@ -23,10 +24,13 @@ const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 function decodeItems(format: ItemFormat, text: string | Buffer) {
   const split = splitBody(format, Buffer.from(text), 'logs');
   const fields = format === hecFormat ? hecFields : usualFields;
-  const records = split.parts.flatMap(({ body, ranges }) => decodeRecords(format, body, { fields, ranges }).records);
+  const records = split.parts.flatMap(
+    ({ body, ranges, indexes }) => decodeRecords(format, body, { fields, ranges, indexes }).records,
+  );
   return { ...split, records };
 }
-const forward = (...parts: Buffer[]) => decodeRecords(fluentFormat, Buffer.concat(parts), undefined);
+const forward = (...parts: Buffer[]) =>
+  decodeRecords(fluentFormat, Buffer.concat(parts), { lineBytesMax: 2 ** 20, isFinal: true });
 
 const text = fc.string({
   unit: fc.oneof(fc.constantFrom('"', '\\', '\n', '}{', 'abcde'), fc.string({ unit: 'binary', maxLength: 1 })),
@@ -99,6 +103,30 @@ describe('a bulk request', () => {
     ]);
   });
 
+  test('may have further keys beside an action, and gives each record the index that its topic does not tell', () => {
+    const item = (index: string, document: object | string): string =>
+      ndjson({ index: { _index: index, pipeline: null }, attempts: 0 }, document);
+    const body =
+      item('store-201103', { log: 'a' }) +
+      item('other', {}) +
+      item('store-201104', {}) +
+      item('store-201104', '{') +
+      item('store', {});
+    const { records } = decodeItems(bulkFormat, body);
+    expect(records.map(({ attributes }) => attributes['_index'])).toEqual([
+      'store-201103',
+      'store-201104',
+      'store-201104',
+      undefined,
+      undefined,
+    ]);
+  });
+
+  test("has Kubernetes' namespace as a label in Vector's spelling too", () => {
+    const { records } = decodeItems(bulkFormat, asBulk([{ kubernetes: { pod_namespace: 'shop' } }]));
+    expect(records[0]?.labels).toEqual({ 'kubernetes.pod_namespace': 'shop' });
+  });
+
   test('is refused as a whole without any action, and with too many topics', () => {
     for (const body of ['', ndjson({ message: 'a' })])
       expect(() => decodeItems(bulkFormat, body)).toThrow('expected an action');
@@ -169,7 +197,7 @@ describe('Fluent Forward', () => {
       pack({ compressed: 'gzip', chunk: 'two' }),
     );
     expect(records.map((record) => record.labels['tag'] + record.text)).toEqual(['1a', '2b', '3c', '4d', '4e']);
-    expect(unpackAll(Buffer.from(report, 'latin1'))).toEqual([{ ack: 'é' }, { ack: 'two' }]);
+    expect(unpackAll(Buffer.from(report.acks, 'latin1'))).toEqual([{ ack: 'é' }, { ack: 'two' }]);
   });
 
   test("Fluent Bit's entries keep nanoseconds, metadata and 64 bits, and its metrics are rejected", () => {
@@ -210,7 +238,7 @@ describe('Fluent Forward', () => {
       ['a', 'b', 'c'],
       ['stray', zeros, 'xy'],
     ]);
-    expect(unpackAll(Buffer.from(found.report, 'latin1'))).toEqual([{ ack: '1' }, { ack: '2' }]);
+    expect(unpackAll(Buffer.from(found.report.acks, 'latin1'))).toEqual([{ ack: '1' }, { ack: '2' }]);
   });
 
   test('damage in packed entries costs no other message', () => {
@@ -251,8 +279,52 @@ describe('Fluent Forward', () => {
     await fc.assert(property, runs);
   });
 
+  test('messages in JSON give the same records, however their bytes arrive', async () => {
+    const property = fc.asyncProperty(documents, fc.array(fc.integer({ min: 1, max: 90 })), async (list, cuts) => {
+      const sent = [
+        ['a]"', seconds + 0.5, list[0]],
+        ['b', asEntries(list), { chunk: 'é' }],
+      ];
+      const { messages, refusal } = await readAll(splitBytes(Buffer.from(ndjson(...sent)), cuts));
+      let end = 0;
+      const ends = messages.map(({ length }) => (end += length));
+      const { records, report } = decodeRecords(fluentJsonFormat, Buffer.concat(messages), ends);
+      expect([records, refusal]).toEqual([forward(pack(...sent)).records, undefined]);
+      expect(Buffer.from(report.acks, 'latin1').toString()).toBe('{"ack":"é"}');
+    });
+    await fc.assert(property, runs);
+    expect(byMark(decodeRecords(fluentJsonFormat, '["t",oops][1]["t",0,{"log":"a"}]', [10, 13, 32]))).toEqual([
+      ['a'],
+      ['["t",oops]', '[1]'],
+    ]);
+  });
+
+  test("Fluent Bit's groups describe their records, and are none themselves", () => {
+    const marker = (time: string, group: object): Buffer =>
+      Buffer.concat([hex(`9292d700${time}00000000`), pack({ schema: 'otlp' }, group)]);
+    const group = {
+      resource: { attributes: { 'service.name': 'shop' } },
+      scope: { name: 'cart', attributes: { a: 1 } },
+    };
+    const entries = [marker('ffffffff', group), pack(entry('in')), marker('fffffffe', {}), pack(entry('after'))];
+    const open = [[-1, group], entry('unclosed')];
+    const { records } = forward(pack(['t', Buffer.concat(entries)], ['t', open], ['t', ...entry('next')]));
+    const described = [
+      { tag: 't', 'service.name': 'shop' },
+      { scope_name: 'cart', 'scope.a': '1' },
+    ];
+    expect(records.map((record) => [record.text, record.labels, record.attributes])).toEqual([
+      ['in', ...described],
+      ['after', { tag: 't' }, {}],
+      ['unclosed', ...described],
+      ['next', { tag: 't' }, {}],
+    ]);
+  });
+
   test('other protocols and oversized messages are refused', async () => {
-    expect((await readAll([Buffer.from('["t",1,{}]')])).refusal).toContain('in MessagePack');
+    expect((await readAll([Buffer.from('GET / HTTP/1.1')])).refusal).toContain('in MessagePack');
+    expect((await readAll([Buffer.from('["t",1,{}] {}')])).refusal).toContain('a JSON array');
+    expect((await readAll([Buffer.from(`["${'t'.repeat(100_000)}"]`)])).refusal).toContain('ingest.bodyBytes');
     expect((await readAll([pack(['t', Buffer.alloc(100_000)])])).refusal).toContain('ingest.bodyBytes');
   });
 });

@@ -1,9 +1,11 @@
 /** Replays requests in the shapes of senders that the tests cannot run. */
 import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { noLogger, type Logger } from '../../../../src/lib/base/ports/logger.js';
+import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
+import { compressZstd } from '../../../../src/lib/zstd/sync.js';
 import { exposureViolations, loadConfiguration } from '../../../../src/server/config/index.js';
 import { Sink } from '../../../../src/services/ingest/sink.js';
 import { portOf, Sender } from '../../../support/tcp-listeners.js';
@@ -17,7 +19,7 @@ function spyOnWrites() {
 }
 
 test('Elasticsearch: probes, a status for each item, and whole-request errors for what may pass', async () => {
-  const { api, textsOf, metrics } = await startShipperNode();
+  const { api, textsOf, recordsOf, metrics } = await startShipperNode();
   const call = async (method: string, path: string, body?: string | Buffer, more = {}): Promise<[number, string]> => {
     const headers = { authorization: `ApiKey ${btoa(`id:${token}`)}`, ...more };
     const response = await fetch(`${api}/elasticsearch${path}`, { method, body, headers });
@@ -29,6 +31,7 @@ test('Elasticsearch: probes, a status for each item, and whole-request errors fo
   for (const path of ['/', '/_cluster/health', '/_ilm/policy/filebeat', '/_index_template/filebeat-8.15.0', '/shop'])
     expect(await call('HEAD', path)).toEqual([200, '']);
   expect(await call('GET', '/_cat/templates/filebeat-7.17.10')).toEqual([200, '[]\n']);
+  expect(await call('GET', '/_nodes/ingest')).toEqual([200, '{"nodes":{}}\n']);
   expect(await call('PUT', '/_template/logstash', '{}')).toEqual([200, '{"acknowledged":true}\n']);
   expect(await call('POST', '/_all/_refresh')).toEqual([200, expect.stringContaining('"failed":0')]);
   const unprefixed = await fetch(`${api}/_bulk`, { method: 'POST', headers: { authorization: `Bearer ${token}` } });
@@ -48,8 +51,7 @@ test('Elasticsearch: probes, a status for each item, and whole-request errors fo
   const items = [
     ['index 201', ndjson({ index: {} }, { message: 'of the path' })],
     ['delete 400', ndjson({ delete: { _id: '1' } })],
-    ['create 403', item('secret', 'x')],
-    ['create 429', item('uncreated', 'x')],
+    ['create 400', item('secret', 'x')],
     ['update 400', ndjson({ update: { _id: '1' } }, { doc: {} })],
     ['create 400', item('no name', 'x')],
     ['index 400', ndjson('{"index":', { log: 'x' })],
@@ -65,16 +67,21 @@ test('Elasticsearch: probes, a status for each item, and whole-request errors fo
     Object.entries(each),
   );
   expect(answers.map(([action, answer]) => `${action} ${answer.status}`)).toEqual(items.map(([expected]) => expected));
-  for (const reason of ['PERMISSION_DENIED', 'STREAM_NOT_FOUND', 'RECORD_TOO_LARGE'])
+  for (const reason of ['PERMISSION_DENIED', 'STREAM_NAME_INVALID', 'RECORD_TOO_LARGE'])
     expect(await metrics()).toContain(`rejected_records_total{protocol="elasticsearch",reason="${reason}"} 1`);
   await call('POST', '/_bulk?message_field=text', ndjson({ index: {} }, { text: 'd' }));
   expect([await textsOf('shop'), await textsOf('shop-b')]).toEqual([
     ['a', 'b', 'c', 'd'],
     ['of the path', '{"broken'],
   ]);
-  expect((await call('POST', '/_bulk', item('secret', 'x')))[0]).toBe(403);
-
-  expect([403, 404]).toContain((await call('POST', '/_bulk', item('uncreated', 'x')))[0]);
+  expect(await call('POST', '/shop-c-2026.01.31/_doc', '{\n"message":"alone"\n}')).toEqual([
+    201,
+    expect.stringContaining('"result":"created"'),
+  ]);
+  expect((await recordsOf('shop-c')).map((record) => [record.text, fieldsOf(record)])).toEqual([
+    ['alone', { _index: 'shop-c-2026.01.31' }],
+  ]);
+  expect((await call('POST', '/shop-c/_doc', 'text'))[0]).toBe(400);
 
   const writes = spyOnWrites();
   const both = item('shop-b', 'e') + item('shop', 'e');
@@ -85,6 +92,56 @@ test('Elasticsearch: probes, a status for each item, and whole-request errors fo
   writes.mockRejectedValueOnce(new LogboomError('QUEUE_FULL', 'too fast'));
   expect((await call('POST', '/_bulk', both))[0]).toBe(429);
   expect(writes.mock.calls.slice(2).map(([{ topic }]) => topic)).toEqual(['shop']);
+});
+
+describe.each([
+  ['bulk', '/elasticsearch/_bulk', (index: string) => ndjson({ index: { _index: index } }, { log: index })],
+  ['HEC', '/services/collector', (index: string) => ndjson({ index, event: index })],
+])('%s', (_name, path, item) => {
+  const postTo = async (api: string, ...indexes: string[]): Promise<number> => {
+    const headers = { authorization: `Bearer ${token}` };
+    return (await fetch(api + path, { method: 'POST', headers, body: indexes.map(item).join('') })).status;
+  };
+
+  test('a request waits as a whole for a topic or a grant, and a forbidden item holds its sender up only for a while', async () => {
+    const { api, textsOf } = await startShipperNode();
+    const now = nodeEnvironmentParts.clock.monotonicMs.bind(nodeEnvironmentParts.clock);
+    let skippedMs = 0;
+    const spy = vi.spyOn(nodeEnvironmentParts.clock, 'monotonicMs').mockImplementation(() => now() + skippedMs);
+    onTestFinished(() => spy.mockRestore());
+    expect(await postTo(api, 'secret')).toBe(429);
+    skippedMs += 600_000;
+    expect(await postTo(api, 'secret')).toBe(429);
+    expect([await postTo(api, 'uncreated'), await postTo(api, 'shop', 'uncreated', 'secret')]).toEqual([429, 429]);
+    expect(await textsOf('shop')).toEqual([]);
+    expect(await postTo(api, 'secret', 'shop')).not.toBe(429);
+    expect(await textsOf('shop')).toEqual(['shop']);
+    expect(await postTo(api, 'secret')).toBe(429);
+    skippedMs += 600_000;
+    expect([await postTo(api, 'secret'), await postTo(api, 'uncreated')]).toEqual([expect.toBeOneOf([200, 400]), 429]);
+  });
+});
+
+test('every route has the limit on items, but a stream has none', async () => {
+  const { api, client } = await startShipperNode();
+  const many = (text: string): string => text.repeat(500_001);
+  const send = async (method: string, path: string, body: string): Promise<number> => {
+    const headers = {
+      authorization: `Bearer ${token}`,
+      'content-type': 'application/json',
+      'content-encoding': 'gzip',
+    };
+    return (await fetch(api + path, { method, headers, body: gzipSync(body) })).status;
+  };
+  const lines = '/v1/topics/shop/records?format=lines';
+  for (const [path, body] of [
+    ['/services/collector/raw', many('\n')],
+    [lines, many('\n')],
+    ['/v1/logs', `{"resourceLogs":[{"scopeLogs":[{"logRecords":[${many('{},')}{}]}]}]}`],
+  ] as const)
+    expect(await send('POST', path, body), path).toBe(413);
+  expect((await client.topics.get('shop')).shards.map(({ nextSeq }) => nextSeq)).toEqual([0]);
+  expect(await send('PUT', lines, many('\n'))).toBe(200);
 });
 
 test.each(['/_bulk?pipeline=redact', '/_ingest/pipeline/redact'])(
@@ -124,6 +181,12 @@ test('HEC: events, raw lines, acknowledgements and the codes of errors', async (
     status: 200,
     acks: { [Number(ackId)]: true },
   });
+  expect(await post('/ack', gzipSync('{"acks":[1]}'), { 'content-encoding': 'gzip' })).toMatchObject({
+    acks: { 1: true },
+  });
+  expect(
+    await post('/ack', Buffer.from(compressZstd(Buffer.from('{"acks":[1]}'))), { 'content-encoding': 'zstd' }),
+  ).toMatchObject({ acks: { 1: true } });
   expect(await post('', '{"event":"d"}{"event":"x","index":"secret"}{"event":"e"}')).toMatchObject({
     status: 400,
     code: 7,
@@ -132,6 +195,20 @@ test('HEC: events, raw lines, acknowledgements and the codes of errors', async (
   expect(await post('/raw?index=shop-raw&host=web', 'one\ntwo')).toEqual(success);
   expect([await textsOf('shop'), await textsOf('shop-raw')]).toEqual([[...'abcde'], ['one', 'two']]);
   expect(fieldsOf((await recordsOf('shop-raw'))[0])).toEqual({ host: 'web' });
+  for (const index of ['secret', 'uncreated'])
+    expect(await post(`/raw?index=${index}`, 'x')).toMatchObject({ status: 429, code: 9 });
+
+  const dated = '2024-05-06 07:08:09 failed';
+  const extracting = 'index=shop-timed-202405&auto_extract_timestamp=true';
+  await post(
+    `/event?${extracting}`,
+    ndjson({ event: dated }, { event: { log: dated } }, { event: dated, time: 1_700_000_000 }),
+  );
+  await post(`/raw?${extracting}`, dated);
+  const inText = BigInt(Date.UTC(2024, 4, 6, 7, 8, 9)) * 1_000_000n;
+  expect((await recordsOf('shop-timed')).map((record) => [record.timestampNanos, fieldsOf(record)])).toEqual(
+    [inText, inText, 1_700_000_000_000_000_000n, inText].map((nanos) => [nanos, { _index: 'shop-timed-202405' }]),
+  );
 
   for (const [body, code] of [
     ['', 5],
@@ -183,7 +260,8 @@ test('Fluent Forward: the shared key, and acknowledgements only for what is stor
   expect(acks()).toEqual([]);
   writes.mockRestore();
   const oversized = pack(['app', gzipSync(Buffer.alloc(2 ** 21)), { compressed: 'gzip', chunk: 'oversized' }]);
-  await sender.send(message('b'), oversized, message('c'), 'garbage');
+  // The refused chunk closes the connection, so that its sender does not wait for a timeout.
+  await sender.send(message('b'), oversized, message('c'));
   await sender.closed;
   expect(acks()).toEqual([{ ack: 'a' }, { ack: 'b' }, { ack: 'c' }]);
   expect(await textsOf('shop')).toEqual(['a', 'b', 'c']);

@@ -5,7 +5,7 @@ import type { RecordProblem, RecordWriter } from '../../../ingest/record-writer.
 import { JsonFields } from '../../../../lib/parsers/json-fields.js';
 import type { JsonScanner } from '../../../../lib/parsers/common/json-scanner.js';
 import { senderTextMarkOf } from '../../../../lib/parsers/common/valid-text.js';
-import { fieldOverheadBytes, fieldsFit, writeFittingValue } from '../../common/fitting.js';
+import { attributeBytesOf, fieldOverheadBytes, fieldsFit, writeFittingValue } from '../../common/fitting.js';
 import { causeBytes, keepUnread } from '../../common/malformed.js';
 import { encodingMarkOf, TimeHint, type TextOptions } from './text-body.js';
 
@@ -68,6 +68,8 @@ export class JsonRecordMapper {
   readonly #hasUtcField: boolean;
   #fixedPairs: readonly LabelPair[];
   #fixedLabels: EncodedLabelSet;
+  #fixedAttributes: readonly LabelPair[] = [];
+  #fixedAttributeBytes = 0;
   #lastLabels: KnownLabels | undefined;
   #envelope: Envelope | undefined;
   #start = 0;
@@ -91,6 +93,7 @@ export class JsonRecordMapper {
     this.#fixedPairs = labels;
     this.#fixedLabels = out.labels(labels);
     this.#fixedKey = key === undefined ? undefined : Buffer.from(key);
+    if (options.attributes !== undefined) this.setAttributes(options.attributes);
   }
 
   get fields(): JsonFields {
@@ -103,6 +106,12 @@ export class JsonRecordMapper {
     this.#fixedLabels = this.#out.labels(labels);
     this.#knownLabels.clear();
     this.#lastLabels = undefined;
+  }
+
+  /** Replaces the attributes of the options for the following records. */
+  setAttributes(pairs: readonly LabelPair[]): void {
+    this.#fixedAttributes = pairs;
+    this.#fixedAttributeBytes = attributeBytesOf(pairs);
   }
 
   /** A format that fills `fields` itself calls this in place of `read`. */
@@ -158,7 +167,8 @@ export class JsonRecordMapper {
     const labels = cutsRecords && out.problemWith(own) !== undefined ? this.#fixedLabels : own;
     out.mark('size', `its fields are not taken apart: ${excess.message}`);
     const whole = this.#envelope?.whole() ?? this.scanner.input.subarray(this.#start, this.#end);
-    writeFittingValue(out, whole, causeBytes + labels.encoded.length);
+    writeFittingValue(out, whole, causeBytes + labels.encoded.length + this.#fixedAttributeBytes);
+    this.#writeFixedAttributes();
     this.#writeTime(message);
     return out.tryEnd(labels, key);
   }
@@ -167,7 +177,7 @@ export class JsonRecordMapper {
   #tryCutMessage(message: number, labels: EncodedLabelSet, key: Buffer | undefined): boolean {
     const fields = this.#fields;
     const value = this.#valueOf(message);
-    let bytes = labels.encoded.length - value.length;
+    let bytes = labels.encoded.length + this.#fixedAttributeBytes - value.length;
     for (let index = 0; index < fields.count; index += 1)
       bytes += fields.keyEnd(index) - fields.keyStart(index) + this.#valueOf(index).length + fieldOverheadBytes;
     if (!fieldsFit(this.#out, fields.count, bytes)) return false;
@@ -179,7 +189,7 @@ export class JsonRecordMapper {
 
   /** Stores text that is not a JSON object as a marked record. */
   keep(text: Buffer, cause: string): void {
-    keepUnread(this.#out, text, cause, this.#fixedLabels, this.#fixedKey);
+    keepUnread(this.#out, text, cause, this.#fixedLabels, this.#fixedKey, this.#fixedAttributes);
   }
 
   #writeFields(message: number): void {
@@ -196,6 +206,7 @@ export class JsonRecordMapper {
     const out = this.#out;
     const fields = this.#fields;
     const time = this.#writeTime(message);
+    if (this.#fixedAttributeBytes > 0) this.#writeFixedAttributes();
     if (message < 0 && this.#envelope === undefined) return;
     for (let index = 0; index < fields.count; index += 1) {
       if (index === message || index === time || this.#isLabel(index)) continue;
@@ -209,6 +220,10 @@ export class JsonRecordMapper {
         fields.valueEnd(index),
       );
     }
+  }
+
+  #writeFixedAttributes(): void {
+    for (const [key, value] of this.#fixedAttributes) this.#out.attribute(key, value);
   }
 
   /** If a key is repeated, the last value counts, as with JSON.parse. A null counts as missing. */

@@ -1,7 +1,7 @@
 /** Makes one record per line, in the same way as `logboom append` reads a file. */
 import { LineReader } from '../../../../lib/content/line-reader.js';
 import { yearsOfBytes } from '../../../../lib/parsers/event-time/years.js';
-import { writeFittingValue } from '../../common/fitting.js';
+import { attributeBytesOf, writeFittingValue } from '../../common/fitting.js';
 import { encodingMarkOf, encodingOfBody, resume, TimeHint, type TextFormat, type TextOptions } from './text-body.js';
 
 /** The first chunk is this short, because the reader copies the chunk in which it looks for a byte order mark. */
@@ -11,7 +11,7 @@ const jsonDocument = /^\s*(?:\[\s*\{\s*"|\{\r?\n\s*")/;
 
 export const linesFormat: TextFormat<TextOptions> = {
   name: 'lines',
-  decode(body, out, { encoding: declared, isBinary, hasProducer, labels, key, piece }) {
+  decode(body, out, { encoding: declared, isBinary, hasProducer, labels, attributes = [], key, piece }) {
     const after = piece?.after;
     resume(out, piece);
     const lineBytesMax = out.limits.records.recordBytesMax;
@@ -27,6 +27,9 @@ export const linesFormat: TextFormat<TextOptions> = {
     const { isAuto, finder } = out.times;
     const isWhole = after === undefined && piece?.end !== 'open';
     const years = isAuto && isWhole ? yearsOfBytes(body, finder.nowMs) : undefined;
+    const writeAttributes = (): void => {
+      for (const [name, value] of attributes) out.attribute(name, value);
+    };
     const take = (isCut = false): void => {
       const { buffer, start, end, oversizeBytes, warning } = reader;
       out.line += 1;
@@ -35,11 +38,18 @@ export const linesFormat: TextFormat<TextOptions> = {
         return out.reject('RECORD_TOO_LARGE', `it has ${oversizeBytes} bytes, limits.recordBytes is ${lineBytesMax}`);
       out.begin();
       out.value(buffer, start, end);
+      if (attributes.length > 0) writeAttributes();
       // The sender of a stream may never see a response, so its long lines are cut and not rejected.
       if (piece !== undefined && (oversizeBytes > 0 || out.problemWith(labelSet) !== undefined)) {
         out.begin();
         const missingBytes = Math.max(0, oversizeBytes - (end - start));
-        writeFittingValue(out, buffer.subarray(start, end), labelSet.encoded.length, missingBytes);
+        writeFittingValue(
+          out,
+          buffer.subarray(start, end),
+          labelSet.encoded.length + attributeBytesOf(attributes),
+          missingBytes,
+        );
+        writeAttributes();
       }
       if (isCut) out.mark('syntax', 'the request broke off within this line');
       const misencoded =

@@ -22,6 +22,8 @@ export interface TextOptions {
    */
   readonly hasProducer?: boolean;
   readonly labels: readonly LabelPair[];
+  /** Every record gets these attributes. */
+  readonly attributes?: readonly LabelPair[];
   readonly key?: string | undefined;
   /** This is set when the body is a piece of a streamed request. */
   readonly piece?: BodyPiece;
@@ -32,6 +34,8 @@ export interface BodyPiece {
   readonly after: BodyProgress | undefined;
   /** `open`: more follows, so an unfinished record is left for the next piece. `cut`: the request broke off. */
   readonly end: 'open' | 'whole' | 'cut';
+  /** The node has cut the piece, so its sender cannot be blamed for the number of its records. */
+  readonly isStreamed?: boolean;
 }
 
 /** Any worker may get the next piece, so this holds all that it must know of the earlier ones. */
@@ -56,6 +60,7 @@ export type TextFormat<Options> = Format<Options, RecordWriter, TextReport>;
 
 export function resume(out: RecordWriter, piece: BodyPiece | undefined): void {
   out.isBodyCut = piece?.end === 'cut';
+  out.isStreamed = piece?.isStreamed === true;
   const after = piece?.after;
   if (after === undefined) return;
   out.line = after.lines;

@@ -8,11 +8,11 @@ export const usualFields: JsonOptions = {
   keyFields: [],
   messageFields: ['message', 'log', 'msg'],
   timeFields: ['@timestamp', 'timestamp', 'time'],
-  // Labels choose the shard, so these are fields that stay the same for a source. Beats and Fluentd spell them differently.
+  // Labels choose the shard, so these are fields that stay the same for a source. Each sender spells them its own way.
   labelFields: [
     ...['host', 'host.name', 'app', 'service.name', 'log.file.path', 'container.name', 'container_name'],
     ...['kubernetes.namespace', 'kubernetes.pod.name', 'kubernetes.container.name'],
-    ...['kubernetes.namespace_name', 'kubernetes.pod_name', 'kubernetes.container_name'],
+    ...['kubernetes.namespace_name', 'kubernetes.pod_name', 'kubernetes.container_name', 'kubernetes.pod_namespace'],
   ],
 };
 

@@ -30,3 +30,10 @@ export function topicOfIndex(index: string | undefined, defaultTopic: string): s
     .replace(date, '');
   return (/^\d/.test(name) ? stem.replace(/^[-._]/, '') : stem) || defaultTopic;
 }
+
+/** Returns the index if its records must keep it, because their topic has another name. */
+export const keptIndexOf = (index: string | undefined, topic: string): string | undefined =>
+  index && index !== topic ? index : undefined;
+
+/** Returns the field that holds a kept index, under Elasticsearch's name for it. */
+export const indexPairs = (kept: string | undefined): [string, string][] => (kept ? [['_index', kept]] : []);

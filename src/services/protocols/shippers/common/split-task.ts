@@ -11,14 +11,20 @@ export interface SplitJob {
   readonly encodings: readonly string[];
   readonly bytesMax: number;
   readonly defaultTopic: string;
+  readonly defaultIndex: string | undefined;
 }
 
 export function splitTask(formats: readonly ItemFormat[]): Task<SplitJob, Split> {
   return {
     name: 'split',
-    run({ format, body, encodings, bytesMax, defaultTopic }) {
+    run({ format, body, encodings, bytesMax, defaultTopic, defaultIndex }) {
       const content = decompressBody(body, encodings, bytesMax, decompressZstd);
-      const split = splitBody(formats.find(({ name }) => name === format) as ItemFormat, content, defaultTopic);
+      const split = splitBody(
+        formats.find(({ name }) => name === format) as ItemFormat,
+        content,
+        defaultTopic,
+        defaultIndex,
+      );
       if (split.parts.length !== 1) freeBytes(content);
       return split;
     },

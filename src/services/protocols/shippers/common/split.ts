@@ -1,14 +1,16 @@
 /** A write has one topic, and each item of these protocols names its own. So a body is first split by topic. */
-import { LogboomError } from '../../../../lib/base/errors.js';
-import { topicOfIndex } from './index-names.js';
+import { tooManyItems } from '../../../ingest/errors.js';
+import { itemsMax } from '../../../ingest/limits.js';
+import { indexPairs, keptIndexOf, topicOfIndex } from './index-names.js';
 import type { Format } from '../../../ingest/format.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
-import type { JsonOptions } from '../../http/records/json-records.js';
+import type { JsonOptions, JsonRecordMapper } from '../../http/records/json-records.js';
 
 export interface PartOptions {
   readonly fields: JsonOptions;
   /** The start and the end of each document in the body. */
   readonly ranges: Uint32Array;
+  readonly indexes?: Part['indexes'];
 }
 
 /** The documents that were rejected, each with its place in its part and the cause. */
@@ -29,6 +31,8 @@ export interface Part {
   readonly ranges: Uint32Array;
   /** The number of each document's item in the request, from 0. */
   readonly items: Uint32Array;
+  /** The index that documents keep, by the place of the first of them in the part. It holds until the next entry. */
+  readonly indexes: readonly (readonly [place: number, index: string | undefined])[];
 }
 
 export interface Split {
@@ -40,11 +44,11 @@ export interface Split {
 }
 
 /** These limits bound the response, and the writes that one request starts. */
-const itemsMax = 500_000;
 const refusedMax = 100_000;
 const topicsMax = 256;
 
 interface OpenPart {
+  readonly indexes: [number, string | undefined][];
   readonly ranges: number[];
   readonly items: number[];
   bytes: number;
@@ -52,14 +56,16 @@ interface OpenPart {
 
 export class ItemList {
   readonly #defaultTopic: string;
+  readonly #defaultIndex: string | undefined;
   readonly #parts = new Map<string, OpenPart>();
   readonly #kinds: number[] = [];
   readonly #refused: [number, string][] = [];
   #lastIndex: string | undefined;
   #lastPart: OpenPart | undefined;
 
-  constructor(defaultTopic: string) {
-    this.#defaultTopic = defaultTopic;
+  constructor(defaultTopic: string, defaultIndex: string | undefined) {
+    this.#defaultTopic = topicOfIndex(defaultIndex, defaultTopic);
+    this.#defaultIndex = defaultIndex;
   }
 
   add(index: string | undefined, start: number, end: number, kind = 0): void {
@@ -71,7 +77,7 @@ export class ItemList {
   }
 
   refuse(kind: number, cause: string): void {
-    if (this.#refused.length === refusedMax) throw tooMany('invalid items', refusedMax);
+    if (this.#refused.length === refusedMax) throw tooManyItems('invalid items', refusedMax);
     this.#refused.push([this.#count(kind), cause]);
   }
 
@@ -79,27 +85,29 @@ export class ItemList {
     const parts = [...this.#parts].map(([topic, part]): Part => {
       const ranges = new Uint32Array(part.ranges);
       const own = this.#parts.size === 1 ? body : gather(body, ranges, part.bytes);
-      return { topic, body: own, ranges, items: new Uint32Array(part.items) };
+      return { topic, body: own, ranges, items: new Uint32Array(part.items), indexes: part.indexes };
     });
     return { parts, kinds: new Uint8Array(this.#kinds), refused: this.#refused };
   }
 
   #count(kind: number): number {
-    if (this.#kinds.length === itemsMax) throw tooMany('items', itemsMax);
+    if (this.#kinds.length === itemsMax) throw tooManyItems('items', itemsMax);
     return this.#kinds.push(kind) - 1;
   }
 
   #partOf(index: string | undefined): OpenPart {
     const topic = topicOfIndex(index, this.#defaultTopic);
     let part = this.#parts.get(topic);
-    if (part === undefined) this.#parts.set(topic, (part = { ranges: [], items: [], bytes: 0 }));
-    if (this.#parts.size > topicsMax) throw tooMany('topics', topicsMax);
+    if (part === undefined) this.#parts.set(topic, (part = { indexes: [], ranges: [], items: [], bytes: 0 }));
+    if (this.#parts.size > topicsMax) throw tooManyItems('topics', topicsMax);
+    const kept = keptIndexOf(index || this.#defaultIndex, topic);
+    if (kept !== part.indexes.at(-1)?.[1]) part.indexes.push([part.items.length, kept]);
     return part;
   }
 }
 
-export function splitBody(format: ItemFormat, body: Buffer, defaultTopic: string): Split {
-  const items = new ItemList(defaultTopic);
+export function splitBody(format: ItemFormat, body: Buffer, defaultTopic: string, defaultIndex?: string): Split {
+  const items = new ItemList(defaultTopic, defaultIndex);
   const hasByteOrderMark = body[0] === 0xef && body[1] === 0xbb && body[2] === 0xbf;
   format.split(body, hasByteOrderMark ? 3 : 0, items);
   return items.finish(body);
@@ -116,7 +124,13 @@ function gather(body: Buffer, ranges: Uint32Array, bytes: number): Buffer {
   return gathered;
 }
 
-function tooMany(what: string, max: number): LogboomError {
-  const message = `the request has more than ${max} ${what}; nothing was stored, send less at a time`;
-  return new LogboomError('REQUEST_TOO_LARGE', message, { facts: { max } });
+/** Returns a function that must be called before each document of a part, with its place, and gives it its index. */
+export function indexSetter(records: JsonRecordMapper, indexes: Part['indexes'] = []): (place: number) => void {
+  let next = 0;
+  return (place) => {
+    const entry = indexes[next];
+    if (entry?.[0] !== place) return;
+    records.setAttributes(indexPairs(entry[1]));
+    next += 1;
+  };
 }

@@ -5,7 +5,7 @@ import { rangeEquals } from '../../../../lib/parsers/json-fields.js';
 import { countMalformed } from '../../common/malformed.js';
 import { JsonRecordMapper } from '../../http/records/json-records.js';
 import { jsonProblemOf } from '../common/documents.js';
-import type { ItemFormat, Rejections } from '../common/split.js';
+import { indexSetter, type ItemFormat, type Rejections } from '../common/split.js';
 
 /** An item's kind is the place of its action in this list. */
 export const actions: readonly string[] = ['index', 'create', 'update', 'delete'];
@@ -48,13 +48,15 @@ export const bulkFormat: ItemFormat = {
       );
   },
 
-  decode(body, out, { fields, ranges }) {
+  decode(body, out, { fields, ranges, indexes }) {
     const records = new JsonRecordMapper(out, fields);
+    const setIndex = indexSetter(records, indexes);
     const { scanner } = records;
     const rejections: Rejections = [];
     for (let at = 0; at < ranges.length; at += 2) {
       const start = ranges[at] as number;
       const end = ranges[at + 1] as number;
+      setIndex(at / 2);
       try {
         scanner.reset(body, start, end);
         records.read();
@@ -138,7 +140,8 @@ class BulkLines {
       const isIndex = isKey(indexKey);
       if (scanner.readValue() !== 'null' && isIndex) index = scanner.text();
     }
-    if (scanner.nextKey()) return expectedAction;
+    // Elasticsearch ignores the rest of the line, and winston-elasticsearch counts its attempts there.
+    while (scanner.nextKey()) scanner.readValue();
     scanner.finish();
     return { kind, index };
   }

@@ -1,10 +1,11 @@
 /** Elasticsearch's bulk API, and the requests that senders make before their first document. */
 import { LogRate } from '../../../../lib/base/log-rate.js';
 import { fieldNames } from '../../http/records/append-route.js';
+import { jsonFormat } from '../../http/records/json-format.js';
 import { HttpError, httpStatusOf, jsonBody, type ResponseBody } from '../../http/server/errors.js';
 import { UrlParameters } from '../../http/server/query.js';
 import { usualFields } from '../common/documents.js';
-import { topicOfIndex } from '../common/index-names.js';
+import { indexPairs, keptIndexOf, topicOfIndex } from '../common/index-names.js';
 import { ItemWriter, type ItemFailure, type WrittenItems } from '../common/item-writer.js';
 import { actions, bulkFormat } from './format.js';
 import type { LogboomError, Reason } from '../../../../lib/base/errors.js';
@@ -31,11 +32,6 @@ const errorTypes: Partial<Record<Reason, string>> = {
   PERMISSION_DENIED: 'security_exception',
   QUEUE_FULL: 'es_rejected_execution_exception',
 };
-/**
- * Senders keep an item only after 429, so that is the status while its topic has yet to be created. No item gets 409,
- * which they take for a document that is stored already.
- */
-const itemStatuses: Partial<Record<Reason, number>> = { PERMISSION_DENIED: 403, STREAM_NOT_FOUND: 429 };
 /** Beyond this size, the items of a response go without their topics and messages. */
 const detailedCharactersMax = 4 * 2 ** 20;
 const pipelineWarningMs = 3_600_000;
@@ -54,13 +50,26 @@ export function elasticsearchRoutes(parts: ListenerParts): HttpRoute[] {
   const bulk = async (exchange: Exchange): Promise<void> => {
     warnOfPipeline(exchange.query.get('pipeline'));
     const startedMs = clock.monotonicMs();
-    const written = await writer.write(
-      exchange,
-      topicOfIndex(exchange.params['index'], exchange.topic),
-      fieldsOf(exchange),
-    );
+    const written = await writer.write(exchange, { index: exchange.params['index'], fields: fieldsOf(exchange) });
     const content = bulkResponse(written, Math.round(clock.monotonicMs() - startedMs));
     exchange.send(200, { type: 'application/json', content }, productHeader);
+  };
+  const single = async (exchange: Exchange): Promise<void> => {
+    warnOfPipeline(exchange.query.get('pipeline'));
+    const { index, id = '' } = exchange.params;
+    const topic = topicOfIndex(index, exchange.topic);
+    const options = { ...fieldsOf(exchange), attributes: indexPairs(keptIndexOf(index, topic)) };
+    const { accepted, problems } = await writer.writeWhole(exchange, index, { format: jsonFormat, options });
+    if (accepted === 0)
+      throw new HttpError(400, 'INVALID_ARGUMENT', problems[0]?.message ?? 'the body has no document');
+    const stored = {
+      _index: topic,
+      _id: id,
+      _version: 1,
+      result: 'created',
+      _shards: { total: 1, successful: 1, failed: 0 },
+    };
+    exchange.send(201, jsonBody(stored), productHeader);
   };
   const answer = (value: object) => (exchange: Exchange) => exchange.send(200, jsonBody(value), productHeader);
   const setup = setupPaths.map((path) => `/${path}/:name`);
@@ -70,9 +79,12 @@ export function elasticsearchRoutes(parts: ListenerParts): HttpRoute[] {
   };
   const ofIndex = (exchange: Exchange): void =>
     exchange.params['index']?.startsWith('_') ? unsupported(exchange) : answer({ acknowledged: true })(exchange);
-  const bulkRoutes = routes(['POST', 'PUT'], ['/_bulk', '/:index/_bulk', '/:index/:type/_bulk'], bulk);
+  const writingRoutes = [
+    ...routes(['POST', 'PUT'], ['/_bulk', '/:index/_bulk', '/:index/:type/_bulk', '/:index/_doc/_bulk'], bulk),
+    ...routes(['POST', 'PUT'], ['/:index/_doc', '/:index/_doc/:id', '/:index/_create/:id'], single),
+  ];
   return [
-    ...bulkRoutes.map((route) => ({ ...route, protocol: bulkFormat.name })),
+    ...writingRoutes.map((route) => ({ ...route, protocol: bulkFormat.name })),
     ...Object.entries(probeAnswers(parts.configuration.elasticsearch.version)).flatMap(([path, value]) =>
       routes(['GET', 'HEAD'], [path], answer(value)),
     ),
@@ -103,6 +115,8 @@ function probeAnswers(number: string): Record<string, object> {
     '/_cluster/health': { cluster_name: name, status: 'green', timed_out: false },
     // Filebeat 7 sends nothing until this request succeeds.
     '/_cat/templates/:name': [],
+    // Filebeat's modules, such as that for nginx, send nothing if a node lacks one of their processors.
+    '/_nodes/ingest': { nodes: {} },
     '/_cat/health': [{ cluster: name, status: 'green' }],
   };
 }
@@ -154,8 +168,8 @@ function bulkResponse({ split: { parts, kinds }, failures }: WrittenItems, tookM
 }
 
 function itemText(kind: number, topic: string, failure: ItemFailure | undefined): string {
-  const status = (failure && itemStatuses[failure.reason]) ?? 400;
-  const outcome = failure === undefined ? '201' : `${status},"error":${JSON.stringify(errorOf(failure))}`;
+  // Logstash and Fluentd retry an item with 403 for ever, and senders take 409 for a document that is stored already.
+  const outcome = failure === undefined ? '201' : `400,"error":${JSON.stringify(errorOf(failure))}`;
   return `,{"${actions[kind]}":{"_index":${JSON.stringify(topic)},"status":${outcome}}}`;
 }
 

@@ -4,17 +4,22 @@
  */
 import { setMaxListeners } from 'node:events';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
+import { isLogboomError, type LogboomError } from '../../../../lib/base/errors.js';
 import { formatAddress } from '../../../../lib/platform/listen.js';
 import { shuttingDown } from '../../../../server/api/common/admission.js';
 import { GrowingMemory } from '../../common/growing-memory.js';
 import { persist } from '../../common/persist.js';
 import { StallWatch } from '../../common/stall-watch.js';
 import { TcpServer, type TcpConnection } from '../../common/tcp-server.js';
-import { fluentFormat } from './format.js';
+import { fluentFormat, type ForwardReport } from './format.js';
+import { HeldLines } from './held-lines.js';
+import { fluentJsonFormat } from './json-messages.js';
 import { MessageReader, type Messages } from './message-reader.js';
+import { PartFiles } from './part-files.js';
 import { SharedKey } from './shared-key.js';
 import type { Socket } from 'node:net';
-import type { LogboomError } from '../../../../lib/base/errors.js';
+import type { Format } from '../../../ingest/format.js';
+import type { RecordWriter } from '../../../ingest/record-writer.js';
 import type { ConfiguredIdentity } from '../../common/configured-identity.js';
 import type { Listener, ListenerParts } from '../../common/listener.js';
 import type { ReceiverParts } from '../../common/receiver.js';
@@ -22,6 +27,8 @@ import type { ReceiverParts } from '../../common/receiver.js';
 const protocol = fluentFormat.name;
 /** A draining listener reads on until a sender has been silent for this long. */
 const quietMs = 100;
+/** After a refused message the listener reads on for at most this long, to store what its sender has sent meanwhile. */
+const closingMs = 1000;
 /** A sender that leaves this many bytes of acknowledgements unread gets no further ones. */
 const unreadAckBytesMax = 64 * 1024;
 
@@ -31,6 +38,7 @@ export class FluentListener implements Listener {
   readonly #sink: ListenerParts['sink'];
   readonly #sharedKey: SharedKey | undefined;
   readonly #tcp: TcpServer;
+  readonly #held: HeldLines;
   readonly #overdraft = new Semaphore(1);
   readonly #draining = new AbortController();
   readonly #stopping = new AbortController();
@@ -42,25 +50,31 @@ export class FluentListener implements Listener {
     this.#sink = sink;
     this.#sharedKey = sharedKeyFile === '' ? undefined : new SharedKey(environment, sharedKeyFile);
     setMaxListeners(0, this.#draining.signal, this.#stopping.signal);
+    const files = new PartFiles(environment, configuration.dataDir);
+    this.#held = new HeldLines({ clock: parts.clock, files, store: (messages) => this.#storeUnfinished(messages) });
     this.#tcp = new TcpServer(parts, protocol, (connection) => this.#serve(connection));
   }
 
   async run(): Promise<string> {
     await this.#sharedKey?.load();
+    await this.#held.recover();
     const { address, port } = await this.#tcp.listen();
     return `${this.#tcp.isTls ? 'tls' : 'tcp'}://${formatAddress(address, port)}`;
   }
 
   /** Reading gets half of the time, and storing the rest. */
-  drain(): Promise<void> {
+  async drain(): Promise<void> {
     this.#draining.abort();
-    return this.#tcp.drain((connection) => connection.stopReading(quietMs, this.#parts.drainMs / 2));
+    await this.#tcp.drain((connection) => connection.stopReading(quietMs, this.#parts.drainMs / 2));
+    await this.#held.flush();
   }
 
   stop(): void {
     this.#draining.abort();
     this.#stopping.abort();
     this.#tcp.stop();
+    // This ends their timers. The lines that have files are stored at the next start.
+    void this.#held.flush();
   }
 
   /** One write is in flight at a time. Later messages wait in the socket, and so keep their order. */
@@ -69,6 +83,7 @@ export class FluentListener implements Listener {
     const memory = new GrowingMemory({ sink, clock, overdraft: this.#overdraft });
     let isAdmitted = false;
     let isReading = false;
+    let isClosing = false;
     let stall: LogboomError | undefined;
     const stallWatch = new StallWatch({ clock, isMemoryAwaited: () => isReading && sink.isMemoryAwaited }, (error) => {
       stall = error;
@@ -91,7 +106,10 @@ export class FluentListener implements Listener {
       connection.restartTimeout();
       const messages = await reader.next(sink.bodyBytes);
       stallWatch.stop();
-      if (messages !== undefined) await this.#store(messages, connection.socket);
+      const isRefused = messages !== undefined && !(await this.#store(messages, connection.socket));
+      // The protocol has no refusal. A sender learns of it when the connection closes, or else waits for its timeout.
+      if (isRefused && !isClosing) connection.stopReading(quietMs, closingMs);
+      isClosing ||= isRefused;
       memory.release();
       return messages !== undefined;
     };
@@ -104,29 +122,55 @@ export class FluentListener implements Listener {
     }
   }
 
-  async #store({ bytes: body, ends }: Messages, socket: Socket): Promise<void> {
-    const { clock, sink } = this.#parts;
-    const request = {
-      protocol,
-      topic: this.#identity.topic,
-      format: fluentFormat,
-      options: undefined,
-      body,
-      isPaced: true,
-    };
-    let isStored = false;
-    const fault = await persist(clock, this.#stopping.signal, async () => {
-      const { report: acks } = await this.#sink.write(request, this.#identity.context);
-      isStored = true;
+  /** Returns false if a message was refused. */
+  async #store({ bytes, ends, isJson }: Messages, socket: Socket): Promise<boolean> {
+    const { sink } = this.#parts;
+    const taken = isJson ? [] : this.#held.takeFor(bytes, socket, sink.bodyBytes - bytes.length);
+    const body = taken.length === 0 ? bytes : Buffer.concat([...taken.map(({ messages }) => messages), bytes]);
+    const outcome = await (isJson ? this.#write(fluentJsonFormat, ends, body) : this.#writePacked(body, false));
+    const { acks, openLines } = isLogboomError(outcome) ? { acks: '', openLines: taken } : outcome;
+    if (taken.length + openLines.length > 0) await this.#held.replace(taken, openLines, socket, acks !== '');
+    if (!isLogboomError(outcome)) {
       if (acks !== '' && socket.writable && socket.writableLength <= unreadAckBytesMax) socket.write(acks, 'latin1');
-    });
-    if (isStored) return;
-    if (fault === undefined || ends.length === 1)
-      return sink.dropped(ends.length, body.length, fault ?? shuttingDown());
-    // Each message is tried alone, so that only the one at fault goes unacknowledged.
-    for (const [place, end] of ends.entries()) {
-      const bytes = body.subarray(ends[place - 1] ?? 0, end);
-      await this.#store({ bytes, ends: [bytes.length] }, socket);
+      return true;
     }
+    if (ends.length === 1 || this.#stopping.signal.aborted) {
+      sink.dropped(ends.length, bytes.length, outcome);
+      return false;
+    }
+    // Each message is tried alone, so that only the one at fault goes unacknowledged.
+    let areAllStored = true;
+    for (const [place, end] of ends.entries()) {
+      const one = bytes.subarray(ends[place - 1] ?? 0, end);
+      if (!(await this.#store({ bytes: one, ends: [one.length], isJson: isJson === true }, socket)))
+        areAllStored = false;
+    }
+    return areAllStored;
+  }
+
+  async #storeUnfinished(messages: Uint8Array): Promise<boolean> {
+    const outcome = await this.#writePacked(messages, true);
+    if (isLogboomError(outcome)) this.#parts.sink.dropped(1, messages.length, outcome);
+    return !isLogboomError(outcome, 'SHUTTING_DOWN');
+  }
+
+  #writePacked(body: Uint8Array, isFinal: boolean): Promise<ForwardReport | LogboomError> {
+    // A held line must fit into one body together with its next part.
+    const { records, bodyBytes } = this.#sink.limits;
+    return this.#write(fluentFormat, { lineBytesMax: Math.min(records.recordBytesMax, bodyBytes / 2), isFinal }, body);
+  }
+
+  /** Retries until the body is stored, and returns the error if it never will be. */
+  async #write<Options>(
+    format: Format<Options, RecordWriter, ForwardReport>,
+    options: Options,
+    body: Uint8Array,
+  ): Promise<ForwardReport | LogboomError> {
+    const request = { protocol, topic: this.#identity.topic, format, options, body, isPaced: true };
+    let report: ForwardReport | undefined;
+    const fault = await persist(this.#parts.clock, this.#stopping.signal, async () => {
+      ({ report } = await this.#sink.write(request, this.#identity.context));
+    });
+    return report ?? fault ?? shuttingDown();
   }
 }

@@ -1,7 +1,8 @@
-/** Cuts the bytes of a connection into whole messages. They have no length, so it walks the heads of their values. */
+/** Cuts the bytes of a connection into whole messages. They have no length, so it walks their values. */
 import { ByteBuffer } from '../../../../lib/base/byte-buffer.js';
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { freeBytes } from '../../../../lib/platform/free-bytes.js';
+import { ArrayEnds } from './array-ends.js';
 import { Kind, PackReader } from './message-pack.js';
 
 export interface MessageReaderParts {
@@ -15,6 +16,7 @@ export interface Messages {
   readonly bytes: Buffer;
   /** The end of each message. */
   readonly ends: readonly number[];
+  readonly isJson?: boolean;
 }
 
 const nothing: Buffer = Buffer.alloc(0);
@@ -24,6 +26,8 @@ const unreservedBytes = 64 * 1024;
 export class MessageReader {
   readonly #parts: MessageReaderParts;
   #unread = nothing;
+  /** As in Fluentd, the first byte of a connection decides its syntax. */
+  #isJson: boolean | undefined;
 
   constructor(parts: MessageReaderParts) {
     this.#parts = parts;
@@ -38,6 +42,8 @@ export class MessageReader {
   async next(bytesMax: number, countMax: number = Infinity): Promise<Messages | undefined> {
     const first = this.#unread.length > 0 ? this.#unread : await this.#parts.read(false);
     if (first === undefined) return undefined;
+    this.#isJson ??= first[0] === 0x5b;
+    if (this.#isJson) return this.#nextJson(first, bytesMax);
     let reader = new PackReader(first.subarray(0, bytesMax));
     if (!isAtMessage(reader)) throw notForward(reader);
     const held = new ByteBuffer(first);
@@ -54,6 +60,26 @@ export class MessageReader {
     // The rest is copied, so that it does not keep a large buffer alive.
     this.#unread = Buffer.from(held.written.subarray(ends.at(-1)));
     return { bytes: held.bytes.subarray(0, ends.at(-1)), ends };
+  }
+
+  async #nextJson(start: Buffer, bytesMax: number): Promise<Messages | undefined> {
+    let first: Buffer | undefined = start;
+    // A line end after a message begins no other one, for which the sender would have a time limit.
+    while (first?.every((byte) => byte <= 0x20)) first = await this.#parts.read(false);
+    if (first === undefined) return undefined;
+    const held = new ByteBuffer(first);
+    held.length = first.length;
+    const arrays = new ArrayEnds();
+    const { ends } = arrays;
+    for (;;) {
+      const isValid = arrays.scan(held.written.subarray(0, bytesMax));
+      if (ends.length > 0) break;
+      if (!isValid) throw new LogboomError('INVALID_ARGUMENT', 'expected a JSON array of a tag and its events');
+      if (held.length >= bytesMax) throw tooLarge(bytesMax);
+      await this.#readMore(held, first);
+    }
+    this.#unread = Buffer.from(held.written.subarray(ends.at(-1)));
+    return { bytes: held.bytes.subarray(0, ends.at(-1)), ends, isJson: true };
   }
 
   /** Memory is taken as bytes arrive, not when they are announced. */
@@ -76,7 +102,7 @@ function notForward({ bytes, position }: PackReader): LogboomError {
   const found = bytes.toString('hex', position, position + 1);
   return new LogboomError(
     'INVALID_ARGUMENT',
-    `unexpected byte 0x${found}: the sender must speak Fluent Forward in MessagePack`,
+    `unexpected byte 0x${found}: the sender must speak Fluent Forward, in MessagePack or JSON`,
   );
 }
 

@@ -5,7 +5,7 @@ import { rangeEquals, type JsonFields } from '../../../../lib/parsers/json-field
 import { countMalformed } from '../../common/malformed.js';
 import { JsonRecordMapper, type Envelope, type JsonOptions } from '../../http/records/json-records.js';
 import { jsonProblemOf, usualFields } from '../common/documents.js';
-import type { ItemFormat, Rejections } from '../common/split.js';
+import { indexSetter, type ItemFormat, type Rejections } from '../common/split.js';
 
 export const hecFields: JsonOptions = {
   ...usualFields,
@@ -60,13 +60,15 @@ export const hecFormat: ItemFormat = {
     throw new LogboomError('INVALID_ARGUMENT', message, { facts: { hec_code: code } });
   },
 
-  decode(body, out, { fields, ranges }) {
+  decode(body, out, { fields, ranges, indexes }) {
     const records = new JsonRecordMapper(out, fields);
+    const setIndex = indexSetter(records, indexes);
     const envelope = new EventEnvelope(records.fields);
     const rejections: Rejections = [];
     for (let at = 0; at < ranges.length; at += 2) {
       const start = ranges[at] as number;
       const end = ranges[at + 1] as number;
+      setIndex(at / 2);
       const cause = envelope.read(body, start, end);
       if (cause !== undefined) {
         countMalformed(out);

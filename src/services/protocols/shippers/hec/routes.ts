@@ -1,11 +1,13 @@
 /** Splunk's HTTP Event Collector, at its own paths, because some senders allow no prefix. */
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
+import { decompressBody } from '../../../ingest/content-encoding.js';
 import { linesFormat } from '../../http/records/lines-format.js';
 import { httpStatusOf, jsonBody, type ResponseBody } from '../../http/server/errors.js';
-import { topicOfIndex } from '../common/index-names.js';
+import { indexPairs, keptIndexOf, topicOfIndex } from '../common/index-names.js';
 import { ItemWriter } from '../common/item-writer.js';
 import { hecCodes, hecFields, hecFormat } from './format.js';
 import type { LabelPair } from '../../../ingest/label-sets.js';
+import type { TimeSetting } from '../../../ingest/record-times.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange, HttpRoute } from '../../http/server/exchange.js';
 
@@ -13,7 +15,7 @@ const protocol = hecFormat.name;
 const ackQueryBytesMax = 256 * 1024;
 
 export function hecRoutes(parts: ListenerParts): HttpRoute[] {
-  const { sink, isReady, environment } = parts;
+  const { isReady, environment } = parts;
   const writer = new ItemWriter(parts, hecFormat);
   // A sender keeps its open requests by these ids, so the nodes behind one address begin at different ones.
   let nextAckId = environment.random.nextUint32() >>> 2;
@@ -28,7 +30,8 @@ export function hecRoutes(parts: ListenerParts): HttpRoute[] {
     exchange.send(200, { type: 'application/json', content });
   };
   const events = async (exchange: Exchange): Promise<void> => {
-    const { failures } = await writer.write(exchange, topicOf(exchange), { ...hecFields, labels: labelsOf(exchange) });
+    const fields = { ...hecFields, labels: labelsOf(exchange) };
+    const { failures } = await writer.write(exchange, { index: indexOf(exchange), fields, time: timeOf(exchange) });
     const refused = failures.filter((failure) => failure !== undefined);
     const [first] = refused;
     if (first === undefined) return succeed(exchange);
@@ -37,14 +40,12 @@ export function hecRoutes(parts: ListenerParts): HttpRoute[] {
     exchange.json(400, { text, code, 'invalid-event-number': failures.indexOf(first) });
   };
   const raw = async (exchange: Exchange): Promise<void> => {
-    const { context, encodings } = exchange;
-    const topic = topicOf(exchange);
-    sink.authorize(topic, context);
+    const index = indexOf(exchange);
+    const attributes = indexPairs(keptIndexOf(index, topicOfIndex(index, exchange.topic)));
     // The body is read like a streamed one, so that its long lines are cut instead of rejected.
-    const options = { labels: labelsOf(exchange), piece: { after: undefined, end: 'whole' } } as const;
-    const body = await exchange.readBody();
-    const request = { protocol, topic, format: linesFormat, options, body, givesBody: true, encodings };
-    const { accepted, rejected, problems } = await sink.write(request, context);
+    const options = { labels: labelsOf(exchange), attributes, piece: { after: undefined, end: 'whole' } } as const;
+    const request = { format: linesFormat, options, time: timeOf(exchange) };
+    const { accepted, rejected, problems } = await writer.writeWhole(exchange, index, request);
     if (problems[0] === undefined) return succeed(exchange);
     exchange.json(400, { text: partlyStored(rejected, accepted, problems[0].message), code: hecCodes.malformed });
   };
@@ -74,7 +75,10 @@ function routes(paths: readonly string[], route: Omit<HttpRoute, 'path'>): HttpR
 
 const tokenOf = (authorization: string): string | undefined => /^Splunk +(\S+) *$/i.exec(authorization)?.[1];
 
-const topicOf = ({ query, topic }: Exchange): string => topicOfIndex(query.get('index') ?? undefined, topic);
+const indexOf = ({ query }: Exchange): string | undefined => query.get('index') ?? undefined;
+
+const timeOf = ({ query }: Exchange): TimeSetting | undefined =>
+  /^(?:true|t|yes|y|1)$/i.test(query.get('auto_extract_timestamp') ?? '') ? { defaultMode: 'auto' } : undefined;
 
 const labelsOf = ({ query }: Exchange): LabelPair[] =>
   hecFields.labelFields.flatMap((name): LabelPair[] => (query.get(name) ? [[name, query.get(name) as string]] : []));
@@ -84,9 +88,13 @@ const partlyStored = (refused: number, stored: number, cause: string): string =>
 
 /** An id is given out only when its events are durable, so any node can confirm every id that a sender has. */
 async function confirmAcks(exchange: Exchange): Promise<void> {
-  const acks = acksOf(await exchange.readBody(ackQueryBytesMax));
+  const { encodings } = exchange;
+  const body = await exchange.readBody(ackQueryBytesMax);
+  // Vector compresses this query like its events. The main thread loads the workers' zstd only for that.
+  const zstd = encodings.includes('zstd') ? await import('../../../../lib/zstd/sync.js') : undefined;
+  const acks = acksOf(decompressBody(body, encodings, ackQueryBytesMax, zstd?.decompressZstd ?? (() => undefined)));
   if (!Array.isArray(acks) || !acks.every(Number.isSafeInteger))
-    throw new LogboomError('INVALID_ARGUMENT', 'expected uncompressed JSON such as {"acks":[1,2]}');
+    throw new LogboomError('INVALID_ARGUMENT', 'expected JSON such as {"acks":[1,2]}');
   exchange.json(200, { acks: Object.fromEntries(acks.map((id: number) => [id, true])) });
 }
 
@@ -105,6 +113,6 @@ function errorBody(error: LogboomError): ResponseBody {
 function codeOf(error: LogboomError): number {
   const status = httpStatusOf(error);
   if (status === 401) return error.reason === 'TOKEN_MISSING' ? hecCodes.noToken : hecCodes.badToken;
-  if (status === 403 || error.reason === 'STREAM_NAME_INVALID') return hecCodes.badIndex;
-  return status === 429 || status >= 500 ? hecCodes.busy : hecCodes.malformed;
+  if (status === 429 || status >= 500) return hecCodes.busy;
+  return ['PERMISSION_DENIED', 'STREAM_NAME_INVALID'].includes(error.reason) ? hecCodes.badIndex : hecCodes.malformed;
 }

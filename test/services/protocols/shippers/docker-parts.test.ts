@@ -1,0 +1,123 @@
+/** Docker's Fluentd driver sends a line of more than 16 KiB in parts. */
+import { cp, readdir } from 'node:fs/promises';
+import { gzipSync } from 'node:zlib';
+import fc from 'fast-check';
+import { expect, onTestFinished, test } from 'vitest';
+import { LogboomClient } from '../../../../src/client/index.js';
+import { fluentFormat } from '../../../../src/services/protocols/shippers/fluent/format.js';
+import { decodeRecords, type PlainRecord } from '../../../support/ingest.js';
+import { rounds } from '../../../support/rounds.js';
+import { splitBytes } from '../../../support/split-bytes.js';
+import { portOf, Sender } from '../../../support/tcp-listeners.js';
+import { temporaryDirectory } from '../../../support/temporary-directory.js';
+import { startTestNode } from '../../../support/test-node.js';
+import { fieldsOf, pack, unpackAll } from './support.js';
+
+const seconds = 1_700_000_000;
+const partsOf = (id: string, pieces: readonly (string | Buffer)[]): object[] =>
+  pieces.map((log, index) => ({
+    container_name: `/${id}`,
+    log,
+    partial_message: 'true',
+    partial_id: id,
+    partial_ordinal: String(index + 1),
+    partial_last: String(index === pieces.length - 1),
+  }));
+
+/** Decodes one body after another, each behind the parts that the one before has left open. */
+function decodeAll(bodies: readonly Buffer[], lineBytesMax = 2 ** 20): PlainRecord[] {
+  let held: Uint8Array[] = [];
+  return bodies.flatMap((body, place) => {
+    const options = { lineBytesMax, isFinal: place === bodies.length - 1 };
+    const { records, report } = decodeRecords(fluentFormat, Buffer.concat([...held, body]), options);
+    held = report.openLines.map(({ messages }) => messages);
+    return records;
+  });
+}
+
+test('lines that are cut anywhere, interleaved and spread over writes give the records of whole lines', () => {
+  const line = fc.tuple(fc.string({ unit: 'grapheme', minLength: 1 }), fc.array(fc.integer({ min: 1, max: 9 })));
+  const property = fc.property(
+    fc.array(line, { minLength: 1, maxLength: 3 }),
+    fc.infiniteStream(fc.nat(11)),
+    (lines, choices) => {
+      const queues = lines.map(([text, cuts], id) => partsOf(String(id), splitBytes(Buffer.from(text), cuts)));
+      const bodies: Buffer[] = [];
+      const whole: Buffer[] = [];
+      for (const choice of choices) {
+        const left = queues.filter(({ length }) => length > 0);
+        const queue = left[choice % left.length];
+        if (queue === undefined) break;
+        const id = queues.indexOf(queue);
+        const entry = [seconds, queue.shift()];
+        const message = pack(
+          choice < 3 ? [`t${id}`, gzipSync(pack(entry)), { compressed: 'gzip' }] : [`t${id}`, ...entry],
+        );
+        bodies.push(choice % 2 === 0 ? message : Buffer.concat([...bodies.splice(-1), message]));
+        if (queue.length === 0)
+          whole.push(pack([`t${id}`, seconds, { container_name: `/${id}`, log: lines[id]?.[0] }]));
+      }
+      expect(decodeAll(bodies)).toEqual(decodeAll(whole));
+    },
+  );
+  fc.assert(property, { numRuns: rounds(100, 1000) });
+});
+
+test('a repeated part counts once, and a line with a gap or above the limit is stored in pieces', () => {
+  const [a, b, c, d] = partsOf('p', [...'abcd']).map((part) => pack(['t', seconds, part])) as [
+    Buffer,
+    Buffer,
+    Buffer,
+    Buffer,
+  ];
+  const shown = (records: PlainRecord[]) => records.map(({ text, attributes }) => [text, attributes]);
+  expect(shown(decodeAll([a, b, b, c, d]))).toEqual([['abcd', {}]]);
+  const first = ['ab', { partial_id: 'p', partial_ordinal: '1', unfinished: 'true' }];
+  expect(shown(decodeAll([a, b, d]))).toEqual([first, ['d', { partial_id: 'p', partial_ordinal: '4' }]]);
+  expect(shown(decodeAll([a, b, c, d], 2.5 * a.length))).toEqual([
+    first,
+    ['cd', { partial_id: 'p', partial_ordinal: '3' }],
+  ]);
+});
+
+async function startNode(directory?: string) {
+  const started = await startTestNode({ flags: ['--fluent-enabled'], ...(directory && { directory }) });
+  const client = new LogboomClient({ address: started.node.addresses.grpc });
+  onTestFinished(() => client.close());
+  await client.topics.create('logs', { shards: 1, ifNotExists: true });
+  const mask = { name: 'cards', topics: ['logs'], mask: ['card=(?<value>\\d{16})'] };
+  await client.ingestRules.apply([mask]);
+  /** Sends an event on a connection of its own, and waits for its acknowledgement. */
+  const send = async (event: object | undefined): Promise<void> => {
+    const sender = await Sender.connect(portOf(started.node.addresses.fluent as string));
+    await sender.send(pack(['app', seconds, event, { chunk: 'c' }]));
+    await expect.poll(() => unpackAll(sender.received)).toEqual([{ ack: 'c' }]);
+  };
+  const stored = async (): Promise<[string, string | undefined][]> => {
+    const records: [string, string | undefined][] = [];
+    for await (const record of client.read('logs')) records.push([record.text, fieldsOf(record)['unfinished']]);
+    return records;
+  };
+  return { ...started, send, stored, files: () => readdir(`${started.directory}/fluent-parts`) };
+}
+
+test('masks see the joined line, and an acknowledged part is stored after a silence, a stop and a crash', async () => {
+  const first = await startNode();
+  for (const part of partsOf('paid', ['card=41111', '111111', '11111 ok'])) await first.send(part);
+  expect([await first.stored(), await first.files()]).toEqual([[['card=*** ok', undefined]], []]);
+
+  await first.send(partsOf('silent', ['silence', ''])[0]);
+  const crashed = await temporaryDirectory();
+  await cp(`${first.directory}/fluent-parts`, crashed, { recursive: true });
+  await expect.poll(first.stored, { timeout: 30_000 }).toContainEqual(['silence', 'true']);
+  await first.send(partsOf('stopped', ['stop', ''])[0]);
+  await first.stop();
+  expect(await first.files()).toEqual([]);
+
+  await cp(crashed, `${first.directory}/fluent-parts`, { recursive: true });
+  const second = await startNode(first.directory);
+  await expect
+    .poll(async () => (await second.stored()).map(([text]) => text))
+    .toEqual(['card=*** ok', 'silence', 'stop', 'silence']);
+  await expect.poll(second.files).toEqual([]);
+});
