@@ -89,7 +89,7 @@ const areas = {
   },
   services: {
     ingest: [...basics, 'records', 'parsers', 'proto', 'zstd', 'streams', 'platform', 'auth', 'api'],
-    'ingest-rules': [...basics, 'records', 'parsers', 'proto', 'pipelines', 'api', 'ingest'],
+    'ingest-rules': [...basics, 'records', 'parsers', 'proto', 'zstd', 'streams', 'pipelines', 'api', 'ingest'],
     groups: [...basics, 'streams', 'proto', 'config', 'auth', 'cluster', 'api'],
     query: [
       ...basics,

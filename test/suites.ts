@@ -99,7 +99,7 @@ export const slow = [
   'services/dashboards/{cluster,node}',
   '{cli/search/{language,mcp},server/api/topics/empty-topics,services/sql/logql-functions}',
   'services/erasure/{access,invariants,node}',
-  'services/ingest-rules/{cluster,node}',
+  'services/ingest-rules/{all-writers,cluster,node}',
   'services/recovery/node',
   'services/export/{archive/earlier-records,archive/formats,archive/pagination,archive/trimmed,exporter,methods}',
   'services/groups/{expiry,lag-metrics,members,node,table}',

@@ -8,6 +8,7 @@ import { supportedFeatureLevel, type MetadataMachine } from '../../src/core/meta
 import { loadConfiguration, type Configuration } from '../../src/server/config/index.js';
 import { openAuthenticator } from '../../src/server/auth/authenticator.js';
 import { checkPipelines } from '../../src/server/pipelines/central.js';
+import { maskBatch } from '../../src/services/ingest-rules/mask-batch.js';
 import { checkRuleSets } from '../../src/services/ingest-rules/written.js';
 import type { SnapshotRepository } from '../../src/core/snapshot/index.js';
 import type { RestorePlan } from '../../src/server/restore/plan.js';
@@ -148,7 +149,12 @@ export class MemberProgram implements ServerProgram {
       makeGrpcServer: (parts) => new SimulatedGrpcServer(parts, grpcMachine),
       makeGrpcClient: this.receivers.grpcClients(grpcMachine),
       checkPipelines: (given) => Promise.resolve(given).then(checkPipelines),
-      ...(this.#cluster.access && { checkRuleSets: (given) => Promise.resolve(given).then(checkRuleSets) }),
+      ...(this.#cluster.access && {
+        ruleWorkers: {
+          check: (given) => Promise.resolve(given).then(checkRuleSets),
+          mask: (job) => Promise.resolve(job).then(maskBatch),
+        },
+      }),
       exportPorts: this.#cluster.exports?.portsOf(environment.clock, grpcMachine.endpoint.inProcess),
       alertPorts: this.#cluster.alerts?.portsOf(environment.clock),
       erasureSearch: () => simulatedSearch,

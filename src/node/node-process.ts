@@ -306,7 +306,11 @@ class NodeProcess implements RunningNode {
       onDirectory: () => this.#startHttp(),
       verifyInWorker: this.#verifier.verify,
       checkPipelines: (given, signal) => this.#queryWorkers.run({ name: 'check-pipelines' }, given, [], signal),
-      checkRuleSets: (given, signal) => this.#queryWorkers.run({ name: 'check-rule-sets' }, given, [], signal),
+      ruleWorkers: {
+        check: (given, signal) => this.#queryWorkers.run({ name: 'check-rule-sets' }, given, [], signal),
+        mask: (job) =>
+          opened(this.#listeners).parts.workers.run({ name: 'mask' }, job, [job.batch.payload.buffer as ArrayBuffer]),
+      },
       startSearch: (parts) => startSearch({ ...parts, workers: this.#queryWorkers }, this.#indexWorkers),
       exportPorts: exportPortsOf(environment, this.#queryWorkers),
       alertPorts: alertPortsOf(configuration, this.#queryWorkers, () => this.#listeners?.addresses.api),

@@ -21,7 +21,7 @@ import { OwnerService } from '../services/owners/owners.js';
 import { RecoveryService } from '../services/recovery/recovery.js';
 import { Health } from './health.js';
 import type { RuleSource } from '../services/ingest/rules.js';
-import { IngestRuleService, type CheckRuleSets } from '../services/ingest-rules/ingest-rules.js';
+import { IngestRuleService, type RuleWorkers } from '../services/ingest-rules/ingest-rules.js';
 import { formatAddress, reachableAddress } from '../lib/platform/listen.js';
 import { NodeStorage } from './node-storage.js';
 import { noArchives } from '../server/api/common/archive-methods.js';
@@ -80,7 +80,7 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   readonly erasureSearch?: ((parts: NodeServiceParts, pass: PassSharing) => ErasureSearch) | undefined;
   readonly checkPipelines: ServicesParts['checkPipelines'];
   /** Without this the node has no ingest rules, as in most profiles of the simulator. */
-  readonly checkRuleSets?: CheckRuleSets;
+  readonly ruleWorkers?: RuleWorkers;
   readonly verifyInWorker?: ServicesParts['verifyInWorker'];
   /** Runs when `api` can be used, before gRPC listens and the node is ready. Returns further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
@@ -300,10 +300,10 @@ export class NodeServer {
     const { readBudget } = parts.services;
     const pass = new PassSharing({ ...parts.cluster, clock: parts.environment.clock, authenticator, nodeId });
     this.#pass = pass;
-    const { checkRuleSets } = this.#parts;
+    const { ruleWorkers } = this.#parts;
     const isLevelUnconfirmed = (): boolean => opened(this.#storage.member).isUnconfirmed;
     this.#ingestRules =
-      checkRuleSets && this.#run(new IngestRuleService({ ...parts, nodeId, isLevelUnconfirmed }, checkRuleSets));
+      ruleWorkers && this.#run(new IngestRuleService({ ...parts, nodeId, isLevelUnconfirmed }, ruleWorkers));
     this.#agentFindings = serveAgentFindings(parts);
     this.#access = this.#run(new AccessService({ ...parts, authenticator, nodeId }));
     this.#groups = this.#run(new GroupService(parts));

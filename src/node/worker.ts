@@ -1,7 +1,7 @@
 /** This is the entry point of the ingest worker threads. */
 import { decodeTask } from '../services/ingest/decode-task.js';
 import { compareTask } from '../services/ingest/repeats/compare-task.js';
-import { serveTasks } from '../lib/platform/worker-pool.js';
+import { serveTasks, type Task } from '../lib/platform/worker-pool.js';
 import { jsonFormat } from '../services/protocols/http/records/json-format.js';
 import { linesFormat } from '../services/protocols/http/records/lines-format.js';
 import { renderTask } from '../services/protocols/http/records/render-task.js';
@@ -20,6 +20,7 @@ import { hecFormat } from '../services/protocols/shippers/hec/format.js';
 import { syslogFormat } from '../services/protocols/syslog/format.js';
 import { ownLogFormat } from './log-topic-format.js';
 import type { Format } from '../services/ingest/format.js';
+import type { MaskJob, MaskOutcome } from '../services/ingest-rules/all-writers.js';
 import type { OpenRules } from '../services/ingest/rules.js';
 
 const formats: readonly Format<never>[] = [
@@ -40,9 +41,15 @@ const formats: readonly Format<never>[] = [
 
 const loadRules = async (): Promise<OpenRules> => (await import('../services/ingest-rules/request-rules.js')).openRules;
 
+const maskTask: Task<MaskJob, MaskOutcome> = {
+  name: 'mask',
+  run: async (job) => (await import('../services/ingest-rules/mask-batch.js')).maskBatch(job),
+};
+
 serveTasks([
+  maskTask,
   decodeTask(formats, loadRules),
-  compareTask(loadRules),
+  compareTask,
   renderTask,
   countEvents,
   splitTask([bulkFormat, hecFormat]),

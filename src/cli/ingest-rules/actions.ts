@@ -25,6 +25,9 @@ type Action = (context: CommandContext, args: readonly string[], options: RuleOp
 /** This matches the server's default of `limits.recordBytes`. */
 const lineBytesMax = 2 ** 20;
 
+const notAllWriters =
+  'its masks do not cover the agent, Kafka, gRPC appends or HTTP with a producer_id; add `allWriters: true` so that they do';
+
 /** A file has a list under `rules`, a bare list, or one set. */
 async function readFiles(
   files: readonly string[],
@@ -63,7 +66,10 @@ function requireEverywhere(context: CommandContext, pendingNodes: readonly numbe
 }
 
 export const apply: Action = async (context, files, options) => {
-  const sets = (await readFiles(files, context)).map(({ written }) => written);
+  const read = await readFiles(files, context);
+  for (const { name, mask, allWriters } of read.map(({ set }) => set))
+    if (mask.length > 0 && !allWriters) context.io.stderr.write(`warning: rule set ${name}: ${notAllWriters}\n`);
+  const sets = read.map(({ written }) => written);
   const { changes, pendingNodes } = await withClient(options, ({ ingestRules }) =>
     ingestRules.apply(sets, { resetTopics: options.resetTopics, signal: context.signal }),
   );

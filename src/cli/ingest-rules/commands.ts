@@ -7,8 +7,9 @@ const examples = (...lines: string[]): string =>
   `\nExamples:\n${lines.map((line) => `  logboom ingest-rules ${line}\n`).join('')}`;
 
 const overview = `
-Nodes apply these rules before they write a record. The rules do not cover the
-agent, Kafka, gRPC appends such as \`logboom append\`, or HTTP with a producer_id.
+Nodes apply these rules before they write a record. Of the agent, Kafka, gRPC
+appends such as \`logboom append\`, and HTTP with a producer_id, they only mask the
+records, and only with \`allWriters: true\`.
 For alerting rules, see \`logboom alert\`.
 ${examples('try rules.yaml sample.log', 'apply rules.yaml', 'show')}`;
 
@@ -21,6 +22,7 @@ The exit code is 1 if a node has not confirmed the rules.
       topics: [web, 'app-*']
       drop: ['GET /healthz', { where: { level: debug } }]
       mask: ['password=(?<value>[^\\s"&]+)']
+      allWriters: true
       route: [{ to: 'team-{team}' }]
 ${examples('apply rules.yaml')}`;
 

@@ -68,7 +68,7 @@ export { pageBytes, pageLimit } from './read/read-options.js';
 export { batchHolding, batchNear, findBatch, seqAtTime } from './read/batch-search.js';
 export { historyReader } from './read/history.js';
 export type { HistoryReader } from './read/history.js';
-export { asSent, findSealedRepeat } from './read/producer-batches.js';
+export { asSent, findProducerBatch, findSealedRepeat } from './read/producer-batches.js';
 export { batchCountOf, indexFrom } from './read/sealed-batches.js';
 export { readTailBatches } from './read/tail-batches.js';
 export { scanStoredBatches, scanStoredBatchesBackward } from './state/batch-index.js';

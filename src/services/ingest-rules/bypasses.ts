@@ -49,8 +49,7 @@ export function bypassFindings(topics: readonly string[]): Finding[] {
       code: 'MASKS_BYPASSED',
       severity: 'note',
       what: `In the last hour an agent, a producer, Kafka or gRPC wrote to ${shown}. The masks of ingest rules do not apply to those records.`,
-      action:
-        'Mask them in the sender, or send them by a protocol that the rules cover: see docs/send/ingest-rules.md.',
+      action: 'Add `allWriters: true` to the rule sets that have those masks: see docs/send/ingest-rules.md.',
       details: { topics: all.join(',') },
     }),
   ];

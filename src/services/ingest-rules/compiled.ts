@@ -6,7 +6,7 @@ import { withoutColours } from '../../server/pipelines/colour-codes.js';
 import { Redactor, type FieldInText } from '../../server/pipelines/redactor.js';
 import { someItem, somePair, type PairTest } from './json-pairs.js';
 import { escapeDepth, Prefilter } from './prefilter.js';
-import { appliesTo, type Condition, type Route, type RuleSet } from './rule-set.js';
+import { appliesTo, type Condition, type MaskSet, type Route, type RuleSet } from './rule-set.js';
 
 /** The names under which a rule is counted, such as `web` and `mask[0]`. */
 export interface RuleId {
@@ -68,7 +68,7 @@ export class CompiledRules {
   /** With masks, `#prefilter` passes every text with an ESC. This one treats ESC as any other character. */
   readonly #literalPrefilter: Prefilter;
 
-  constructor(sets: readonly RuleSet[]) {
+  constructor(sets: readonly Pick<RuleSet, 'name' | 'drop' | 'mask' | 'route'>[]) {
     const drop: RulePattern[] = [];
     for (const { name: set, drop: rules } of sets) {
       for (const [index, given] of rules.entries()) {
@@ -161,5 +161,17 @@ export function compiledFor(text: string, topics: readonly string[]): CompiledRu
   const key = sets.map(({ name }) => name).join(' ');
   const rules = book.compiled.get(key) ?? new CompiledRules(sets);
   book.compiled.set(key, rules);
+  return rules;
+}
+
+const masksByText = new Map<string, CompiledRules>();
+
+/** @param text a list of `MaskSet` as JSON */
+export function compiledMasks(text: string): CompiledRules {
+  if (masksByText.size > combinationsMax) masksByText.clear();
+  const rules =
+    masksByText.get(text) ??
+    new CompiledRules((JSON.parse(text) as MaskSet[]).map((set) => ({ ...set, drop: [], route: [] })));
+  masksByText.set(text, rules);
   return rules;
 }

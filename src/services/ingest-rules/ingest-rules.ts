@@ -1,13 +1,18 @@
 /** Stores the rules that drop, mask and route records in `@ingest-rules`. See docs/send/ingest-rules.md. */
-import { fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
+import { fifthFeatureLevel, fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import type { FetchFindings, NodeService } from '../../server/api/node-service.js';
+import type { MaskInWorker } from './all-writers.js';
 import { bypassFindings } from './bypasses.js';
 import { NodeRules, type NodeRulesParts } from './node-rules.js';
 import type { RuleSet } from './rule-set.js';
 import { inOrder, planApply, planDelete, requireWithinLimits, type StoredSet } from './table.js';
 
-export type CheckRuleSets = (definitions: readonly string[], signal: AbortSignal) => Promise<RuleSet[]>;
+/** Users' patterns are compiled and run only in workers. */
+export interface RuleWorkers {
+  readonly check: (definitions: readonly string[], signal: AbortSignal) => Promise<RuleSet[]>;
+  readonly mask: MaskInWorker;
+}
 
 /** A pattern may quote a secret, so the audit has none. */
 const auditOf = ({ set: { name, topics }, version }: StoredSet): object => ({ name, topics, version });
@@ -17,9 +22,10 @@ export class IngestRuleService implements NodeService<'IngestRuleService'> {
   readonly rules: NodeRules;
   readonly findings: FetchFindings = async ({ signal }) => bypassFindings(await this.rules.bypassedTopics(signal));
 
-  constructor(parts: NodeRulesParts, check: CheckRuleSets) {
+  constructor(parts: NodeRulesParts, { check, mask }: RuleWorkers) {
     const { environment, services, cluster } = parts;
-    this.rules = new NodeRules(parts);
+    this.rules = new NodeRules(parts, mask);
+    services.appender.directRules = this.rules.allWriters;
     const { mirror } = this.rules;
     const requireLevel = (): void => requireFeatureLevel('an ingest rule', fourthFeatureLevel, cluster.featureLevel());
     this.methods = {
@@ -32,6 +38,8 @@ export class IngestRuleService implements NodeService<'IngestRuleService'> {
         requireLevel();
         requireWithinLimits(request.definitions);
         const sets = await check(request.definitions, context.signal);
+        if (sets.some(({ allWriters }) => allWriters))
+          requireFeatureLevel('a rule set with allWriters', fifthFeatureLevel, cluster.featureLevel());
         const stamp = { changedBy: context.caller.name ?? '', changedUnixMs: Math.floor(environment.clock.wallMs()) };
         const changes = await mirror.table.change(context.signal, ({ entries }) =>
           planApply(entries, request, sets, stamp),

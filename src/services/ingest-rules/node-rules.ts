@@ -3,7 +3,7 @@ import path from 'node:path';
 import * as z from 'zod';
 import { ifInTime } from '../../lib/async/if-in-time.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
-import { fourthFeatureLevel } from '../../lib/base/feature-level.js';
+import { fifthFeatureLevel, fourthFeatureLevel } from '../../lib/base/feature-level.js';
 import type { NodeId } from '../../lib/base/ids.js';
 import { replaceFile } from '../../lib/base/ports/disk.js';
 import type { Counter } from '../../lib/base/ports/metrics.js';
@@ -12,9 +12,19 @@ import { serveLeaderCall, type LeaderCall } from '../../server/api/common/leader
 import type { NodeServiceParts } from '../../server/api/node-service.js';
 import { TableMirror } from '../../server/api/streams/table-mirror.js';
 import type { RuleBook, RuleReport, RuleSource } from '../ingest/rules.js';
+import { AllWriters, type MaskInWorker, type MaskSource } from './all-writers.js';
 import { Bypasses } from './bypasses.js';
-import { appliesTo, type RuleSet } from './rule-set.js';
-import { inOrder, planClaim, type StoredSet } from './table.js';
+import { appliesTo, type MaskSet, type RuleSet } from './rule-set.js';
+import {
+  earlierMasksOf,
+  inOrder,
+  maskSetsOf,
+  planClaim,
+  setNamed,
+  type Entries,
+  type Entry,
+  type StoredSet,
+} from './table.js';
 
 export interface NodeRulesParts extends NodeServiceParts {
   readonly nodeId: NodeId;
@@ -22,7 +32,11 @@ export interface NodeRulesParts extends NodeServiceParts {
   readonly isLevelUnconfirmed: () => boolean;
 }
 
-const reportSchema = z.object({ hasRules: z.boolean(), bypassed: z.array(z.string()) });
+const reportSchema = z.object({
+  hasRules: z.boolean(),
+  hasMaskSets: z.boolean().optional(),
+  bypassed: z.array(z.string()),
+});
 type NodeReport = z.infer<typeof reportSchema>;
 
 const reportCall = 'ingest-rules-report';
@@ -30,31 +44,51 @@ const reportTimeoutMs = 1000;
 /** Changes are announced, so polls serve only a node that has missed one. */
 const pollMs = 5000;
 const noRules: RuleBook = { text: '[]', covers: () => false };
+const noMaskSets: readonly MaskSet[] = [];
 
-export class NodeRules implements RuleSource {
-  readonly mirror: TableMirror<StoredSet>;
+const hasRules = (entries: Entries): boolean => inOrder(entries).length > 0;
+const hasMaskSets = (entries: Entries): boolean => maskSetsOf(inOrder(entries)).length > 0;
+
+const unavailable = (): LogboomError =>
+  new LogboomError(
+    'INGEST_RULES_UNAVAILABLE',
+    'this node has not yet loaded the ingest rules; see `logboom status`, and send again',
+    { retryAfterMs: 1000 },
+  );
+
+export class NodeRules implements RuleSource, MaskSource {
+  readonly mirror: TableMirror<Entry>;
+  readonly allWriters: AllWriters;
   readonly #parts: NodeRulesParts;
   readonly #bypasses: Bypasses;
   readonly #records: Counter;
   readonly #claim: LeaderCall<{ set: string; topics: string[] }, string[]>;
   /** This empty file exists while the last copy that this node had has rules. */
   readonly #marker: string;
+  /** This one exists while that copy has a set with `allWriters`. */
+  readonly #maskMarker: string;
   #marking = Promise.resolve();
   #isMarkerAbsent = false;
   #book: RuleBook | undefined;
   #loading: Promise<RuleBook> | undefined;
+  #isMaskMarkerAbsent = false;
+  #maskSets: readonly MaskSet[] | undefined;
+  #loadingMaskSets: Promise<readonly MaskSet[]> | undefined;
+  /** The sets whose masks do not cover all writers. */
   #masking: readonly RuleSet[] = [];
 
-  constructor(parts: NodeRulesParts) {
+  constructor(parts: NodeRulesParts, maskInWorker: MaskInWorker) {
     const { environment, services, cluster, nodeId } = parts;
     this.#parts = parts;
+    this.allWriters = new AllWriters(this, maskInWorker);
     this.#marker = path.join(parts.dataDirectory, 'has-ingest-rules');
+    this.#maskMarker = path.join(parts.dataDirectory, 'has-masks-for-all-writers');
     this.#bypasses = new Bypasses(environment);
     this.#records = environment.metrics.counter(
       'logboom_ingest_rule_records_total',
       'Records that an ingest rule dropped, masked or routed, by set and rule, such as mask[0].',
     );
-    this.mirror = new TableMirror<StoredSet>({
+    this.mirror = new TableMirror<Entry>({
       name: systemStreams.ingestRules,
       tableParts: services.tableParts,
       cluster,
@@ -80,10 +114,12 @@ export class NodeRules implements RuleSource {
 
   get book(): RuleBook | undefined {
     if (this.#book !== undefined) return this.#book;
-    const { cluster, isLevelUnconfirmed } = this.#parts;
     // After a crash the level may be outdated until the node has replayed its log, but the marker is not.
-    const isBelowLevel = cluster.featureLevel() < fourthFeatureLevel && !isLevelUnconfirmed();
-    return isBelowLevel && this.#isMarkerAbsent ? noRules : undefined;
+    return this.#isBelow(fourthFeatureLevel) && this.#isMarkerAbsent ? noRules : undefined;
+  }
+
+  get maskSets(): readonly MaskSet[] | undefined {
+    return this.#maskSets ?? (this.#isBelow(fifthFeatureLevel) && this.#isMaskMarkerAbsent ? noMaskSets : undefined);
   }
 
   get rightToCreate(): RuleSource['rightToCreate'] {
@@ -94,6 +130,22 @@ export class NodeRules implements RuleSource {
     return (this.#loading ??= this.#load().finally(() => (this.#loading = undefined)));
   }
 
+  loadMaskSets(): Promise<readonly MaskSet[]> {
+    return (this.#loadingMaskSets ??= this.#loadMaskSets().finally(() => (this.#loadingMaskSets = undefined)));
+  }
+
+  async maskVersions(): Promise<(readonly MaskSet[])[]> {
+    // An earlier leader may have had a newer copy than this node has.
+    if (this.#parts.cluster.featureLevel() >= fifthFeatureLevel) await this.mirror.refresh();
+    return [this.#maskSets ?? noMaskSets, ...earlierMasksOf(this.mirror.entries)];
+  }
+
+  readonly noteDirectAppend: MaskSource['noteDirectAppend'] = (stream, way, records) => {
+    if (this.#masking.length === 0) return;
+    const topic = topicOfStream(stream);
+    if (this.#hasMasks(topic)) this.#bypasses.note(topic, way, records);
+  };
+
   async claim(set: string, topics: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
     // The copy decides for topics that are counted already, and for a set that is full.
     const { edits, result } = planClaim(this.mirror.entries, set, topics);
@@ -103,7 +155,7 @@ export class NodeRules implements RuleSource {
     if (granted.length === topics.length) return granted;
     // The set is full, and other nodes may have claimed some of the topics that this one did not ask for.
     await this.mirror.refresh();
-    const routed = new Set([...granted, ...(this.mirror.entries.get(set)?.routedTopics ?? [])]);
+    const routed = new Set([...granted, ...(setNamed(this.mirror.entries, set)?.routedTopics ?? [])]);
     return topics.filter((topic) => routed.has(topic));
   }
 
@@ -123,48 +175,65 @@ export class NodeRules implements RuleSource {
   }
 
   async #load(): Promise<RuleBook> {
-    const { cluster, drain, environment } = this.#parts;
+    const { cluster, environment } = this.#parts;
     if (cluster.featureLevel() < fourthFeatureLevel)
       this.#isMarkerAbsent = !(await environment.disk.exists(this.#marker));
     if (this.#book === undefined && cluster.featureLevel() >= fourthFeatureLevel && !(await this.mirror.refresh())) {
       // One partition's outage must not stop the ingest of a cluster that has no rules.
-      const reports = await this.#reports(drain);
-      const isMajority = 2 * reports.length > cluster.nodes.known.length + 1;
-      if (isMajority && !reports.some(({ hasRules }) => hasRules)) this.#book ??= noRules;
+      if (await this.#noNodeReports('hasRules')) this.#book ??= noRules;
     }
-    if (this.book !== undefined) return this.book;
-    const message = 'this node has not yet loaded the ingest rules; see `logboom status`, and send again';
-    throw new LogboomError('INGEST_RULES_UNAVAILABLE', message, { retryAfterMs: 1000 });
+    if (this.book === undefined) throw unavailable();
+    return this.book;
+  }
+
+  /** Works like `#load`. Direct appends do not depend on the table's partition unless a set has `allWriters`. */
+  async #loadMaskSets(): Promise<readonly MaskSet[]> {
+    const { cluster, environment } = this.#parts;
+    if (cluster.featureLevel() < fifthFeatureLevel)
+      this.#isMaskMarkerAbsent = !(await environment.disk.exists(this.#maskMarker));
+    if (this.maskSets === undefined && cluster.featureLevel() >= fourthFeatureLevel) await this.mirror.refresh();
+    if (this.maskSets === undefined && (await this.#noNodeReports('hasMaskSets'))) this.#maskSets ??= noMaskSets;
+    if (this.maskSets === undefined) throw unavailable();
+    return this.maskSets;
+  }
+
+  #isBelow(level: number): boolean {
+    return this.#parts.cluster.featureLevel() < level && !this.#parts.isLevelUnconfirmed();
+  }
+
+  /** Whether a majority of the nodes respond, and the fact holds for none of them. */
+  async #noNodeReports(fact: 'hasRules' | 'hasMaskSets'): Promise<boolean> {
+    const { cluster, drain } = this.#parts;
+    const reports = await this.#reports(drain);
+    return 2 * reports.length > cluster.nodes.known.length + 1 && !reports.some((report) => report[fact]);
   }
 
   #adopt(stored: readonly StoredSet[]): void {
+    this.#maskSets = maskSetsOf(stored);
     // With its version in the text, a set whose topics were reset gets new plans too.
     const sets = stored.map(({ set, version }) => ({ ...set, version }));
     const text = JSON.stringify(sets);
     if (text === this.#book?.text) return;
     this.#book = sets.length === 0 ? noRules : { text, covers: (topic) => sets.some((set) => appliesTo(set, topic)) };
-    this.#masking = sets.filter(({ mask }) => mask.length > 0);
-    const { services } = this.#parts;
-    services.appender.onDirectAppend = this.#masking.length === 0 ? undefined : this.#onDirectAppend;
+    this.#masking = sets.filter(({ mask, allWriters }) => mask.length > 0 && !allWriters);
     void this.#mark();
   }
 
-  /** Brings the marker up to date. A failure is logged, so a caller need not wait for the result. */
+  /** Brings the markers up to date. A failure is logged, so a caller need not wait for the result. */
   #mark(): Promise<void> {
     const { disk, logger } = this.#parts.environment;
     const marking = this.#marking.then(async () => {
-      const hasRules = this.mirror.entries.size > 0;
-      if ((await disk.exists(this.#marker)) === hasRules) return;
-      await (hasRules ? replaceFile(disk, this.#marker, new Uint8Array()) : disk.removeFile(this.#marker));
+      for (const [file, isWanted] of [
+        [this.#marker, hasRules(this.mirror.entries)],
+        [this.#maskMarker, hasMaskSets(this.mirror.entries)],
+      ] as const) {
+        if ((await disk.exists(file)) === isWanted) continue;
+        await (isWanted ? replaceFile(disk, file, new Uint8Array()) : disk.removeFile(file));
+      }
     });
     this.#marking = marking.catch((error: unknown) => logger.error(`${this.#marker} could not be changed`, { error }));
     return marking;
   }
-
-  readonly #onDirectAppend = (stream: string, way: string, records: number): void => {
-    const topic = topicOfStream(stream);
-    if (this.#hasMasks(topic)) this.#bypasses.note(topic, way, records);
-  };
 
   #hasMasks(topic: string): boolean {
     return this.#masking.some((set) => appliesTo(set, topic));
@@ -188,9 +257,12 @@ export class NodeRules implements RuleSource {
     const applied = await this.mirror.table.readApplied().catch((error: unknown) => {
       if (!isLogboomError(error)) throw error;
     });
-    const hasRules =
-      this.mirror.entries.size + (applied?.entries.size ?? 0) > 0 ||
-      (await this.#parts.environment.disk.exists(this.#marker));
-    return { hasRules, bypassed: this.#bypasses.topics };
+    const copies = applied ? [this.mirror.entries, applied.entries] : [this.mirror.entries];
+    const { disk } = this.#parts.environment;
+    return {
+      hasRules: copies.some(hasRules) || (await disk.exists(this.#marker)),
+      hasMaskSets: copies.some(hasMaskSets) || (await disk.exists(this.#maskMarker)),
+      bypassed: this.#bypasses.topics,
+    };
   }
 }

@@ -84,6 +84,12 @@ export class RecordView implements AttributeVisitor {
     (this.#slots[this.attributeCount++] ??= new Slot()).set(bytes, keyStart, keyEnd, start, end);
   }
 
+  attributeText(name: string): string | undefined {
+    for (let index = this.attributeCount - 1; index >= 0; index -= 1)
+      if (this.#keyAt(index).text === name) return this.#textAt(index);
+    return undefined;
+  }
+
   testAttribute(index: number, test: PairTest): boolean {
     const slot = this.#slots[index] as Slot;
     if (slot.failed === test) return false;
@@ -102,11 +108,8 @@ export class RecordView implements AttributeVisitor {
     }
     this.hasReadFields = true;
     const { bytes } = fields;
-    for (let index = this.attributeCount - 1; index >= 0; index -= 1) {
-      const slot = this.#slots[index] as Slot;
-      if (this.#isNamed((slot.key ??= keys.of(bytes, slot.keyStart, slot.keyEnd)), name))
-        return (slot.text ??= bytes.toString('utf8', slot.start, slot.end));
-    }
+    for (let index = this.attributeCount - 1; index >= 0; index -= 1)
+      if (this.#isNamed(this.#keyAt(index), name)) return this.#textAt(index);
     if (valueStart === valueEnd || bytes[valueStart] !== 0x7b) return undefined;
     if (!this.#isParsed) {
       json.clear();
@@ -116,6 +119,16 @@ export class RecordView implements AttributeVisitor {
     for (let index = json.count - 1; index >= 0; index -= 1)
       if (this.#isNamed(json.keys[index] as FieldKey, name)) return json.text(index);
     return undefined;
+  }
+
+  #keyAt(index: number): FieldKey {
+    const slot = this.#slots[index] as Slot;
+    return (slot.key ??= keys.of(this.#record.fields.bytes, slot.keyStart, slot.keyEnd));
+  }
+
+  #textAt(index: number): string {
+    const slot = this.#slots[index] as Slot;
+    return (slot.text ??= this.#record.fields.bytes.toString('utf8', slot.start, slot.end));
   }
 
   /** A rule may spell a name as its sender does, or as a query does. */

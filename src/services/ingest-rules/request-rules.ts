@@ -4,11 +4,11 @@
  */
 import { isLogboomError } from '../../lib/base/errors.js';
 import { validateStreamName } from '../../lib/base/stream-name.js';
-import { replaceContent } from '../../lib/records/writer.js';
-import type { EncodedLabelSet, LabelPair, LabelSets } from '../ingest/label-sets.js';
+import type { EncodedLabelSet, LabelSets } from '../ingest/label-sets.js';
 import type { OpenRecord, OpenRules, RequestRules, RulePlan, RuleReport, Target, Verdict } from '../ingest/rules.js';
-import { compiledFor, SlowMask, type CompiledRules, type RuleId } from './compiled.js';
-import { pairsOf, RecordView } from './record-view.js';
+import { compiledFor, type CompiledRules, type RuleId } from './compiled.js';
+import { maskedText, maskedValue, RecordMasks } from './record-masks.js';
+import { RecordView } from './record-view.js';
 import { isAmong, systemPrefix, type Condition } from './rule-set.js';
 
 interface Destination {
@@ -19,28 +19,14 @@ interface Destination {
   readonly target?: Target | string | undefined;
 }
 
-interface MaskedLabels {
-  readonly rules: CompiledRules;
-  readonly labels: EncodedLabelSet;
-  readonly matched: readonly RuleId[];
-}
-
 const topicsOfRequestMax = 10_000;
-/** A record that masks have made too long leaves this much space for its mark and the reference to its labels. */
-const markBytes = 256;
-const withheld = '***';
-/** Protobuf, MessagePack and OTLP's JSON keep a field's name apart from its value, in ways that no pattern expects. */
-// oxlint-disable-next-line no-control-regex -- these bytes are the tags and lengths of binary formats
-const encodedFields = /[\0-\x08\x0e-\x1a]|\ufffd|"key"\s*:\s*"[^"]*"\s*,\s*"value"\s*:\s*\{|"stringValue"/;
-const maskedLabels = new WeakMap<EncodedLabelSet, MaskedLabels>();
 
 export const openRules: OpenRules = (plan, labelSets, recordBytesMax) => new RuleRun(plan, labelSets, recordBytesMax);
 
 class RuleRun implements RequestRules {
   readonly #plan: RulePlan;
-  readonly #labelSets: LabelSets;
-  readonly #recordBytesMax: number;
   readonly #view = new RecordView();
+  readonly #masks: RecordMasks;
   readonly #home: Destination;
   readonly #destinations = new Map<string, Destination>();
   readonly #counts = new Map<RuleId, number>();
@@ -51,8 +37,7 @@ class RuleRun implements RequestRules {
 
   constructor(plan: RulePlan, labelSets: LabelSets, recordBytesMax: number) {
     this.#plan = plan;
-    this.#labelSets = labelSets;
-    this.#recordBytesMax = recordBytesMax;
+    this.#masks = new RecordMasks(this.#view, labelSets, recordBytesMax);
     this.#last = this.#home = { rules: compiledFor(plan.text, [plan.topic]), topic: plan.topic };
   }
 
@@ -73,14 +58,14 @@ class RuleRun implements RequestRules {
     const marks: Verdict['marks'] = [];
     const target = this.#targetOf(this.#last, marks);
     if (!rules.hasMasks) return { labels, target, marks };
-    const masked = labels && this.#maskLabels(rules, labels);
-    if (mayMatch || this.#needsMasks(rules, record)) this.#mask(rules, record, marks);
+    const masked = labels && this.#masks.maskLabels(rules, labels);
+    this.#masks.mask(rules, record, mayMatch, marks);
     for (const id of matched) this.#count(id);
     return { labels: masked, target, marks };
   }
 
   maskText(text: string): string {
-    return unlessSlow(() => this.#last.rules.redactor.maskText(text));
+    return maskedText(this.#last.rules, text);
   }
 
   report(): RuleReport {
@@ -160,77 +145,5 @@ class RuleRun implements RequestRules {
       this.#missing.set(topic, route.to.length > 1 ? route.set : undefined);
     this.#count(route);
     return target;
-  }
-
-  #maskLabels(rules: CompiledRules, labels: EncodedLabelSet): EncodedLabelSet {
-    const known = maskedLabels.get(labels);
-    if (known?.rules === rules) {
-      for (const id of known.matched) rules.matched.push(id);
-      return known.labels;
-    }
-    const pairs = pairsOf(labels.encoded).map(([key, value]): LabelPair => {
-      const bytes = Buffer.from(key + value);
-      const middle = Buffer.byteLength(key);
-      const mayMatch = rules.mayMatchField(bytes, 0, middle, middle, bytes.length);
-      return mayMatch ? [this.maskText(key), maskedValue(rules, key, value)] : [key, value];
-    });
-    const masked = this.#labelSets.of(new Map(pairs));
-    maskedLabels.set(labels, { rules, labels: masked, matched: [...rules.matched] });
-    return masked;
-  }
-
-  #needsMasks(rules: CompiledRules, { cutBytes, isUnfinished, isUnread }: OpenRecord): boolean {
-    for (let index = 0; index < this.#view.attributeCount; index += 1)
-      if (this.#view.testAttribute(index, rules.mayMatchField)) return true;
-    return cutBytes > 0 || isUnfinished || isUnread;
-  }
-
-  #mask({ redactor, mayMatchField }: CompiledRules, record: OpenRecord, marks: Verdict['marks']): void {
-    const { fields, valueStart, valueEnd, cutBytes, isUnfinished, isUnread } = record;
-    const view = this.#view;
-    const withhold = (reason: string): Buffer => {
-      marks.push({ kind: 'syntax', cause: `masked whole, because ${reason}` });
-      return Buffer.from(withheld);
-    };
-    let value: Buffer = Buffer.from(fields.bytes.subarray(valueStart, valueEnd));
-    let attributes = pairsOf(fields.written);
-    const suspects = attributes.map((_, index) => view.testAttribute(index, mayMatchField));
-    try {
-      const isOpaque =
-        (isUnread && encodedFields.test(value.toString())) ||
-        redactor.cannotDecide(value, isUnfinished || cutBytes > 0);
-      const masked = redactor.maskMessage(
-        { value, attributes, cutBytes },
-        isUnfinished,
-        (index) => suspects[index] === true,
-      );
-      attributes = masked.attributes.map((pair, index) =>
-        suspects[index] ? [redactor.maskText(pair[0]), pair[1]] : pair,
-      );
-      value = isOpaque ? withhold('its encoding may hide a secret') : masked.value;
-    } catch (error) {
-      if (!(error instanceof SlowMask)) throw error;
-      value = withhold(error.message);
-      attributes = attributes.filter((_, index) => !suspects[index]);
-    }
-    const bytesMax = Math.max(fields.length, this.#recordBytesMax - markBytes);
-    replaceContent(fields, value, attributes);
-    if (fields.length <= bytesMax) return;
-    marks.push({ kind: 'size', cause: 'masks made it longer than limits.recordBytes, so it is cut' });
-    attributes = attributes.map((pair, index) => (suspects[index] ? [pair[0], withheld] : pair));
-    replaceContent(fields, value, attributes);
-    replaceContent(fields, value.subarray(0, Math.max(0, value.length - (fields.length - bytesMax))), attributes);
-  }
-}
-
-const maskedValue = ({ redactor }: CompiledRules, name: string, value: string): string =>
-  unlessSlow(() => redactor.maskField(name, Buffer.from(value)).bytes.toString());
-
-function unlessSlow(mask: () => string): string {
-  try {
-    return mask();
-  } catch (error) {
-    if (error instanceof SlowMask) return withheld;
-    throw error;
   }
 }

@@ -19,7 +19,12 @@ export interface RuleSet {
   readonly mask: readonly Mask[];
   readonly route: readonly Route[];
   readonly maxTopics: number;
+  /** The masks also cover the agent, Kafka, gRPC appends and HTTP producers. This needs feature level 5. */
+  readonly allWriters?: true;
 }
+
+/** The part of a set with `allWriters` that applies to those writers. */
+export type MaskSet = Pick<RuleSet, 'name' | 'topics' | 'mask'>;
 
 /** No route leads to a topic with this prefix. */
 export const systemPrefix = 'logboom.';
@@ -31,7 +36,7 @@ export function isAmong(choices: readonly string[], text: string): boolean {
   return false;
 }
 
-export const appliesTo = ({ topics }: RuleSet, topic: string): boolean =>
+export const appliesTo = ({ topics }: Pick<RuleSet, 'topics'>, topic: string): boolean =>
   isAmong(topics, topic) && !systemTopics.has(topic);
 
 export const byName = (left: RuleSet, right: RuleSet): number => (left.name < right.name ? -1 : 1);

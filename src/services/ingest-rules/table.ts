@@ -2,16 +2,22 @@
 import { LogboomError } from '../../lib/base/errors.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/ingest_rules.js';
 import type { TableEdits } from '../../server/api/streams/system-table.js';
-import { byName, type RuleSet } from './rule-set.js';
+import { byName, type MaskSet, type RuleSet } from './rule-set.js';
 
 export interface StoredSet extends Omit<messages.IngestRuleSet, 'name'> {
   readonly set: RuleSet;
 }
 
-type Entries = ReadonlyMap<string, StoredSet>;
+/** The earlier versions of the sets with `allWriters`, newest first. A leader needs them to recognize a retry. */
+interface EarlierMasks {
+  readonly versions: readonly (readonly MaskSet[])[];
+}
+
+export type Entry = StoredSet | EarlierMasks;
+export type Entries = ReadonlyMap<string, Entry>;
 
 interface Planned<Result> {
-  readonly edits: TableEdits<StoredSet>;
+  readonly edits: TableEdits<Entry>;
   readonly result: Result;
 }
 
@@ -19,8 +25,32 @@ const setsMax = 100;
 /** Every job of a worker carries all sets. */
 const bytesMax = 128 * 1024;
 
-export const inOrder = (entries: Entries): StoredSet[] =>
-  [...entries.values()].sort((left, right) => byName(left.set, right.set));
+/** No rule set can have this name. */
+const earlierKey = '@earlier-masks';
+const earlierVersionsMax = 10;
+
+const isSet = (entry: Entry | undefined): entry is StoredSet => entry !== undefined && 'set' in entry;
+
+export const inOrder = (entries: ReadonlyMap<string, Entry | undefined>): StoredSet[] =>
+  [...entries.values()].filter(isSet).sort((left, right) => byName(left.set, right.set));
+
+export const setNamed = (entries: Entries, name: string): StoredSet | undefined => [entries.get(name)].find(isSet);
+
+export const maskSetsOf = (stored: readonly StoredSet[]): MaskSet[] =>
+  stored.flatMap(({ set: { name, topics, mask, allWriters } }) => (allWriters ? [{ name, topics, mask }] : []));
+
+export const earlierMasksOf = (entries: Entries): EarlierMasks['versions'] =>
+  (entries.get(earlierKey) as EarlierMasks | undefined)?.versions ?? [];
+
+/** Adds the present masks for all writers to the earlier ones, if the edits change them. */
+function withEarlierMasks(entries: Entries, edits: TableEdits<Entry>): TableEdits<Entry> {
+  const present = maskSetsOf(inOrder(entries));
+  const next = maskSetsOf(inOrder(new Map([...entries, ...edits])));
+  if (present.length === 0 || JSON.stringify(present) === JSON.stringify(next)) return edits;
+  const versions = [present, ...earlierMasksOf(entries)].slice(0, earlierVersionsMax);
+  while (versions.length > 1 && Buffer.byteLength(JSON.stringify(versions)) > 2 * bytesMax) versions.pop();
+  return new Map([...edits, [earlierKey, { versions }]]);
+}
 
 export function requireWithinLimits(definitions: readonly string[]): void {
   if (definitions.length <= setsMax && Buffer.byteLength(definitions.join('')) <= bytesMax) return;
@@ -38,7 +68,7 @@ export function planApply(
   const edits = new Map<string, StoredSet>();
   const result = sets.map((set, index) => {
     const { name } = set;
-    const old = entries.get(name);
+    const old = setNamed(entries, name);
     const routedTopics = resetTopics ? [] : (old?.routedTopics ?? []);
     if (old?.routedTopics.length === routedTopics.length && JSON.stringify(old.set) === JSON.stringify(set))
       return { name, change: 'unchanged', stored: old };
@@ -52,20 +82,20 @@ export function planApply(
     edits.set(name, stored);
     return { name, change: old === undefined ? 'created' : 'updated', stored };
   });
-  requireWithinLimits([...new Map([...entries, ...edits]).values()].map(({ definition }) => definition));
-  return { edits, result };
+  requireWithinLimits(inOrder(new Map([...entries, ...edits])).map(({ definition }) => definition));
+  return { edits: withEarlierMasks(entries, edits), result };
 }
 
 export function planDelete(entries: Entries, name: string): Planned<StoredSet> {
-  const result = entries.get(name);
+  const result = setNamed(entries, name);
   if (result === undefined)
     throw new LogboomError('INGEST_RULES_NOT_FOUND', `there is no set of ingest rules ${JSON.stringify(name)}`);
-  return { edits: new Map([[name, undefined]]), result };
+  return { edits: withEarlierMasks(entries, new Map([[name, undefined]])), result };
 }
 
 /** The result has those of the topics that the set may route to. */
 export function planClaim(entries: Entries, name: string, topics: readonly string[]): Planned<string[]> {
-  const stored = entries.get(name);
+  const stored = setNamed(entries, name);
   if (stored === undefined) return { edits: new Map(), result: [] };
   const routed = new Set(stored.routedTopics);
   for (const topic of topics) if (routed.size < stored.set.maxTopics) routed.add(topic);

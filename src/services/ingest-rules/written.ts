@@ -32,7 +32,7 @@ export function checkRuleSets(definitions: readonly string[]): RuleSet[] {
 
 /** @param names the names that are taken, to which this set's is added */
 export function readRuleSet(field: ConfigField, names: Set<string>): RuleSet {
-  const given = field.fields(['name', 'topics', 'drop', 'mask', 'route', 'maxTopics'], hints);
+  const given = field.fields(['name', 'topics', 'drop', 'mask', 'route', 'maxTopics', 'allWriters'], hints);
   const name = readName(given.name ?? field.refuse('a rule set needs a "name"'));
   if (names.has(name)) given.name?.refuseValue('is the name of two rule sets; rename one');
   names.add(name);
@@ -44,6 +44,9 @@ export function readRuleSet(field: ConfigField, names: Set<string>): RuleSet {
     checkPatterns(item, { mask: [rule] });
     return rule;
   });
+  const allWriters = given.allWriters?.flag() ?? false;
+  if (allWriters && mask.length === 0)
+    given.allWriters?.refuse('applies only to masks, and the set has none; drops and routes cannot cover all writers');
   return {
     name,
     topics,
@@ -51,6 +54,7 @@ export function readRuleSet(field: ConfigField, names: Set<string>): RuleSet {
     mask,
     route: given.route ? rulesOf(given.route).map(readRoute) : [],
     maxTopics: given.maxTopics?.count(1, 1000) ?? 100,
+    ...(allWriters && { allWriters }),
   };
 }
 

@@ -1,6 +1,7 @@
 /** The contract between the sink and the ingest rules, which src/services/ingest-rules stores and runs. */
 import type { ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { shardName } from '../../lib/base/shards.js';
+import type { DirectRules } from '../../server/api/streams/direct-appends.js';
 import type { EncodedLabelSet, LabelSets } from './label-sets.js';
 
 /** One version of all rule sets. */
@@ -15,6 +16,8 @@ export interface RuleSource {
   readonly book: RuleBook | undefined;
   /** The right with which a sender creates a missing topic. */
   readonly rightToCreate: 'append' | 'admin';
+  /** The masks that a shard's leader applies to the batches of producers. */
+  readonly allWriters: Pick<DirectRules, 'mask'>;
   /** @throws LogboomError INGEST_RULES_UNAVAILABLE */
   load(): Promise<RuleBook>;
   /** Counts topics against a set's `maxTopics`, and returns those that fit. */

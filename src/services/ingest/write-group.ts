@@ -236,7 +236,6 @@ export class WriteGroup {
     } catch (error) {
       this.#repeatCheck ??= new RepeatCheck(this.#parts, {
         stream: shardName(write.topic, shard),
-        plan: write.plan,
         statesOffsets: this.#members[0]?.decoded.statesOffsets === true,
         signal: this.#ended.signal,
       });

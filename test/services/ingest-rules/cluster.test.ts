@@ -16,7 +16,7 @@ const tokens = {
   admin: { token: 'admin', grants: [{ streams: '*', rights: ['read', 'append', 'admin'] }], cluster: ['admin'] },
   narrow: { token: 'narrow', grants: [{ streams: ['logs', 'team-y'], rights: ['append'] }] },
 } as const;
-const file = manualFile.replace('maxTopics: 50', 'maxTopics: 2');
+const file = manualFile.replace('maxTopics: 50', 'maxTopics: 2').replace('allWriters: true', '');
 const nodes: TestNode[] = [];
 let one: TestNode;
 let root: string;
@@ -126,6 +126,29 @@ test('an unmasked gRPC append is counted once, even if it is forwarded', async (
   const metrics = (await Promise.all(nodes.map((node) => node.metrics()))).join();
   const counts = [...metrics.matchAll(/unmasked_records_total\{way="grpc"\} (\d+)/g)];
   expect(counts.reduce((sum, [, count]) => sum + Number(count), 0)).toBe(3);
+});
+
+test("a producer's retry is a repeat through any node, under another leader, and after the masks have changed", async () => {
+  const apply = (text: string) =>
+    eventually(async () => expect((await command(one, 'ingest-rules apply -', text)).code).toBe(0));
+  const send = (node: TestNode, word = 'numbered') =>
+    post(node, `${word} password=hunter2 4111111111111111`, 'producer_id=masked&record_number=0');
+  await apply(manualFile);
+  expect(await send(one)).toMatchObject({ accepted: 1, repeated: 0 });
+  for (const node of nodes) expect(await send(node)).toMatchObject({ repeated: 1 });
+  await apply(manualFile.replace('[card]', '[number]'));
+  // Each node stops once, so one of them was the leader.
+  for (const index of [1, 2, 0]) {
+    await nodes[index]!.stop();
+    const other = nodes[(index + 1) % 3]!;
+    await eventually(async () => expect(await send(other)).toMatchObject({ repeated: 1 }));
+    await start(index);
+  }
+  one = nodes[0]!;
+  await eventually(async () => expect(await send(one, 'other')).toMatchObject({ status: 409 }));
+  expect((await textsOf(one, 'logs')).filter((text) => text.startsWith('numbered'))).toEqual([
+    'numbered password=*** [card]',
+  ]);
 });
 
 test('no file of any node holds the masked text', async () => {

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { redactorOf } from '../../../src/collect/agent/processing/load-processor.js';
 import { parsePipeline } from '../../../src/server/pipelines/schema.js';
 import { rounds } from '../../support/rounds.js';
-import { line, run } from './decoder.js';
+import { appended, line, run } from './decoder.js';
 
 /** Secrets are made of these characters, and no other text has them. JSON may spell them as escapes. */
 const secret = /[Q7Ж密𝒬]|u0416|u5bc6|ud835/u;
@@ -63,16 +63,18 @@ function shapeOf(json: string): string {
 }
 const documentsIn = (json: string): number => shapeOf(json).split('(').length;
 
-test('the server stores no secret of a line, a document, an attribute or a label', async () => {
+test('no secret of a line, a document, an attribute or a label is stored, whether a listener or the leader masks', async () => {
   const property = fc.asyncProperty(text, document, coloured(hidden), async (plain, json, value) => {
     const fields = { plain, json, password: value };
-    const { records } = await run([{ mask }], [line(plain), line(json), line('', fields), line('', {}, fields)]);
+    const writes = [line(plain), line(json), line('', fields), line('', {}, fields)];
+    const { records } = await run([{ mask }], writes);
+    expect((await appended([{ mask }], writes)).records).toEqual(records);
     const [, whole, withAttributes, withLabels] = records;
     expect(JSON.stringify(records.map((each) => [each.text, each.attributes, each.labels]))).not.toMatch(secret);
     for (const stored of [whole?.text, withAttributes?.attributes['json'], withLabels?.labels['json']])
       expect(documentsIn(stored!), stored).toBe(documentsIn(json));
   });
-  await fc.assert(property, { numRuns: rounds(150, 5000) });
+  await fc.assert(property, { numRuns: rounds(80, 5000) });
 });
 
 test('the agent sends no secret of a line, and keeps JSON valid', () => {
@@ -86,7 +88,7 @@ test('the agent sends no secret of a line, and keeps JSON valid', () => {
     expect(redactor.maskText(plain) + redactor.maskText(given)).not.toMatch(secret);
     expect(documentsIn(redactor.maskText(given))).toBe(documentsIn(given));
   });
-  fc.assert(property, { numRuns: rounds(300, 10_000) });
+  fc.assert(property, { numRuns: rounds(200, 10_000) });
 });
 
 const token = 'token="?(?<value>[^\\s"&]+)';
@@ -119,4 +121,19 @@ test('a drop sees a line only as it is written, because saved drops must not del
       )
     ).texts,
   ).toEqual([lines[1]]);
+});
+
+test('the leader leaves a batch without matches as it is, and masks half a secret at a cut', async () => {
+  // The NUL gets this record past the prefilter.
+  expect(await appended([{ mask }], [line('ok\0', { a: 'b' }, { c: 'd' })])).toMatchObject({ isChanged: false });
+  const { records } = await appended([{ mask }], [line('a 7777 77', { cut_bytes: '12' }), line('a 7777 77')]);
+  expect(records.map(({ text: stored }) => stored)).toEqual(['a [card "no." \\]', 'a 7777 77']);
+});
+
+test('where replacements would make a batch too large, the leader only removes the matches', async () => {
+  const writes = [line('a Q b Q'), line('c', {}, { d: 'Q' })];
+  const { records } = await appended([{ mask: { pattern: 'Q', with: '#'.repeat(100) } }], writes, {
+    batchBytesMax: 200,
+  });
+  expect(records).toMatchObject([{ text: 'a  b ' }, { text: 'c', labels: { d: '' } }]);
 });

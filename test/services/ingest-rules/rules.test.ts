@@ -163,6 +163,7 @@ test('a routed record gets the masks of both topics, and one that cannot be rout
 
 test.each([
   [{}, 'needs "drop", "mask" or "route"'],
+  [{ drop: 'a', allWriters: true }, 'applies only to masks'],
   [{ drop: 'a|' }, 'matches every line'],
   [{ drop: { where: { status: '>=500' } } }, 'looks like a comparison'],
   [{ route: { where: { level: '!=info' }, to: 'a' } }, 'looks like a comparison'],

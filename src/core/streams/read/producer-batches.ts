@@ -2,9 +2,9 @@
 import { asLsn } from '../../../lib/base/ids.js';
 import { headerAt, type BatchHeader } from '../../../lib/base/ports/segment-codec.js';
 import type { AppendCommand, RepeatedBatch, SealedRepeat } from '../commands/commands.js';
-import type { SealedSegment } from '../common/types.js';
-import { decodeBatchValue, decodeProducerBatchValue } from '../format/index-values.js';
-import { batchKey, keyFirstNumber, producerBatchKey, producerBatchRange } from '../format/keys.js';
+import type { ProducerPosition, SealedSegment } from '../common/types.js';
+import { decodeBatchValue, decodeProducerBatchValue, decodeProducerValue } from '../format/index-values.js';
+import { batchKey, keyFirstNumber, producerBatchKey, producerBatchRange, producerKey } from '../format/keys.js';
 import { firstIndexWhere } from '../../../lib/base/search/binary-search.js';
 import { getBatches, batchTableOf } from './batch-source.js';
 import { hasErased } from './erased-batches.js';
@@ -124,6 +124,22 @@ export function findSealedRepeat(
     const batch = storedRepeat(reader, boundary, scan) ?? (await sealedRepeat(reader, boundary, scan));
     return { found: { producerLsn, belowSeq, batch }, lowestSeq: 0 };
   });
+}
+
+/**
+ * Returns the stored batch that begins at the position.
+ *
+ * @throws LogboomError SEGMENT_UNAVAILABLE, DATA_CORRUPT
+ */
+export async function findProducerBatch(
+  reader: HistoryReader,
+  streamId: number,
+  { id, firstRecordNumber }: ProducerPosition,
+): Promise<RepeatedBatch | undefined> {
+  const entry = reader.getIndex(producerKey(streamId, id));
+  if (entry === undefined) return undefined;
+  const { lsn: producerLsn, lastSeq } = decodeProducerValue(entry);
+  return (await findSealedRepeat(reader, streamId, { producerLsn, lastSeq }, firstRecordNumber)).batch;
 }
 
 /**

@@ -1,4 +1,4 @@
-/** The path of an append on this node: parse in place, check, verify, route, propose. */
+/** The path of an append on this node: parse in place, check, verify, mask, route, propose. */
 import { LogboomError, isLogboomError } from '../../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asSeq } from '../../../lib/base/ids.js';
@@ -13,6 +13,7 @@ import {
   encodeCommand,
   expectResult,
   asSent,
+  findProducerBatch,
   findSealedRepeat,
   getProducer,
   historyReader,
@@ -24,6 +25,7 @@ import {
   verifyCheckpointChange,
 } from '../../../core/streams/index.js';
 import { decodeAppendRequest, type AppendRequest } from '../wire/requests.js';
+import { directWayOf, type BatchContent, type DirectRules } from './direct-appends.js';
 import { fromNewestState } from './newest-state.js';
 import { ProducerLimit } from './producer-limit.js';
 import { encodeAppendResponse, encodeAppendSessionError, encodeAppendSessionOk } from '../wire/responses.js';
@@ -90,8 +92,8 @@ const timeSliceChangeBytes = 64 * 1024;
 const repeatLookupsMax = 5;
 
 export class AppendHandler {
-  /** This is told of the stored records that ingest rules have not seen. */
-  onDirectAppend: ((stream: string, way: 'kafka' | 'producer' | 'grpc', records: number) => void) | undefined;
+  /** The service of ingest rules sets this before the node serves. */
+  directRules: DirectRules | undefined;
   readonly #environment: Environment;
   readonly #router: Router;
   readonly #admission: AppendAdmission;
@@ -159,7 +161,6 @@ export class AppendHandler {
       this.#records.add(result.repeated ? 0 : recordCount);
       this.#bytes.add(result.repeated ? 0 : payloadBytes);
       this.#seconds.observe((clock.monotonicMs() - startedMs) / 1000);
-      if (recordCount > 0 && !result.repeated) this.#noteWay(request, recordCount);
       if (charge === undefined) return result;
       if (result.repeated) charge.refund();
       return { ...result, throttleMs: charge.throttleMs() };
@@ -192,12 +193,6 @@ export class AppendHandler {
     const commandOf = (stream: StreamView): ProducerCommand => updateProducerCommand(stream, conditions, this.#limits);
     const { streamEpoch } = expectResult(await this.#propose(request.stream, commandOf, signal), 'producer-updated');
     return { streamEpoch };
-  }
-
-  #noteWay({ stream, fromKafka, producer, fromIngest, checkpoint }: AppendOptions, records: number): void {
-    // Only a recovery sets both `fromIngest` and a checkpoint, and its records have been in this topic before.
-    if (!fromIngest || (producer !== undefined && checkpoint === undefined))
-      this.onDirectAppend?.(stream, fromKafka ? 'kafka' : producer === undefined ? 'grpc' : 'producer', records);
   }
 
   #decode(bytes: Uint8Array): { request: AppendOptions; batch: RecordBatch | undefined } {
@@ -239,20 +234,58 @@ export class AppendHandler {
   ): Promise<{ recordCount: number; payloadBytes: number; result: AppendedResult }> {
     const { crc32 } = this.#environment;
     const limits = request.fromKafka ? this.#kafkaLimits : this.#limits;
-    const batch = parsed && (await this.#verify(parsed, limits, ownBatch));
-    const payloadBytes = batch?.payload.length ?? 0;
+    const sent = parsed && (await this.#verify(parsed, limits, ownBatch));
+    const payloadBytes = sent?.payload.length ?? 0;
+    const way = directWayOf(request);
+    const rules = way && this.directRules;
+    const masking = sent && rules?.mask(request.stream, sent, limits);
+    const masked = masking && (await masking);
+    const batch = masked?.batch ?? sent;
     if (request.checkpoint !== undefined) await this.#awaitTimeSlice(request.checkpoint.length);
     const change = request.checkpoint && verifyCheckpointChange(request.checkpoint, payloadBytes, { crc32, limits });
     const commandOf = (stream: StreamView): ProducerCommand =>
       batch
         ? appendCommand(stream, batch, request, limits, change)
         : updateProducerCommand(stream, request, limits, change);
-    const result = await this.#propose(request.stream, commandOf, signal, queuePosition);
+    let result = await this.#propose(request.stream, commandOf, signal, queuePosition);
+    if (sent && rules && result.type === 'refused' && result.reason === 'PRODUCER_CONFLICT') {
+      const forms = await rules.earlierForms(request.stream, sent, limits);
+      result = (await this.#proposeEarlierForm(request, forms, commandOf, signal)) ?? result;
+    }
+    if (way && batch && result.type === 'appended' && !result.repeated) {
+      masked?.onStored();
+      rules?.noteStored(request.stream, way, batch.recordCount);
+    }
     return {
       recordCount: batch?.recordCount ?? 0,
       payloadBytes,
       result: batch ? expectResult(result, 'appended') : withoutRecords(result),
     };
+  }
+
+  /**
+   * A retry conflicts with its own records if the masks have changed since they were stored. It is then proposed again with the
+   * checksum of those records. Returns undefined if the stored batch is none of the forms.
+   */
+  async #proposeEarlierForm(
+    { stream: name, producer: position }: AppendOptions,
+    forms: readonly BatchContent[],
+    commandOf: (stream: StreamView) => ProducerCommand,
+    signal: AbortSignal,
+  ): Promise<StreamsResult | undefined> {
+    if (forms.length === 0 || position === undefined) return undefined;
+    const replica = this.#router.replicaOfStream(name);
+    const { id } = requireStream(replica.machine, name);
+    const batch = await findProducerBatch(historyReader(replica, { signal }), id, position);
+    const form = forms.find(
+      (each) => each.contentCrc === batch?.contentCrc && each.uncompressedBytes === batch.uncompressedBytes,
+    );
+    if (form === undefined) return undefined;
+    // The payload does not have this checksum, and so must never be stored. Only a repeat gets past this condition.
+    const { contentCrc, uncompressedBytes } = form;
+    const asStored = { contentCrc, uncompressedBytes, expectedNextSeq: Number.MAX_SAFE_INTEGER };
+    const result = await this.#propose(name, (newest) => ({ ...commandOf(newest), ...asStored }), signal);
+    return result.type === 'refused' && result.reason === 'SEQ_MISMATCH' ? undefined : result;
   }
 
   #verify(

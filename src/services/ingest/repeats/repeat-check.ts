@@ -1,6 +1,6 @@
 /**
  * The log recognizes a producer's repeat by the checksum of its batch. But the node makes that batch, and after an upgrade or a
- * change of masks it makes other bytes of the same request. So a refused batch is compared with the stored records.
+ * change of the time setting it makes other bytes of the same request. So a refused batch is compared with the stored records.
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
@@ -11,6 +11,7 @@ import type { Api, RequestContext } from '../../../server/api/api.js';
 import type { PassSharing } from '../../../server/api/common/pass-sharing.js';
 import type { EncodedBatch } from '../batch-maker.js';
 import type { IngestLimits } from '../limits.js';
+import type { RuleSource } from '../rules.js';
 import type { IngestProducer } from '../write.js';
 import type { CompareJob, Comparison, StoredBatch } from './compare-task.js';
 
@@ -18,11 +19,12 @@ export interface RepeatCheckParts extends RetryParts {
   readonly api: Api;
   /** A sender may lack the right to read, so the node reads with its own pass. */
   readonly pass?: Pick<PassSharing, 'authorization' | 'share'> | undefined;
+  readonly rules?: Pick<RuleSource, 'allWriters'> | undefined;
   readonly workers: Workers;
   readonly limits: IngestLimits;
 }
 
-export interface RepeatedRequest extends Pick<CompareJob, 'plan' | 'statesOffsets'> {
+export interface RepeatedRequest extends Pick<CompareJob, 'statesOffsets'> {
   readonly stream: string;
   readonly signal: AbortSignal;
 }
@@ -56,8 +58,8 @@ export class RepeatCheck {
    */
   async recognize(refusal: unknown, sent: EncodedBatch, producer: IngestProducer): Promise<Repeat> {
     if (!isLogboomError(refusal, 'PRODUCER_CONFLICT') && !isLogboomError(refusal, 'PRODUCER_OVERLAP')) throw refusal;
-    const { workers, limits, pass } = this.#parts;
-    const { plan, statesOffsets, signal } = this.#request;
+    const { workers, limits, pass, rules } = this.#parts;
+    const { stream, statesOffsets, signal } = this.#request;
     const { firstRecordNumber } = producer;
     const storedCount = Math.min(sent.recordCount, Number(refusal.facts['next_record_number']) - firstRecordNumber);
     const knownSeq = refusal.facts['first_seq'] ?? this.#lastSeq;
@@ -68,7 +70,11 @@ export class RepeatCheck {
     }).catch((error: unknown) => {
       throw isLogboomError(error, 'RECORD_TRIMMED') ? refusal : error;
     });
-    const job = { sent, firstRecordNumber, storedCount, stored, plan, statesOffsets, limits: limits.records };
+    const { compressed: payload, ...sizes } = sent;
+    const masked = (
+      await rules?.allWriters.mask(stream, { ...sizes, codec: Codec.zstdLabels, payload }, limits.records)
+    )?.batch;
+    const job = { sent, firstRecordNumber, storedCount, stored, masked, statesOffsets, limits: limits.records };
     const { isRepeat, rest } = await workers.run<CompareJob, Comparison>({ name: 'compare' }, job);
     if (!isRepeat) throw refusal;
     return { storedCount, rest };

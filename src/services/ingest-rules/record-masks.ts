@@ -1,0 +1,126 @@
+/** Applies masks to one record at a time: to its value, its attributes and its labels. */
+import { replaceContent } from '../../lib/records/writer.js';
+import type { EncodedLabelSet, LabelPair, LabelSets } from '../ingest/label-sets.js';
+import type { OpenRecord, Verdict } from '../ingest/rules.js';
+import { SlowMask, type CompiledRules, type RuleId } from './compiled.js';
+import { pairsOf, type RecordView } from './record-view.js';
+
+interface MaskedLabels {
+  readonly rules: CompiledRules;
+  readonly labels: EncodedLabelSet;
+  readonly matched: readonly RuleId[];
+}
+
+/** A record that masks have made too long leaves this much space for its mark and the reference to its labels. */
+const markBytes = 256;
+const withheld = '***';
+/** Protobuf, MessagePack and OTLP's JSON keep a field's name apart from its value, in ways that no pattern expects. */
+// oxlint-disable-next-line no-control-regex -- these bytes are the tags and lengths of binary formats
+const encodedFields = /[\0-\x08\x0e-\x1a]|\ufffd|"key"\s*:\s*"[^"]*"\s*,\s*"value"\s*:\s*\{|"stringValue"/;
+const maskedLabels = new WeakMap<EncodedLabelSet, MaskedLabels>();
+
+export class RecordMasks {
+  readonly #view: RecordView;
+  readonly #labelSets: LabelSets;
+  readonly #recordBytesMax: number;
+
+  constructor(view: RecordView, labelSets: LabelSets, recordBytesMax: number) {
+    this.#view = view;
+    this.#labelSets = labelSets;
+    this.#recordBytesMax = recordBytesMax;
+  }
+
+  /**
+   * Rewrites the record that the view has open, and returns whether it has changed.
+   *
+   * @param mayMatch the result of `mayMatchValue`
+   */
+  mask(rules: CompiledRules, record: OpenRecord, mayMatch: boolean, marks: Verdict['marks']): boolean {
+    return (mayMatch || this.#needsMasks(rules, record)) && this.#mask(rules, record, marks);
+  }
+
+  maskLabels(rules: CompiledRules, labels: EncodedLabelSet): EncodedLabelSet {
+    const known = maskedLabels.get(labels);
+    if (known?.rules === rules) {
+      for (const id of known.matched) rules.matched.push(id);
+      return known.labels;
+    }
+    const pairs = pairsOf(labels.encoded).map(([key, value]): LabelPair => {
+      const bytes = Buffer.from(key + value);
+      const middle = Buffer.byteLength(key);
+      const mayMatch = rules.mayMatchField(bytes, 0, middle, middle, bytes.length);
+      return mayMatch ? [maskedText(rules, key), maskedValue(rules, key, value)] : [key, value];
+    });
+    const masked = this.#labelSets.of(new Map(pairs));
+    maskedLabels.set(labels, { rules, labels: masked, matched: [...rules.matched] });
+    return masked;
+  }
+
+  #needsMasks(rules: CompiledRules, { cutBytes, isUnfinished, isUnread }: OpenRecord): boolean {
+    for (let index = 0; index < this.#view.attributeCount; index += 1)
+      if (this.#view.testAttribute(index, rules.mayMatchField)) return true;
+    return cutBytes > 0 || isUnfinished || isUnread;
+  }
+
+  #mask({ redactor, mayMatchField }: CompiledRules, record: OpenRecord, marks: Verdict['marks']): boolean {
+    const { fields, valueStart, valueEnd, cutBytes, isUnfinished, isUnread } = record;
+    const view = this.#view;
+    const withhold = (reason: string): Buffer => {
+      marks.push({ kind: 'syntax', cause: `masked whole, because ${reason}` });
+      return Buffer.from(withheld);
+    };
+    const sent = {
+      value: Buffer.from(fields.bytes.subarray(valueStart, valueEnd)),
+      attributes: pairsOf(fields.written),
+    };
+    let value: Buffer = sent.value;
+    let { attributes } = sent;
+    const suspects = attributes.map((_, index) => view.testAttribute(index, mayMatchField));
+    try {
+      const isOpaque =
+        (isUnread && encodedFields.test(value.toString())) ||
+        redactor.cannotDecide(value, isUnfinished || cutBytes > 0);
+      const masked = redactor.maskMessage(
+        { value, attributes, cutBytes },
+        isUnfinished,
+        (index) => suspects[index] === true,
+      );
+      attributes = masked.attributes.map((pair, index) =>
+        suspects[index] ? [redactor.maskText(pair[0]), pair[1]] : pair,
+      );
+      value = isOpaque ? withhold('its encoding may hide a secret') : masked.value;
+    } catch (error) {
+      if (!(error instanceof SlowMask)) throw error;
+      value = withhold(error.message);
+      attributes = attributes.filter((_, index) => !suspects[index]);
+    }
+    // Rewriting reorders the fields, and which records the prefilter passes differs between workers.
+    if (value.equals(sent.value) && isSame(attributes, sent.attributes)) return false;
+    const bytesMax = Math.max(fields.length, this.#recordBytesMax - markBytes);
+    replaceContent(fields, value, attributes);
+    if (fields.length <= bytesMax) return true;
+    marks.push({ kind: 'size', cause: 'masks made it longer than limits.recordBytes, so it is cut' });
+    attributes = attributes.map((pair, index) => (suspects[index] ? [pair[0], withheld] : pair));
+    replaceContent(fields, value, attributes);
+    replaceContent(fields, value.subarray(0, Math.max(0, value.length - (fields.length - bytesMax))), attributes);
+    return true;
+  }
+}
+
+export const maskedText = ({ redactor }: CompiledRules, text: string): string =>
+  unlessSlow(() => redactor.maskText(text));
+
+export const maskedValue = ({ redactor }: CompiledRules, name: string, value: string): string =>
+  unlessSlow(() => redactor.maskField(name, Buffer.from(value)).bytes.toString());
+
+function unlessSlow(mask: () => string): string {
+  try {
+    return mask();
+  } catch (error) {
+    if (error instanceof SlowMask) return withheld;
+    throw error;
+  }
+}
+
+const isSame = (one: readonly LabelPair[], other: readonly LabelPair[]): boolean =>
+  one.length === other.length && one.every(([key, value], at) => key === other[at]?.[0] && value === other[at][1]);

@@ -1,0 +1,132 @@
+/** Masks with `allWriters` on one node, for the writers that number their records. */
+import { appendFile, writeFile } from 'node:fs/promises';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { TableMirror } from '../../../src/server/api/streams/table-mirror.js';
+import { ClusterView } from '../../../src/server/cluster/common/cluster-view.js';
+import { runHere } from '../../cli/command-runner.js';
+import { eventually } from '../../support/patience.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { batchOf, reasonOf, startTestNode, type TestNode } from '../../support/test-node.js';
+import { filesWith } from '../erasure/support.js';
+import { callsOf } from '../groups/support.js';
+import { startKafkaNode } from '../protocols/kafka/support/kafka-node.js';
+import { produce, textBatch } from '../protocols/kafka/support/record-calls.js';
+import { command, manualFile, post, textsOf } from './support.js';
+
+const withoutOption = manualFile.replace('allWriters: true', '');
+const secrets = 'password=hunter2 4111111111111111';
+const masked = 'password=*** [card]';
+
+async function withRules<Node extends TestNode>(node: Node, file = manualFile): Promise<Node> {
+  await callsOf(() => node.node.api)('CreateTopic', { name: 'logs', shards: 1 });
+  expect((await command(node, 'ingest-rules apply -', file)).code).toBe(0);
+  return node;
+}
+
+test('each kind of writer is masked, and its retry is a repeat whatever becomes of the rules', async () => {
+  const node = await withRules(await startKafkaNode(['--api-enabled']));
+  const kafka = await node.connect();
+  const producer = { id: 'grpc', epoch: 1, firstRecordNumber: 0 };
+  const sendAll = async (word = 'a') => [
+    await reasonOf(node.append('logs', ['GET /healthz', `${word} grpc ${secrets}`], { producer })),
+    (
+      await produce(
+        kafka,
+        'logs',
+        textBatch([`${word} kafka ${secrets}`], { producer: { id: 1, epoch: 0, sequence: 0 } }),
+      )
+    ).baseOffset,
+    await post(node, `${word} http ${secrets}`, 'producer_id=http&record_number=0&label=token=hunter2'),
+  ];
+  expect(await sendAll()).toMatchObject(['OK', 2, { repeated: 0 }]);
+  const repeats = ['OK', 2, { repeated: 1 }];
+  expect(await sendAll()).toMatchObject(repeats);
+  await command(node, 'ingest-rules apply -', manualFile.replace('[card]', '[number]'));
+  expect(await sendAll()).toMatchObject(repeats);
+  expect(await sendAll('other')).toMatchObject(['PRODUCER_CONFLICT', -1, { status: 409 }]);
+  expect((await command(node, 'append logs -', `command ${secrets}\n`)).code).toBe(0);
+
+  const directory = await temporaryDirectory();
+  await writeFile(`${directory}/a.log`, '');
+  for (const word of ['first', 'second']) {
+    await appendFile(`${directory}/a.log`, `${word} ${secrets}\n`);
+    const stop = new AbortController();
+    const env = { LOGBOOM_ADDRESS: node.node.addresses.grpc };
+    const args = ['agent', '--topic', 'logs', '--state-dir', `${directory}/state`, `${directory}/a.log`];
+    const agent = runHere(args, { env, signal: stop.signal });
+    onTestFinished(() => stop.abort());
+    await eventually(async () => expect((await textsOf(node, 'logs')).join()).toContain(word));
+    stop.abort();
+    await agent;
+  }
+  expect(await filesWith(node.directory, 'hunter2')).toEqual([]);
+  const metrics = await node.metrics();
+  expect(metrics).toMatch(/ingest_rule_records_total\{.*mask\[1\].*\} 6/);
+  expect(metrics).not.toContain('unmasked_records_total{');
+
+  await command(node, 'ingest-rules delete apps');
+  expect(await sendAll()).toMatchObject(repeats);
+  expect(await textsOf(node, 'logs')).toEqual([
+    'GET /healthz',
+    ...['grpc', 'kafka', 'http'].map((way) => `a ${way} ${masked}`),
+    ...['command', 'first', 'second'].map((word) => `${word} password=*** [number]`),
+  ]);
+});
+
+test('a batch that was stored before the masks came is a repeat, and so is one whose times are read otherwise', async () => {
+  const node = await withRules(await startTestNode({ flags: ['--api-enabled'] }), withoutOption);
+  const send = () => node.append('logs', [secrets], { producer: { id: 'p', epoch: 1, firstRecordNumber: 0 } });
+  await send();
+  await command(node, 'ingest-rules apply -', manualFile);
+  expect(await send()).toMatchObject({ repeated: true });
+  const [line, query] = [`2024-03-01 10:00:00 ${secrets}`, 'producer_id=http&record_number=0'];
+  await post(node, line, query);
+  expect(await post(node, line, `${query}&time=auto`)).toMatchObject({ repeated: 1 });
+});
+
+test('a session keeps its order, although a masked append takes longer than the next', async () => {
+  const node = await withRules(await startTestNode({ flags: ['--partitions=1'] }));
+  await callsOf(() => node.node.api)('CreateTopic', { name: 'plain', shards: 1 });
+  const session = node.streams.appendSession();
+  const sent = [
+    ['logs', 5000],
+    ['plain', 1],
+    ['logs', 1],
+    ['plain', 1],
+  ] as const;
+  for (const [requestId, [stream, count]] of sent.entries())
+    session.write({ requestId, append: { stream, batch: batchOf(Array<string>(count).fill(secrets)) } });
+  session.end();
+  const lsns = ((await session.toArray()) as { ok: { lsn: unknown } }[]).map(({ ok }) => Number(ok.lsn));
+  expect(lsns).toHaveLength(4);
+  expect(lsns).toEqual(lsns.toSorted((left, right) => left - right));
+  expect(await textsOf(node, 'plain')).toEqual([secrets, secrets]);
+});
+
+test.each([
+  ['refuses appends', manualFile, 'INGEST_RULES_UNAVAILABLE', masked],
+  ['takes appends if no set has allWriters', withoutOption, 'OK', secrets],
+])('a node that cannot load the rules %s', async (_, file, reason, stored) => {
+  const first = await withRules(await startTestNode(), file);
+  await first.stop();
+  const refresh = vi.spyOn(TableMirror.prototype, 'refresh').mockResolvedValue(false);
+  onTestFinished(() => refresh.mockRestore());
+  const second = await startTestNode({ directory: first.directory });
+  await eventually(async () => expect(await reasonOf(second.append('logs', [secrets]))).toBe(reason));
+  refresh.mockRestore();
+  await eventually(() => second.append('logs', [secrets]));
+  expect(new Set(await textsOf(second, 'logs'))).toEqual(new Set([stored]));
+});
+
+test('allWriters is refused below feature level 5, and apply warns without it', async () => {
+  const level = vi.spyOn(ClusterView.prototype, 'featureLevel', 'get').mockReturnValue(4);
+  onTestFinished(() => level.mockRestore());
+  const node = await startTestNode();
+  expect((await command(node, 'ingest-rules apply -', manualFile)).errors).toContain(
+    'allWriters needs feature level 5',
+  );
+  expect(await command(node, 'ingest-rules apply -', withoutOption)).toMatchObject({
+    code: 0,
+    errors: expect.stringMatching(/^warning: rule set apps: .*allWriters: true/) as unknown,
+  });
+});
