@@ -272,6 +272,7 @@ const areas = {
       'query/common/records.ts',
       'query/common/searched-text.ts',
       'query/common/segments.ts',
+      'query/common/shown-fields.ts',
       'query/common/syntax.ts',
       'config',
       'auth',

@@ -1,8 +1,9 @@
 /** Leads the fields of one kind to their columns. TypeScript names a key and chooses its column, and this remembers both. */
+import { Ascii, byteAt } from '../base/bytes';
 import { Dictionary } from '../base/dictionary';
 import * as host from '../base/host';
 import { create, Lifetime } from '../base/memory';
-import { blockNumber, hasWordsAndValues, indexCompound, Trait, values } from '../index/block-index';
+import { blockNumber, hasWordsAndValues, indexCompound, indexOddName, Trait, values } from '../index/block-index';
 import { addValueKeys } from '../index/value-keys';
 import { type Field, fieldAt, fieldCount, ValueKind } from '../text/fields';
 import type { Column } from './column';
@@ -23,6 +24,8 @@ class Key {
   next: Key | null;
   /** This is the last row that has had the key, or -1. */
   row: i32;
+  /** This is the last row in which the key has had a value, or -1. */
+  valueRow: i32;
   seed: u32;
   /** This is the last block whose index has had the key. */
   block: i32;
@@ -75,13 +78,19 @@ export class KeyedColumns {
       key.row = row;
       const column = key.column;
       let isNew = true;
+      let collides = false;
       if (column === this.others) this.others.setUnknown(row);
-      else if (column !== null && hasText(field) && !column.has(row)) {
-        const entry = column.set(row, field.start, field.end);
-        if (isOutlined) outlineValue(column, field, entry);
-        isNew = column.isNewInBlock(entry, blockNumber);
+      else if (column !== null && hasText(field)) {
+        if (column.has(row)) collides = key.valueRow !== row;
+        else {
+          const entry = column.set(row, field.start, field.end);
+          if (isOutlined) outlineValue(column, field, entry);
+          isNew = column.isNewInBlock(entry, blockNumber);
+        }
+        key.valueRow = row;
       }
       if (hasWordsAndValues && (isNew || key.block !== blockNumber)) this.indexValue(key, field);
+      if (collides) indexOddName(key.seed);
       if (field.kind === ValueKind.Compound && key.compoundRevision !== this.revision) this.noteCompound(key, field);
     }
     return traits;
@@ -100,7 +109,10 @@ export class KeyedColumns {
     if (key.block !== blockNumber) key.seed = host.seedOfKey(this.kind, key.number, field.keyStart, field.keyEnd);
     key.block = blockNumber;
     if (hasText(field)) addValueKeys(values, key.seed, field.start, field.end);
-    else if (field.kind === ValueKind.Compound) indexCompound(key.seed);
+    else if (field.kind === ValueKind.Compound) {
+      indexCompound(key.seed);
+      if (byteAt(field.start) === Ascii.OpenBracket) indexOddName(key.seed);
+    }
   }
 
   private place(key: Key, start: i32, end: i32, depth: i32): void {
@@ -138,7 +150,7 @@ export class KeyedColumns {
 
 function asNew(key: Key, number: i32): Key {
   key.number = number;
-  key.depth = key.row = -1;
+  key.depth = key.row = key.valueRow = -1;
   key.block = key.compoundRevision = 0;
   return key;
 }

@@ -7,7 +7,7 @@ import { toFolded, wordGaps } from '../text/scan';
 import { addFieldKeys, addGrams, windowReachBytes } from './grams';
 import { addIdsAndGrams } from './ids';
 import { KeySet } from './key-set';
-import { addKeyOfOtherValues, addValueKeys, seedOf } from './value-keys';
+import { addKeyOfOddName, addKeyOfOtherValues, addValueKeys, seedOf } from './value-keys';
 import { beginWordList, clearBlockWords } from './word-list';
 import { addUnscannedWords, addWords, beginWords, forgetWords } from './words';
 
@@ -20,6 +20,7 @@ export const enum Trait {
   BeyondAscii = 16,
   AmbiguousJson = 32,
   EmptyJsonString = 64,
+  OddNames = 128,
 }
 
 /** Blocks count from 1. What is stamped with this number has been indexed in the current one. */
@@ -53,6 +54,8 @@ export function beginBlockIndex(start: i32, end: i32, withWordsAndValues: boolea
   hasWordsAndValues = withWordsAndValues;
   traits = nextBackslash = 0;
   if (!isAscii(start, end)) addTrait(Trait.BeyondAscii);
+  // Nothing looks for arrays in a block without a filter of values.
+  if (!withWordsAndValues) addTrait(Trait.OddNames);
   textEnd = end;
   grams.clear(min((end - start) >> 2, 1 << 16));
   ids.clear(min((end - start) >> 1, 1 << 18));
@@ -84,6 +87,13 @@ export function valueKeys(): Bytes | null {
 /** Notes that the field with this seed is an array or an object. */
 export function indexCompound(seed: u32): void {
   addKeyOfOtherValues(values, seed);
+}
+
+/** Notes that a record has an array, or more than one field, under the name with this seed. */
+export function indexOddName(seed: u32): void {
+  if (derivedVersion < 3) return;
+  addTrait(Trait.OddNames);
+  addKeyOfOddName(values, seed);
 }
 
 /** Lines must be scanned, and come in their order. */

@@ -38,6 +38,10 @@ export function addKeyOfOtherValues(keys: KeySet, seed: u32): void {
   keys.add(mix(seed, 0) >> 1);
 }
 
+export function addKeyOfOddName(keys: KeySet, seed: u32): void {
+  keys.add(mix(seed, 1) >> 1);
+}
+
 function addKeyOfValue(keys: KeySet, seed: u32, start: i32, end: i32): void {
   if (end - start >= 20 && (isTimestamp(start) || isRandomId(start, end))) return;
   if (derivedVersion >= 3 && isHash(start, end)) return;

@@ -140,6 +140,7 @@ function addRun(from: i32, to: i32): i32 {
   const source = rowAt(from).source;
   readLabels(labelSets.start(source), labelSets.end(source));
   for (let index = 0; index < labels.names.size; index++) indexStored(labels, index);
+  labels.indexOddFields();
   let fieldBytes = labelSets.entry(source).length;
   for (let row = from, shape = -1; row < to; row++) {
     const record = rowAt(row);
@@ -198,6 +199,7 @@ function addAttributes(row: i32, isNewShape: boolean): void {
     else if (column !== null) isNew = column.isNewInBlock(column.set(row, value.start, value.end), blockNumber);
     if (isNew && isNewShape) indexStored(attributes, index);
   }
+  if (isNewShape) attributes.indexOddFields();
 }
 
 function addLevel(row: i32, start: i32, end: i32): void {

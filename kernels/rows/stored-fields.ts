@@ -2,11 +2,14 @@
  * The labels or the attributes of a record, under their LogQL names. The twins are src/services/query/records/fields.ts,
  * and `levelOfFields` in src/lib/parsers/level.ts.
  */
-import { Ascii, byteAt, Bytes, isAlphanumeric, isAscii, isDigit, newResult } from '../base/bytes';
+import { Ascii, byteAt, Bytes, findByte, isAlphanumeric, isAscii, isDigit, newResult } from '../base/bytes';
 import { Dictionary } from '../base/dictionary';
 import * as host from '../base/host';
 import { create, Lifetime } from '../base/memory';
+import { derivedVersion } from '../base/version';
 import type { Column } from '../columns/column';
+import { indexField, indexOddName } from '../index/block-index';
+import { seedOf } from '../index/value-keys';
 import { KeyRole, noLevel, termAt } from '../text/level-tables';
 import { endsLevelKey, startOfLastWord, type StatedLevel, undecided } from '../text/stated-level';
 import { isUtf8 } from '../text/utf8';
@@ -24,7 +27,19 @@ class Value {
   column: Column | null;
 }
 
+/** A field that is an array, or whose name another field has. */
+@unmanaged
+class OddField {
+  /** This is the entry of its name. */
+  name: i32;
+  /** The name has this length without its suffixes. */
+  plainLength: i32;
+  start: i32;
+  end: i32;
+}
+
 const valueBytes = i32(offsetof<Value>());
+const oddFieldBytes = i32(offsetof<OddField>());
 
 @unmanaged
 export class StoredFields {
@@ -32,6 +47,7 @@ export class StoredFields {
   statedLevel: i32;
   hintedLevel: i32;
   private values: Bytes;
+  private oddFields: Bytes;
   private name: Bytes;
   private rewritten: Bytes;
 
@@ -39,6 +55,7 @@ export class StoredFields {
     const fields = create<StoredFields>(Lifetime.Segment);
     fields.names = Dictionary.create(Lifetime.Segment);
     fields.values = Bytes.create();
+    fields.oddFields = Bytes.create();
     fields.name = Bytes.create();
     fields.rewritten = Bytes.create();
     return fields;
@@ -52,15 +69,28 @@ export class StoredFields {
   clear(): void {
     if (this.names.size > 0) this.names.clear();
     this.values.clear();
+    this.oddFields.clear();
   }
 
-  /** Adds a field, unless there is one of this name. */
-  add(nameStart: i32, nameEnd: i32, start: i32, end: i32): void {
+  /** Adds a field, unless there is one of this name. Returns the entry of the name. */
+  add(nameStart: i32, nameEnd: i32, start: i32, end: i32): i32 {
     const count = this.names.size;
-    if (this.names.add(nameStart, nameEnd) < count) return;
+    const entry = this.names.add(nameStart, nameEnd);
+    if (entry < count) return entry;
     const value = changetype<Value>(this.values.extend(valueBytes));
     value.start = start;
     value.end = end;
+    return entry;
+  }
+
+  /** Gives the index the names of the odd fields, and their values, which may be in no column. */
+  indexOddFields(): void {
+    for (let at = this.oddFields.start; at < this.oddFields.end; at += oddFieldBytes) {
+      const field = changetype<OddField>(at);
+      const nameStart = this.names.start(field.name);
+      indexOddName(seedOf(nameStart, nameStart + field.plainLength));
+      indexField(nameStart, this.names.end(field.name), field.start, field.end);
+    }
   }
 
   /** Adds encoded attributes, and finds the level of all fields. A name that is `taken` gets a suffix. */
@@ -90,10 +120,29 @@ export class StoredFields {
         return false;
       if (contentStart === at) continue;
       const name = writeName(this.name.clear(), keyStart, keyEnd);
-      while (taken.find(name.start, name.end) >= 0) name.ascii('_extracted');
-      this.add(name.start, name.end, contentStart, at);
+      this.addNamed(name, contentStart, at, taken);
     }
     return true;
+  }
+
+  /** @inline */
+  private addNamed(name: Bytes, start: i32, end: i32, taken: Dictionary): void {
+    const plainLength = name.length;
+    let isOdd = false;
+    while (taken.find(name.start, name.end) >= 0) {
+      // Only a name with `_` can stem from another key than the label that has taken it.
+      isOdd = findByte(Ascii.Underscore, name.start, name.end) < name.end;
+      name.ascii('_extracted');
+    }
+    const count = this.names.size;
+    const entry = this.add(name.start, name.end, start, end);
+    const isArray = byteAt(start) === Ascii.OpenBracket && byteAt(end - 1) === Ascii.CloseBracket;
+    if (derivedVersion < 3 || !(isOdd || isArray || entry < count)) return;
+    const field = changetype<OddField>(this.oddFields.extend(oddFieldBytes));
+    field.name = entry;
+    field.plainLength = plainLength;
+    field.start = start;
+    field.end = end;
   }
 
   private findLevel(): void {

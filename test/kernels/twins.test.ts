@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Codec } from '../../src/lib/base/ports/compressor.js';
 import { RecordReader } from '../../src/lib/records/reader.js';
+import { labelName } from '../../src/services/query/common/records.js';
 import { someDecoded } from '../../src/services/query/common/searched-text.js';
 import { stripeCounts, stripeOf, type FilterKind, type FilterShape } from '../../src/services/query/filter/bloom.js';
 import { Probe } from '../../src/services/query/filter/byte-probe.js';
@@ -11,6 +12,7 @@ import { keysOfField } from '../../src/services/query/filter/keys.js';
 import {
   endOfPlainDecimal,
   isHash,
+  keyOfOddName,
   keyOfOtherValues,
   keyOfValue,
   seedOf,
@@ -59,7 +61,9 @@ function build(lines: readonly Line[]) {
     const line = { bytes: text, start: end, end: (end += Buffer.byteLength(value)) };
     return { ...line, labels, attributes: () => attributes, seq: 0, timeNanos: () => 0n };
   });
-  const stored = records.flatMap((record) => [...record.labels, ...record.attributes()]);
+  const stored = records
+    .flatMap((record) => [record.labels, record.attributes()])
+    .flatMap((fields) => [...fields, ...(fields.odd ?? []).map(({ name, value }) => [name, value] as const)]);
   return { bytes, file, directory, block, records, stored };
 }
 
@@ -197,6 +201,32 @@ it('gives the filter up above two million grams, and the next build works', () =
   expect(build(small).bytes.equals(bytes)).toBe(true);
 });
 
+/** Returns the names under which a record has an array or several fields. */
+function oddNamesOf(record: Built['records'][number]): string[] {
+  const names: string[] = [];
+  for (const fields of [record.labels, record.attributes()]) {
+    const taken = fields === record.labels ? new Set(['topic']) : record.labels;
+    const hidden = (fields.odd ?? []).filter(({ isHidden }) => isHidden);
+    for (const { key, value } of fields.sent ?? []) {
+      const name = labelName(key);
+      const mayDiffer = taken.has(name) && (name.includes('_') || taken.has(`${name}_extracted`));
+      if (value !== '' && (mayDiffer || /^\[.*\]$/s.test(value))) names.push(name);
+    }
+    names.push(...hidden.map(({ key }) => labelName(key)));
+  }
+  for (const parser of Object.values(parsers)) {
+    const isValid = parser.read(record) === undefined;
+    const firstKeys = new Map<string, string>();
+    for (const [index, { key, name, value }] of fieldsOf(parser).entries()) {
+      if ('isArray' in parser && parser.isArray(index)) names.push(name);
+      if (!isValid || value.length === 0 || name === '__error__' || name.length > 256) continue;
+      if ((firstKeys.get(name) ?? key) !== key) names.push(name);
+      else firstKeys.set(name, key);
+    }
+  }
+  return names;
+}
+
 function expectValueKeys(built: Built): void {
   const parsed = built.records.flatMap((record) =>
     Object.values(parsers).flatMap((parser) => (parser.read(record), fieldsOf(parser))),
@@ -207,7 +237,7 @@ function expectValueKeys(built: Built): void {
     value: Buffer.from(value),
     isCompound: false,
   }));
-  const keys = new Set<number>();
+  const keys = new Set(built.records.flatMap(oddNamesOf).map(keyOfOddName));
   for (const { key, name, value, isCompound } of [...parsed, ...stored]) {
     const seed = seedOf(name);
     if (key.includes('.')) for (const parent of seedsBeforeUnderscores(name)) keys.add(keyOfOtherValues(parent));

@@ -12,7 +12,18 @@ import { FieldTools } from './fields/field-tools.js';
 import { TraceLinks } from './fields/trace-links.js';
 import { traceIdOf } from './fields/values.js';
 import { HitCells, needsDate } from './hit-list.js';
-import { fieldsOf, labelsOf, levelOf, lineOf, placeOf, timeMsOf, type FieldValue, type Hit } from './hits.js';
+import {
+  labelsOf,
+  levelOf,
+  lineOf,
+  placeOf,
+  shownFieldsOf,
+  shownLabelsOf,
+  timeMsOf,
+  type FieldValue,
+  type Hit,
+} from './hits.js';
+import { isLogqlName } from './logql.js';
 import { loadContext, type Context } from './queries.js';
 import { adjust, toggleFilter, type View } from './view.js';
 
@@ -71,7 +82,7 @@ function Fetched({ view, mark }: Omit<DetailsProps, 'hit'>): JSX.Element {
 function Body({ view, hit, mark }: DetailsProps & { readonly hit: Hit }): JSX.Element {
   const [lengthMax, setLengthMax] = useState(lineLengthAtFirst);
   const line = useMemo(() => lineOf(hit), [hit]);
-  const fields = useMemo(() => fieldsOf(hit), [hit]);
+  const fields = useMemo(() => shownFieldsOf(hit), [hit]);
   const traceId = traceIdOf([...fields, ...labelsOf(hit)]);
   const level = levelOf(hit);
   const tone = ['fatal', 'critical', 'error'].includes(level) ? 'bad' : level === 'warn' ? 'warn' : 'neutral';
@@ -106,7 +117,7 @@ function Body({ view, hit, mark }: DetailsProps & { readonly hit: Hit }): JSX.El
         <Notice tone="info">Some bytes of this line are not UTF-8. A download preserves them.</Notice>
       )}
       {traceId !== undefined && <TraceLinks view={view} id={traceId} timeMs={timeMsOf(hit)} />}
-      <Values title="Labels" view={view} values={labelsOf(hit)} />
+      <Values title="Labels" view={view} values={shownLabelsOf(hit)} />
       {fields.length > 0 && <Values title="Fields" view={view} values={fields} />}
     </>
   );
@@ -132,7 +143,7 @@ function Values({ title, view, values }: ValuesProps): JSX.Element {
               <Text value={field.value} />
             </dd>
             <dd class="actions">
-              <FieldTools view={view} name={field.name} values={[field.value]} />
+              {isLogqlName(field.name) && <FieldTools view={view} name={field.name} values={[field.value]} />}
               {[false, true].map((isExcluded) => (
                 <Button
                   key={isExcluded}

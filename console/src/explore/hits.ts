@@ -1,5 +1,5 @@
 /** A record as a search gives it, and what the console reads out of one. */
-import type { Field } from './logql.js';
+import { isLogqlName, sentName, type Field } from './logql.js';
 
 type Values = Readonly<Record<string, string>>;
 
@@ -72,7 +72,7 @@ function pairsOfJson(value: unknown, name: string): [string, string][] {
   if (name.length > nameLengthMax) return [];
   if (typeof value === 'string' || typeof value === 'boolean') return [[name, String(value)]];
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return [];
-  return Object.entries(value).flatMap(([key, each]) => pairsOfJson(each, name === '' ? key : `${name}_${key}`));
+  return Object.entries(value).flatMap(([key, each]) => pairsOfJson(each, name === '' ? key : `${name}.${key}`));
 }
 
 /** As the node does it: an unknown escape stays. */
@@ -88,23 +88,29 @@ function pairsOf(line: string): [string, string][] {
     return [];
   }
   // A quoted value of another key is matched as a whole, so nothing in it counts as a key.
-  return [...line.matchAll(/(?:^|\s)([a-zA-Z_][\w.-]*)=(?:"((?:[^"\\]|\\.)*)"|([^\s"=]*))(?=\s|$)/g)].map(
-    ([, key = '', quoted, plain = '']) => [key, quoted === undefined ? plain : unescaped(quoted)],
-  );
+  return [
+    ...line.matchAll(/(?:^|\s)([\p{L}_][\p{L}\p{M}\p{N}_./-]*)=(?:"((?:[^"\\]|\\.)*)"|([^\s"=]*))(?=\s|$)/gu),
+  ].map(([, key = '', quoted, plain = '']) => [key, quoted === undefined ? plain : unescaped(quoted)]);
 }
 
-export const labelsOf = (hit: Hit): FieldValue[] =>
-  Object.entries(hit.labels).map(([name, value]) => ({ name, value }));
+function pairsInLine(hit: Hit): [string, string][] {
+  const line = lineOf(hit, parsedLengthMax).replace(/^\ufeff/, '');
+  return line.length > parsedLengthMax ? [] : pairsOf(line).filter(([, value]) => value !== '');
+}
+
+const inLogql = (values: Values = {}): [string, string][] =>
+  Object.entries(values).filter(([name]) => isLogqlName(name));
+
+export const labelsOf = (hit: Hit): FieldValue[] => inLogql(hit.labels).map(([name, value]) => ({ name, value }));
 
 /** Attributes, fields of a JSON or logfmt line under the names that `| json` and `| logfmt` give them, and what the query parsed. */
 export function fieldsOf(hit: Hit): FieldValue[] {
-  const own = new Map(Object.entries(hit.attributes ?? {}));
-  const fields = new Map([...own, ...Object.entries(hit.parsed ?? {})]);
-  const line = lineOf(hit, parsedLengthMax).replace(/^\ufeff/, '');
-  for (const [key, value] of line.length > parsedLengthMax ? [] : pairsOf(line)) {
+  const own = new Map(inLogql(hit.attributes));
+  const fields = new Map([...own, ...inLogql(hit.parsed)]);
+  for (const [key, value] of pairsInLine(hit)) {
     const plain = logqlName(key);
     const name = own.has(plain) || Object.hasOwn(hit.labels, plain) ? `${plain}_extracted` : plain;
-    if (value !== '' && !fields.has(name)) fields.set(name, value);
+    if (!fields.has(name)) fields.set(name, value);
   }
   fields.delete(levelField);
   // The error of the user's own stage is matched as a label is: the stages that look into the line drop it.
@@ -112,12 +118,43 @@ export function fieldsOf(hit: Hit): FieldValue[] {
   return [...fields].slice(0, fieldsMax).map(([name, value]) => ({ name, value, isInLine: !isError(name) }));
 }
 
+const underSentNames = (values: Values = {}): FieldValue[] =>
+  Object.entries(values).flatMap(([name, value]) => (isLogqlName(name) ? [] : [{ name, value, isInLine: true }]));
+
+/** Leaves out each field under a name of LogQL that is there under its sender's name too. */
+function withoutAliases(fields: readonly FieldValue[]): FieldValue[] {
+  const sent = fields.filter(({ name }) => !isLogqlName(sentName(name)));
+  const aliases = new Set(sent.map(({ name, value }) => `${logqlName(sentName(name))}=${value}`));
+  return fields.filter(({ name, value }) => !aliases.has(`${name.replace(/_extracted$/, '')}=${value}`));
+}
+
+export const shownLabelsOf = (hit: Hit): FieldValue[] =>
+  withoutAliases([...labelsOf(hit), ...underSentNames(hit.labels)]);
+
+/** Like `fieldsOf`, but a field has its sender's name if that is not ASCII, or if another field has its name in LogQL. */
+export function shownFieldsOf(hit: Hit): FieldValue[] {
+  const given = [...underSentNames(hit.attributes), ...underSentNames(hit.parsed)];
+  const shown = new Set(given.map(({ name }) => name));
+  const pairs = new Map(pairsInLine(hit).slice(0, fieldsMax).toReversed());
+  const keys = [...pairs.keys()].toReversed();
+  const names = keys.map(logqlName);
+  const ofLine = keys.flatMap((key, at) => {
+    const isHidden = names.indexOf(names[at] as string) < at;
+    const collides = isHidden || names.lastIndexOf(names[at] as string) > at;
+    const isOdd = isLogqlName(key) ? isHidden : collides || /[^\0-\x7f]/.test(key);
+    const name = isLogqlName(key) ? `${key}#2` : key;
+    return isOdd && !shown.has(name) ? [{ name, value: pairs.get(key) as string, isInLine: true }] : [];
+  });
+  return withoutAliases([...fieldsOf(hit), ...given, ...ofLine]);
+}
+
 /** Says why a line without a match was found: `{user=Müller} `. It leaves out what the row has a column for. */
 export function markedFields(hit: Hit, mark: RegExp | undefined): string {
   if (mark === undefined || mark.test(lineOf(hit, parsedLengthMax))) return '';
-  const pairs = Object.entries({ ...hit.labels, ...hit.attributes })
-    .filter(([name, value]) => name !== 'topic' && name !== levelField && value !== sourceOf(hit))
-    .map(([name, value]) => `${name}=${value}`)
+  const stored = Object.entries({ ...hit.labels, ...hit.attributes }).map(([name, value]) => ({ name, value }));
+  const pairs = withoutAliases(stored)
+    .filter(({ name, value }) => name !== 'topic' && name !== levelField && value !== sourceOf(hit))
+    .map(({ name, value }) => `${name}=${value}`)
     .filter((pair) => mark.test(pair));
   const text = pairs.join(' ');
   return text === '' ? '' : `{${text.length > 120 ? `${text.slice(0, 120)}…` : text}} `;

@@ -39,7 +39,14 @@ export const phraseOf = (text: string): string =>
         .join(' ')
     : `"${text}"`;
 
-const matcherOf = ({ name, isExcluded, value }: Filter): string => `${name}${isExcluded ? '!=' : '='}${quote(value)}`;
+/** A hit has other names too: those that senders gave to fields which LogQL's names do not tell apart. */
+export const isLogqlName = (name: string): boolean => /^[a-zA-Z_]\w*$/.test(name);
+
+/** A sender's name gets a number, as in `a_b#2`, if another field is shown under it. */
+export const sentName = (name: string): string => name.replace(/#\d+$/, '');
+
+const matcherOf = ({ name, isExcluded, value }: Filter): string =>
+  `${isLogqlName(name) ? name : `field(${quote(sentName(name))})`}${isExcluded ? '!=' : '='}${quote(value)}`;
 
 /** A line that a parser cannot read only lacks the field. */
 const parsers = ' | json | logfmt | drop __error__';
@@ -109,14 +116,18 @@ export function markOf({ mode, query: text, words }: Compiled): RegExp | undefin
       );
 }
 
-/** In a URL: `host=web-1`, `field.status!=200`. */
+/** In a URL: `host=web-1`, `field.status!=200`, `field."città"=Roma`. */
 export function filterText({ isInLine, name, isExcluded, value }: Filter): string {
-  return `${isInLine ? 'field.' : ''}${name}${isExcluded ? '!=' : '='}${value}`;
+  return `${isInLine ? 'field.' : ''}${isLogqlName(name) ? name : quote(name)}${isExcluded ? '!=' : '='}${value}`;
 }
 
+const writtenFilter = /^(field\.)?([a-zA-Z_]\w*|(?<=\.)"(?:[^"\\\0-\x1f]|\\["\\bfnrt]|\\u[\da-f]{4})*")(!?)=(.*)$/s;
+
 export function parseFilter(text: string): Filter | undefined {
-  const [, field, name, not, value = ''] = /^(field\.)?([a-zA-Z_]\w*)(!?)=(.*)$/s.exec(text) ?? [];
-  return name === undefined ? undefined : { isInLine: field !== undefined, name, isExcluded: not === '!', value };
+  const [, field, written, not, value = ''] = writtenFilter.exec(text) ?? [];
+  if (written === undefined) return undefined;
+  const name = isLogqlName(written) ? written : (JSON.parse(written) as string);
+  return { isInLine: field !== undefined, name, isExcluded: not === '!', value };
 }
 
 /** A second click takes a filter away. A wanted value replaces the other filters of its name; exclusions add up. */

@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type { Hit } from '../../client/index.js';
+import { withoutAliases } from '../../services/query/common/shown-fields.js';
 import { asData, toJsonLine } from '../common/context.js';
 import type { CommandContext } from '../common/context.js';
 import { escapeControls, escapeQuotedControls, formatTime } from '../common/format.js';
@@ -113,7 +114,9 @@ export class HitPrinter {
 }
 
 function fieldsText(fields: readonly (readonly [key: string, value: string])[]): string {
-  return `{${fields.map(([key, value]) => fieldText(key, value)).join(' ')}} `;
+  return `{${withoutAliases(fields)
+    .map(([key, value]) => fieldText(key, value))
+    .join(' ')}} `;
 }
 
 function hitJson({ hit, isContext }: OutputLine): object {

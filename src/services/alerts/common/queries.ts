@@ -33,6 +33,8 @@ export interface RuleAnalysis extends RulePlan {
   readonly firesOnSilence?: boolean;
   /** Whether a label filter tests the line, which release 0.3.0 cannot parse. */
   readonly hasLineCondition?: boolean;
+  /** A label filter has `field()`, which release 0.4.0 cannot evaluate. */
+  readonly hasFieldCondition?: boolean;
 }
 
 /** The position before the record `seq` of the stream that had this epoch. */

@@ -1,5 +1,5 @@
 /** Implements ApplyRuleGroups and DeleteRuleGroups, on the node that leads `@alerts`. */
-import { fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
+import { fifthFeatureLevel, fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { CallContext } from '../../../server/api/common/context.js';
@@ -29,6 +29,8 @@ export async function applyRuleGroups(
   const groups = await planGroups(parts, { namespace, groups: given }, context);
   if (groups.some(({ analyses }) => analyses.some(({ hasLineCondition }) => hasLineCondition)))
     requireFeatureLevel('a rule with __line__ in a label filter', fourthFeatureLevel, parts.featureLevel());
+  if (groups.some(({ analyses }) => analyses.some(({ hasFieldCondition }) => hasFieldCondition)))
+    requireFeatureLevel('a rule with field() in a label filter', fifthFeatureLevel, parts.featureLevel());
   if (given.some(({ rules }) => rules.some(({ record }) => record)))
     requireFeatureLevel('a recording rule', fourthFeatureLevel, parts.featureLevel());
   const application = { namespace, groups, replace, author: caller.name ?? '', starts: {} };

@@ -16,7 +16,7 @@ import type { TemplateData } from '../common/ports.js';
 import type { FoundSample, RuleLeaf, RuleAnalysis, RuleReplay, ReplayRequest } from '../common/queries.js';
 import { matchBatches } from './match-task.js';
 import type { MatchInput, MatchOutput } from './pages.js';
-import { pitfallsOf } from './pitfalls.js';
+import { conditionsOf, pitfallsOf } from './pitfalls.js';
 import { labelsOf, replaySeries } from './replay.js';
 
 type Planned = Awaited<ReturnType<typeof planTask.run>>;
@@ -54,6 +54,11 @@ function planOf(expr: string): RuleAnalysis {
     hasLineCondition: logs
       .flatMap(({ stages }) => stages)
       .some((stage) => stage.type === 'label-filter' && lineFiltersIn(stage).length > 0),
+    hasFieldCondition: logs
+      .flatMap(({ stages }) => stages)
+      .some(
+        (stage) => stage.type === 'label-filter' && conditionsOf(stage.filter).some(({ type }) => type === 'field'),
+      ),
   };
 }
 

@@ -4,6 +4,7 @@ import type { QueryBatch, PipelineEntry, Labels, SeqRange } from '../../query/co
 import { detectedLevelLabel } from '../../query/pipeline/detected-level.js';
 import { BatchReader } from '../../query/records/batch-reader.js';
 import { queryOf } from '../../query/pipeline/query-cache.js';
+import { shownFieldsOf } from '../../query/records/hit.js';
 import { pipelineOf } from '../../query/scan/compiled.js';
 import { exactPairsOf, pairsOf, StoredPairs, type Pairs } from './pairs.js';
 import type { RowToWrite } from './rows.js';
@@ -125,7 +126,7 @@ class RowMaker {
  * attributes.
  */
 function shownPairs(entry: PipelineEntry): [Pairs, Pairs] {
-  const { labels, attributes, parsed } = entry.fields();
+  const { labels, attributes, parsed } = shownFieldsOf(entry);
   const added = entry.record.attributes().has(detectedLevelLabel) ? '' : detectedLevelLabel;
   const listed = (fields: Labels, without: string): [string, string][] =>
     [...fields].filter(([name]) => name !== without).map(([name, value]) => [name, wellFormed(value)]);

@@ -37,6 +37,8 @@ export class BlockRows {
    * not pay to read other parts in order to avoid the text.
    */
   readonly mayMeet: ((condition: IndexCondition) => boolean) | undefined;
+  /** See `BlockFilters.mayLackValues`. */
+  readonly mayLackValues: (names: readonly string[]) => boolean;
   readonly #file: SegmentFile;
   readonly #isAllWanted: boolean;
   readonly #firstRow: number;
@@ -51,8 +53,9 @@ export class BlockRows {
     group: GroupReader,
     block: Block,
     wanted: WantedRecords,
-    mayMeet: BlockRows['mayMeet'],
+    { mayMeet, mayLackValues }: Pick<BlockRows, 'mayMeet' | 'mayLackValues'>,
   ) {
+    this.mayLackValues = mayLackValues;
     this.#file = file;
     this.mayMeet = mayMeet;
     this.group = group;

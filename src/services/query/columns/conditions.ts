@@ -1,6 +1,7 @@
 /** Label filters on columns. A comparison is made once for each entry of a dictionary, by the code that makes it for a record. */
-import type { LabelFilter, LineCondition } from '../common/syntax.js';
-import { comparisons, compileLabelFilter } from '../pipeline/label-filter.js';
+import type { FieldCondition, LabelFilter, LineCondition } from '../common/syntax.js';
+import { compileValueTest } from '../pipeline/field-filter.js';
+import { comparisons, compileLabelFilter, opposites } from '../pipeline/label-filter.js';
 import { hasBytes, type LineBytes } from '../pipeline/needle.js';
 import type { MutableLine } from '../pipeline/parser.js';
 import { wholeTestOfBytes } from '../pipeline/regexp/regexp.js';
@@ -8,13 +9,14 @@ import type { StagePosition } from '../pipeline/stage.js';
 import type { Run } from '../segment/group-reader.js';
 import { unknownCode, type ColumnValues } from '../segment/values.js';
 import { passed, rejected, unsure, type BlockRows } from './block-rows.js';
+import { columnOfField } from './field-column.js';
 import type { ColumnResolver } from './names.js';
 import { changeByCode, findState } from '../segment/scanner/scanner.js';
 
 /** Changes the states of a run's rows. */
 export type ColumnStep = (rows: BlockRows, run: Run) => void;
 
-type Comparison = Exclude<LabelFilter, { readonly type: 'and' | 'or' | 'line' }>;
+type Comparison = Exclude<LabelFilter, { readonly type: 'and' | 'or' | 'line' | 'field' }>;
 
 /** A value that cannot be converted gives its record an error, which only the stages themselves can carry on. */
 const verdicts = { open: 0, holds: 1, fails: 2, unsure: 3 } as const;
@@ -29,6 +31,7 @@ export function compileCondition(
   /** The step moves rows that fail the filter from state `open` to state `failed`. It may use the states from `spare` on. */
   const compile = (part: LabelFilter, open: number, failed: number, spare: number): ColumnStep => {
     if (part.type === 'line') return compileLine(part.stage, open, failed);
+    if (part.type === 'field') return compileField(part, place, open, failed);
     if (!('left' in part)) return compileComparison(part, compileVerdict(part, place), resolver, open, failed);
     const leftFailed = part.type === 'and' ? failed : spare;
     const left = compile(part.left, open, leftFailed, spare + 1);
@@ -40,6 +43,18 @@ export function compileCondition(
     };
   };
   return compile(filter, passed, rejected, unsure + 1);
+}
+
+function compileField(field: FieldCondition, place: StagePosition, open: number, failed: number): ColumnStep {
+  const { test, isNegated } = field;
+  const passes = compileValueTest(test, place);
+  // The shortcuts for equal bytes and plain numbers go by the operator.
+  const opposite: Comparison =
+    test.type === 'text'
+      ? { ...test, operator: test.operator === '=' ? '!=' : '!~' }
+      : { ...test, operator: opposites[test.operator] };
+  const verdictOf = (text: string): Verdict => (passes(text) === isNegated ? verdicts.fails : verdicts.holds);
+  return compileComparison(isNegated ? opposite : test, verdictOf, columnOfField(field), open, failed);
 }
 
 /** Marks the rows whose value the column does not know as `unsure`. */

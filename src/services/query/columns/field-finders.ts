@@ -19,7 +19,7 @@ const logfmt = logfmtPairsParser(false);
 function findParsed(parser: BytesParser, line: LineBytes, name: string): LineBytes | undefined {
   parser.read(line);
   for (let index = 0, count = parser.count(); index < count; index += 1) {
-    if (parser.hasName?.(index, name) !== true) continue;
+    if (!parser.hasName(index, name)) continue;
     parser.showValue(index, found);
     if (found.start < found.end) return found;
   }

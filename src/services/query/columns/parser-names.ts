@@ -115,8 +115,12 @@ export function namesAfterParser(fields: Fields, before: Names, implied: Implied
     const mayYield = name !== errorLabel && implied?.isFirm(name) === false;
     const isUntouched = earlier === before.stored(name);
     const attribute = isUntouched ? attributeOf(name) : unknownColumn;
+    const isSuffixed = name.endsWith(extractedSuffix);
     return (rows, run) => {
       const first = earlier(rows, run);
+      // A parsed field replaces such an attribute, unless an earlier parser has done so. The record decides that.
+      if (isSuffixed && !run.labels.has(name) && rows.mayHaveAttribute(name) && parsed(rows, run) !== '')
+        return undefined;
       const impliedValue = mayYield && !run.labels.has(name) ? impliedAt(rows, run, name) : '';
       if (impliedValue === '') return isWhole(first) ? first : firstOf(first, parsed(rows, run));
       const value = parsed(rows, run);

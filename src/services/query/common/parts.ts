@@ -1,4 +1,5 @@
 /** The dependencies that a node provides to search. */
+import { fifthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { NodeServiceParts } from '../../../server/api/node-service.js';
 
@@ -6,3 +7,7 @@ export interface QueryParts extends NodeServiceParts {
   /** The query pool: src/node/query-worker.ts. */
   readonly workers: Workers;
 }
+
+/** Whether a node of release 0.4.0 or earlier may have to answer a query. */
+export const hasOlderNodes = ({ cluster }: Pick<QueryParts, 'cluster'>): boolean =>
+  cluster.nodes.known.some(({ id }) => cluster.levelOfNode(id) < fifthFeatureLevel);

@@ -1,8 +1,25 @@
 /** Records as queries see them. */
 import type { Codec } from '../../../lib/base/ports/compressor.js';
 
+/** A label, an attribute or a parsed field, under the name that its sender gave it. */
+export interface SentField {
+  readonly key: string;
+  readonly value: string;
+}
+
+/** A field that its LogQL name does not identify: another field has that name too, or the key is not ASCII. */
+export interface OddField extends SentField {
+  readonly name: string;
+  /** An earlier field has the name, so LogQL does not see this one. */
+  readonly isHidden: boolean;
+}
+
 /** Names are those of LogQL (`labelName`). No value is empty: an empty one is the same as none. */
-export type Labels = ReadonlyMap<string, string>;
+export interface Labels extends ReadonlyMap<string, string> {
+  /** The fields as they were sent, also the empty ones. Without this list, the names are the senders' own. */
+  readonly sent?: readonly SentField[] | undefined;
+  readonly odd?: readonly OddField[] | undefined;
+}
 
 /** Every record has this label. A label or attribute of this name becomes `topic_extracted`. */
 export const topicLabel = 'topic';
@@ -15,6 +32,9 @@ export function labelName(key: string): string {
   const name = key.replaceAll(/[^a-zA-Z0-9_]/gu, '_');
   return /^[a-zA-Z_]/.test(name) ? name : `_${name}`;
 }
+
+/** LogQL's name keeps nothing of such a key's letters but their number. */
+export const isBeyondAscii = (key: string): boolean => /[^\0-\x7f]/.test(key);
 
 /**
  * Caches the last result, because consecutive records mostly share their labels object, and often their attributes
@@ -59,13 +79,20 @@ export interface PipelineEntry {
   readonly record: RecordView;
   /** No stage sets or removes a field, so `fields` depends only on the record's labels, attributes and level. */
   readonly hasStoredFields?: boolean;
+  /** The query is in Loki's mode, whose readers accept only LogQL's names. */
+  readonly isAsInLoki?: boolean;
   /** Returns the record's value, or the line that a stage has replaced it with. */
   line(): Uint8Array;
   lineBytes(): number;
   /** Returns the label, attribute or parsed field of this name, or '' if there is none. */
   label(name: string): string;
   /** Returns the fields that remain after the stages, grouped by origin. Each name occurs once. */
-  fields(): { readonly labels: Labels; readonly attributes: Labels; readonly parsed: Labels };
+  fields(): EntryFields;
+}
+
+export interface EntryFields extends Readonly<Record<'labels' | 'attributes' | 'parsed', Labels>> {
+  /** The odd fields that parsers have found. */
+  readonly oddParsed?: readonly OddField[] | undefined;
 }
 
 /** The start is inclusive, and the end is exclusive. */
@@ -116,6 +143,8 @@ export type IndexCondition =
   | { readonly type: 'value'; readonly names: readonly string[]; readonly value: string; readonly literal: Literal }
   /** One of those has this decimal in any spelling, or a value that is no number. */
   | { readonly type: 'number'; readonly names: readonly string[]; readonly value: string }
+  /** A record has an array or a hidden field under one of the names, and the block meets `part`. */
+  | { readonly type: 'odd'; readonly names: readonly string[]; readonly part: IndexCondition }
   /** `blockTraits` describes these. */
   | { readonly type: 'trait'; readonly trait: 'oddEscapes' | 'invalidJson' };
 

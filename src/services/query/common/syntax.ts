@@ -29,10 +29,25 @@ export interface LineCondition {
   readonly stage: Stage & { readonly type: 'line-filter' };
 }
 
+/**
+ * `field("a.b") = "x"` tests the values that the record's sender gave this name, and holds if one of them passes. `!=`, `!~`
+ * and `not field(…)` negate that as a whole.
+ */
+export interface FieldCondition {
+  readonly type: 'field';
+  readonly key: string;
+  /** LogQL's name for the key. */
+  readonly name: string;
+  readonly isNegated: boolean;
+  /** The operator is none of `!=` and `!~`. */
+  readonly test: ({ readonly type: 'text' } & Matcher) | QuantityFilter;
+}
+
 export type LabelFilter =
   | ({ readonly type: 'text' } & Matcher)
   | QuantityFilter
   | LineCondition
+  | FieldCondition
   /** This filter is written `name = ip("10.0.0.0/8")`. */
   | { readonly type: 'ip'; readonly name: string; readonly isNegated: boolean; readonly network: string }
   | { readonly type: 'and' | 'or'; readonly left: LabelFilter; readonly right: LabelFilter };

@@ -1,8 +1,7 @@
 /** Gives the shards of a page their time budget and their backlog, and collects what they leave for the next page. */
 import type { Direction } from '../../../core/streams/index.js';
-import { fifthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { QueryRequest, Searched } from '../../../lib/proto/generated/logboom/v1/query.js';
-import type { QueryParts } from '../common/parts.js';
+import { hasOlderNodes, type QueryParts } from '../common/parts.js';
 import type { SeqRange, TimeRange } from '../common/records.js';
 import type { ShardBudget, ShardRest } from '../common/shard-search.js';
 import { shifted } from '../common/spans.js';
@@ -24,8 +23,7 @@ export function pageBudgetOf(
   { direction, progress }: { readonly direction: Direction; readonly progress: PageProgress | undefined },
 ): PageBudget | undefined {
   if (budgetMs === undefined) return progress && new PageBudget(Infinity, direction, progress);
-  const hasOlderNode = cluster.nodes.known.some(({ id }) => cluster.levelOfNode(id) < fifthFeatureLevel);
-  if (hasOlderNode && progress === undefined) return undefined;
+  if (hasOlderNodes({ cluster }) && progress === undefined) return undefined;
   const nowMs = clock.monotonicMs();
   const { deadlineUnixMs = Infinity } = run.context;
   const limitMs = Math.min(run.receivedMs + configuration.query.timeoutMs - nowMs, deadlineUnixMs - clock.wallMs());

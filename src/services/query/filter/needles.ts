@@ -73,6 +73,7 @@ export const idsFirst: (parts: readonly IndexCondition[]) => readonly IndexCondi
 function asksForId(condition: IndexCondition): boolean {
   if (condition.type === 'all') return condition.parts.some(asksForId);
   if (condition.type === 'any') return condition.parts.every(asksForId);
+  if (condition.type === 'odd') return asksForId(condition.part);
   return 'literal' in condition && needleOf(condition.literal).keys.ids.length > 0;
 }
 

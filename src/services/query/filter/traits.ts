@@ -14,4 +14,6 @@ export const blockTraits = {
   ambiguousJson: 32,
   /** A field of JSON is an empty string, which its column does not tell from no field. */
   emptyJsonString: 64,
+  /** A record has an array, or several fields with one LogQL name. The filter of values has a key for each such name. */
+  oddNames: 128,
 };

@@ -39,6 +39,9 @@ export function keyOfValue(seed: number, bytes: Uint8Array, start: number, end: 
 /** This key says that the field has a value which is no plain decimal, and so may pass any comparison with a number. */
 export const keyOfOtherValues = (seed: number): number => mix(seed, 0) >>> 1;
 
+/** This key says that a record has an array, or more than one field, under the name. */
+export const keyOfOddName = (name: string): number => mix(seedOf(name), 1) >>> 1;
+
 /** Nearly every line has a time of its own, which nobody looks up. */
 const isTimestamp = (bytes: Uint8Array, start: number): boolean =>
   bytes[start + 4] === minus && bytes[start + 7] === minus && bytes[start + 13] === 0x3a && bytes[start + 16] === 0x3a;

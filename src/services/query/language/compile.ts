@@ -33,9 +33,10 @@ export const treeOf = (terms: readonly Term[]): SearchTree =>
 
 /**
  * @param prefersLogql whether arithmetic such as `502` or `2026-01-31` is LogQL, and not text
+ * @param hasOlderNodes as in `toLogql`
  * @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED
  */
-export function compileText(text: string, prefersLogql = false): CompiledText {
+export function compileText(text: string, prefersLogql = false, hasOlderNodes = false): CompiledText {
   const start = text.replace(/^(\s*#.*\n)*\s*/, '').slice(0, 2000);
   const prefix = bareStage.test(start) ? '{}' : '';
   const isMeant = logqlStarts.some((form) => form.test(start)) || (prefersLogql && start === '');
@@ -49,7 +50,7 @@ export function compileText(text: string, prefersLogql = false): CompiledText {
       if (isMeant) throw prefix === '' ? error : withoutPrefix(error, text, prefix);
     }
   }
-  const translation = toLogql(treeOf(parseSearch(text)));
+  const translation = toLogql(treeOf(parseSearch(text)), hasOlderNodes);
   try {
     pipelineOf(translation.query);
   } catch (error) {

@@ -11,7 +11,7 @@ import {
 import { Direction } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
-import type { QueryParts } from '../common/parts.js';
+import { hasOlderNodes, type QueryParts } from '../common/parts.js';
 import type { EncodedHit } from '../common/records.js';
 import type { QueryRuns } from '../fan-out/fan-out.js';
 import { logPage } from '../fan-out/log-page.js';
@@ -39,7 +39,8 @@ export function languageMethods(
   runs: QueryRuns,
 ): Pick<ServiceMethods<'QueryService'>, 'compileSearch' | 'explainEmptySearch'> {
   return {
-    compileSearch: (request, { signal }) => parts.workers.run(compileTask, request, [], signal, new FairShare()),
+    compileSearch: (request, { signal }) =>
+      parts.workers.run(compileTask, { ...request, hasOlderNodes: hasOlderNodes(parts) }, [], signal, new FairShare()),
     explainEmptySearch: (request, context) => new EmptySearch(parts, runs, request, context).explain(),
   };
 }
@@ -63,7 +64,8 @@ class EmptySearch {
   async explain(): Promise<Explanation> {
     const { search, filters } = this.#request;
     if (filters.length > filtersMax) throw invalidField('filters', `has more than ${filtersMax} items`);
-    const plan = await this.#parts.workers.run(stepsTask, search, [], this.#context.signal);
+    const input = { search, hasOlderNodes: hasOlderNodes(this.#parts) };
+    const plan = await this.#parts.workers.run(stepsTask, input, [], this.#context.signal);
     if (plan === undefined) return unknown;
     const { query, steps } = plan;
     const queries = [

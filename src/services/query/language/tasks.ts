@@ -3,19 +3,26 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { nearestName } from '../../../lib/base/suggest.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { Hit } from '../../../lib/proto/generated/logboom/v1/query.js';
-import { detectedLevelLabel, labelName } from '../common/records.js';
+import { detectedLevelLabel, isBeyondAscii, labelName } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
 import { formatQuery } from '../logql/format.js';
 import { logQueryOf } from '../pipeline/query-cache.js';
 import { compileText, treeOf, type CompiledText } from './compile.js';
+import { isLineName } from './line-names.js';
 import { parseSearch, type Term } from './parse.js';
 import { isLevelName, namesFor, type WrittenField } from './terms.js';
 import { parserStages, toLogql } from './to-logql.js';
 import type { Span } from './tokens.js';
 
-export const compileTask: Task<{ readonly search: string; readonly preferLogql: boolean }, CompiledText> = {
+interface SearchInput {
+  readonly search: string;
+  /** See `toLogql`. */
+  readonly hasOlderNodes: boolean;
+}
+
+export const compileTask: Task<SearchInput & { readonly preferLogql: boolean }, CompiledText> = {
   name: 'compile-search',
-  run: ({ search, preferLogql }) => compileText(search, preferLogql),
+  run: ({ search, preferLogql, hasOlderNodes }) => compileText(search, preferLogql, hasOlderNodes),
 };
 
 /** A term of a search, or a matcher or a filter of LogQL. */
@@ -27,23 +34,24 @@ export interface Step extends Span {
 }
 
 /** A metric query has no steps, and the result is undefined. */
-export const stepsTask: Task<string, { readonly query: string; readonly steps: Step[] } | undefined> = {
+export const stepsTask: Task<SearchInput, { readonly query: string; readonly steps: Step[] } | undefined> = {
   name: 'search-steps',
-  run(search) {
-    const { mode, query } = compileText(search);
+  run({ search, hasOlderNodes }) {
+    const { mode, query } = compileText(search, false, hasOlderNodes);
     if (mode === 'metric') return undefined;
     return {
       query,
-      steps: mode === 'search' ? stepsOfSearch(search) : stepsOfLogql(query, query.length - search.length),
+      steps:
+        mode === 'search' ? stepsOfSearch(search, hasOlderNodes) : stepsOfLogql(query, query.length - search.length),
     };
   },
 };
 
 const nameOf = ({ name }: WrittenField): string => (isLevelName(name) ? detectedLevelLabel : labelName(name));
 
-function stepsOfSearch(search: string): Step[] {
+function stepsOfSearch(search: string, hasOlderNodes: boolean): Step[] {
   const terms = parseSearch(search);
-  const queryOfFirst = (count: number): string => toLogql(treeOf(terms.slice(0, count))).query;
+  const queryOfFirst = (count: number): string => toLogql(treeOf(terms.slice(0, count)), hasOlderNodes).query;
   return terms.map(({ start, end, field }, at) => {
     const before = `${queryOfFirst(at)} ${parserStages}`;
     const sampleQueries =
@@ -138,15 +146,17 @@ function adviceOnField(
   const { name, operator, value } = field;
   const hits = sample.map((bytes) => Hit.decode(bytes));
   const fields = hits.flatMap((hit) => [...hit.labels, ...hit.attributes, ...hit.parsed]);
-  const wanted = nameOf(field);
+  const wanted = isBeyondAscii(name) ? name : nameOf(field);
   const values = [...new Set(fields.filter(({ key }) => namesFor(wanted).includes(key)).map((each) => each.value))];
   const asText = quoted(written);
   if (values.length === 0) {
     const jsonKey = `"${name.slice(name.lastIndexOf('.') + 1)}":`;
     if (hits.some(({ line }) => line.includes(`${jsonKey}[`) || line.includes(`${jsonKey} [`))) {
-      const remark = `${name} is a JSON array, whose items are not fields. Search for an item as text.`;
+      const remark = `${name} is a JSON array, and none of its items matches.`;
       return { remark, terms: /^[:=]+$/.test(operator) ? [quoted(value)] : [] };
     }
+    if (isLineName(name) && /^[:=]+$/.test(operator))
+      return { remark: `Without a field of that name, ${name} is the whole line.`, terms: [quoted(value), asText] };
     const names = [...new Set(fields.map(({ key }) => key))].filter((key) => key.length <= 100);
     const near = names.find((key) => key.startsWith(`${wanted}_`)) ?? nearestName(name, names);
     const renamed = near === undefined ? [] : [near + written.slice(name.length)];

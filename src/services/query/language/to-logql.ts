@@ -1,7 +1,11 @@
 /** Writes the tree of a search as LogQL, with each condition in the form that the index serves best. */
-import { detectedLevelLabel, labelName, topicLabel } from '../common/records.js';
+import { detectedLevelLabel, isBeyondAscii, labelName, topicLabel } from '../common/records.js';
+import { lineName } from '../common/syntax.js';
 import { quoted } from '../logql/format.js';
 import { stageWords } from '../logql/words.js';
+import { opposites } from '../pipeline/label-filter.js';
+import { extractedSuffix } from '../pipeline/stage.js';
+import { withLineTests } from './line-names.js';
 import { joined, not, type FieldTest, type Ordering, type SearchTree, type Unit } from './terms.js';
 import { lineFilterOf, textConditionOf, wantedTexts } from './text-filters.js';
 
@@ -22,10 +26,15 @@ const convertible: Readonly<Record<Unit, string>> = {
   duration: `[-+]?(0|(${decimal}([nuµμm]?s|m|h))+)`,
   bytes: String.raw`(?i)(\d[\d,]*\.?\d*|\.\d+) *([kmgtpe]i?)?b?`,
 };
-const opposites: Readonly<Record<Ordering, Ordering>> = { '>': '<=', '>=': '<', '<': '>=', '<=': '>' };
 
-export function toLogql(search: SearchTree): Translation {
-  const tree = withNegatedLeaves(search);
+/** Whether a name is tested as a label of LogQL, and not with `field()`. */
+type IsLabel = (name: string) => boolean;
+
+/** @param hasOlderNodes whether a node of 0.4.0 may have to answer. It lacks `field()`, so only names that it cannot test get that. */
+export function toLogql(search: SearchTree, hasOlderNodes = false): Translation {
+  const tree = withNegatedLeaves(withLineTests(search));
+  const isLabel: IsLabel = (name) =>
+    isAlwaysSet(name) || name.endsWith(extractedSuffix) || (hasOlderNodes && !isBeyondAscii(name));
   const selector: string[] = [];
   const lineFilters: string[] = [];
   const labelFilters: string[] = [];
@@ -33,14 +42,16 @@ export function toLogql(search: SearchTree): Translation {
     const inner = part.type === 'not' ? part.parts[0] : part;
     const lineFilter = lineFilterOf(inner, inner !== part);
     if (lineFilter !== undefined) lineFilters.push(lineFilter);
-    else if (inner.type === 'field' && !('unit' in inner) && isAlwaysSet(inner.name)) selector.push(conditionOf(part));
-    else labelFilters.push(`| ${'unit' in part ? comparisonOf(part, part.operator) : conditionOf(part)}`);
+    else if (inner.type === 'field' && !('unit' in inner) && isAlwaysSet(inner.name))
+      selector.push(conditionOf(part, isLabel));
+    else if ('unit' in part && isLabel(part.name)) labelFilters.push(`| ${comparisonOf(part, part.operator)}`);
+    else labelFilters.push(`| ${conditionOf(part, isLabel)}`);
   }
-  const tests = fieldTestsOf(tree);
+  const tests = fieldTestsOf(search);
   const parsesLines = tests.some(({ name }) => !isAlwaysSet(name));
   const stages = [...lineFilters, ...(parsesLines ? [parserStages] : []), ...labelFilters];
   // In LogQL, a value that is no number passes a comparison with an error.
-  if (tests.some((test) => 'unit' in test)) stages.push('| __error__=""');
+  if (tests.some((test) => 'unit' in test && isLabel(test.name))) stages.push('| __error__=""');
   return {
     query: [`{${selector.join(', ')}}`, ...stages].join(' '),
     words: [...new Set(wantedTexts(tree))],
@@ -67,29 +78,36 @@ function fieldTestsOf(tree: SearchTree): FieldTest[] {
 const comparisonOf = ({ name, value }: FieldTest, operator: Ordering): string =>
   `${labelName(name)} ${operator} ${value}`;
 
-function conditionOf(tree: SearchTree, isNegated = false): string {
-  const matches = isNegated ? '!~' : '=~';
+function conditionOf(tree: SearchTree, isLabel: IsLabel, isNegated = false): string {
   switch (tree.type) {
     case 'not':
-      return conditionOf(tree.parts[0], true);
+      return conditionOf(tree.parts[0], isLabel, true);
     case 'text':
     case 'pair':
       return textConditionOf(tree, isNegated);
-    case 'field': {
-      const name = labelName(tree.name);
-      if ('unit' in tree) {
-        // The guard keeps the error away from a record that passes for another reason.
-        const guard = `${name}${matches}${quoted(convertible[tree.unit])}`;
-        const operator = isNegated ? opposites[tree.operator] : tree.operator;
-        return `(${guard} ${isNegated ? 'or' : 'and'} ${comparisonOf(tree, operator)})`;
-      }
-      const matcher = `${name}${tree.operator === '=~' ? matches : isNegated ? '!=' : '='}${quoted(tree.value)}`;
-      // `| json!="a"` would be a parser and a line filter.
-      return stageWords.has(name.toLowerCase()) ? `(${matcher})` : matcher;
-    }
+    case 'field':
+      return fieldConditionOf(tree, isLabel(tree.name), isNegated);
     default:
       return tree.parts
-        .map((part) => (part.type === 'and' || part.type === 'or' ? `(${conditionOf(part)})` : conditionOf(part)))
+        .map((part) =>
+          part.type === 'and' || part.type === 'or' ? `(${conditionOf(part, isLabel)})` : conditionOf(part, isLabel),
+        )
         .join(` ${tree.type} `);
   }
+}
+
+function fieldConditionOf(test: FieldTest, isLabel: boolean, isNegated: boolean): string {
+  const matches = isNegated ? '!~' : '=~';
+  const name = isLabel ? labelName(test.name) : `field(${quoted(test.name)})`;
+  if (!('unit' in test)) {
+    if (test.name === lineName) return `${lineName} ${matches} decoded ${quoted(test.value)}`;
+    const matcher = `${name}${test.operator === '=~' ? matches : isNegated ? '!=' : '='}${quoted(test.value)}`;
+    // `| json!="a"` would be a parser and a line filter.
+    return stageWords.has(name.toLowerCase()) ? `(${matcher})` : matcher;
+  }
+  if (!isLabel) return `${isNegated ? 'not ' : ''}${name} ${test.operator} ${test.value}`;
+  // The guard keeps the error away from a record that passes for another reason.
+  const guard = `${name}${matches}${quoted(convertible[test.unit])}`;
+  const operator = isNegated ? opposites[test.operator] : test.operator;
+  return `(${guard} ${isNegated ? 'or' : 'and'} ${comparisonOf(test, operator)})`;
 }

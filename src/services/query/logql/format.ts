@@ -89,6 +89,12 @@ function filterText(filter: LabelFilter): string {
       return matcherText(filter);
     case 'line':
       return `${filter.name} ${stageText(filter.stage).replace(/^\|/, '=')}`;
+    case 'field': {
+      const { key, isNegated, test } = filter;
+      const name = `field(${quoted(key)})`;
+      if (test.type !== 'text') return (isNegated ? 'not ' : '') + filterText({ ...test, name });
+      return matcherText({ ...test, name, operator: !isNegated ? test.operator : test.operator === '=' ? '!=' : '!~' });
+    }
     case 'ip':
       return `${filter.name} ${filter.isNegated ? '!=' : '='} ip(${quoted(filter.network)})`;
     case 'number':

@@ -1,9 +1,11 @@
 /** Converts the grammar's nodes into a selector and its stages. */
 import { compareDecimals } from '../common/decimals.js';
 import { invalidQuery } from '../common/errors.js';
+import { labelName } from '../common/records.js';
 import type {
   Comparison,
   Extraction,
+  FieldCondition,
   FilterScope,
   LabelAssignment,
   LabelFilter,
@@ -152,6 +154,37 @@ export function labelFilter(node: GrammarNode): LabelFilter {
     return { type: child(node, 'Or') ? 'or' : 'and', left: labelFilter(first), right: labelFilter(childAt(node, -1)) };
   }
   if (first.name === 'LabelFilter' || first.name === 'UnitFilter') return labelFilter(first);
+  const filter = comparison(first);
+  const { token } = first;
+  if (token.kind !== 'word' || token.field === undefined || !('operator' in filter)) return filter;
+  const { key } = token.field;
+  const name = labelName(key);
+  const positive = filter.operator === '!~' ? '=~' : filter.type === 'text' ? '=' : '==';
+  const isNegative = filter.operator.startsWith('!');
+  const test = { ...filter, name, operator: isNegative ? positive : filter.operator } as FieldCondition['test'];
+  return { type: 'field', key, name, isNegated: token.field.isNegated !== isNegative, test };
+}
+
+/**
+ * `field(…)` is a name to the grammar, which would accept it wherever a name may stand.
+ *
+ * @throws LogboomError QUERY_INVALID
+ */
+export function checkFieldPlaces(query: string, root: GrammarNode): void {
+  const filters = all(root, 'PipelineStage').flatMap((stage) => all(stage, 'LabelFilter'));
+  const comparisons = filters.flatMap((filter) =>
+    all(filter, 'Matcher', 'NumberFilter', 'DurationFilter', 'BytesFilter'),
+  );
+  const allowed = new Set(comparisons.filter((node) => 'operator' in comparison(node)).map(({ token }) => token));
+  for (const { token } of all(root, 'Identifier')) {
+    if (token.kind !== 'word' || token.field === undefined || allowed.has(token)) continue;
+    const problem =
+      'field() belongs in a label filter before any unwrap, such as | field("a.b") = "c", and takes no ip().';
+    throw invalidQuery(query, token.position, `${problem} Write ${labelName(token.field.key)} here.`);
+  }
+}
+
+function comparison(first: GrammarNode): LabelFilter {
   const last = childAt(first, -1);
   const isIp = first.name === 'IpLabelFilter' || (last.token.kind === 'string' && last.token.isIp === true);
   if (first.name === 'Matcher' && !isIp) return lineCondition(first) ?? { type: 'text', ...matcher(first) };

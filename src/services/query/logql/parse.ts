@@ -13,7 +13,7 @@ import type {
   VectorOperation,
 } from '../common/syntax.js';
 import { type GrammarNode, all, child, childAt, durationNanosOf, numberOf, stringOf, syntaxTree } from './grammar.js';
-import { labelFilter, logQuery } from './log-query.js';
+import { checkFieldPlaces, labelFilter, logQuery } from './log-query.js';
 import { precedence } from './words.js';
 
 const setOperators = precedence.slice(0, 2).flat();
@@ -23,6 +23,7 @@ const ungroupedOperations = [...countingOperations, ...optionalUnwrapOperations,
 
 export function parseQuery(text: string): Query {
   let node = childAt(childAt(syntaxTree(text), 0), 0);
+  checkFieldPlaces(text, node);
   if (node.name !== 'LogExpr') return metricQuery(text, node);
   while (childAt(node, 0).name === 'LogExpr') node = childAt(node, 0);
   return logQuery(text, node);

@@ -8,7 +8,8 @@ import type { FilterScope } from '../common/syntax.js';
 const limits = { characters: 128 * 1024, operators: 300, parentheses: 128 };
 
 export type LogqlToken = { readonly text: string; readonly position: number } & (
-  | { readonly kind: 'word' | 'symbol' }
+  | { readonly kind: 'word'; readonly field?: { readonly key: string; readonly isNegated: boolean } }
+  | { readonly kind: 'symbol' }
   | { readonly kind: 'string'; readonly value: string; readonly scope?: FilterScope; readonly isIp?: true }
   | { readonly kind: 'number' | 'bytes'; readonly value: number; readonly decimal: string }
   | { readonly kind: 'duration'; readonly value: bigint }
@@ -60,6 +61,8 @@ export function tokenize(query: string): LogqlToken[] {
     const scope = token.kind === 'string' ? takeScope(tokens) : undefined;
     tokens.push(token.kind === 'string' && scope ? { ...token, scope } : token);
     if (token.text === ')') foldIp(tokens);
+    // These parentheses add nothing to the depth of the tree.
+    if (token.text === ')' && foldField(tokens)) [opened, closed] = [opened - 1, closed - 1];
     position += token.text.length;
   }
   return tokens;
@@ -79,6 +82,16 @@ function foldIp(tokens: LogqlToken[]): void {
   const [before, ip, open, network] = tokens.slice(-5);
   const isIt = /^(?:[|!]=|or)$/i.test(before?.text ?? '') && ip?.text.toLowerCase() === 'ip' && open?.text === '(';
   if (isIt && network?.kind === 'string') tokens.splice(-4, 4, { ...network, position: ip.position, isIp: true });
+}
+
+/** Loki's grammar lacks `field("a.b")` and the `not` before it, so they become one word that stands for a name. */
+function foldField(tokens: LogqlToken[]): boolean {
+  const [word, open, key] = tokens.slice(-4);
+  if (word?.text.toLowerCase() !== 'field' || open?.text !== '(' || key?.kind !== 'string') return false;
+  const isNegated = tokens.at(-5)?.text.toLowerCase() === 'not';
+  const [{ position } = word] = tokens.splice(isNegated ? -5 : -4);
+  tokens.push({ kind: 'word', text: `field(${key.text})`, position, field: { key: key.value, isNegated } });
+  return true;
 }
 
 function matchAt(pattern: RegExp, query: string, position: number): string | undefined {

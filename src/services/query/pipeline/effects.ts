@@ -65,7 +65,9 @@ export function lineFiltersIn(part: Stage | LabelFilter): LineCondition['stage']
 }
 
 const converts = (filter: LabelFilter): boolean =>
-  'left' in filter ? converts(filter.left) || converts(filter.right) : !['text', 'ip', 'line'].includes(filter.type);
+  'left' in filter
+    ? converts(filter.left) || converts(filter.right)
+    : !['text', 'ip', 'line', 'field'].includes(filter.type);
 
 /** The details come and go with their error, so whoever reads one depends on both. */
 export const withErrorPair = (names: readonly string[]): readonly string[] =>

@@ -43,8 +43,14 @@ function scan(scanner: JsonScanner, line: LineBytes, read: () => void, leniency?
   }
 }
 
+export interface JsonParser extends BytesParser {
+  /** Returns the text of a field that is an array, for which `value` gives nothing. */
+  array(index: number): string;
+  isArray(index: number): boolean;
+}
+
 /** Extracts all strings, numbers and booleans outside arrays, under their keys joined by `_`. */
-export function jsonParser({ text }: Pick<StagePosition, 'text'>): BytesParser {
+export function jsonParser({ text }: Pick<StagePosition, 'text'>): JsonParser {
   const leniency = { allowsRest: isLokiMode(text) };
   const fields = new JsonFields(nestingMax);
   const readFields = (): void => fields.read();
@@ -67,8 +73,11 @@ export function jsonParser({ text }: Pick<StagePosition, 'text'>): BytesParser {
     },
     count: () => count,
     name: (index) => nameOfKey(fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
+    key: (index) => fields.keyText(index),
     hasName: (index, name) => isKeyOf(name, fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
     value: (index) => (isSkipped(index) ? '' : fields.valueText(index)),
+    array: (index) => fields.valueText(index),
+    isArray: (index) => fields.valueBytes(index)[fields.valueStart(index)] === 0x5b && isSkipped(index),
     showKey: (index, into) => setLineRange(into, fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
     showValue(index, into) {
       const start = fields.valueStart(index);
@@ -176,14 +185,14 @@ export function parsePath(expression: string, { text, position }: StagePosition)
 /** Undoes Promtail's `pack`: `_entry` becomes the line, and the other strings labels. Without `_entry` nothing changes. */
 export function unpackParser(): StageParser {
   const scanner = new JsonScanner(nestingMax);
-  let fields: (readonly [name: string, value: string])[] = [];
+  let fields: (readonly [key: string, value: string])[] = [];
   let entry: LineBytes | undefined;
 
   function readObject(): void {
     for (scanner.enterObject(); scanner.nextKey();) {
       const key = scanner.text();
       if (scanner.readValue() !== 'string') continue;
-      if (key !== '_entry') fields.push([labelName(key), scanner.text()]);
+      if (key !== '_entry') fields.push([key, scanner.text()]);
       else if (entry === undefined) {
         const bytes = Buffer.from(scanner.bytes.subarray(scanner.start, scanner.end));
         entry = { bytes, start: 0, end: bytes.length };
@@ -201,7 +210,8 @@ export function unpackParser(): StageParser {
       return failure;
     },
     count: () => (entry === undefined ? 0 : fields.length),
-    name: (index) => fields[index]?.[0] ?? '',
+    name: (index) => labelName(fields[index]?.[0] ?? ''),
+    key: (index) => fields[index]?.[0] ?? '',
     value: (index) => fields[index]?.[1] ?? '',
     newLine: () => entry,
   };

@@ -1,8 +1,16 @@
 /** Implements label filters, such as `| status >= 500 and method = "GET"`. */
 import { assert } from '../../../lib/base/assert.js';
 import { isErasureMode } from '../common/erasure-mode.js';
+import type { Labels } from '../common/records.js';
 import { textOfField } from '../common/searched-text.js';
-import type { Comparison, LabelFilter, QuantityFilter, Stage } from '../common/syntax.js';
+import type {
+  Comparison,
+  FieldCondition,
+  LabelFilter,
+  LineCondition,
+  QuantityFilter,
+  Stage,
+} from '../common/syntax.js';
 import { compileIp } from './ip.js';
 import { partlyRead } from './json.js';
 import { bothVerdicts, compileMatcher } from './matcher.js';
@@ -21,6 +29,9 @@ export const comparisons: Readonly<Record<Comparison, (left: number, right: numb
   '<=': (left, right) => left <= right,
 };
 
+/** For two numbers, each operator holds exactly if its opposite does not. */
+export const opposites = { '==': '!=', '!=': '==', '>': '<=', '>=': '<', '<': '>=', '<=': '>' } as const;
+
 /** The record as a condition sees it. The condition calls `fail` for a value that it cannot convert. */
 interface Subject {
   label(name: string): string;
@@ -30,7 +41,7 @@ interface Subject {
 
 interface Condition {
   holds(subject: Subject): boolean;
-  judge(known: Known): MatchVerdict;
+  judge(known: Known, source?: Labels): MatchVerdict;
   readonly canFail: boolean;
 }
 
@@ -51,15 +62,16 @@ class FilterLayer extends Layer implements Subject {
   }
 }
 
-type CompileLine = (stage: Stage) => CompiledStage;
+/** Compiles a condition that reads more of the record than a label. */
+type CompileOperand = (operand: LineCondition | FieldCondition) => CompiledStage;
 
 export function compileLabelFilterStage(
   filter: LabelFilter,
   place: StagePosition,
   input: View,
-  compileLine: CompileLine,
+  compileOperand: CompileOperand,
 ): CompiledStage {
-  const condition = compileCondition(filter, place, compileLine);
+  const condition = compileCondition(filter, place, compileOperand);
   const layer = new FilterLayer(input);
   const knownAfter = (known: Known): Known =>
     condition.canFail && condition.judge(known) !== 'all' ? withUnknownFailure(known) : known;
@@ -69,7 +81,7 @@ export function compileLabelFilterStage(
       layer.failure = undefined;
       return condition.holds(layer);
     },
-    judge: (known) => condition.judge(known),
+    judge: (known, source) => condition.judge(known, source),
     knownAfter,
   };
 }
@@ -90,13 +102,13 @@ function withUnknownFailure(known: Known): Known {
   return (name) => (isErrorLabel(name) ? undefined : known(name));
 }
 
-function compileCondition(filter: LabelFilter, place: StagePosition, compileLine?: CompileLine): Condition {
-  const compile = (part: LabelFilter): Condition => compileCondition(part, place, compileLine);
+function compileCondition(filter: LabelFilter, place: StagePosition, compileOperand?: CompileOperand): Condition {
+  const compile = (part: LabelFilter): Condition => compileCondition(part, place, compileOperand);
   if ('left' in filter) return combine(filter.type, compile(filter.left), compile(filter.right));
-  if (filter.type === 'line') {
-    assert(compileLine !== undefined, () => 'a condition on the line follows unwrap');
-    const line = compileLine(filter.stage);
-    return { holds: () => line.enter(), judge: (known) => line.judge(known), canFail: false };
+  if (filter.type === 'line' || filter.type === 'field') {
+    assert(compileOperand !== undefined, () => `a condition on the ${filter.type} follows unwrap`);
+    const stage = compileOperand(filter);
+    return { holds: () => stage.enter(), judge: (known, source) => stage.judge(known, source), canFail: false };
   }
   const test = compileTest(filter, place);
   if (!isErasureMode(place.text)) return test;
@@ -104,7 +116,7 @@ function compileCondition(filter: LabelFilter, place: StagePosition, compileLine
 }
 
 function compileTest(
-  filter: Exclude<LabelFilter, { readonly type: 'and' | 'or' | 'line' }>,
+  filter: Exclude<LabelFilter, { readonly type: 'and' | 'or' | 'line' | 'field' }>,
   place: StagePosition,
 ): Condition {
   switch (filter.type) {
@@ -147,10 +159,10 @@ function combine(operator: 'and' | 'or', left: Condition, right: Condition): Con
       operator === 'and'
         ? (subject) => left.holds(subject) && right.holds(subject)
         : (subject) => left.holds(subject) || right.holds(subject),
-    judge(known) {
-      const first = left.judge(known);
+    judge(known, source) {
+      const first = left.judge(known, source);
       const mayHaveFailed = left.canFail && first !== 'all';
-      const second = right.judge(mayHaveFailed ? withUnknownFailure(known) : known);
+      const second = right.judge(mayHaveFailed ? withUnknownFailure(known) : known, source);
       if (operator === 'and') return bothVerdicts(first, second);
       if (first === 'all' || (second === 'all' && !mayHaveFailed)) return 'all';
       return first === 'none' && second === 'none' ? 'none' : 'some';

@@ -68,6 +68,9 @@ function compileWideFilter(
     rememberingLast((fields) => {
       for (const [name, value] of fields)
         if (isSearched(kind, name) && isIn(textOfField(value, reach === 'pairs' ? name : undefined))) return true;
+      for (const { name, value, isHidden } of fields.odd ?? [])
+        if (isHidden && isSearched(kind, name) && isIn(textOfField(value, reach === 'pairs' ? name : undefined)))
+          return true;
       return false;
     });
   const isInLabels = testOf('labels');

@@ -11,7 +11,7 @@ const quote = 0x22;
 const backslash = 0x5c;
 
 /** A malformed pair is skipped; a strict parser ends the line there with a failure. */
-export function logfmtPairsParser(isStrict: boolean): BytesParser & Required<Pick<StageParser, 'hasName'>> {
+export function logfmtPairsParser(isStrict: boolean): BytesParser {
   const pairs = new LogfmtPairs(isStrict ? 'strict' : 'skipping');
   return {
     canFail: isStrict,
@@ -21,6 +21,7 @@ export function logfmtPairsParser(isStrict: boolean): BytesParser & Required<Pic
     },
     count: () => pairs.count,
     name: (index) => nameOfKey(pairs.bytes, pairs.keyStart(index), pairs.keyEnd(index)),
+    key: (index) => pairs.bytes.toString('utf8', pairs.keyStart(index), pairs.keyEnd(index)),
     hasName: (index, name) => isKeyOf(name, pairs.bytes, pairs.keyStart(index), pairs.keyEnd(index)),
     value: (index) => pairs.value(index),
     showKey: (index, into) => setLineRange(into, pairs.bytes, pairs.keyStart(index), pairs.keyEnd(index)),

@@ -1,5 +1,6 @@
 /** The code shared by the stages that extract labels from the line. */
-import { labelName, type Literal } from '../common/records.js';
+import { isBeyondAscii, labelName, type Literal, type OddField } from '../common/records.js';
+import { oddFieldsOf } from '../records/fields.js';
 import { detectedLevelLabel } from './detected-level.js';
 import type { ImpliedNames } from './implied.js';
 import type { LineBytes } from './needle.js';
@@ -16,6 +17,8 @@ export interface StageParser {
   read(line: LineBytes): StageFailure | undefined;
   count(): number;
   name(index: number): string;
+  /** Returns the name as the line has it, with dots after its parents. The method is absent if the query gives the names. */
+  key?(index: number): string;
   /** Returns `name(index) === name`, but is faster. */
   hasName?(index: number, name: string): boolean;
   value(index: number): string;
@@ -33,6 +36,8 @@ export type MutableLine = { -readonly [Field in keyof LineBytes]: LineBytes[Fiel
  * the parser's next call.
  */
 export interface BytesParser extends StageParser {
+  key(index: number): string;
+  hasName(index: number, name: string): boolean;
   /** Points `into` at the raw key, which `nameOfKey` turns into the field's name. */
   showKey(index: number, into: MutableLine): void;
   /** Points `into` at the bytes of `value(index)`. */
@@ -141,16 +146,40 @@ class ParserLayer extends Layer {
   override fields(): StageFields {
     const fields = addFailure(this.input.fields(), this.#read());
     const { labels, attributes, parsed } = fields;
-    for (let index = 0, count = this.#parser.count(); index < count; index += 1) {
+    const parser = this.#parser;
+    const sizeBefore = parsed.size;
+    let mayHaveOdd = false;
+    for (let index = 0, count = parser.count(); index < count; index += 1) {
       const name = this.#nameOf(index);
       const isThere = labels.has(name) || attributes.has(name);
+      mayHaveOdd ||= name.includes('_') && (parsed.has(name) || isBeyondAscii(parser.key?.(index) ?? ''));
       if (parsed.has(name) || (isThere && !this.input.yields(name))) continue;
-      const value = this.#parser.value(index);
+      const value = parser.value(index);
       if (value === '') continue;
       if (isThere) removeField(fields, name);
       parsed.set(name, value);
     }
+    if (mayHaveOdd && parser.key !== undefined)
+      fields.oddParsed = [
+        ...(fields.oddParsed ?? []),
+        ...this.#oddFields(new Set([...parsed.keys()].slice(sizeBefore))),
+      ];
     return fields;
+  }
+
+  /**
+   * Of a key that the line repeats, the first value counts.
+   *
+   * @param names those that this parser has set
+   */
+  #oddFields(names: ReadonlySet<string>): OddField[] {
+    const parser = this.#parser;
+    const byKey = new Map<string, Omit<OddField, 'isHidden'>>();
+    for (let index = 0, count = parser.count(); index < count; index += 1) {
+      const field = { key: parser.key?.(index) ?? '', name: this.#nameOf(index), value: parser.value(index) };
+      if (field.value !== '' && names.has(field.name) && !byKey.has(field.key)) byKey.set(field.key, field);
+    }
+    return oddFieldsOf([...byKey.values()]);
   }
 
   #nameOf(index: number): string {

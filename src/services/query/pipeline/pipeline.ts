@@ -1,9 +1,11 @@
 /** Compiles the selector and the stages of a log query. */
 import type { PipelineEntry, Labels, QueryPipeline, RecordView, Requirements } from '../common/records.js';
 import type { LogQuery, Stage } from '../common/syntax.js';
+import { SentValues } from '../records/sent-values.js';
 import { compileDecolorize } from './decolorize.js';
 import { detectedLevelLabel } from './detected-level.js';
 import { compileDropOrKeep } from './drop-keep.js';
+import { compileFieldFilter } from './field-filter.js';
 import { compileLabelFormat, compileLineFormat } from './format.js';
 import type { ImpliedNames } from './implied.js';
 import { impliedNamesOf } from './implied.js';
@@ -46,6 +48,7 @@ class CompiledPipeline implements QueryPipeline {
   readonly #implied: ImpliedNames | undefined;
   readonly #hasParser: boolean;
   readonly #stored: StoredView;
+  readonly #sent = new SentValues();
   /** The selector and the planned stages, in the order of the query. */
   readonly #stages: CompiledStage[];
   /** The same in the order of the plan: those that decide whether a record passes, and those that only shape its entry. */
@@ -68,7 +71,9 @@ class CompiledPipeline implements QueryPipeline {
       const place = { ...query, position: stage.position };
       const compiled =
         stage.type === 'label-filter'
-          ? compileLabelFilterStage(stage.filter, place, view, compile)
+          ? compileLabelFilterStage(stage.filter, place, view, (operand) =>
+              operand.type === 'line' ? compile(operand.stage) : compileFieldFilter(operand, place, view, this.#sent),
+            )
           : compileStage(stage, place, view, this.#implied);
       literals.set(stage, compiled.literals);
       return compiled;
@@ -83,7 +88,7 @@ class CompiledPipeline implements QueryPipeline {
     }
     this.#deciding = planned.slice(0, 1 + plan.decidingCount);
     this.#shaping = planned.slice(1 + plan.decidingCount);
-    this.#entry = new ViewEntry(view, this.#shaping.length === 0 ? undefined : this.#shape);
+    this.#entry = new ViewEntry(view, this.#shaping.length === 0 ? undefined : this.#shape, implied !== undefined);
     this.requirements = requirementsOf(query, { selector, stages: plan.stages }, implied !== undefined, (stage) =>
       literals.get(stage),
     );
@@ -101,7 +106,7 @@ class CompiledPipeline implements QueryPipeline {
     // A stored error label is hidden. That changes the record, so the verdict cannot be `all`.
     let verdict: MatchVerdict = labels.has(errorLabel) || labels.has(errorDetailsLabel) ? 'some' : 'all';
     for (const stage of this.#stages) {
-      verdict = bothVerdicts(verdict, stage.judge(known));
+      verdict = bothVerdicts(verdict, stage.judge(known, labels));
       if (verdict === 'none') break;
       known = stage.knownAfter?.(known) ?? known;
     }
@@ -110,6 +115,7 @@ class CompiledPipeline implements QueryPipeline {
 
   run(record: RecordView): PipelineEntry | undefined {
     this.#stored.show(record);
+    this.#sent.forget();
     for (const stage of this.#deciding) if (!stage.enter()) return undefined;
     this.#isShaped = false;
     return this.#entry;

@@ -7,7 +7,7 @@ import type { ImpliedNames } from './implied.js';
 import type { LineBytes } from './needle.js';
 import { bytesOfLine } from './needle.js';
 import type { StageFields, View } from './stage.js';
-import { errorDetailsLabel, errorLabel, isErrorLabel, removeField } from './stage.js';
+import { errorDetailsLabel, errorLabel, extractedSuffix, isErrorLabel, removeField } from './stage.js';
 import { Budget } from './templates/values.js';
 
 /** Returns the entry of a record to which no stage is applied. */
@@ -63,7 +63,8 @@ export class StoredView implements View {
 
   yields(name: string): boolean {
     const record = this.record();
-    if (record.labels.has(name) || record.attributes().has(name) || name === detectedLevelLabel) return false;
+    if (record.labels.has(name) || name === detectedLevelLabel) return false;
+    if (record.attributes().has(name)) return name.endsWith(extractedSuffix);
     return this.#implied?.isFirm(name) === false && this.#implied.of(record, name) !== '';
   }
 
@@ -86,11 +87,13 @@ export class StoredView implements View {
 
 export class ViewEntry implements PipelineEntry {
   readonly hasStoredFields: boolean;
+  readonly isAsInLoki: boolean;
   readonly #last: View;
   readonly #complete: (() => void) | undefined;
 
   /** @param complete is called before the line or a label is read */
-  constructor(view: View, complete?: () => void) {
+  constructor(view: View, complete?: () => void, isAsInLoki = false) {
+    this.isAsInLoki = isAsInLoki;
     this.hasStoredFields = view instanceof StoredView;
     this.#last = view;
     this.#complete = complete;

@@ -1,10 +1,20 @@
 /** Derives what a record, and so a block, must have to pass a pipeline. */
 import type { IndexCondition, Literal, RequiredValue, Requirements } from '../common/records.js';
 import { decodingsMax } from '../common/searched-text.js';
-import type { LabelFilter, LogQuery, Matcher, QuantityFilter, Stage } from '../common/syntax.js';
+import type {
+  FieldCondition,
+  LabelFilter,
+  LineCondition,
+  LogQuery,
+  Matcher,
+  QuantityFilter,
+  Stage,
+} from '../common/syntax.js';
 import { parseRegexp } from '../../../lib/parsers/regexp-tree.js';
 import { invalidQuery } from '../common/errors.js';
+import { namesOnPath } from '../records/sent-values.js';
 import { effectsOf } from './effects.js';
+import { isReservedName } from './field-filter.js';
 import { literalOf } from './needle.js';
 import { Origins, type LabelOrigin, type LineOrigin } from './origins.js';
 import { literalsOfRegexp, textsOfRegexp } from './regexp/literals.js';
@@ -40,7 +50,7 @@ interface Required {
 
 interface FilterInputs {
   readonly originOf: (name: string) => LabelOrigin | undefined;
-  readonly conditionOfLine: (filter: Stage) => IndexCondition;
+  readonly requiredByLine: (filter: LineCondition['stage']) => Required;
 }
 
 const nothing: Required = { condition: always, values: [] };
@@ -76,7 +86,12 @@ export function requirementsOf(
     if (stage.type !== 'label-filter') continue;
     const inputs: FilterInputs = {
       originOf: (name) => origins.labelAt(index, name),
-      conditionOfLine: (filter) => (line === undefined ? always : inLine(line, literalsOf(filter) ?? [])),
+      requiredByLine(filter) {
+        const needed = literalsOf(filter) ?? [];
+        const isInValue = line?.form === 'stored' && filter.scope === 'decoded';
+        const values = isInValue ? needed.map((group) => ({ names: [], literals: group })) : [];
+        return line === undefined ? nothing : { condition: inLine(line, needed), values };
+      },
     };
     filters.push(requiredBy(stage.filter, inputs, query, hasOnlyJsonErrors));
   }
@@ -119,8 +134,9 @@ function requiredBy(
   query: Compilation,
   hasOnlyJsonErrors: boolean,
 ): Required {
-  const { originOf, conditionOfLine } = inputs;
-  if (filter.type === 'line') return { condition: conditionOfLine(filter.stage), values: [] };
+  const { originOf, requiredByLine } = inputs;
+  if (filter.type === 'line') return requiredByLine(filter.stage);
+  if (filter.type === 'field') return requiredByField(filter, query);
   if ('left' in filter) {
     const left = requiredBy(filter.left, inputs, query, hasOnlyJsonErrors);
     const right = requiredBy(filter.right, inputs, query, hasOnlyJsonErrors);
@@ -139,6 +155,20 @@ function requiredBy(
   }
   const origin = filter.type === 'number' && filter.operator === '==' ? originOf(filter.name) : undefined;
   return origin === undefined ? nothing : { condition: equalToNumber(filter as QuantityFilter, origin), values: [] };
+}
+
+/** The filter of values has no items of arrays, and may lack hidden fields. Those are looked up as text. */
+function requiredByField({ key, name, isNegated, test }: FieldCondition, query: Compilation): Required {
+  if (isNegated || test.type !== 'text' || isReservedName(name)) return nothing;
+  const line = { form: 'stored', decodings: 0, separators: '' } as const;
+  const origin = { stored: [name], scoped: [], parsed: [{ line, key: name }] };
+  const { condition, values } = requiredByMatcher(test, origin, query, Infinity);
+  const names = namesOnPath(key);
+  const part = conditionOfLiterals(values.map(({ literals }) => literals));
+  return {
+    condition: anyOf([condition, { type: 'odd', names, part }]),
+    values: values.map(({ literals }) => ({ names, literals })),
+  };
 }
 
 function requiredByMatcher(

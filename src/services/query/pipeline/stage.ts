@@ -5,7 +5,7 @@
  * only when that is read. So `| json` costs nothing where only stream labels are used, and makes one string for `|
  * status = 500`.
  */
-import type { Literal, RecordView } from '../common/records.js';
+import type { Labels, Literal, OddField, RecordView } from '../common/records.js';
 import type { LineBytes } from './needle.js';
 import type { Budget } from './templates/values.js';
 
@@ -25,7 +25,9 @@ export interface StageFailure {
   readonly details: string;
 }
 
-export type StageFields = Readonly<Record<'labels' | 'attributes' | 'parsed', Map<string, string>>>;
+export interface StageFields extends Readonly<Record<'labels' | 'attributes' | 'parsed', Map<string, string>>> {
+  oddParsed?: readonly OddField[];
+}
 
 /** The current record as the stages so far have left it. */
 export interface View {
@@ -34,8 +36,8 @@ export interface View {
   /** Returns '' if the label is missing. */
   label(name: string): string;
   /**
-   * Whether the label's value is only implied (implied.ts), so that a parser may replace it. The label must have a
-   * value.
+   * Whether a parser may replace the label's value: it is only implied (implied.ts), or is that of an attribute with the
+   * suffix `_extracted`. The label must have a value.
    */
   yields(name: string): boolean;
   /** Whether the label might have another value if no stage had failed. Only an erasure asks (erasure-mode.ts). */
@@ -124,8 +126,8 @@ export interface CompiledStage {
    * record that reaches the stage.
    */
   enter(): boolean;
-  /** Judges a group of records for this stage alone; see `Pipeline.judge`. */
-  judge(known: Known): MatchVerdict;
+  /** Judges a group of records for this stage alone; see `Pipeline.judge`. `source` has their stored labels. */
+  judge(known: Known, source?: Labels): MatchVerdict;
   /** Returns the label values that are known after the stage. A stage that changes no label omits this method. */
   knownAfter?(known: Known): Known;
   /** A line that passes the stage contains one literal of each group. */

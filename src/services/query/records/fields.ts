@@ -1,12 +1,12 @@
 /** Labels and attributes of stored records, under their LogQL names. */
 import { readAttributes } from '../../../lib/records/reader.js';
-import { labelName, topicLabel } from '../common/records.js';
-import type { Labels } from '../common/records.js';
+import { isBeyondAscii, labelName, topicLabel } from '../common/records.js';
+import type { Labels, OddField, SentField } from '../common/records.js';
 
 const cachedMax = 4096;
 const cachedKeyLengthMax = 2048;
 
-const names = new Map<string, string>();
+const names = new Map<string, { readonly name: string; readonly isOdd: boolean }>();
 const labelSets = new Map<string, Labels>();
 
 /**
@@ -32,7 +32,7 @@ export function readLabels(topic: string, bytes: Buffer, start: number, end: num
   if (known !== undefined) return known;
   const from = topic === manyTopics ? afterTopic(bytes, start) : start;
   const own = new Map([[topicLabel, from === start ? topic : bytes.toString('utf8', start + 2, from)]]);
-  return remember(labelSets, key, readFields(new Map(own), own, bytes, from, end));
+  return remember(labelSets, key, readFields(new StoredFields(own), own, bytes, from, end));
 }
 
 interface Known {
@@ -60,12 +60,12 @@ export class KnownAttributes {
   /** Decodes the attributes from the Record fields in `bytes[start, end)`. */
   read(labels: Labels, bytes: Buffer, start: number, end: number): Labels {
     if (isSame(this.#last, labels, bytes, start, end)) return this.#last.attributes;
-    if (this.#known.size === knownMax) return readFields(new Map(), labels, bytes, start, end);
+    if (this.#known.size === knownMax) return readFields(new StoredFields(), labels, bytes, start, end);
     let hash = 0;
     for (let at = start; at < end; at += 1) hash = (Math.imul(hash, 31) + (bytes[at] ?? 0)) & 0x3fff_ffff;
     let known = this.#known.get(hash);
     if (!isSame(known, labels, bytes, start, end)) {
-      known = { labels, start, end, attributes: readFields(new Map(), labels, bytes, start, end) };
+      known = { labels, start, end, attributes: readFields(new StoredFields(), labels, bytes, start, end) };
       this.#known.set(hash, known);
     }
     this.#last = known;
@@ -79,14 +79,47 @@ function isSame(known: Known | undefined, labels: Labels, bytes: Buffer, start: 
   return true;
 }
 
-function readFields(fields: Map<string, string>, taken: Labels, bytes: Buffer, start: number, end: number): Labels {
-  for (const { key, value } of readAttributes(bytes, start, end)) {
+export class StoredFields extends Map<string, string> implements Labels {
+  sent: readonly SentField[] | undefined;
+  odd: readonly OddField[] | undefined;
+}
+
+function readFields(fields: StoredFields, taken: Labels, bytes: Buffer, start: number, end: number): Labels {
+  const sent = (fields.sent = readAttributes(bytes, start, end));
+  let hasOdd = false;
+  for (const { key, value } of sent) {
     if (value === '') continue;
-    let name = names.get(key) ?? remember(names, key, labelName(key));
-    while (taken.has(name)) name += '_extracted';
-    if (!fields.has(name)) fields.set(name, value);
+    const known = names.get(key) ?? remember(names, key, { name: labelName(key), isOdd: isBeyondAscii(key) });
+    const name = freeName(known.name, taken);
+    hasOdd ||= known.isOdd;
+    if (fields.has(name)) hasOdd = true;
+    else fields.set(name, value);
   }
+  if (hasOdd)
+    fields.odd = oddFieldsOf(sent.map((field) => ({ ...field, name: freeName(labelName(field.key), taken) })));
   return fields;
+}
+
+function freeName(plain: string, taken: Labels): string {
+  let name = plain;
+  while (taken.has(name)) name += '_extracted';
+  return name;
+}
+
+/** @param fields all those of one origin, in their order, with their LogQL names */
+export function oddFieldsOf(fields: readonly Omit<OddField, 'isHidden'>[]): OddField[] {
+  const collided = new Set<string>();
+  const seen = new Set<string>();
+  return fields
+    .filter(({ value }) => value !== '')
+    .map((field) => {
+      const isHidden = seen.has(field.name);
+      (isHidden ? collided : seen).add(field.name);
+      return { ...field, isHidden };
+    })
+    .filter(
+      ({ key, name, isHidden }) => isHidden || isBeyondAscii(key) || (collided.has(name) && key !== labelName(key)),
+    );
 }
 
 function remember<Value>(cache: Map<string, Value>, key: string, value: Value): Value {

@@ -2,7 +2,9 @@
 import { ByteBuffer, utf8Bytes } from '../../../lib/base/byte-buffer.js';
 import { writeAttributes } from '../../../lib/records/writer.js';
 import { detectedLevelLabel, topicLabel } from '../common/records.js';
-import type { EncodedHit, Labels, PipelineEntry } from '../common/records.js';
+import type { EncodedHit, EntryFields, Labels, OddField, PipelineEntry } from '../common/records.js';
+import { shownPairsOf } from '../common/shown-fields.js';
+import { extractedSuffix } from '../pipeline/stage.js';
 
 /** The tags, lengths and numbers of a Hit take less than this. */
 const hitFramingBytes = 48;
@@ -41,10 +43,39 @@ export function encodeHit(entry: PipelineEntry, shard: number, jointSeq = entry.
 }
 
 function writeFields(entry: PipelineEntry): void {
-  const { labels, attributes, parsed } = entry.fields();
+  const { labels, attributes, parsed } = shownFieldsOf(entry);
   writeAttributes(out, labels, 0x32);
   writeAttributes(out, attributes, 0x3a);
   writeAttributes(out, parsed, 0x42);
+}
+
+/** Returns the entry's fields with the odd ones. A stage that removes a name removes all fields that have it. */
+export function shownFieldsOf(entry: PipelineEntry): EntryFields {
+  const fields = entry.fields();
+  const { labels, attributes, parsed, oddParsed } = fields;
+  const stored = entry.record.attributes();
+  const oddLabels = entry.record.labels.odd;
+  const replaced = parsed.size === 0 ? [] : replacedOf(stored, parsed);
+  if ((oddLabels ?? stored.odd ?? oddParsed) === undefined && replaced.length === 0) return fields;
+  const taken = new Set([...labels.keys(), ...attributes.keys(), ...parsed.keys()]);
+  const completed = (own: Labels, odd: readonly OddField[] = [], others: readonly OddField[] = []): Labels => {
+    const kept = odd.filter(({ name }) => own.has(name) || others.some((other) => other.name === name));
+    return new Map([...own, ...shownPairsOf([...others, ...kept], taken, entry.isAsInLoki)]);
+  };
+  return {
+    labels: completed(labels, oddLabels),
+    attributes: completed(attributes, stored.odd, replaced),
+    parsed: completed(parsed, oddParsed),
+  };
+}
+
+/** Returns the attributes whose name with `_extracted` a parsed field has taken. */
+function replacedOf(attributes: Labels, parsed: Labels): OddField[] {
+  const replaced: OddField[] = [];
+  for (const [name, value] of attributes)
+    if (name.endsWith(extractedSuffix) && (parsed.get(name) ?? value) !== value)
+      replaced.push({ key: name, name, value, isHidden: true });
+  return replaced;
 }
 
 /** The encoded fields of a source's last hit. */

@@ -35,7 +35,7 @@ export function rowAttributesOf(group: GroupReader, runs: readonly Run[], rows: 
       const row = rows[at] as number;
       const key = fields.keyAt(row);
       if (key !== lastKey) {
-        end = known.get(key) ?? add(endAfter(beginning, fields.at(row), names), number);
+        end = known.get(key) ?? add(endAfter(beginning, run.labels, fields.at(row), names), number);
         known.set((lastKey = key), end);
       }
       ends[at] = end;

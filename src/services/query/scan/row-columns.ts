@@ -1,7 +1,9 @@
 /** Rows of a segment as typed arrays, for SQL. A worker makes them, and a process that runs a statement reads them. */
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
-import { detectedLevelLabel, topicLabel, type Labels, type RecordView } from '../common/records.js';
+import { detectedLevelLabel, labelName, topicLabel, type Labels, type RecordView } from '../common/records.js';
 import { isSearched } from '../common/searched-text.js';
+import { keyOfShown, shownPairsOf, withoutAliases } from '../common/shown-fields.js';
+import { StoredFields } from '../records/fields.js';
 import { decompressPart } from '../segment/split/decompress.js';
 
 export interface WantedColumns {
@@ -55,9 +57,14 @@ export const fieldQueryOf = (name: string): string =>
  */
 export function recordsWith(fields: readonly (readonly [string, unknown])[]): (line: Buffer) => RecordView {
   const labels = new Map<string, string>();
-  const attributes = new Map<string, string>();
-  for (const [name, value] of fields)
-    if (typeof value === 'string' && value !== '') (isSearched('labels', name) ? attributes : labels).set(name, value);
+  const attributes = new StoredFields();
+  let hasOdd = false;
+  for (const [name, value] of fields) {
+    if (typeof value !== 'string' || value === '') continue;
+    (isSearched('labels', name) ? attributes : labels).set(name, value);
+    hasOdd ||= /\W|^(?:\d|$)/.test(name);
+  }
+  if (hasOdd) restoreKeys(attributes);
   return (bytes) => ({
     seq: 0,
     bytes,
@@ -67,6 +74,15 @@ export function recordsWith(fields: readonly (readonly [string, unknown])[]): (l
     timeNanos: () => 0n,
     attributes: () => attributes,
   });
+}
+
+/** Undoes what `membersOf` has done to the odd fields. */
+function restoreKeys(fields: StoredFields): void {
+  const shown = [...fields];
+  fields.sent = withoutAliases(shown).map(([name, value]) => ({ key: keyOfShown(name), value }));
+  fields.odd = shown
+    .filter(([name]) => name !== labelName(name))
+    .map(([name, value]) => ({ key: keyOfShown(name), name: labelName(keyOfShown(name)), value, isHidden: true }));
 }
 
 /** Some rows of one block, or groups of the rows of many, in no order, with the columns that were wanted. */
@@ -125,16 +141,28 @@ export function textOf({ stored, size }: Lines): Buffer {
 export const beginningOf = (labels: Labels, names: WantedColumns['attributeNames']): string =>
   `{${membersOf(labels, names).slice(1)}`;
 
-export const endAfter = (beginning: string, attributes: Labels, names: WantedColumns['attributeNames']): string =>
-  `${membersOf(attributes, names).slice(beginning === '{' ? 1 : 0)}}`;
+export const endAfter = (
+  beginning: string,
+  labels: Labels,
+  attributes: Labels,
+  names: WantedColumns['attributeNames'],
+): string => `${membersOf(attributes, names, labels).slice(beginning === '{' ? 1 : 0)}}`;
 
-/** Each member has a comma before it. LogQL's names need no escapes. */
-function membersOf(fields: Labels, names: WantedColumns['attributeNames']): string {
+/**
+ * Each member has a comma before it. LogQL's names need no escapes.
+ *
+ * @param earlier the fields that the object has already
+ */
+function membersOf(fields: Labels, names: WantedColumns['attributeNames'], earlier?: Labels): string {
   let json = '';
   for (const name of names ?? fields.keys()) {
     const value = name === topicLabel ? undefined : fields.get(name);
     if (value !== undefined) json += `,"${name}":${JSON.stringify(value)}`;
   }
+  if (names !== undefined || fields.odd === undefined) return json;
+  const taken = new Set<string>();
+  shownPairsOf(earlier?.odd ?? [], taken);
+  for (const pair of shownPairsOf(fields.odd, taken)) json += `,${pair.map((text) => JSON.stringify(text)).join(':')}`;
   return json;
 }
 

@@ -98,13 +98,10 @@ export class SegmentBlocks {
   rowsOf(number: number, asksIndex = false): BlockRows {
     const block = this.at(number);
     const mayMeet = (condition: IndexCondition): boolean => this.#filters.mayMeet(number, condition);
-    return new BlockRows(
-      this.#file,
-      this.#readerOf(number),
-      block,
-      this.wanted,
-      asksIndex && !this.#file.hasOthers ? mayMeet : undefined,
-    );
+    return new BlockRows(this.#file, this.#readerOf(number), block, this.wanted, {
+      mayMeet: asksIndex && !this.#file.hasOthers ? mayMeet : undefined,
+      mayLackValues: (names) => this.#filters.mayLackValues(number, names),
+    });
   }
 
   /** No rows of the segment may be used afterwards. */

@@ -3,7 +3,9 @@ import type { IndexCondition, Literal } from '../common/records.js';
 import { mayHold, stripeOf, type FilterKind, type FilterShape } from '../filter/bloom.js';
 import { asksForHash, idsFirst, keysOfStored, keysOfValue, needleOf } from '../filter/needles.js';
 import { blockTraits } from '../filter/traits.js';
+import { keyOfOddName } from '../filter/value-keys.js';
 import type { Block, Directory } from './directory.js';
+import { OlderOddNames } from './older/odd-names.js';
 import { unreadable, type Part } from './part.js';
 import type { SegmentFile } from './segment-file.js';
 import { WordList } from './word-list.js';
@@ -14,16 +16,20 @@ export class BlockFilters {
   readonly #filters: Partial<Record<FilterKind, StripedFilters>> = {};
   readonly #hasIds: boolean;
   readonly #words: WordList | undefined;
+  /** Before derived version 3, these tell what the index of each block does not. */
+  readonly #older: readonly OlderOddNames[] | undefined;
   readonly #mayHaveAttribute: (block: number, name: string) => boolean;
 
   /** @param blocks all those of the file. A block's number is its index there. */
   constructor(file: SegmentFile, blocks: readonly Block[], mayHaveAttribute: (block: number, name: string) => boolean) {
-    const { words, derivedVersion } = file.directory;
+    const { words, derivedVersion, groups } = file.directory;
     this.#file = file;
     this.#blocks = blocks;
     this.#hasIds = derivedVersion >= 3;
     this.#words = words && new WordList(file, words, blocks.length);
     this.#mayHaveAttribute = mayHaveAttribute;
+    if (derivedVersion < 3)
+      this.#older = groups.flatMap((group) => group.blocks.map(() => new OlderOddNames(file, group)));
   }
 
   /**
@@ -37,8 +43,16 @@ export class BlockFilters {
         return idsFirst(condition.parts).every((part) => this.mayMeet(block, part));
       case 'any':
         return condition.parts.some((part) => this.mayMeet(block, part));
-      case 'text':
-        return this.#mayHaveGrams(block, condition.literal) && this.#mayHaveWords(block, condition.literal);
+      case 'text': {
+        const { literal } = condition;
+        if (this.#mayHaveGrams(block, literal) && this.#mayHaveWords(block, literal)) return true;
+        const looksAtFields = literal.reach === 'values' || literal.reach === 'pairs';
+        return looksAtFields && this.#older?.[block]?.mayHideFields === true;
+      }
+      case 'odd': {
+        const mayBeOdd = this.#mayHaveOdd(block, condition.names) || this.#older?.[block]?.mayHaveBrokenJson === true;
+        return mayBeOdd && this.mayMeet(block, condition.part);
+      }
       case 'stored':
         return this.#filtersOf('grams').mayHoldAll(block, keysOfStored(condition));
       case 'attribute':
@@ -58,6 +72,21 @@ export class BlockFilters {
       case 'trait':
         return this.#has(block, condition.trait);
     }
+  }
+
+  /**
+   * Whether the block's columns may lack a value of a field: one that is hidden, or in an array.
+   *
+   * @param names the field's LogQL name, and then those of its parents
+   */
+  mayLackValues(block: number, names: readonly string[]): boolean {
+    return this.#mayHaveOdd(block, names) || this.#older?.[block]?.mayCollideInLogfmt(names[0] ?? '') === true;
+  }
+
+  #mayHaveOdd(block: number, names: readonly string[]): boolean {
+    const older = this.#older?.[block];
+    if (older !== undefined) return names.some((name) => older.mayHave(name));
+    return this.#has(block, 'oddNames') && this.#filtersOf('values').mayHoldAny(block, names.map(keyOfOddName));
   }
 
   #has(block: number, trait: keyof typeof blockTraits): boolean {

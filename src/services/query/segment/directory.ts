@@ -275,7 +275,7 @@ function readSketch(input: PartReader): BloomFilter {
 
 /** A block may have any trait that its derived version does not record. */
 function readTraits(input: PartReader, version: number): number {
-  const all = 2 * blockTraits.emptyJsonString - 1;
+  const all = 2 * blockTraits.oddNames - 1;
   const recorded = version >= 3 ? all : version === 2 ? 2 * blockTraits.invalidJson - 1 : blockTraits.foldingLetters;
   return input.atMost(recorded) | (all & ~recorded);
 }

@@ -125,6 +125,14 @@ export class RunLabels implements Labels {
     return other.#to - other.#from === length && this.#table.agree(names, this.#from, other.#from, length);
   }
 
+  get sent(): Labels['sent'] {
+    return this.#all.sent;
+  }
+
+  get odd(): Labels['odd'] {
+    return this.#all.odd;
+  }
+
   get size(): number {
     return this.#all.size;
   }

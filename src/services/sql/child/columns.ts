@@ -164,7 +164,7 @@ export class AttributesColumn {
     if (earlier !== undefined) return this.text.repeat(row, earlier);
     rows.set(attributes, row);
     const beginning = beginningOf(labels, names);
-    this.text.setText(row, beginning + endAfter(beginning, attributes, names));
+    this.text.setText(row, beginning + endAfter(beginning, labels, attributes, names));
   }
 
   put(vector: duckdb.Vector, rows: number): void {

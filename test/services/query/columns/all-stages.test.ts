@@ -18,7 +18,7 @@ import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { limits, seriesOf, stepsOf } from '../metrics/support.js';
 import * as metrics from '../naive/metrics.js';
-import { asInLoki, keyOf, type StoredRecord } from '../naive/model.js';
+import { asInLoki, isSeenByLogql, keyOf, type StoredRecord } from '../naive/model.js';
 import { times } from '../naive/random-records.js';
 import * as stages from '../naive/stages.js';
 import { batchOf, writeBatches, writeLines, type Line } from '../segment/support.js';
@@ -119,7 +119,7 @@ it('any pipeline gives what the naive evaluator gives', async () => {
       const text = `${log.selector} ${log.stages}${ending}`;
       const found = hitsOf(segment, text).map(({ seq, line, labels, attributes, parsed }) => {
         const fields = [...labels, ...attributes, ...parsed].filter(({ key }) => key !== '__error_details__');
-        return [seq, Buffer.from(line).toString(), keyOf(objectOf(fields))];
+        return [seq, Buffer.from(line).toString(), keyOf(objectOf(fields.filter(isSeenByLogql)))];
       });
       const rows = log.rows(records, text);
       expect(found, text).toEqual(rows.map((row) => [row.record.seq, row.line.toString(), keyOf(row.values())]));

@@ -104,17 +104,41 @@ test('each condition takes its cheapest form', () => {
   expect(compileText('http.status>=500 (a OR b) -c topic:web level:error')).toMatchObject({
     query:
       '{topic="web", detected_level="error"} |~ anywhere "(?i)a" or "(?i)b" !~ anywhere "(?i)c"' +
-      ' | json | logfmt | drop __error__ | http_status >= 500 | __error__=""',
+      ' | json | logfmt | drop __error__ | field("http.status") >= 500',
     words: ['a', 'b'],
     fields: ['http_status', 'topic', 'detected_level'],
   });
 });
 
 test("a field may have the name of one of LogQL's words", () => {
-  for (const name of [...keywords, 'anywhere']) {
-    const { query } = compileText(`${name}!=a ${name}>1 (x OR ${name}:b OR -${name}<1)`);
-    expect(JSON.stringify(parseQuery(query)).split(`"name":"${name}"`), query).toHaveLength(6);
+  for (const name of [...keywords, 'anywhere', 'field']) {
+    const search = `${name}!=a ${name}>1 (x OR ${name}:b OR -${name}<1)`;
+    const [query = '', older = ''] = [false, true].map(
+      (hasOlderNodes) => compileText(search, false, hasOlderNodes).query,
+    );
+    expect(JSON.stringify(parseQuery(query)).split(`"key":"${name}"`), query).toHaveLength(5);
+    expect(JSON.stringify(parseQuery(older)).split(`"name":"${name}"`), older).toHaveLength(6);
   }
+});
+
+test('beside a node of 0.4.0, only a name that it cannot test gets field()', () => {
+  expect(compileText('http.status>=500 耗时>5', false, true).query).toBe(
+    '{} | json | logfmt | drop __error__ | http_status >= 500 | field("耗时") > 5 | __error__=""',
+  );
+});
+
+test('field() belongs only in a label filter', () => {
+  const query = '{} | field("a.b")!="c" or not field("d") > 1s and field("é")=~"f"';
+  expect(formatQuery(parseQuery(query))).toBe(query);
+  expect(formatQuery(parseQuery('{} | not field(`a`)!="b" field("c") != 1 field="d" not="e"'))).toBe(
+    '{} | field("a")="b" and not field("c") == 1 and field="d" and not="e"',
+  );
+  for (const wrong of [
+    ...['{field("a")="b"}', '{} | drop field("a")', '{} | json field("a")="b"', '{} | field("a")=ip("::1")'],
+    ...['{} | label_format a=field("b")', 'sum by (field("a")) (rate({} [1m]))'],
+    ...['sum_over_time({} | unwrap field("a") [1m])', 'sum_over_time({} | unwrap a | field("b")="c" [1m])'],
+  ])
+    expect(() => parseQuery(wrong), wrong).toThrow('belongs in a label filter');
 });
 
 test('a condition on the line belongs only in a label filter', () => {

@@ -7,7 +7,7 @@ import { SeededRandom, testSeed } from '../../../integration/support/random.js';
 import { packageDefinition } from '../../../support/proto-codecs.js';
 import { type ServerStream, type TestNode, collect, detailsOf, unary } from '../../../support/test-node.js';
 import { type Metric, Unanswerable } from './metrics.js';
-import { type Pairs, type Row, type StoredRecord, inOrder, keyOf } from './model.js';
+import { type Pairs, type Row, type StoredRecord, inOrder, isSeenByLogql, keyOf } from './model.js';
 import { RandomQueries } from './random-queries.js';
 import { type NewBatch, firstMs, randomBatches, spanMs, times } from './random-records.js';
 import { logQuery } from './stages.js';
@@ -375,7 +375,7 @@ const placeOf = ({ topic, shard, seq }: Hit | StoredRecord): string => `${topic}
 const withoutDetails = (fields: Attributes): Attributes => fields.filter(({ key }) => key !== '__error_details__');
 
 function describeHit({ timeUnixNanos, line, labels, attributes, parsed }: Hit): string {
-  const fields = [labels, attributes, withoutDetails(parsed)];
+  const fields = [labels, attributes, withoutDetails(parsed)].map((each) => each.filter(isSeenByLogql));
   return [timeUnixNanos, line.toString('latin1'), ...fields.map((each) => keyOf(objectOf(each)))].join('\n');
 }
 

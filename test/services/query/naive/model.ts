@@ -52,7 +52,7 @@ export class Row {
   readonly isAsInLoki: boolean;
   readonly fields = new Map<string, { value: string; kind: FieldKind }>();
   readonly #storedNames: Set<string>;
-  /** Implied values that a parser may still replace. */
+  /** Implied values, and attributes with a suffix, that a parser may still replace. */
   readonly #yielding = new Set<string>();
   line: Buffer;
   /** Its error is that of a line of JSON which gave fields before it broke off. */
@@ -71,6 +71,8 @@ export class Row {
     const level = /level(?:=|":")(info|warn|error)/.exec(record.value.toString('latin1'))?.[1];
     this.set('detected_level', level ?? 'unknown', 'attributes');
     this.#storedNames = new Set(this.fields.keys());
+    for (const name of Object.keys(this.values('attributes')))
+      if (name.endsWith('_extracted')) this.#yielding.add(name);
     if (!naming.isAsInLoki) return;
     const labels = this.values('labels');
     const attributes = this.values('attributes');
@@ -95,7 +97,7 @@ export class Row {
     else this.fields.set(name, { value, kind });
   }
 
-  /** A parser's finding replaces nothing but an implied value. */
+  /** A parser's finding replaces nothing but a yielding value. */
   extract(key: string, value: string): void {
     this.#add(key, value, 'parsed', (name) => this.#storedNames.has(name));
   }
@@ -128,6 +130,9 @@ export function inOrder(one: StoredRecord, other: StoredRecord): number {
     one.seq - other.seq
   );
 }
+
+/** The evaluator knows only what LogQL sees. language/every-value.test.ts checks the fields that a hit has besides. */
+export const isSeenByLogql = ({ key }: { readonly key: string }): boolean => /^[a-zA-Z_]\w*(?<!_\d)$/.test(key);
 
 /** Equal for equal labels. */
 export function keyOf(labels: Readonly<Record<string, string>>): string {

@@ -8,6 +8,7 @@ import { passed, rejected, unsure, type BlockRows } from '../../columns/block-ro
 import type { SegmentPeriod } from '../../columns/period.js';
 import { detectedLevelLabel, rememberingLast, type Labels, type QueryPipeline } from '../../common/records.js';
 import { isSearched } from '../../common/searched-text.js';
+import { shownPairsOf } from '../../common/shown-fields.js';
 import type { Run } from '../../segment/group-reader.js';
 import { columnQueriesOf, pipelineOf, type ColumnQuery } from '../compiled.js';
 import { recordsWith } from '../row-columns.js';
@@ -57,7 +58,10 @@ function runsOfDoubtfulLevel(rows: BlockRows, pipeline: QueryPipeline, period: S
 
 /** Rejects the rows that `logql_matches` would reject, and leaves the others to it. */
 function filterRecords(rows: BlockRows, run: Run, pipeline: QueryPipeline): void {
-  const recordsOf = rememberingLast((attributes: Labels) => recordsWith([...run.labels, ...attributes]));
+  const recordsOf = rememberingLast((attributes: Labels) => {
+    const odd = shownPairsOf([...(run.labels.odd ?? []), ...(attributes.odd ?? [])], new Set());
+    return recordsWith([...run.labels, ...attributes, ...odd]);
+  });
   for (let row = run.from; row < run.to; row += 1) {
     if (rows.states[row] !== passed) continue;
     const stored = rows.recordAt(run, row);

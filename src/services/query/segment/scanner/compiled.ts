@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: e997f71bb481ef9b0d40fde3a92af893
+// `npm run generate` compiles this from kernels/. Digest of the sources: 2f23a17651892ee65d05c9fb70c2f03c
 
 export interface KernelFunctions {
   readonly findState: (row: number, to: number, state: number) => number;

@@ -1,0 +1,146 @@
+/**
+ * Finds the values that a record's sender gave a name, for `field("name")`.
+ *
+ * They are those of the first origin that has the name: labels, attributes, JSON, logfmt. If none has it, another spelling
+ * counts, so `http_status` finds `http.status`. An array gives its text and its items.
+ */
+import { JsonError, JsonScanner } from '../../../lib/parsers/common/json-scanner.js';
+import { isBeyondAscii, labelName, type Labels, type RecordView } from '../common/records.js';
+import { jsonParser, nestingMax, notAnObject, type JsonParser } from '../pipeline/json.js';
+import { logfmtPairsParser } from '../pipeline/logfmt.js';
+import type { BytesParser } from '../pipeline/parser.js';
+
+export interface FieldName {
+  readonly key: string;
+  /** LogQL's name for the key. */
+  readonly name: string;
+}
+
+/** Returns the LogQL names of the field and of its parents, each of which may be an array of objects. */
+export const namesOnPath = (key: string): string[] => [
+  labelName(key),
+  ...Array.from(key.matchAll(/\./g), ({ index }) => labelName(key.slice(0, index))),
+];
+
+/** The conditions of a query share one instance, so that a line is parsed once. */
+export class SentValues {
+  #json: JsonParser | undefined;
+  #logfmt: BytesParser | undefined;
+  #hasReadJson = false;
+  #hasReadLogfmt = false;
+  #isJsonBroken = false;
+
+  /** This must be called for each new record. */
+  forget(): void {
+    this.#hasReadJson = this.#hasReadLogfmt = false;
+  }
+
+  of(record: RecordView, field: FieldName): string[] {
+    const values = this.#find(record, field, true);
+    // Two words of another script have nothing in common but their length.
+    const hasOtherSpellings = values.length === 0 && field.name.includes('_') && !isBeyondAscii(field.key);
+    return hasOtherSpellings ? this.#find(record, field, false) : values;
+  }
+
+  /** Whether the line begins as JSON and is not valid to its end, so that any field may stand behind the mistake. */
+  isJsonBroken(record: RecordView): boolean {
+    this.#jsonOf(record);
+    return this.#isJsonBroken;
+  }
+
+  #find(record: RecordView, field: FieldName, isExact: boolean): string[] {
+    let values = storedValues(record.labels, field, isExact);
+    if (values.length === 0) values = storedValues(record.attributes(), field, isExact);
+    if (values.length === 0) values = valuesInJson(this.#jsonOf(record), field, isExact);
+    return values.length === 0 ? firstParsed(this.#logfmtOf(record), field, isExact) : values;
+  }
+
+  #jsonOf(record: RecordView): JsonParser {
+    const parser = (this.#json ??= jsonParser({ text: '' }));
+    if (!this.#hasReadJson) this.#isJsonBroken = (parser.read(record) ?? notAnObject) !== notAnObject;
+    this.#hasReadJson = true;
+    return parser;
+  }
+
+  #logfmtOf(record: RecordView): BytesParser {
+    const parser = (this.#logfmt ??= logfmtPairsParser(false));
+    if (!this.#hasReadLogfmt) parser.read(record);
+    this.#hasReadLogfmt = true;
+    return parser;
+  }
+}
+
+/** @param isExact whether the key must be the same, or only its LogQL name */
+export function storedValues(fields: Labels, field: FieldName, isExact: boolean): string[] {
+  const values: string[] = [];
+  for (const { key, value } of fields.sent ?? Array.from(fields, ([name, text]) => ({ key: name, value: text }))) {
+    if (value.startsWith('[') && value.endsWith(']')) addArray(values, key, () => value, field, isExact);
+    else if (value !== '' && isKey(key, field, isExact)) values.push(value);
+  }
+  return values;
+}
+
+const isKey = (key: string, field: FieldName, isExact: boolean): boolean =>
+  isExact ? key === field.key : key.length >= field.name.length - 1 && labelName(key) === field.name;
+
+/** Of a key that a line repeats, the first value counts, as in `| json` and `| logfmt`. */
+function firstParsed(parser: BytesParser, { key, name }: FieldName, isExact: boolean): string[] {
+  const comparesKeys = isExact && name.includes('_');
+  for (let index = 0, count = parser.count(); index < count; index += 1) {
+    if (!parser.hasName(index, name) || (comparesKeys && parser.key(index) !== key)) continue;
+    const value = parser.value(index);
+    if (value !== '') return [value];
+  }
+  return [];
+}
+
+function valuesInJson(parser: JsonParser, field: FieldName, isExact: boolean): string[] {
+  const values = firstParsed(parser, field, isExact);
+  for (let index = 0, count = parser.count(); index < count; index += 1)
+    if (parser.isArray(index)) addArray(values, parser.key(index), () => parser.array(index), field, isExact);
+  return values;
+}
+
+/** Adds what an array under this key gives the field. An empty array is no value. */
+function addArray(values: string[], key: string, textOf: () => string, field: FieldName, isExact: boolean): void {
+  const isOwn = isKey(key, field, isExact);
+  const path = isOwn || !isExact ? undefined : pathBelow(key, field.key);
+  if (!isOwn && path === undefined) return;
+  const text = textOf();
+  if (isOwn && !/^\[\s*\]$/.test(text)) values.push(text);
+  const count = values.length;
+  try {
+    const bytes = Buffer.from(text);
+    scanner.reset(bytes, 0, bytes.length);
+    addItems(values, path);
+    scanner.finish();
+  } catch (error) {
+    if (!(error instanceof JsonError)) throw error;
+    // An attribute such as `[1] of [2]` is only text.
+    values.length = count;
+  }
+}
+
+const scanner = new JsonScanner(nestingMax);
+
+/** Returns `b.c` for the parent `a` and the path `a.b.c`, and undefined for another parent. */
+const pathBelow = (parent: string, path: string): string | undefined =>
+  path[parent.length] === '.' && path.startsWith(parent) ? path.slice(parent.length + 1) : undefined;
+
+/** @param path leads from the scanner's value to the wanted ones, and is undefined once it has been followed */
+function addItems(values: string[], path: string | undefined): void {
+  const kind = scanner.peek();
+  if (kind === 'array') for (scanner.enterArray(); scanner.nextItem();) addItems(values, path);
+  else if (kind === 'object' && path !== undefined) {
+    for (scanner.enterObject(); scanner.nextKey();) {
+      const key = scanner.text();
+      const rest = pathBelow(key, path);
+      if (key === path || rest !== undefined) addItems(values, rest);
+      else scanner.readValue();
+    }
+  } else {
+    scanner.readValue();
+    const text = path !== undefined || kind === 'object' || kind === 'null' ? '' : scanner.text();
+    if (text !== '') values.push(text);
+  }
+}

@@ -1,0 +1,326 @@
+/** Every value that was sent is found, shown and erasable, as text and by the name that its sender gave it. */
+import fc from 'fast-check';
+import { beforeEach, describe, expect, test } from 'vitest';
+import { Hit } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
+import { inErasureMode } from '../../../../src/services/query/common/erasure-mode.js';
+import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
+import { allTime } from '../../../../src/services/query/common/records.js';
+import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
+import type { SearchStats } from '../../../../src/services/query/common/shard-search.js';
+import { compileText } from '../../../../src/services/query/language/compile.js';
+import { BatchReader } from '../../../../src/services/query/records/batch-reader.js';
+import { filterBatches } from '../../../../src/services/query/scan/batch-scan.js';
+import { pipelineOf } from '../../../../src/services/query/scan/compiled.js';
+import { unpackHits } from '../../../../src/services/query/scan/packing.js';
+import { beginningOf, endAfter, recordsWith } from '../../../../src/services/query/scan/row-columns.js';
+import { searchSegments } from '../../../../src/services/query/scan/segment-search.js';
+import { rounds } from '../../../support/rounds.js';
+import { temporaryDirectory } from '../../../support/temporary-directory.js';
+import { limits, seriesOf, stepsOf } from '../metrics/support.js';
+import { batchOf, writeLines, type Line } from '../segment/support.js';
+
+let folder = '';
+beforeEach(async () => void (folder = await temporaryDirectory()));
+
+const shard = { topic: 'web', shard: 0, limits, budgetMs: Infinity };
+
+function hitsInBatch(query: string, lines: readonly Line[]): Hit[] {
+  const input = { ...shard, query, range: { fromSeq: 0, toSeq: lines.length }, bytesMax: Infinity };
+  return filterBatches({ ...input, batches: [batchOf(0, lines)] }).hits.map(({ bytes }) => Hit.decode(bytes));
+}
+
+function hitsInSegment(query: string, segment: SearchSegment): Hit[] {
+  const search = { type: 'hits', query, time: allTime, direction: 'forward', limit: 999, bytesMax: 1e9 } as const;
+  const output = searchSegments({ ...shard, search, range: segment, works: [{ segment }] });
+  if (output.type !== 'searched') throw new Error(output.type);
+  return unpackHits(output.hits).map(({ bytes }) => Hit.decode(bytes));
+}
+
+/** A count, unlike a hit, is not checked against its record. */
+async function countInSegment(log: string, segment: SearchSegment): Promise<{ count: number; work: SearchStats }> {
+  const [query, steps] = [`sum(count_over_time(${log} [10s]))`, stepsOf(10)];
+  const search = { type: 'samples', query, leaf: 0, steps } as const;
+  const output = searchSegments({ ...shard, search, range: segment, works: [{ segment }] });
+  if (output.type !== 'searched') throw new Error(output.type);
+  return { count: (await seriesOf(query, [output.partial], steps))[0]?.values[0] ?? 0, work: output.work };
+}
+
+/** Returns a function that checks a query's hits in a batch, and in a segment of each derived version. */
+function checkerOf(given: readonly Line[], blockBytes = 64): (query: string, seqs: number[]) => Promise<void> {
+  const lines = given.map((line) => ({ ...line, timeNanos: 1n }));
+  const segments = [1, 2, 3].map(
+    (derivedVersion) => writeLines(folder + `/${derivedVersion}`, lines, { blockBytes, derivedVersion }).segment,
+  );
+  const seqsOf = (hits: Hit[]): number[] => hits.map(({ seq }) => seq);
+  return async (query, seqs) => {
+    const hits = hitsInBatch(query, lines);
+    expect(seqsOf(hits), query).toEqual(seqs);
+    for (const [at, segment] of segments.entries()) {
+      const place = `${query} in derived version ${at + 1}`;
+      expect(hitsInSegment(query, segment), place).toEqual(hits);
+      if (!query.includes('\n#')) expect((await countInSegment(query, segment)).count, place).toBe(seqs.length);
+    }
+  };
+}
+
+/** Returns the column `attributes` of each row, as SQL has it. */
+function rowsOf(lines: readonly Line[]): Record<string, string>[] {
+  const reader = new BatchReader('web');
+  reader.open(batchOf(0, lines));
+  return lines.map(() => {
+    reader.next();
+    const beginning = beginningOf(reader.labels, undefined);
+    return JSON.parse(beginning + endAfter(beginning, reader.labels, reader.attributes(), undefined));
+  });
+}
+
+type Value = string | number | null | readonly Value[] | { readonly [key: string]: Value };
+type Fields = Readonly<Record<string, Value>>;
+
+/** A document whose fields have come in all four ways. */
+interface Document {
+  readonly labels: Fields;
+  readonly attributes: Fields;
+  readonly inLine: Fields;
+  readonly format: 'json' | 'cut json' | 'logfmt';
+}
+
+const keys = ['用户', '状态', 'имя', 'код', 'città', 'cittá', 'a.b', 'a_b', 'a/b', 'a-b', 'a', 'user', 'n'];
+const texts = ['alice', 'cust-7741', '失败', 'Ошибка', 'two words', 'say "hi"', '200', '504'];
+
+const scalars = fc.constantFrom<Value>(...texts, 7, 503);
+const items = fc.oneof(scalars, fc.constant(null), fc.record({ b: scalars }), fc.array(scalars, { maxLength: 2 }));
+const values = fc.oneof({ arbitrary: scalars, weight: 4 }, { arbitrary: fc.array(items, { maxLength: 3 }), weight: 1 });
+const fieldsOf = (maxKeys: number): fc.Arbitrary<Fields> =>
+  fc.dictionary(fc.constantFrom(...keys), values, { maxKeys });
+const documents = fc.record<Document>({
+  labels: fc.oneof(fc.constant({}), fieldsOf(3)),
+  attributes: fc.oneof(fc.constant({}), fieldsOf(4)),
+  inLine: fieldsOf(4),
+  format: fc.constantFrom('json', 'json', 'cut json', 'logfmt'),
+});
+
+const textOf = (value: Value): string => (typeof value === 'string' ? value : JSON.stringify(value));
+const asTexts = (fields: Fields): Record<string, string> =>
+  Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, textOf(value)]));
+
+/** logfmt has no arrays. */
+const ofLine = ({ inLine, format }: Document): Fields =>
+  format === 'logfmt'
+    ? Object.fromEntries(Object.entries(inLine).filter(([, value]) => !Array.isArray(value)))
+    : inLine;
+
+function lineOf(document: Document): Line {
+  const { labels, attributes, format } = document;
+  const pairs = Object.entries(ofLine(document)).map(([key, value]) => `${key}=${JSON.stringify(value)}`);
+  const json = JSON.stringify({ ...document.inLine, end: 'ing' });
+  const value = format === 'logfmt' ? `said ${pairs.join(' ')}` : format === 'json' ? json : json.slice(0, -3);
+  return { value, labels: asTexts(labels), attributes: asTexts(attributes) };
+}
+
+/** Returns each value with the path that leads to it. An array that has items is a value too. */
+function leavesOf(path: string, value: Value, isItem = false): [string, string][] {
+  if (value === null) return [];
+  if (Array.isArray(value)) {
+    const whole: [string, string][] = isItem || value.length === 0 ? [] : [[path, textOf(value)]];
+    return [...whole, ...value.flatMap((item: Value) => leavesOf(path, item, true))];
+  }
+  if (typeof value !== 'object') return [[path, String(value)]];
+  return Object.entries(value).flatMap(([key, each]) => leavesOf(`${path}.${key}`, each, true));
+}
+
+const originsOf = (document: Document): Fields[] => [document.labels, document.attributes, ofLine(document)];
+
+/** Returns undefined where only another spelling of the name may have a value. */
+function valuesOf(document: Document, name: string): string[] | undefined {
+  for (const fields of originsOf(document)) {
+    const leaves = Object.entries(fields).flatMap(([key, value]) => leavesOf(key, value));
+    const found = leaves.filter(([path]) => path === name).map(([, value]) => value);
+    if (found.length > 0) return found;
+  }
+  const isSpelling = (key: string): boolean => /^a.b$/.test(key);
+  return isSpelling(name) && originsOf(document).flatMap(Object.keys).some(isSpelling) ? undefined : [];
+}
+
+const tests = fc.oneof(
+  scalars.map((value) => [`==${JSON.stringify(String(value))}`, (each: string) => each === String(value)] as const),
+  fc.constantFrom<readonly [string, (value: string) => boolean]>(
+    ['!=*', () => true],
+    ['=~"cust-.*"', (value) => value.startsWith('cust-')],
+    ['=~"alice|失败"', (value) => value === 'alice' || value === '失败'],
+    ['>=500', (value) => Number(value) >= 500],
+    ['<300', (value) => Number(value) < 300],
+  ),
+);
+
+describe('in ragged documents', { timeout: 120_000 }, () => {
+  const lists = fc.array(documents, { minLength: 1, maxLength: 12, size: 'max' });
+  const blockSizes = fc.constantFrom(16, 2 ** 20);
+
+  test("a value is found by its sender's name, and the negation finds the other records", async () => {
+    const terms = fc.array(fc.tuple(fc.constantFrom(...keys), tests), { minLength: 6, maxLength: 6 });
+    const property = fc.asyncProperty(lists, blockSizes, terms, async (all, blockBytes, asked) => {
+      const lines = all.map(lineOf);
+      const check = checkerOf(lines, blockBytes);
+      for (const [name, [written, holds]] of asked) {
+        const term = written === '!=*' ? `-${name}!=*` : name + written;
+        const { query } = compileText(term);
+        const found = hitsInBatch(query, lines).map(({ seq }) => seq);
+        const wanted = all.map((document, seq) => valuesOf(document, name)?.some(holds) ?? found.includes(seq));
+        const where = (is: boolean): number[] => [...wanted.keys()].filter((seq) => wanted[seq] === is);
+        await check(query, where(true));
+        await check(compileText(`NOT (${term})`).query, where(false));
+      }
+    });
+    await fc.assert(property, { numRuns: rounds(12, 300) });
+  });
+
+  test('a value is found and erased as text', async () => {
+    const property = fc.asyncProperty(lists, blockSizes, fc.constantFrom(...texts), async (all, blockBytes, text) => {
+      const has = (document: Document): boolean =>
+        originsOf(document).some((fields) => leavesOf('', fields).some(([, value]) => value === text));
+      const wanted = all.flatMap((document, seq) => (has(document) ? [seq] : []));
+      const check = checkerOf(all.map(lineOf), blockBytes);
+      await check(`{} |= anywhere ${JSON.stringify(text)}`, wanted);
+      await check(inErasureMode(`{} |= anywhere ${JSON.stringify(text)}`), wanted);
+    });
+    await fc.assert(property, { numRuns: rounds(30, 500) });
+  });
+
+  test("a value is in the hit and in the row, and in Loki's answer under a name of Loki", () => {
+    const property = fc.property(documents, (document) => {
+      const line = lineOf(document);
+      const query = '{} | json | logfmt | drop __error__';
+      const [hit, ofLoki] = [query, inLokiMode(query)].map((each) => hitsInBatch(each, [line])[0]!);
+      const [row] = rowsOf([line]);
+      const pairsOf = (fields: Hit['labels']): [string, string][] => fields.map(({ key, value }) => [key, value]);
+      const expectAll = (sent: Fields, shown: [string, string][]): void => {
+        for (const [key, value] of Object.entries(asTexts(sent))) {
+          const names = shown
+            .filter(([, each]) => each === value)
+            .map(([name]) => name.replace(/(_extracted)*(#\d+)?$/, ''));
+          const isAscii = Buffer.byteLength(key) === key.length;
+          expect(
+            names.some((name) => name === key || (isAscii && name === key.replace(/\W/g, '_'))),
+            key,
+          ).toBe(true);
+        }
+      };
+      expectAll(document.labels, pairsOf(hit!.labels));
+      expectAll(document.attributes, pairsOf(hit!.attributes));
+      expectAll(ofLine({ ...document, format: 'logfmt' }), pairsOf(hit!.parsed));
+      for (const sent of [document.labels, document.attributes]) expectAll(sent, Object.entries(row!));
+
+      const inLoki = pairsOf([...ofLoki!.labels, ...ofLoki!.attributes, ...ofLoki!.parsed]);
+      expect(inLoki.filter(([name]) => !/^[a-zA-Z_]\w*$/.test(name))).toEqual([]);
+      expect(new Map(inLoki).size).toBe(inLoki.length);
+      const sent = [line.labels!, line.attributes!].flatMap((fields) => Object.values(fields));
+      expect(inLoki.map(([, value]) => value)).toEqual(expect.arrayContaining(sent));
+    });
+    fc.assert(property, { numRuns: rounds(200, 5000) });
+  });
+});
+
+test.each<[string, Partial<Line>[], Partial<Line>[]]>([
+  [
+    'http_status:502',
+    [{ attributes: { 'http.status': '502' } }, { value: '{"http":{"status":[1,502]}}' }],
+    [{ value: 'http.status=502 http_status=200' }],
+  ],
+  ['app.kubernetes.io/name=="shop"', [{ labels: { app_kubernetes_io_name: 'shop' } }], [{ labels: { app: 'shop' } }]],
+  ['app:shop', [{ labels: { app: 'shop' }, value: 'app=web' }], [{ labels: { app: 'web' }, value: 'app=shop' }]],
+  [
+    'app_extracted:shop',
+    [{ labels: { app: 'web' }, attributes: { app: 'x' }, value: 'app=shop' }],
+    [{ value: 'app=shop' }],
+  ],
+  [
+    'tags:nginx',
+    [{ attributes: { tags: '["edge", "ngin\\u0078"]' } }],
+    [{ attributes: { tags: '["nginx"] [1]' } }, { value: 'tags="[\\"nginx\\"]"' }],
+  ],
+  [
+    'status>=500',
+    [{ value: 'done status=504, took=9ms' }, { value: '(a=1 status=500);' }],
+    [{ value: 'status=200, a=504' }, { value: 'status=5,04' }],
+  ],
+  [
+    'took>500ms',
+    [{ value: 'took=900ms, a=1' }, { value: 'it took=1.5s.' }],
+    [{ value: 'took=5ms,' }, { value: 'took=long' }],
+  ],
+  [
+    'message:"port 6 down"',
+    [{ value: 'port 6 down' }, { value: '{"message":"port 6 down"}' }],
+    [{ value: 'port 6 down!' }, { value: 'port 6 down', attributes: { message: 'up' } }],
+  ],
+  [
+    'log:*timeout*',
+    [{ value: 'a\ntimeout' }, { value: '{"error":"timeout"}' }],
+    [{ value: 'fine', labels: { app: 'timeout' } }],
+  ],
+  ['event:*login*', [{ value: 'a login' }, { value: '{"event":"login"}' }], [{ value: '{"path":"/login"}' }]],
+  ['message:*', [{ value: 'text' }, { value: '{"message":"a"}' }], [{ value: '{"a":1}' }]],
+  ['event:*', [{ value: 'event=a' }], [{ value: 'text' }]],
+])('%s finds its records, and its negation the others', async (search, wanted, others) => {
+  const lines = [...wanted, ...others].map((line) => ({ value: 'text', ...line }));
+  const check = checkerOf(lines, 1);
+  await check(compileText(search).query, [...wanted.keys()]);
+  await check(compileText(`-${search}`).query, [...lines.keys()].slice(wanted.length));
+});
+
+test('an erasure leaves a record whose field may stand behind a mistake in its line', async () => {
+  const check = checkerOf(['{"a":"x"}', '{"a":"y"}', '{"b":1,"a', 'text'].map((value) => ({ value })));
+  await check('{} | field("a") != "x"', [1, 2, 3]);
+  await check(inErasureMode('{} | field("a") != "x"'), [1, 3]);
+});
+
+test("a hit keeps LogQL's names beside those of the sender, until a stage removes them", () => {
+  const line = {
+    value: 'app=line',
+    labels: { app: 'label' },
+    attributes: { 'a.b': '1', a_b: '2', 用户: '3', 状态: '4', app: '5' },
+  };
+  const shown = (query: string): object => {
+    const { attributes, parsed } = hitsInBatch(query, [line])[0]!;
+    const { detected_level: _, ...others } = Object.fromEntries(
+      [...attributes, ...parsed].map(({ key, value }) => [key, value]),
+    );
+    return others;
+  };
+  const all = { a_b: '1', 'a.b': '1', 'a_b#2': '2', __: '3', 用户: '3', 状态: '4', app_extracted: '5' };
+  expect(shown('{}')).toEqual(all);
+  expect(rowsOf([line])).toEqual([{ ...all, app: 'label' }]);
+  expect(shown('{} | logfmt | drop a_b, __')).toEqual({ app_extracted: 'line', 'app_extracted#2': '5' });
+  expect(shown(inLokiMode('{}'))).toEqual({ a_b: '1', a_b_2: '2', __: '3', ___2: '4', app_extracted: '5' });
+
+  const record = recordsWith(Object.entries(rowsOf([line])[0]!))(Buffer.from('text'));
+  const matches = (search: string): boolean => pipelineOf(compileText(search).query).run(record) !== undefined;
+  expect(['a.b==1', 'a_b==2', '状态==4', '"a_b=2"', 'a.b==2', 'a_b==1', '状态==3'].filter(matches)).toEqual([
+    'a.b==1',
+    'a_b==2',
+    '状态==4',
+    '"a_b=2"',
+  ]);
+});
+
+test.each([2, 3])('an array slows only searches for its own name, in derived version %i', async (derivedVersion) => {
+  const lines = Array.from({ length: 400 }, (_, n) => ({
+    value: JSON.stringify({
+      user: `u${n === 7 ? 4711 : 1000 + (n % 5)}`,
+      http: { status: n === 9 ? 502 : 200 },
+      tags: ['a'],
+    }),
+    attributes: { zones: n === 11 ? '["north","south"]' : '["north"]', 'trace.id': String(n % 3) },
+    timeNanos: 1n,
+  }));
+  const { segment } = writeLines(folder, lines, { blockBytes: 1024, derivedVersion });
+  const workOf = async (search: string): Promise<number[]> => {
+    const { count, work } = await countInSegment(compileText(search).query, segment);
+    return [count, work.blocksScanned, segment.blockCount - work.blocksSkipped];
+  };
+  expect(await workOf('user:u4711')).toEqual([1, 0, 1]);
+  expect(await workOf('http.status>=500')).toEqual([1, 0, 1]);
+  expect((await workOf('trace.id==1')).slice(0, 2)).toEqual([133, 0]);
+  expect(await workOf('zones:south')).toEqual([1, 1, 1]);
+});
