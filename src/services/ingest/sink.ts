@@ -301,7 +301,10 @@ export class Sink {
     const { decoded, repeated } = await (leave === undefined ? queued : queued.finally(leave));
     const { accepted, remarks } = decoded;
     const seconds = (clock.monotonicMs() - startedMs) / 1000;
-    this.#metrics.stored({ protocol, topic, bodyBytes: body.bytes.length, seconds }, accepted, remarks);
+    // Remarks may quote records, and a producer's are masked only later, by the leader. So the log gets just their numbers.
+    const mayShowSecret = remarks !== undefined && producer !== undefined && this.#plans?.mayCover(topic);
+    const logged = mayShowSecret ? { ...remarks, problems: [], marks: [] } : remarks;
+    this.#metrics.stored({ protocol, topic, bodyBytes: body.bytes.length, seconds }, accepted, logged);
     return {
       accepted,
       rejected: sumOf(remarks?.rejectedByReason),
