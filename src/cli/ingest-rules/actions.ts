@@ -28,6 +28,9 @@ const lineBytesMax = 2 ** 20;
 const notAllWriters =
   'its masks do not cover the agent, Kafka, gRPC appends or HTTP with a producer_id; add `allWriters: true` so that they do';
 
+const fewerFields =
+  'its drops and routes see no logfmt, no items of arrays and no `message` that became the line, as in 0.4.0; change one of them, or rename the set';
+
 /** A file has a list under `rules`, a bare list, or one set. */
 async function readFiles(
   files: readonly string[],
@@ -70,9 +73,15 @@ export const apply: Action = async (context, files, options) => {
   for (const { name, mask, allWriters } of read.map(({ set }) => set))
     if (mask.length > 0 && !allWriters) context.io.stderr.write(`warning: rule set ${name}: ${notAllWriters}\n`);
   const sets = read.map(({ written }) => written);
-  const { changes, pendingNodes } = await withClient(options, ({ ingestRules }) =>
-    ingestRules.apply(sets, { resetTopics: options.resetTopics, signal: context.signal }),
-  );
+  const { signal } = context;
+  const { changes, pendingNodes, stored } = await withClient(options, async ({ ingestRules }) => ({
+    ...(await ingestRules.apply(sets, { resetTopics: options.resetTopics, signal })),
+    // The list only serves a warning, so its failure must not hide that the rules are stored.
+    stored: await ingestRules.list({ signal }).catch(() => []),
+  }));
+  for (const { name, seesFewerFields } of stored)
+    if (seesFewerFields && changes.some((change) => change.name === name))
+      context.io.stderr.write(`warning: rule set ${name}: ${fewerFields}\n`);
   for (const { name, change } of changes)
     await printEscaped(context, { name, change, pendingNodes }, [`rule set ${name}: ${change}`]);
   requireEverywhere(context, pendingNodes);
@@ -96,6 +105,7 @@ export const show: Action = async (context, [name], options) => {
     const { version, changedUnixMs, changedBy, routedTopics, definition } = set;
     await printEscaped(context, set, [
       `# version ${version}, ${formatTime(changedUnixMs)}${changedBy && `, by ${changedBy}`}`,
+      ...(set.seesFewerFields ? [`# ${fewerFields}`] : []),
       ...(routedTopics.length > 0 ? [`# counted against maxTopics: ${routedTopics.join(', ')}`] : []),
       ...stringify([JSON.parse(definition)], { lineWidth: 0, singleQuote: true })
         .trimEnd()

@@ -14,6 +14,11 @@ export interface RuleId {
   readonly rule: string;
 }
 
+export interface Selection extends RuleId {
+  readonly where: Condition;
+  readonly seesAllFields: boolean;
+}
+
 /** Finding one match takes linear time, but finding all of them may take quadratic time. */
 const searchMsMax = 2000;
 
@@ -60,21 +65,21 @@ class RulePattern extends UserRegexp {
 export class CompiledRules {
   /** Each pattern that matches adds itself here. The caller empties the list. */
   readonly matched: RuleId[] = [];
-  readonly routes: readonly (Route & RuleId)[];
-  readonly dropConditions: (RuleId & { readonly where: Condition })[] = [];
+  readonly routes: readonly (Route & Selection)[];
+  readonly dropConditions: Selection[] = [];
   readonly redactor: Redactor;
   readonly hasMasks: boolean;
   readonly #prefilter: Prefilter | undefined;
   /** With masks, `#prefilter` passes every text with an ESC. This one treats ESC as any other character. */
   readonly #literalPrefilter: Prefilter;
 
-  constructor(sets: readonly Pick<RuleSet, 'name' | 'drop' | 'mask' | 'route'>[]) {
+  constructor(sets: readonly Pick<RuleSet, 'name' | 'drop' | 'mask' | 'route' | 'seesAllFields'>[]) {
     const drop: RulePattern[] = [];
-    for (const { name: set, drop: rules } of sets) {
+    for (const { name: set, drop: rules, seesAllFields = false } of sets) {
       for (const [index, given] of rules.entries()) {
         const id = { set, rule: `drop[${index}]` };
         if (typeof given === 'string') drop.push(new RulePattern(given, id, this.matched));
-        else this.dropConditions.push({ ...id, where: given });
+        else this.dropConditions.push({ ...id, where: given, seesAllFields });
       }
     }
     const mask = sets.flatMap(({ name: set, mask: rules }) =>
@@ -83,8 +88,8 @@ export class CompiledRules {
         replacement,
       })),
     );
-    this.routes = sets.flatMap(({ name: set, route }) =>
-      route.map((each, index) => ({ ...each, set, rule: `route[${index}]` })),
+    this.routes = sets.flatMap(({ name: set, route, seesAllFields = false }) =>
+      route.map((each, index) => ({ ...each, set, rule: `route[${index}]`, seesAllFields })),
     );
     const programs = [...drop, ...mask.map(({ pattern }) => pattern)].map(({ program }) => program);
     this.hasMasks = mask.length > 0;

@@ -5,7 +5,7 @@ import type { FetchFindings, NodeService } from '../../server/api/node-service.j
 import type { MaskInWorker } from './all-writers.js';
 import { bypassFindings } from './bypasses.js';
 import { NodeRules, type NodeRulesParts } from './node-rules.js';
-import type { RuleSet } from './rule-set.js';
+import { seesFewerFields, type RuleSet } from './rule-set.js';
 import { inOrder, planApply, planDelete, requireWithinLimits, type StoredSet } from './table.js';
 
 /** Users' patterns are compiled and run only in workers. */
@@ -32,7 +32,13 @@ export class IngestRuleService implements NodeService<'IngestRuleService'> {
       listIngestRules: async (_, { signal }) => {
         const stored =
           cluster.featureLevel() < fourthFeatureLevel ? [] : inOrder((await mirror.table.read(signal)).entries);
-        return { sets: stored.map(({ set: { name }, ...others }) => ({ name, ...others })) };
+        return {
+          sets: stored.map(({ set, ...others }) => ({
+            name: set.name,
+            ...others,
+            seesFewerFields: seesFewerFields(set),
+          })),
+        };
       },
       applyIngestRules: async (request, context) => {
         requireLevel();
@@ -42,7 +48,7 @@ export class IngestRuleService implements NodeService<'IngestRuleService'> {
           requireFeatureLevel('a rule set with allWriters', fifthFeatureLevel, cluster.featureLevel());
         const stamp = { changedBy: context.caller.name ?? '', changedUnixMs: Math.floor(environment.clock.wallMs()) };
         const changes = await mirror.table.change(context.signal, ({ entries }) =>
-          planApply(entries, request, sets, stamp),
+          planApply(entries, request, sets, stamp, cluster.featureLevel() >= fifthFeatureLevel),
         );
         const audits = changes
           .filter(({ change }) => change !== 'unchanged')

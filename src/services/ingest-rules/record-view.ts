@@ -64,17 +64,20 @@ class Slot {
 }
 
 export class RecordView implements AttributeVisitor {
+  /** The number of records that were opened so far. */
+  recordCount = 0;
   attributeCount = 0;
-  /** This is set when `lookUp` looks beyond the labels, so that its result holds only for this record. */
+  /** This is set when a look-up goes beyond the labels, so that its result holds only for this record. */
   hasReadFields = false;
-  /** The name that `lookUp` has found last, as the sender spells it. */
+  /** The name that a look-up has found last, as the sender spells it. */
   foundName = '';
-  #record!: OpenRecord;
+  record!: OpenRecord;
   readonly #slots: Slot[] = [];
   #isParsed = false;
 
   open(record: OpenRecord): void {
-    this.#record = record;
+    this.record = record;
+    this.recordCount += 1;
     this.attributeCount = 0;
     this.#isParsed = this.hasReadFields = false;
     visitAttributes(record.fields.bytes, 0, record.fields.length, this);
@@ -86,21 +89,24 @@ export class RecordView implements AttributeVisitor {
 
   attributeText(name: string): string | undefined {
     for (let index = this.attributeCount - 1; index >= 0; index -= 1)
-      if (this.#keyAt(index).text === name) return this.#textAt(index);
+      if (this.keyAt(index).text === name) return this.textAt(index);
     return undefined;
   }
 
   testAttribute(index: number, test: PairTest): boolean {
     const slot = this.#slots[index] as Slot;
     if (slot.failed === test) return false;
-    if (test(this.#record.fields.bytes, slot.keyStart, slot.keyEnd, slot.start, slot.end)) return true;
+    if (test(this.record.fields.bytes, slot.keyStart, slot.keyEnd, slot.start, slot.end)) return true;
     slot.failed = test;
     return false;
   }
 
-  /** Returns the value of a label, or else of an attribute, or else of a field of a value that is a JSON object. */
+  /**
+   * Returns the value of a label, or else of an attribute, or else of a field of a value that is a JSON object. Release 0.4.0
+   * read fields so, and the sets that it stored must go on matching the same records.
+   */
   lookUp(name: string): string | undefined {
-    const { labels, fields, valueStart, valueEnd } = this.#record;
+    const { labels, fields, valueStart, valueEnd } = this.record;
     const label = labels && valuesOf(labels).get(name);
     if (label !== undefined) {
       this.foundName = label[0];
@@ -109,7 +115,7 @@ export class RecordView implements AttributeVisitor {
     this.hasReadFields = true;
     const { bytes } = fields;
     for (let index = this.attributeCount - 1; index >= 0; index -= 1)
-      if (this.#isNamed(this.#keyAt(index), name)) return this.#textAt(index);
+      if (this.#isNamed(this.keyAt(index), name)) return this.textAt(index);
     if (valueStart === valueEnd || bytes[valueStart] !== 0x7b) return undefined;
     if (!this.#isParsed) {
       json.clear();
@@ -121,14 +127,14 @@ export class RecordView implements AttributeVisitor {
     return undefined;
   }
 
-  #keyAt(index: number): FieldKey {
+  keyAt(index: number): FieldKey {
     const slot = this.#slots[index] as Slot;
-    return (slot.key ??= keys.of(this.#record.fields.bytes, slot.keyStart, slot.keyEnd));
+    return (slot.key ??= keys.of(this.record.fields.bytes, slot.keyStart, slot.keyEnd));
   }
 
-  #textAt(index: number): string {
+  textAt(index: number): string {
     const slot = this.#slots[index] as Slot;
-    return (slot.text ??= this.#record.fields.bytes.toString('utf8', slot.start, slot.end));
+    return (slot.text ??= this.record.fields.bytes.toString('utf8', slot.start, slot.end));
   }
 
   /** A rule may spell a name as its sender does, or as a query does. */

@@ -6,14 +6,17 @@ import { isLogboomError } from '../../lib/base/errors.js';
 import { validateStreamName } from '../../lib/base/stream-name.js';
 import type { EncodedLabelSet, LabelSets } from '../ingest/label-sets.js';
 import type { OpenRecord, OpenRules, RequestRules, RulePlan, RuleReport, Target, Verdict } from '../ingest/rules.js';
-import { compiledFor, type CompiledRules, type RuleId } from './compiled.js';
+import { compiledFor, type CompiledRules, type RuleId, type Selection } from './compiled.js';
 import { maskedText, maskedValue, RecordMasks } from './record-masks.js';
 import { RecordView } from './record-view.js';
-import { isAmong, systemPrefix, type Condition } from './rule-set.js';
+import { isAmong, systemPrefix } from './rule-set.js';
+import { SearchedFields } from './searched-fields.js';
+
+type CompiledRoute = CompiledRules['routes'][number];
 
 interface Destination {
   readonly rules: CompiledRules;
-  readonly route?: CompiledRules['routes'][number];
+  readonly route?: CompiledRoute;
   readonly topic: string;
   /** Text says why the record stays in the sender's topic. A route without a target is missing from the plan. */
   readonly target?: Target | string | undefined;
@@ -26,6 +29,7 @@ export const openRules: OpenRules = (plan, labelSets, recordBytesMax) => new Rul
 class RuleRun implements RequestRules {
   readonly #plan: RulePlan;
   readonly #view = new RecordView();
+  readonly #fields = new SearchedFields(this.#view);
   readonly #masks: RecordMasks;
   readonly #home: Destination;
   readonly #destinations = new Map<string, Destination>();
@@ -49,7 +53,7 @@ class RuleRun implements RequestRules {
       this.#decidingLabels = this.#view.hasReadFields ? undefined : labels;
     }
     const { rules } = this.#last;
-    for (const drop of rules.dropConditions) if (this.#holds(drop.where)) return void this.#count(drop);
+    for (const drop of rules.dropConditions) if (this.#holds(drop)) return void this.#count(drop);
     const { matched } = rules;
     if (matched.length > 0) matched.length = 0;
     const mayMatch = rules.mayMatchValue(fields.bytes, valueStart, valueEnd);
@@ -79,18 +83,26 @@ class RuleRun implements RequestRules {
     this.#counts.set(id, (this.#counts.get(id) ?? 0) + 1);
   }
 
-  #holds(where: Condition): boolean {
+  #holds({ where, seesAllFields }: Selection): boolean {
     for (const [name, choices] of where) {
+      if (seesAllFields) {
+        if (!this.#fields.has(name, choices)) return false;
+        continue;
+      }
       const value = this.#view.lookUp(name);
       if (value === undefined || !isAmong(choices, value)) return false;
     }
     return true;
   }
 
+  #placeholderValue({ seesAllFields }: Selection, name: string): string | undefined {
+    return seesAllFields ? this.#fields.valuesOf(name)[0] : this.#view.lookUp(name);
+  }
+
   /** The first route counts whose condition holds, and for whose topic the record has all labels or fields. */
   #route(): Destination {
     for (const route of this.#home.rules.routes) {
-      const topic = this.#holds(route.where) ? this.#topicOf(route.to) : undefined;
+      const topic = this.#holds(route) ? this.#topicOf(route) : undefined;
       if (topic === undefined) continue;
       if (topic === this.#plan.topic) break;
       const known = this.#destinations.get(topic);
@@ -99,7 +111,7 @@ class RuleRun implements RequestRules {
       const rules = compiledFor(this.#plan.text, [this.#plan.topic, topic]);
       const planned = this.#plan.targets.get(topic);
       const target =
-        this.#nameProblem(rules, route.to, topic) ?? (typeof planned === 'string' ? `${topic}: ${planned}` : planned);
+        this.#nameProblem(rules, route, topic) ?? (typeof planned === 'string' ? `${topic}: ${planned}` : planned);
       const destination = { rules, route, topic, target };
       this.#destinations.set(topic, destination);
       return destination;
@@ -107,10 +119,11 @@ class RuleRun implements RequestRules {
     return this.#home;
   }
 
-  #topicOf(parts: readonly string[]): string | undefined {
+  #topicOf(route: CompiledRoute): string | undefined {
+    const parts = route.to;
     let topic = parts[0] as string;
     for (let at = 1; at < parts.length; at += 2) {
-      const value = this.#view.lookUp(parts[at] as string);
+      const value = this.#placeholderValue(route, parts[at] as string);
       if (!value) return undefined;
       topic += value + (parts[at + 1] as string);
     }
@@ -118,8 +131,8 @@ class RuleRun implements RequestRules {
   }
 
   /** A name is never repaired, because two values would then share a topic and its permissions. */
-  #nameProblem(rules: CompiledRules, parts: readonly string[], topic: string): string | undefined {
-    const names = parts.filter((_, index) => index % 2 === 1);
+  #nameProblem(rules: CompiledRules, route: CompiledRoute, topic: string): string | undefined {
+    const names = route.to.filter((_, index) => index % 2 === 1);
     try {
       validateStreamName(topic);
     } catch (error) {
@@ -127,7 +140,7 @@ class RuleRun implements RequestRules {
       return `a topic: the value of ${names.join(' or ')} does not give a valid name`;
     }
     for (const name of names) {
-      const value = this.#view.lookUp(name) as string;
+      const value = this.#placeholderValue(route, name) as string;
       if (maskedValue(rules, this.#view.foundName, value) !== value)
         return `a topic: its name would show ${name}, which is masked`;
     }

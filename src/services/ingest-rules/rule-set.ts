@@ -21,6 +21,8 @@ export interface RuleSet {
   readonly maxTopics: number;
   /** The masks also cover the agent, Kafka, gRPC appends and HTTP producers. This needs feature level 5. */
   readonly allWriters?: true;
+  /** Conditions and placeholders see the fields that a search sees. A set that was stored below feature level 5 sees fewer. */
+  readonly seesAllFields?: true;
 }
 
 /** The part of a set with `allWriters` that applies to those writers. */
@@ -38,5 +40,10 @@ export function isAmong(choices: readonly string[], text: string): boolean {
 
 export const appliesTo = ({ topics }: Pick<RuleSet, 'topics'>, topic: string): boolean =>
   isAmong(topics, topic) && !systemTopics.has(topic);
+
+/** Whether the set has a condition or a placeholder that sees only the fields that release 0.4.0 saw. */
+export const seesFewerFields = ({ drop, route, seesAllFields }: RuleSet): boolean =>
+  !seesAllFields &&
+  (drop.some((rule) => typeof rule !== 'string') || route.some(({ where, to }) => where.length > 0 || to.length > 1));
 
 export const byName = (left: RuleSet, right: RuleSet): number => (left.name < right.name ? -1 : 1);

@@ -4,7 +4,7 @@ import type * as messages from '../../lib/proto/generated/logboom/v1/ingest_rule
 import type { TableEdits } from '../../server/api/streams/system-table.js';
 import { byName, type MaskSet, type RuleSet } from './rule-set.js';
 
-export interface StoredSet extends Omit<messages.IngestRuleSet, 'name'> {
+export interface StoredSet extends Omit<messages.IngestRuleSet, 'name' | 'seesFewerFields'> {
   readonly set: RuleSet;
 }
 
@@ -58,17 +58,30 @@ export function requireWithinLimits(definitions: readonly string[]): void {
   throw new LogboomError('CONFIGURATION_INVALID', message);
 }
 
-/** @param sets the validated form of each of the request's definitions */
+/** A set goes on seeing fewer fields until its drops or routes change, so that applying an old file again deletes no more. */
+function withReach(given: RuleSet, old: RuleSet | undefined, canSeeAllFields: boolean): RuleSet {
+  const { seesAllFields: _, ...narrow } = given;
+  const selectionOf = ({ drop, route }: RuleSet): string => JSON.stringify([drop, route]);
+  const isKept = old !== undefined && !old.seesAllFields && selectionOf(old) === selectionOf(given);
+  return canSeeAllFields && !isKept ? given : narrow;
+}
+
+/**
+ * @param sets the validated form of each of the request's definitions
+ * @param canSeeAllFields whether every node knows `seesAllFields`
+ */
 export function planApply(
   entries: Entries,
   { definitions, resetTopics }: messages.ApplyIngestRulesRequest,
   sets: readonly RuleSet[],
   stamp: Pick<StoredSet, 'changedBy' | 'changedUnixMs'>,
+  canSeeAllFields: boolean,
 ): Planned<(messages.IngestRuleChange & { readonly stored: StoredSet })[]> {
   const edits = new Map<string, StoredSet>();
-  const result = sets.map((set, index) => {
-    const { name } = set;
+  const result = sets.map((given, index) => {
+    const { name } = given;
     const old = setNamed(entries, name);
+    const set = withReach(given, old?.set, canSeeAllFields);
     const routedTopics = resetTopics ? [] : (old?.routedTopics ?? []);
     if (old?.routedTopics.length === routedTopics.length && JSON.stringify(old.set) === JSON.stringify(set))
       return { name, change: 'unchanged', stored: old };

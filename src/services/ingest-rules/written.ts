@@ -55,6 +55,7 @@ export function readRuleSet(field: ConfigField, names: Set<string>): RuleSet {
     route: given.route ? rulesOf(given.route).map(readRoute) : [],
     maxTopics: given.maxTopics?.count(1, 1000) ?? 100,
     ...(allWriters && { allWriters }),
+    seesAllFields: true,
   };
 }
 

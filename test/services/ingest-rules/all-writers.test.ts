@@ -1,6 +1,7 @@
 /** Masks with `allWriters` on one node, for the writers that number their records. */
 import { appendFile, writeFile } from 'node:fs/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { noLogger, type Logger } from '../../../src/lib/base/ports/logger.js';
 import { TableMirror } from '../../../src/server/api/streams/table-mirror.js';
 import { ClusterView } from '../../../src/server/cluster/common/cluster-view.js';
 import { runHere } from '../../cli/command-runner.js';
@@ -84,6 +85,16 @@ test('a batch that was stored before the masks came is a repeat, and so is one w
   expect(await post(node, line, `${query}&time=auto`)).toMatchObject({ repeated: 1 });
 });
 
+test("the node's log does not quote the records of a masked HTTP producer", async () => {
+  const logged: unknown[] = [];
+  const logger: Logger = { ...noLogger, warn: (...entry) => void logged.push(entry), child: () => logger };
+  const node = await withRules(await startTestNode({ flags: ['--api-enabled'], start: { logger } }));
+  const query = 'producer_id=p&record_number=0&format=json&time_field=t';
+  expect(JSON.stringify(await post(node, '{"t":"token=hunter2"}', query))).toContain('hunter2');
+  expect(JSON.stringify(logged)).toContain('stored with a mark');
+  expect(JSON.stringify(logged)).not.toContain('hunter2');
+});
+
 test('a session keeps its order, although a masked append takes longer than the next', async () => {
   const node = await withRules(await startTestNode({ flags: ['--partitions=1'] }));
   await callsOf(() => node.node.api)('CreateTopic', { name: 'plain', shards: 1 });
@@ -127,6 +138,8 @@ test('allWriters is refused below feature level 5, and apply warns without it', 
   );
   expect(await command(node, 'ingest-rules apply -', withoutOption)).toMatchObject({
     code: 0,
-    errors: expect.stringMatching(/^warning: rule set apps: .*allWriters: true/) as unknown,
+    errors: expect.stringMatching(/^warning: rule set apps: .*allWriters: true.*\n.*see no logfmt/) as unknown,
   });
+  level.mockRestore();
+  expect((await command(node, 'ingest-rules show')).text).toContain('# its drops and routes see no logfmt');
 });

@@ -36,6 +36,8 @@ export interface IngestRuleSet {
   readonly changedUnixMs: number;
   /** The topics that count against the set's maxTopics. */
   readonly routedTopics: readonly string[];
+  /** The set's drops and routes were stored below feature level 5, and see only labels, attributes and the scalars of JSON. */
+  readonly seesFewerFields: boolean;
 }
 
 export interface ListIngestRulesResponse {
@@ -310,7 +312,15 @@ export const ListIngestRulesRequest: MessageFns<ListIngestRulesRequest> = {
 };
 
 function createBaseIngestRuleSet(): IngestRuleSet {
-  return { name: "", definition: "", version: 0, changedBy: "", changedUnixMs: 0, routedTopics: [] };
+  return {
+    name: "",
+    definition: "",
+    version: 0,
+    changedBy: "",
+    changedUnixMs: 0,
+    routedTopics: [],
+    seesFewerFields: false,
+  };
 }
 
 export const IngestRuleSet: MessageFns<IngestRuleSet> = {
@@ -332,6 +342,9 @@ export const IngestRuleSet: MessageFns<IngestRuleSet> = {
     }
     for (const v of message.routedTopics) {
       writer.uint32(50).string(v!);
+    }
+    if (message.seesFewerFields !== false) {
+      writer.uint32(56).bool(message.seesFewerFields);
     }
     return writer;
   },
@@ -397,6 +410,14 @@ export const IngestRuleSet: MessageFns<IngestRuleSet> = {
             message.routedTopics.push(reader.string());
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.seesFewerFields = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -420,6 +441,7 @@ export const IngestRuleSet: MessageFns<IngestRuleSet> = {
     message.changedBy = object.changedBy ?? "";
     message.changedUnixMs = object.changedUnixMs ?? 0;
     message.routedTopics = object.routedTopics?.map((e) => e) || [];
+    message.seesFewerFields = object.seesFewerFields ?? false;
     return message;
   },
 };
