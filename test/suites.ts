@@ -105,6 +105,7 @@ export const slow = [
   'services/groups/{expiry,lag-metrics,members,node,table}',
   'services/ingest/{groups,rate-limits,sink}',
   'services/protocols/kafka/{access,administration,groups/membership,groups/offsets,leader-epochs}',
+  'services/{ingest/repeats,protocols/shippers/{docker-parts,ways-in}}',
   'services/protocols/kafka/records/{client-settings,fetch,produce}',
   'services/protocols/postgres/{connections,dialect,queries}',
   'services/protocols/{http/stalled-reader,http/streamed-append,loki/grafana,loki/from-loki,loki/ruler,otlp/server}',

@@ -56,10 +56,10 @@ export class RecordMasks {
     return masked;
   }
 
-  #needsMasks(rules: CompiledRules, { cutBytes, isUnfinished, isUnread }: OpenRecord): boolean {
+  #needsMasks(rules: CompiledRules, { cutBytes, isUnfinished, isContinued, isUnread }: OpenRecord): boolean {
     for (let index = 0; index < this.#view.attributeCount; index += 1)
       if (this.#view.testAttribute(index, rules.mayMatchField)) return true;
-    return cutBytes > 0 || isUnfinished || isUnread;
+    return cutBytes > 0 || isUnfinished || isContinued === true || isUnread;
   }
 
   #mask({ redactor, mayMatchField }: CompiledRules, record: OpenRecord, marks: Verdict['marks']): boolean {
@@ -89,6 +89,7 @@ export class RecordMasks {
         suspects[index] ? [redactor.maskText(pair[0]), pair[1]] : pair,
       );
       value = isOpaque ? withhold('its encoding may hide a secret') : masked.value;
+      if (record.isContinued) value = withoutFirstWord(value);
     } catch (error) {
       if (!(error instanceof SlowMask)) throw error;
       value = withhold(error.message);
@@ -120,6 +121,12 @@ function unlessSlow(mask: () => string): string {
     if (error instanceof SlowMask) return withheld;
     throw error;
   }
+}
+
+/** No pattern can tell whether the beginning of a continued line is the rest of a secret. */
+function withoutFirstWord(value: Buffer): Buffer {
+  const word = /^[!-\xff]{1,256}[\x80-\xbf]*/.exec(value.toString('latin1', 0, 260))?.[0];
+  return word === undefined ? value : Buffer.concat([Buffer.from(withheld), value.subarray(word.length)]);
 }
 
 const isSame = (one: readonly LabelPair[], other: readonly LabelPair[]): boolean =>

@@ -90,6 +90,8 @@ export class RecordWriter {
   line = 0;
   /** The request broke off within this body, so masks treat the end of each record as a possible part of a secret. */
   isBodyCut = false;
+  /** The records begin within their lines, so masks treat their beginnings as the possible rest of a secret. */
+  beginsWithinLine = false;
   /** The body is a piece of a stream, which has no limit on its records. */
   isStreamed = false;
   readonly times: RecordTimes;
@@ -270,6 +272,15 @@ export class RecordWriter {
     if (this.#admitsAttribute(keyBytes + valueBytes)) writeAttribute(this.#fields, key, keyBytes, value, valueBytes);
   }
 
+  /** Copies attributes that many records share, which `labels` has encoded once. */
+  attributes({ encoded, count, textBytes }: EncodedLabelSet): void {
+    this.#attributes += count;
+    this.#attributeBytes += textBytes;
+    if (!this.#admits(encoded.length)) return;
+    this.#fields.reserve(encoded.length);
+    this.#fields.copy(encoded, 0, encoded.length);
+  }
+
   /** Attributes are text: bytes that are not UTF-8 become U+FFFD, and the record is marked. */
   rawAttribute(key: Uint8Array, keyStart: number, keyEnd: number, value: Uint8Array, start: number, end: number): void {
     if (!isUtf8(key, keyStart, keyEnd) || !isUtf8(value, start, end)) {
@@ -328,6 +339,7 @@ export class RecordWriter {
       labels,
       cutBytes: this.#cutBytes,
       isUnfinished: this.#isUnfinished || this.isBodyCut,
+      isContinued: this.beginsWithinLine,
       isUnread: this.#isUnread,
     });
     if (verdict === undefined) {

@@ -59,6 +59,8 @@ export interface OpenRecord {
   readonly labels: EncodedLabelSet | undefined;
   readonly cutBytes: number;
   readonly isUnfinished: boolean;
+  /** The value is the rest of a line whose beginning the masks do not see. */
+  readonly isContinued?: boolean;
   /** The value is a part of the body that its format could not read. */
   readonly isUnread: boolean;
 }

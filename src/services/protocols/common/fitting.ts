@@ -23,9 +23,6 @@ export const fieldOverheadBytes = 12;
 /** The space that is reserved for the marks, the time and the reference to the labels. */
 const marks = { count: 2, bytes: 128 };
 
-export const attributeBytesOf = (pairs: readonly (readonly [string, string])[]): number =>
-  pairs.reduce((sum, [key, value]) => sum + Buffer.byteLength(key + value) + fieldOverheadBytes, 0);
-
 /** Whether a record can hold `count` labels and attributes with `bytes` in total, and still has space for a value. */
 export function fieldsFit(out: MessageOutput, count: number, bytes: number): boolean {
   const limits = out.limits.records;

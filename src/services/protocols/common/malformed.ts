@@ -1,7 +1,7 @@
 import { LogboomError, type Reason } from '../../../lib/base/errors.js';
-import type { EncodedLabelSet, LabelPair } from '../../ingest/label-sets.js';
+import type { EncodedLabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
-import { attributeBytesOf, writeFittingValue } from './fitting.js';
+import { writeFittingValue } from './fitting.js';
 
 /** This limit is above the number of records that real senders put into a request. */
 const malformedMax = 100_000;
@@ -30,11 +30,11 @@ export function keepUnread(
   cause: string,
   labels?: EncodedLabelSet,
   key?: Uint8Array,
-  attributes: readonly LabelPair[] = [],
+  attributes?: EncodedLabelSet,
 ): void {
   out.begin();
   out.mark('syntax', cause);
-  writeFittingValue(out, part, causeBytes + (labels?.encoded.length ?? 0) + attributeBytesOf(attributes));
-  for (const [name, value] of attributes) out.attribute(name, value);
+  writeFittingValue(out, part, causeBytes + (labels?.encoded.length ?? 0) + (attributes?.encoded.length ?? 0));
+  if (attributes !== undefined) out.attributes(attributes);
   out.endUnread(labels, key);
 }

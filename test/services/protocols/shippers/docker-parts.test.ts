@@ -106,10 +106,12 @@ test('masks see the joined line, and an acknowledged part is stored after a sile
   for (const part of partsOf('paid', ['card=41111', '111111', '11111 ok'])) await first.send(part);
   expect([await first.stored(), await first.files()]).toEqual([[['card=*** ok', undefined]], []]);
 
-  await first.send(partsOf('silent', ['silence', ''])[0]);
+  const [beginning, rest] = partsOf('silent', ['late card=41111', '11111111111 ok']);
+  await first.send(beginning);
   const crashed = await temporaryDirectory();
   await cp(`${first.directory}/fluent-parts`, crashed, { recursive: true });
-  await expect.poll(first.stored, { timeout: 30_000 }).toContainEqual(['silence', 'true']);
+  await expect.poll(first.stored, { timeout: 30_000 }).toContainEqual(['late card=***', 'true']);
+  await first.send(rest);
   await first.send(partsOf('stopped', ['stop', ''])[0]);
   await first.stop();
   expect(await first.files()).toEqual([]);
@@ -118,6 +120,6 @@ test('masks see the joined line, and an acknowledged part is stored after a sile
   const second = await startNode(first.directory);
   await expect
     .poll(async () => (await second.stored()).map(([text]) => text))
-    .toEqual(['card=*** ok', 'silence', 'stop', 'silence']);
+    .toEqual(['card=*** ok', 'late card=***', '*** ok', 'stop', 'late card=***']);
   await expect.poll(second.files).toEqual([]);
 });

@@ -5,7 +5,7 @@ import type { RecordProblem, RecordWriter } from '../../../ingest/record-writer.
 import { JsonFields } from '../../../../lib/parsers/json-fields.js';
 import type { JsonScanner } from '../../../../lib/parsers/common/json-scanner.js';
 import { senderTextMarkOf } from '../../../../lib/parsers/common/valid-text.js';
-import { attributeBytesOf, fieldOverheadBytes, fieldsFit, writeFittingValue } from '../../common/fitting.js';
+import { fieldOverheadBytes, fieldsFit, writeFittingValue } from '../../common/fitting.js';
 import { causeBytes, keepUnread } from '../../common/malformed.js';
 import { encodingMarkOf, TimeHint, type TextOptions } from './text-body.js';
 
@@ -68,8 +68,7 @@ export class JsonRecordMapper {
   readonly #hasUtcField: boolean;
   #fixedPairs: readonly LabelPair[];
   #fixedLabels: EncodedLabelSet;
-  #fixedAttributes: readonly LabelPair[] = [];
-  #fixedAttributeBytes = 0;
+  #fixedAttributes: EncodedLabelSet | undefined;
   #lastLabels: KnownLabels | undefined;
   #envelope: Envelope | undefined;
   #start = 0;
@@ -110,8 +109,7 @@ export class JsonRecordMapper {
 
   /** Replaces the attributes of the options for the following records. */
   setAttributes(pairs: readonly LabelPair[]): void {
-    this.#fixedAttributes = pairs;
-    this.#fixedAttributeBytes = attributeBytesOf(pairs);
+    this.#fixedAttributes = pairs.length === 0 ? undefined : this.#out.labels(pairs);
   }
 
   /** A format that fills `fields` itself calls this in place of `read`. */
@@ -206,7 +204,7 @@ export class JsonRecordMapper {
     const out = this.#out;
     const fields = this.#fields;
     const time = this.#writeTime(message);
-    if (this.#fixedAttributeBytes > 0) this.#writeFixedAttributes();
+    this.#writeFixedAttributes();
     if (message < 0 && this.#envelope === undefined) return;
     for (let index = 0; index < fields.count; index += 1) {
       if (index === message || index === time || this.#isLabel(index)) continue;
@@ -223,7 +221,11 @@ export class JsonRecordMapper {
   }
 
   #writeFixedAttributes(): void {
-    for (const [key, value] of this.#fixedAttributes) this.#out.attribute(key, value);
+    if (this.#fixedAttributes !== undefined) this.#out.attributes(this.#fixedAttributes);
+  }
+
+  get #fixedAttributeBytes(): number {
+    return this.#fixedAttributes?.encoded.length ?? 0;
   }
 
   /** If a key is repeated, the last value counts, as with JSON.parse. A null counts as missing. */

@@ -1,7 +1,7 @@
 /** Makes one record per line, in the same way as `logboom append` reads a file. */
 import { LineReader } from '../../../../lib/content/line-reader.js';
 import { yearsOfBytes } from '../../../../lib/parsers/event-time/years.js';
-import { attributeBytesOf, writeFittingValue } from '../../common/fitting.js';
+import { writeFittingValue } from '../../common/fitting.js';
 import { encodingMarkOf, encodingOfBody, resume, TimeHint, type TextFormat, type TextOptions } from './text-body.js';
 
 /** The first chunk is this short, because the reader copies the chunk in which it looks for a byte order mark. */
@@ -21,15 +21,13 @@ export const linesFormat: TextFormat<TextOptions> = {
     const lineEnds = hasProducer ? 'lf' : after?.lineEnds;
     const reader = new LineReader({ lineBytesMax, encoding, binary: isBinary, lineEnds }, start);
     const labelSet = out.labels(labels);
+    const shared = attributes.length === 0 ? undefined : out.labels(attributes);
     const keyBytes = key === undefined ? undefined : Buffer.from(key);
     const timeHint = new TimeHint(out, after === undefined);
     const { hints } = timeHint;
     const { isAuto, finder } = out.times;
     const isWhole = after === undefined && piece?.end !== 'open';
     const years = isAuto && isWhole ? yearsOfBytes(body, finder.nowMs) : undefined;
-    const writeAttributes = (): void => {
-      for (const [name, value] of attributes) out.attribute(name, value);
-    };
     const take = (isCut = false): void => {
       const { buffer, start, end, oversizeBytes, warning } = reader;
       out.line += 1;
@@ -38,7 +36,7 @@ export const linesFormat: TextFormat<TextOptions> = {
         return out.reject('RECORD_TOO_LARGE', `it has ${oversizeBytes} bytes, limits.recordBytes is ${lineBytesMax}`);
       out.begin();
       out.value(buffer, start, end);
-      if (attributes.length > 0) writeAttributes();
+      if (shared !== undefined) out.attributes(shared);
       // The sender of a stream may never see a response, so its long lines are cut and not rejected.
       if (piece !== undefined && (oversizeBytes > 0 || out.problemWith(labelSet) !== undefined)) {
         out.begin();
@@ -46,10 +44,10 @@ export const linesFormat: TextFormat<TextOptions> = {
         writeFittingValue(
           out,
           buffer.subarray(start, end),
-          labelSet.encoded.length + attributeBytesOf(attributes),
+          labelSet.encoded.length + (shared?.encoded.length ?? 0),
           missingBytes,
         );
-        writeAttributes();
+        if (shared !== undefined) out.attributes(shared);
       }
       if (isCut) out.mark('syntax', 'the request broke off within this line');
       const misencoded =

@@ -7,7 +7,7 @@ import { JsonWriter } from './json-writer.js';
 import { Kind, PackReader } from './message-pack.js';
 import type { LabelPair } from '../../../ingest/label-sets.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
-import type { LineParts } from './line-parts.js';
+import type { JoinedLine, LineParts } from './line-parts.js';
 
 const tagBytesMax = 1024;
 const notAnEntry = 'expected a time and a map in MessagePack, within ingest.nesting and limits.recordBytes';
@@ -51,11 +51,15 @@ export class EntryWriter implements Envelope {
   }
 
   /** Writes a joined line, which may belong to an earlier message. */
-  writeLine(tag: Buffer, pair: Buffer): void {
+  writeLine({ tag, pair, hasBeginning, hasEnd }: JoinedLine): void {
+    const out = this.#out;
     const [ownTag, group] = [this.#tag, this.#group];
     const isOther = ownTag?.equals(tag) !== true;
     if (isOther) this.#setSource(tag, undefined);
+    out.beginsWithinLine = !hasBeginning;
+    out.isBodyCut = !hasEnd;
     this.#writeWholePair(new PackReader(pair));
+    out.beginsWithinLine = out.isBodyCut = false;
     if (isOther) this.#setSource(ownTag, group);
   }
 

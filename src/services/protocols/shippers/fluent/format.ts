@@ -35,7 +35,7 @@ export const fluentFormat: Format<ForwardOptions, RecordWriter, ForwardReport> =
   name: 'fluent',
   decode(body, out, { lineBytesMax, isFinal }) {
     const entries = new EntryWriter(out);
-    const parts = new LineParts(lineBytesMax, (tag, pair) => entries.writeLine(tag, pair));
+    const parts = new LineParts(lineBytesMax, (line) => entries.writeLine(line));
     // One search of the bytes costs less than a look at each entry, and few bodies have parts.
     const watchForParts = (bytes: Buffer): void =>
       void (entries.parts ??= bytes.includes(partIdKey) ? parts : undefined);

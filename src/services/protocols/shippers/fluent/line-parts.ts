@@ -29,8 +29,15 @@ interface Line {
   bytes: number;
 }
 
-/** Receives the time and the record of a joined line in MessagePack. */
-type OnLine = (tag: Buffer, pair: Buffer) => void;
+export interface JoinedLine {
+  readonly tag: Buffer;
+  /** Its time and its record, in MessagePack. */
+  readonly pair: Buffer;
+  readonly hasBeginning: boolean;
+  readonly hasEnd: boolean;
+}
+
+type OnLine = (line: JoinedLine) => void;
 
 const idName = 'partial_id';
 export const partIdKey = Buffer.from(idName);
@@ -94,11 +101,10 @@ export class LineParts {
       'log',
       Buffer.concat(parts.map(({ log }) => log)),
       ...(isLast && ordinal === 1 ? [] : [idName, Buffer.from(id, 'latin1'), 'partial_ordinal', String(ordinal)]),
-      // Masks then take the end of the text for the possible beginning of a secret.
       ...(isLast ? [] : ['unfinished', 'true']),
     ];
     const record = [headOf(0xdf, fields.length + added.length / 2), ...fields, ...added.flatMap(packed)];
-    this.#onLine(tag, Buffer.concat([time, ...record]));
+    this.#onLine({ tag, pair: Buffer.concat([time, ...record]), hasBeginning: ordinal === 1, hasEnd: isLast });
   }
 }
 
