@@ -121,7 +121,7 @@ export function filterText({ isInLine, name, isExcluded, value }: Filter): strin
   return `${isInLine ? 'field.' : ''}${isLogqlName(name) ? name : quote(name)}${isExcluded ? '!=' : '='}${value}`;
 }
 
-const writtenFilter = /^(field\.)?([a-zA-Z_]\w*|(?<=\.)"(?:[^"\\\0-\x1f]|\\["\\bfnrt]|\\u[\da-f]{4})*")(!?)=(.*)$/s;
+const writtenFilter = /^(field\.)?([a-zA-Z_]\w*|(?<=\.)"(?:[^"\\\p{Cc}]|\\["\\bfnrt]|\\u[\da-f]{4})*")(!?)=(.*)$/su;
 
 export function parseFilter(text: string): Filter | undefined {
   const [, field, written, not, value = ''] = writtenFilter.exec(text) ?? [];

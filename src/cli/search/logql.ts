@@ -1,5 +1,5 @@
 /** Translates the arguments of `search` into LogQL. */
-import { labelName } from '../../services/query/common/records.js';
+import { isBeyondAscii, labelName } from '../../services/query/common/records.js';
 import { UsageError } from '../common/failure.js';
 import { escapeControls, escapeQuotedControls } from '../common/format.js';
 import { areSubstrings, quoteRegexp, regexpOfPatterns } from './patterns.js';
@@ -35,12 +35,15 @@ export function regexpOfGlob(glob: string): string {
   });
 }
 
-/** The values that each label may have, by its name in LogQL. */
+/** The values that each label may have, by its name in a hit. */
 export type LabelChoices = ReadonlyMap<string, readonly string[]>;
 
 export function labelChoices(pairs: readonly (readonly [key: string, value: string])[]): LabelChoices {
   const choices = new Map<string, string[]>();
-  for (const [key, value] of pairs) choices.set(labelName(key), [...(choices.get(labelName(key)) ?? []), value]);
+  for (const [key, value] of pairs) {
+    const name = isBeyondAscii(key) ? key : labelName(key);
+    choices.set(name, [...(choices.get(name) ?? []), value]);
+  }
   return choices;
 }
 
@@ -62,11 +65,14 @@ function lineFilter(patterns: Patterns): string {
 }
 
 export function logQueryOf(topics: readonly string[], labels: LabelChoices, patterns: Patterns): string {
-  const matchers = [
-    oneOf('topic', topics, regexpOfGlob, !topics.some(isGlob)),
-    ...[...labels].map(([name, values]) => oneOf(name, values, quoteRegexp)),
-  ];
-  return `{${matchers.join(', ')}}${lineFilter(patterns)}`;
+  const matchers = [oneOf('topic', topics, regexpOfGlob, !topics.some(isGlob))];
+  let stages = lineFilter(patterns);
+  for (const [name, values] of labels) {
+    // A selector cannot tell such names of one length apart.
+    if (isBeyondAscii(name)) stages += ` | ${oneOf(`field(${quote(name)})`, values, quoteRegexp)}`;
+    else matchers.push(oneOf(name, values, quoteRegexp));
+  }
+  return `{${matchers.join(', ')}}${stages}`;
 }
 
 /** Event times are 64 bits of nanoseconds. */

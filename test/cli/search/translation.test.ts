@@ -97,3 +97,11 @@ test('a histogram widens its bars to fit, in whatever order the times come', () 
     '1970-01-01T00:00:00.005Z to 1970-01-01T00:09:00.005Z, up to 4 in 1m',
   ]);
 });
+
+test('a label in another script is selected by its own name', () => {
+  const labels = labelChoices([
+    ['状态', '失败'],
+    ['a.b', 'c'],
+  ]);
+  expect(logQueryOf(['web'], labels, { texts: ['x'] })).toBe('{topic="web", a_b="c"} |= "x" | field("状态")="失败"');
+});

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { fieldsOf, type Hit } from '../../../console/src/explore/hits.js';
-import { logQueryOf } from '../../../console/src/explore/logql.js';
+import { fieldsOf, shownFieldsOf, shownLabelsOf, type Hit } from '../../../console/src/explore/hits.js';
+import { filterText, logQueryOf, parseFilter } from '../../../console/src/explore/logql.js';
 import { labelsOf, run } from '../../services/query/pipeline/records.js';
 
 const hitOf = (line: string, more: Partial<Hit> = {}): Hit => ({
@@ -34,4 +34,21 @@ test('a click on the error of a stage filters before the error is dropped', () =
   expect(logQueryOf({ mode: 'logql', query: '{} | json', words: [], parses_lines: false }, filters)).toBe(
     '{} | json\n | __error__="JSONParserErr" | json | logfmt | drop __error__ | a="1"',
   );
+});
+
+test("a record shows each value once, and a click finds it by its sender's name", () => {
+  const hit = hitOf('{"a":{"b":"1"},"a_b":"2","城市":"杭州","http":{"status":200}}', {
+    labels: { citt_: 'Roma', città: 'Roma' },
+    attributes: { __: '访客', 用户: '访客', 状态: '失败' },
+  });
+  const shown = [...shownLabelsOf(hit), ...shownFieldsOf(hit)];
+  expect(shown.map(({ name, value }) => `${name}=${value}`).join(' ')).toBe(
+    'città=Roma http_status=200 用户=访客 状态=失败 a.b=1 a_b#2=2 城市=杭州',
+  );
+  const filters = shown.map((field) => ({ ...field, isExcluded: false }));
+  expect(filters.map((filter) => parseFilter(filterText(filter)))).toEqual(filters);
+  const query = logQueryOf({ mode: 'search', query: '{}', words: [], parses_lines: false }, filters);
+  expect(run(query, hit.line!, { città: 'Roma' }, { 用户: '访客', 状态: '失败' }), query).toBeDefined();
+  // Counts group by LogQL's names, so the facets must get no others.
+  expect(fieldsOf(hit).map(({ name }) => name)).toEqual(['__', 'a_b', '___extracted', 'http_status']);
 });

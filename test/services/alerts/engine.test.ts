@@ -345,6 +345,14 @@ describe('a receiver', () => {
   });
 });
 
+test('a rule with field() needs feature level 5', async () => {
+  const world = new AlertWorld();
+  const rules = [{ alert: 'A', expr: '{} | a="b" or field("tags")="nginx"' }];
+  await expect(world.apply(rules)).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
+  world.featureLevel = 5;
+  await expect(world.apply(rules)).resolves.toEqual([]);
+});
+
 test('a rule that release 0.3.0 cannot parse needs feature level 4', async () => {
   const world = new AlertWorld();
   const rules = [{ alert: 'A', expr: '{} | status="502" or __line__ =~ anywhere "timeout"' }];

@@ -40,3 +40,24 @@ test('logql_matches and logql_field see a row as a search does, with the index a
     expect(`${reason} ${message}`).toMatch(/^SQL_INVALID logql_/);
   }
 });
+
+test("a row has the fields whose names collide in LogQL, and the functions find them by their sender's names", async () => {
+  const node = await startTestNode({ flags: ['--query-index-interval-ms=10'] });
+  const client = clientOf(node);
+  await client.topics.create('web', { shards: 1 });
+  const records = [
+    { value: 'a', attributes: { 用户: '访客', 状态: '失败' } },
+    { value: '{"用户":"失败","状态":"成功"}' },
+  ];
+  await client.append('web', records);
+  await indexCaughtUp(node);
+  const columns = `attributes->>'状态', attributes->>'__', logql_field(line, attributes, '状态')`;
+  const passing = `SELECT seq FROM web WHERE logql_matches(line, attributes, '{} | field("状态")="失败"')`;
+  for (const noPushdown of [false, true]) {
+    expect(await rowsOf(node, `SELECT ${columns} FROM web ORDER BY seq`, { noPushdown })).toEqual([
+      ['失败', '访客', '失败'],
+      [null, null, '成功'],
+    ]);
+    expect(await rowsOf(node, passing, { noPushdown })).toEqual([[0]]);
+  }
+});

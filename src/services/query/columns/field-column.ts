@@ -6,7 +6,7 @@ import { isBeyondAscii } from '../common/records.js';
 import type { FieldCondition } from '../common/syntax.js';
 import { isReservedName } from '../pipeline/field-filter.js';
 import { errorLabel } from '../pipeline/stage.js';
-import { namesOnPath } from '../records/sent-values.js';
+import { namesOnPath } from '../pipeline/sent-values.js';
 import { otherFields } from '../segment/field-list.js';
 import { firstCode, noCode, unknownCode, type Column, type ColumnValues } from '../segment/values.js';
 import { computed, perBlock, unknownColumn, type ColumnOf } from './derived.js';

@@ -27,6 +27,9 @@ export const topicLabel = 'topic';
 /** Every record has this label or attribute. */
 export const detectedLevelLabel = 'detected_level';
 
+/** An attribute or a parsed field gets this suffix if the record has its name already. */
+export const extractedSuffix = '_extracted';
+
 /** LogQL's names have letters, digits and `_`, and begin with no digit. */
 export function labelName(key: string): string {
   const name = key.replaceAll(/[^a-zA-Z0-9_]/gu, '_');

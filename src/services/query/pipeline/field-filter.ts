@@ -2,7 +2,7 @@
 import { isErasureMode } from '../common/erasure-mode.js';
 import { detectedLevelLabel, topicLabel } from '../common/records.js';
 import type { FieldCondition } from '../common/syntax.js';
-import { storedValues, type SentValues } from '../records/sent-values.js';
+import { storedValues, type SentValues } from './sent-values.js';
 import { comparisons } from './label-filter.js';
 import { compileMatcher } from './matcher.js';
 import { compileOrder } from './quantity-order.js';

@@ -1,7 +1,7 @@
 /** Compiles the selector and the stages of a log query. */
 import type { PipelineEntry, Labels, QueryPipeline, RecordView, Requirements } from '../common/records.js';
 import type { LogQuery, Stage } from '../common/syntax.js';
-import { SentValues } from '../records/sent-values.js';
+import { SentValues } from './sent-values.js';
 import { compileDecolorize } from './decolorize.js';
 import { detectedLevelLabel } from './detected-level.js';
 import { compileDropOrKeep } from './drop-keep.js';

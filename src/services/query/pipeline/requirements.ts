@@ -12,7 +12,7 @@ import type {
 } from '../common/syntax.js';
 import { parseRegexp } from '../../../lib/parsers/regexp-tree.js';
 import { invalidQuery } from '../common/errors.js';
-import { namesOnPath } from '../records/sent-values.js';
+import { namesOnPath } from './sent-values.js';
 import { effectsOf } from './effects.js';
 import { isReservedName } from './field-filter.js';
 import { literalOf } from './needle.js';

@@ -12,8 +12,7 @@ import type { Budget } from './templates/values.js';
 export const errorLabel = '__error__';
 export const errorDetailsLabel = '__error_details__';
 
-/** A parser adds this suffix to a name that the record has already. */
-export const extractedSuffix = '_extracted';
+export { extractedSuffix } from '../common/records.js';
 
 export function isErrorLabel(name: string): boolean {
   return name === errorLabel || name === errorDetailsLabel;

@@ -1,6 +1,6 @@
 /** Labels and attributes of stored records, under their LogQL names. */
 import { readAttributes } from '../../../lib/records/reader.js';
-import { isBeyondAscii, labelName, topicLabel } from '../common/records.js';
+import { extractedSuffix, isBeyondAscii, labelName, topicLabel } from '../common/records.js';
 import type { Labels, OddField, SentField } from '../common/records.js';
 
 const cachedMax = 4096;
@@ -102,7 +102,7 @@ function readFields(fields: StoredFields, taken: Labels, bytes: Buffer, start: n
 
 function freeName(plain: string, taken: Labels): string {
   let name = plain;
-  while (taken.has(name)) name += '_extracted';
+  while (taken.has(name)) name += extractedSuffix;
   return name;
 }
 

@@ -1,10 +1,9 @@
 /** Writes the Hit message of query.proto. */
 import { ByteBuffer, utf8Bytes } from '../../../lib/base/byte-buffer.js';
 import { writeAttributes } from '../../../lib/records/writer.js';
-import { detectedLevelLabel, topicLabel } from '../common/records.js';
+import { detectedLevelLabel, extractedSuffix, topicLabel } from '../common/records.js';
 import type { EncodedHit, EntryFields, Labels, OddField, PipelineEntry } from '../common/records.js';
 import { shownPairsOf } from '../common/shown-fields.js';
-import { extractedSuffix } from '../pipeline/stage.js';
 
 /** The tags, lengths and numbers of a Hit take less than this. */
 const hitFramingBytes = 48;

@@ -1,7 +1,8 @@
 /** The functions by which a statement sees a row as a search sees its record. They run LogQL's own pipeline. */
 import { BOOLEAN, DuckDBScalarFunction, VARCHAR, type DuckDBType } from '@duckdb/node-api';
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { labelName, type RecordView } from '../../query/common/records.js';
+import { isBeyondAscii, labelName, type RecordView } from '../../query/common/records.js';
+import { SentValues } from '../../query/pipeline/sent-values.js';
 import { pipelineOf } from '../../query/scan/compiled.js';
 import { fieldQueryOf, recordsWith } from '../../query/scan/row-columns.js';
 import { invalidStatement } from '../common/errors.js';
@@ -29,6 +30,14 @@ const definitions: readonly Definition[] = [
     returnType: VARCHAR,
     prepare(key) {
       const name = labelName(key);
+      // LogQL gives the same name to all such keys of one length.
+      if (isBeyondAscii(key)) {
+        const sent = new SentValues();
+        return (record) => {
+          sent.forget();
+          return sent.of(record, { key, name })[0] ?? null;
+        };
+      }
       const pipeline = pipelineOf(fieldQueryOf(name));
       return (record) => pipeline.run(record)?.label(name) || null;
     },

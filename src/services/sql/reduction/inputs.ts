@@ -1,5 +1,5 @@
 /** Recognizes the expressions that a scan can compute from columns. */
-import { labelName } from '../../query/common/records.js';
+import { isBeyondAscii, labelName } from '../../query/common/records.js';
 import type { RowInput } from '../../query/scan/row-columns.js';
 import { extractionOf } from '../syntax/attributes.js';
 import { isValid, quoted } from '../syntax/bounds.js';
@@ -65,7 +65,7 @@ export function inputOf(node: SqlNode, usage: Usage, scope: Scope): RowInput | u
   const argument = columnOf(second) === 'attributes' ? constantTextOf(third, scope) : undefined;
   if (argument === undefined) return undefined;
   // The functions see neither the topic nor the time.
-  if (name === 'logql_field' && !/^topic$|^__|_extracted$/.test(labelName(argument)))
+  if (name === 'logql_field' && !isBeyondAscii(argument) && !/^topic$|^__|_extracted$/.test(labelName(argument)))
     return { kind: 'field', name: labelName(argument) };
   if (name === 'logql_matches' && argument === scope.search && !argument.includes('{{'))
     return { kind: 'search', readsLevel: argument.includes('detected_level') };

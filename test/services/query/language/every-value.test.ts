@@ -70,7 +70,10 @@ function rowsOf(lines: readonly Line[]): Record<string, string>[] {
   return lines.map(() => {
     reader.next();
     const beginning = beginningOf(reader.labels, undefined);
-    return JSON.parse(beginning + endAfter(beginning, reader.labels, reader.attributes(), undefined));
+    return JSON.parse(beginning + endAfter(beginning, reader.labels, reader.attributes(), undefined)) as Record<
+      string,
+      string
+    >;
   });
 }
 
@@ -143,7 +146,7 @@ function valuesOf(document: Document, name: string): string[] | undefined {
 }
 
 const tests = fc.oneof(
-  scalars.map((value) => [`==${JSON.stringify(String(value))}`, (each: string) => each === String(value)] as const),
+  scalars.map(textOf).map((value) => [`==${JSON.stringify(value)}`, (each: string) => each === value] as const),
   fc.constantFrom<readonly [string, (value: string) => boolean]>(
     ['!=*', () => true],
     ['=~"cust-.*"', (value) => value.startsWith('cust-')],

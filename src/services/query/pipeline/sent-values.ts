@@ -6,11 +6,11 @@
  */
 import { JsonError, JsonScanner } from '../../../lib/parsers/common/json-scanner.js';
 import { isBeyondAscii, labelName, type Labels, type RecordView } from '../common/records.js';
-import { jsonParser, nestingMax, notAnObject, type JsonParser } from '../pipeline/json.js';
-import { logfmtPairsParser } from '../pipeline/logfmt.js';
-import type { BytesParser } from '../pipeline/parser.js';
+import { jsonParser, nestingMax, notAnObject, type JsonParser } from './json.js';
+import { logfmtPairsParser } from './logfmt.js';
+import type { BytesParser } from './parser.js';
 
-export interface FieldName {
+interface FieldName {
   readonly key: string;
   /** LogQL's name for the key. */
   readonly name: string;
