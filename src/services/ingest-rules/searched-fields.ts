@@ -2,7 +2,7 @@
  * Finds the values of a field as a search does, in a record that is not stored yet. It is the twin of `SentValues` in
  * src/services/query, which decodes every attribute and would slow ingest down. test/services/ingest-rules/where.test.ts compares the two.
  */
-import { fieldKey, KnownKeys, type FieldKey } from '../../lib/parsers/common/fields.js';
+import { fieldKey, indexOfByte, KnownKeys, type FieldKey } from '../../lib/parsers/common/fields.js';
 import { JsonError, JsonScanner } from '../../lib/parsers/common/json-scanner.js';
 import { LogfmtPairs } from '../../lib/parsers/common/logfmt.js';
 import { JsonFields } from '../../lib/parsers/json-fields.js';
@@ -14,8 +14,6 @@ import { isAmong } from './rule-set.js';
 interface FieldName extends FieldKey {
   /** `http_status` also finds `http.status`. Two words of another script have only their length in common. */
   readonly hasOtherSpellings: boolean;
-  /** A line has this text if logfmt finds the field in it, in any spelling. */
-  readonly pairMark: Buffer;
 }
 
 /** Shippers put each line under one of these names, and the record does not keep the name. */
@@ -37,6 +35,7 @@ export class SearchedFields {
   /** The keys of the record's JSON, once it is parsed. */
   readonly #jsonKeys: FieldKey[] = [];
   #jsonOfRecord = -1;
+  #logfmtOfRecord = -1;
   #values: string[] | undefined;
 
   constructor(view: RecordView) {
@@ -123,10 +122,14 @@ export class SearchedFields {
   #findInLogfmt(name: FieldName, isExact: boolean): void {
     const { fields, valueEnd } = this.#view.record;
     const { bytes } = fields;
-    const start = this.#textStart();
-    if (!bytes.subarray(start, valueEnd).includes(name.pairMark)) return;
-    logfmt.read(bytes, start, valueEnd);
+    if (this.#logfmtOfRecord !== this.#view.recordCount) {
+      this.#logfmtOfRecord = this.#view.recordCount;
+      const start = this.#textStart();
+      // Most lines have no `=`, and looking for one costs less than parsing.
+      logfmt.read(bytes, start, indexOfByte(bytes, 0x3d, start, valueEnd) < 0 ? start : valueEnd);
+    }
     for (let index = 0; index < logfmt.count; index += 1) {
+      if (isExact && logfmt.keyEnd(index) - logfmt.keyStart(index) !== name.bytes) continue;
       const key = keys.of(bytes, logfmt.keyStart(index), logfmt.keyEnd(index));
       if (isKey(key, name, isExact) && this.#push(key, logfmt.value(index))) return;
     }
@@ -162,8 +165,7 @@ function nameOf(text: string): FieldName {
     if (names.size === namesMax) names.clear();
     const key = fieldKey(text);
     const hasOtherSpellings = key.queryName.includes('_') && key.bytes === text.length;
-    const lastWord = hasOtherSpellings ? key.queryName.slice(key.queryName.lastIndexOf('_') + 1) : text;
-    names.set(text, (name = { ...key, hasOtherSpellings, pairMark: Buffer.from(`${lastWord}=`) }));
+    names.set(text, (name = { ...key, hasOtherSpellings }));
   }
   return name;
 }
