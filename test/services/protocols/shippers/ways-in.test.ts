@@ -35,6 +35,16 @@ const rules = {
   mask: ['card=(?<value>\\d+)'],
 };
 
+/** Random documents seldom meet a rule, so these come with them. */
+const ruled: Fields[] = [
+  { 状态: 'skip' },
+  { 状态: ['alice', 'skip'], message: 'alice' },
+  { имя: { ключ: 503 }, message: 'alice' },
+  { имя: [{ ключ: 7 }, { ключ: 503 }] },
+  { message: 'skip' },
+  { card: 4_111_111_111, message: 'alice' },
+];
+
 /** Returns each scalar with the name by which a search finds it. */
 function leavesOf(value: Value, name = ''): [name: string, text: string][] {
   if (typeof value !== 'object') return [[name, String(value)]];
@@ -102,7 +112,7 @@ test('one document, sent by each protocol, is found by the same searches and mee
   const lists = fc.array(documents, { minLength: 10, maxLength: 20 });
   const property = fc.asyncProperty(lists, fc.array(fc.nat(), { minLength: 8, maxLength: 8 }), async (list, choices) => {
     round += 'r';
-    const sent = list.map((each, place): Fields => ({ ...each, round, id: `doc${'n'.repeat(place + 1)}x` }));
+    const sent = [...list, ...ruled].map((each, place): Fields => ({ ...each, round, id: `doc${'n'.repeat(place + 1)}x` }));
     await send(sent);
     const kept = sent.filter((each) => !isDropped(each));
     const check = async (search: string, holds: (document: Fields) => boolean): Promise<void> => {
