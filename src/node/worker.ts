@@ -1,6 +1,6 @@
 /** This is the entry point of the ingest worker threads. */
 import { decodeTask } from '../services/ingest/decode-task.js';
-import { compareTask } from '../services/ingest/repeats/compare-task.js';
+import { compareTask } from '../services/ingest/compare-task.js';
 import { serveTasks, type Task } from '../lib/platform/worker-pool.js';
 import { jsonFormat } from '../services/protocols/http/records/json-format.js';
 import { linesFormat } from '../services/protocols/http/records/lines-format.js';

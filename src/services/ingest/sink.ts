@@ -30,7 +30,7 @@ import type { StoredRequest } from './ingest-metrics.js';
 import type { IngestLimits } from './limits.js';
 import type { TimeSetting } from './record-times.js';
 import type { Mark, RecordProblem, RecordWriter } from './record-writer.js';
-import type { RepeatCheckParts } from './repeats/repeat-check.js';
+import type { RepeatCheckParts } from './repeat-check.js';
 import type { RulePlan, RuleSource } from './rules.js';
 import type { WriteBody, IngestProducer, Write } from './write.js';
 

@@ -11,7 +11,7 @@ import { shardName } from '../../lib/base/shards.js';
 import { freeBytes } from '../../lib/platform/free-bytes.js';
 import { callerGaveUp } from '../../server/api/common/calls.js';
 import { isRateLimited, isTransient } from './errors.js';
-import { RepeatCheck, type RepeatCheckParts } from './repeats/repeat-check.js';
+import { RepeatCheck, type RepeatCheckParts } from './repeat-check.js';
 import { retrying } from './retrying.js';
 import { streamOf } from './rules.js';
 import type { RequestContext } from '../../server/api/api.js';

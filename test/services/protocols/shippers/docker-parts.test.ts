@@ -89,7 +89,7 @@ async function startNode(directory?: string) {
   await client.ingestRules.apply([mask]);
   /** Sends an event on a connection of its own, and waits for its acknowledgement. */
   const send = async (event: object | undefined): Promise<void> => {
-    const sender = await Sender.connect(portOf(started.node.addresses.fluent as string));
+    const sender = await Sender.connect(portOf(started.node.addresses.fluent));
     await sender.send(pack(['app', seconds, event, { chunk: 'c' }]));
     await expect.poll(() => unpackAll(sender.received)).toEqual([{ ack: 'c' }]);
   };

@@ -72,9 +72,15 @@ const logRecordOf = ({ message, ...rest }: Fields): object =>
 /** The path and the body of each way over HTTP. Its topic is `way-` and its name. */
 const requests: Record<string, (list: Fields[]) => [path: string, body: string]> = {
   json: (list) => ['/v1/topics/way-json/records', ndjson(...list)],
-  bulk: (list) => ['/elasticsearch/way-bulk-2026.01.31/_bulk', ndjson(...list.flatMap((each) => [{ index: {} }, each]))],
+  bulk: (list) => [
+    '/elasticsearch/way-bulk-2026.01.31/_bulk',
+    ndjson(...list.flatMap((each) => [{ index: {} }, each])),
+  ],
   hec: (list) => ['/services/collector?index=way-hec-000007', ndjson(...list.map((event) => ({ event })))],
-  otlp: (list) => ['/v1/logs', JSON.stringify({ resourceLogs: [{ scopeLogs: [{ logRecords: list.map(logRecordOf) }] }] })],
+  otlp: (list) => [
+    '/v1/logs',
+    JSON.stringify({ resourceLogs: [{ scopeLogs: [{ logRecords: list.map(logRecordOf) }] }] }),
+  ],
   loki: (list) => {
     const entries = list.map((each) => [`${Date.now()}000000`, JSON.stringify(each)]);
     return ['/loki/api/v1/push', JSON.stringify({ streams: [{ stream: { job: 'j' }, values: entries }] })];
@@ -89,7 +95,7 @@ test('one document, sent by each protocol, is found by the same searches and mee
   onTestFinished(() => client.close());
   await client.ingestRules.apply([rules]);
   const send = async (list: Fields[]): Promise<void> => {
-    const sender = await Sender.connect(portOf(node.addresses.fluent as string));
+    const sender = await Sender.connect(portOf(node.addresses.fluent));
     await sender.send(pack(['t', list.map((each) => [0, each]), { chunk: 'c' }]));
     for (const [way, requestOf] of Object.entries(requests)) {
       const [path, body] = requestOf(list);
@@ -100,7 +106,11 @@ test('one document, sent by each protocol, is found by the same searches and mee
   };
   /** Returns the ids that a search finds in each topic. */
   const find = async (search: string): Promise<Record<string, string[]>> => {
-    const body = new URLSearchParams([['query', compileText(search).query], ['limit', '1000'], ...topics.map((topic) => ['topic', topic])]);
+    const body = new URLSearchParams([
+      ['query', compileText(search).query],
+      ['limit', '1000'],
+      ...topics.map((topic) => ['topic', topic]),
+    ]);
     const answer = await fetch(`${node.addresses.api}/v1/query`, { method: 'POST', body });
     const { hits } = (await answer.json()) as { hits: { topic: string }[] };
     const idsIn = (topic: string): string[] =>
@@ -110,27 +120,41 @@ test('one document, sent by each protocol, is found by the same searches and mee
 
   let round = '';
   const lists = fc.array(documents, { minLength: 10, maxLength: 20 });
-  const property = fc.asyncProperty(lists, fc.array(fc.nat(), { minLength: 8, maxLength: 8 }), async (list, choices) => {
-    round += 'r';
-    const sent = [...list, ...ruled].map((each, place): Fields => ({ ...each, round, id: `doc${'n'.repeat(place + 1)}x` }));
-    await send(sent);
-    const kept = sent.filter((each) => !isDropped(each));
-    const check = async (search: string, holds: (document: Fields) => boolean): Promise<void> => {
-      const ids = kept.filter(holds).map(({ id }) => id as string).toSorted();
-      expect(await find(`round=="${round}" ${search}`), search).toEqual(Object.fromEntries(topics.map((topic) => [topic, ids])));
-    };
-    await check('', () => true);
-    await check('4111111111', () => false);
-    await check('card=="***"', (each) => 'card' in each);
-    const leaves = list.flatMap((each) => leavesOf(each)).filter(([name]) => name !== 'card');
-    for (const choice of choices) {
-      const [name, text] = leaves[choice % leaves.length] ?? ['message', 'alice'];
-      const term = `${name}==${JSON.stringify(text)}`;
-      await check(term, (each) => has(each, name, text));
-      await check(`NOT (${term})`, (each) => !has(each, name, text));
-      if (texts.includes(text)) await check(JSON.stringify(text), (each) => leavesOf(each).some((leaf) => leaf[1] === text));
-    }
-  });
+  const property = fc.asyncProperty(
+    lists,
+    fc.array(fc.nat(), { minLength: 8, maxLength: 8 }),
+    async (list, choices) => {
+      round += 'r';
+      const sent = [...list, ...ruled].map((each, place): Fields => ({
+        ...each,
+        round,
+        id: `doc${'n'.repeat(place + 1)}x`,
+      }));
+      await send(sent);
+      const kept = sent.filter((each) => !isDropped(each));
+      const check = async (search: string, holds: (document: Fields) => boolean): Promise<void> => {
+        const ids = kept
+          .filter(holds)
+          .map(({ id }) => id as string)
+          .toSorted();
+        expect(await find(`round=="${round}" ${search}`), search).toEqual(
+          Object.fromEntries(topics.map((topic) => [topic, ids])),
+        );
+      };
+      await check('', () => true);
+      await check('4111111111', () => false);
+      await check('card=="***"', (each) => 'card' in each);
+      const leaves = list.flatMap((each) => leavesOf(each)).filter(([name]) => name !== 'card');
+      for (const choice of choices) {
+        const [name, text] = leaves[choice % leaves.length] ?? ['message', 'alice'];
+        const term = `${name}==${JSON.stringify(text)}`;
+        await check(term, (each) => has(each, name, text));
+        await check(`NOT (${term})`, (each) => !has(each, name, text));
+        if (texts.includes(text))
+          await check(JSON.stringify(text), (each) => leavesOf(each).some((leaf) => leaf[1] === text));
+      }
+    },
+  );
   await fc.assert(property, { numRuns: rounds(3, 60), endOnFailure: true });
 
   const byIndex = await find('_index:way-bulk-2026.01.31 OR _index:way-hec-000007');

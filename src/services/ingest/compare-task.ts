@@ -1,12 +1,12 @@
 /** Compares a producer's batch with its stored records, apart from what the node has done to them: times, marks and masks. */
-import { parseErrorKey } from '../../../lib/base/marks.js';
-import { Codec } from '../../../lib/base/ports/compressor.js';
-import { readAttributes, RecordReader } from '../../../lib/records/reader.js';
-import { compressZstd, decompressRecordSet } from '../../../lib/zstd/sync.js';
-import { BatchMaker, type EncodedBatch } from '../batch-maker.js';
-import type { LabelPair } from '../label-sets.js';
-import type { StreamsLimits } from '../../../core/streams/index.js';
-import type { Task } from '../../../lib/platform/worker-pool.js';
+import { parseErrorKey } from '../../lib/base/marks.js';
+import { Codec } from '../../lib/base/ports/compressor.js';
+import { readAttributes, RecordReader } from '../../lib/records/reader.js';
+import { compressZstd, decompressRecordSet } from '../../lib/zstd/sync.js';
+import { BatchMaker, type EncodedBatch } from './batch-maker.js';
+import type { LabelPair } from './label-sets.js';
+import type { StreamsLimits } from '../../core/streams/index.js';
+import type { Task } from '../../lib/platform/worker-pool.js';
 
 export interface StoredBatch {
   readonly codec: number;

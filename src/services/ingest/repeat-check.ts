@@ -2,17 +2,17 @@
  * The log recognizes a producer's repeat by the checksum of its batch. But the node makes that batch, and after an upgrade or a
  * change of the time setting it makes other bytes of the same request. So a refused batch is compared with the stored records.
  */
-import { isLogboomError } from '../../../lib/base/errors.js';
-import { Codec } from '../../../lib/base/ports/compressor.js';
-import { Direction } from '../../../lib/proto/generated/logboom/v1/streams.js';
-import { retrying, type RetryParts } from '../retrying.js';
-import type { Workers } from '../../../lib/platform/worker-pool.js';
-import type { Api, RequestContext } from '../../../server/api/api.js';
-import type { PassSharing } from '../../../server/api/common/pass-sharing.js';
-import type { EncodedBatch } from '../batch-maker.js';
-import type { IngestLimits } from '../limits.js';
-import type { RuleSource } from '../rules.js';
-import type { IngestProducer } from '../write.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import { Codec } from '../../lib/base/ports/compressor.js';
+import { Direction } from '../../lib/proto/generated/logboom/v1/streams.js';
+import { retrying, type RetryParts } from './retrying.js';
+import type { Workers } from '../../lib/platform/worker-pool.js';
+import type { Api, RequestContext } from '../../server/api/api.js';
+import type { PassSharing } from '../../server/api/common/pass-sharing.js';
+import type { EncodedBatch } from './batch-maker.js';
+import type { IngestLimits } from './limits.js';
+import type { RuleSource } from './rules.js';
+import type { IngestProducer } from './write.js';
 import type { CompareJob, Comparison, StoredBatch } from './compare-task.js';
 
 export interface RepeatCheckParts extends RetryParts {
