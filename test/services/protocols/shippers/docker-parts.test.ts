@@ -2,8 +2,10 @@
 import { cp, readdir } from 'node:fs/promises';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomClient } from '../../../../src/client/index.js';
+import { Sink } from '../../../../src/services/ingest/sink.js';
+import { FluentListener } from '../../../../src/services/protocols/shippers/fluent/fluent-listener.js';
 import { fluentFormat } from '../../../../src/services/protocols/shippers/fluent/format.js';
 import { decodeRecords, type PlainRecord } from '../../../support/ingest.js';
 import { rounds } from '../../../support/rounds.js';
@@ -40,7 +42,9 @@ test('lines that are cut anywhere, interleaved and spread over writes give the r
   const property = fc.property(
     fc.array(line, { minLength: 1, maxLength: 3 }),
     fc.infiniteStream(fc.nat(11)),
-    (lines, choices) => {
+    fc.constantFrom<unknown>(seconds, [seconds, {}], [seconds, { stream: 'out' }]),
+    (lines, choices, time) => {
+      const plain = (tag: string, entry: unknown[]): unknown[] => (time === seconds ? [tag, ...entry] : [tag, [entry]]);
       const queues = lines.map(([text, cuts], id) => partsOf(String(id), splitBytes(Buffer.from(text), cuts)));
       const bodies: Buffer[] = [];
       const whole: Buffer[] = [];
@@ -49,13 +53,13 @@ test('lines that are cut anywhere, interleaved and spread over writes give the r
         const queue = left[choice % left.length];
         if (queue === undefined) break;
         const id = queues.indexOf(queue);
-        const entry = [seconds, queue.shift()];
+        const entry = [time, queue.shift()];
         const message = pack(
-          choice < 3 ? [`t${id}`, gzipSync(pack(entry)), { compressed: 'gzip' }] : [`t${id}`, ...entry],
+          choice < 3 ? [`t${id}`, gzipSync(pack(entry)), { compressed: 'gzip' }] : plain(`t${id}`, entry),
         );
         bodies.push(choice % 2 === 0 ? message : Buffer.concat([...bodies.splice(-1), message]));
         if (queue.length === 0)
-          whole.push(pack([`t${id}`, seconds, { container_name: `/${id}`, log: lines[id]?.[0] }]));
+          whole.push(pack(plain(`t${id}`, [time, { container_name: `/${id}`, log: lines[id]?.[0] }])));
       }
       expect(decodeAll(bodies)).toEqual(decodeAll(whole));
     },
@@ -122,4 +126,16 @@ test('masks see the joined line, and an acknowledged part is stored after a sile
     .poll(async () => (await second.stored()).map(([text]) => text))
     .toEqual(['card=*** ok', 'late card=***', '*** ok', 'stop', 'late card=***']);
   await expect.poll(second.files).toEqual([]);
+});
+
+test('a part that a stop leaves in its file is not counted as dropped', async () => {
+  const drain = vi.spyOn(FluentListener.prototype, 'drain').mockResolvedValueOnce();
+  const dropped = vi.spyOn(Sink.prototype, 'dropped');
+  onTestFinished(() => [drain, dropped].forEach((spy) => spy.mockRestore()));
+  const first = await startNode();
+  await first.send(partsOf('stopped', ['stop', ''])[0]);
+  await first.stop();
+  const second = await startNode(first.directory);
+  await expect.poll(second.stored).toEqual([['stop', 'true']]);
+  expect(dropped).not.toHaveBeenCalled();
 });

@@ -51,7 +51,7 @@ export class FluentListener implements Listener {
     this.#sharedKey = sharedKeyFile === '' ? undefined : new SharedKey(environment, sharedKeyFile);
     setMaxListeners(0, this.#draining.signal, this.#stopping.signal);
     const files = new PartFiles(environment, configuration.dataDir);
-    this.#held = new HeldLines({ clock: parts.clock, files, store: (messages) => this.#storeUnfinished(messages) });
+    this.#held = new HeldLines({ clock: parts.clock, files, store: this.#storeUnfinished.bind(this) });
     this.#tcp = new TcpServer(parts, protocol, (connection) => this.#serve(connection));
   }
 
@@ -148,10 +148,12 @@ export class FluentListener implements Listener {
     return areAllStored;
   }
 
-  async #storeUnfinished(messages: Uint8Array): Promise<boolean> {
+  async #storeUnfinished(messages: Uint8Array, hasFile: boolean): Promise<boolean> {
     const outcome = await this.#writePacked(messages, true);
-    if (isLogboomError(outcome)) this.#parts.sink.dropped(1, messages.length, outcome);
-    return !isLogboomError(outcome, 'SHUTTING_DOWN');
+    if (!isLogboomError(outcome)) return true;
+    const hasStopped = outcome.reason === 'SHUTTING_DOWN';
+    if (!hasStopped || !hasFile) this.#parts.sink.dropped(1, messages.length, outcome);
+    return !hasStopped;
   }
 
   #writePacked(body: Uint8Array, isFinal: boolean): Promise<ForwardReport | LogboomError> {

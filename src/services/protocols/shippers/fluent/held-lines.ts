@@ -18,7 +18,7 @@ export interface HeldLinesParts {
   readonly clock: Clock;
   readonly files: PartFiles;
   /** Stores an unfinished line. It resolves with false if the listener has stopped before that, and never rejects. */
-  readonly store: (messages: Uint8Array) => Promise<boolean>;
+  readonly store: (messages: Uint8Array, hasFile: boolean) => Promise<boolean>;
 }
 
 const holdMs = 5000;
@@ -110,7 +110,7 @@ export class HeldLines {
 
   #store({ messages, file }: Pick<HeldLine, 'messages' | 'file'>): void {
     const { store, files } = this.#parts;
-    const storing = store(messages)
+    const storing = store(messages, file !== undefined)
       .then((isDone) => files.remove(isDone ? file : undefined))
       .finally(() => this.#storing.delete(storing));
     this.#storing.add(storing);

@@ -43,8 +43,8 @@ const idName = 'partial_id';
 export const partIdKey = Buffer.from(idName);
 const idBytesMax = 256;
 const openLinesMax = 1024;
-/** A message of three values, whose first is a string with a length of 32 bits, has a head of this size. */
-const messageHeadBytes = 6;
+/** A held part is `[tag, [[time, record]]]`, because only an entry may have metadata. Its arrays and tag have heads of this size. */
+const messageHeadBytes = 8;
 
 export class LineParts {
   readonly #lineBytesMax: number;
@@ -85,7 +85,7 @@ export class LineParts {
 
   openLines(): OpenLine[] {
     return [...this.#open].map(([id, { tag, parts }]) => {
-      const messages = parts.flatMap(({ pair }) => [Buffer.of(0x93), ...packed(tag), pair]);
+      const messages = parts.flatMap(({ pair }) => [Buffer.of(0x92), ...packed(tag), Buffer.of(0x91, 0x92), pair]);
       // A Buffer would keep a whole slab of Node's pool alive.
       return { id, messages: new Uint8Array(Buffer.concat(messages)) };
     });
