@@ -4,6 +4,7 @@ import { Codec } from '../../lib/base/ports/compressor.js';
 import { readAttributes, RecordReader } from '../../lib/records/reader.js';
 import { compressZstd, decompressRecordSet } from '../../lib/zstd/sync.js';
 import { BatchMaker, type EncodedBatch } from './batch-maker.js';
+import { zoneNamed, type TakenTimes } from './record-times.js';
 import type { LabelPair } from './label-sets.js';
 import type { StreamsLimits } from '../../core/streams/index.js';
 import type { Task } from '../../lib/platform/worker-pool.js';
@@ -23,8 +24,7 @@ export interface CompareJob {
   readonly stored: readonly StoredBatch[];
   /** The sent batch as the leader would store it, if masks cover it. */
   readonly masked: Omit<StoredBatch, 'firstRecordNumber'> | undefined;
-  /** The request's times have only one reading. */
-  readonly statesOffsets: boolean;
+  readonly takenTimes: TakenTimes | undefined;
   readonly limits: StreamsLimits;
 }
 
@@ -53,9 +53,11 @@ export const compareTask: Task<CompareJob, Comparison> = {
     const stored = storedRecords(job);
     for (let index = 0; index < storedCount; index += 1) {
       const earlier = stored.next().value;
-      const records = forms.map((form) => form.next().value as ComparedRecord);
-      if (earlier === undefined || !records.some((record) => isRepeatOf(earlier, record, job)))
-        return { isRepeat: false };
+      const [asSent, asMasked] = forms.map((form) => form.next().value as ComparedRecord);
+      // A mask may have taken the text of the time.
+      const isRepeat =
+        isRepeatOf(earlier, asSent, job.takenTimes) || isRepeatOf(earlier, asMasked, job.takenTimes ?? {});
+      if (!isRepeat) return { isRepeat };
     }
     return { isRepeat: true, rest: storedCount < sent.recordCount ? restOf(payload, job) : undefined };
   },
@@ -89,10 +91,23 @@ function pairsOf(bytes: Buffer, start: number, end: number): LabelPair[] {
   );
 }
 
-function isRepeatOf(stored: ComparedRecord, sent: ComparedRecord, job: CompareJob): boolean {
-  const shift = stored.nanos === undefined || sent.nanos === undefined ? 0n : stored.nanos - sent.nanos;
-  if (job.statesOffsets ? shift !== 0n : shift % zoneStepNanos !== 0n) return false;
+function isRepeatOf(
+  stored: ComparedRecord | undefined,
+  sent: ComparedRecord | undefined,
+  taken: TakenTimes | undefined,
+): boolean {
+  if (stored === undefined || sent === undefined || !isSameTime(stored.nanos, sent.nanos, taken)) return false;
   return stored.value.equals(sent.value) && JSON.stringify(stored.fields) === JSON.stringify(sent.fields);
+}
+
+/** A time may be read otherwise if its text is compared too. Without the text, another time may be another record. */
+function isSameTime(stored: bigint | undefined, sent: bigint | undefined, taken: TakenTimes | undefined): boolean {
+  if (stored === sent) return true;
+  if (stored === undefined || sent === undefined) return taken === undefined;
+  if (taken === undefined) return (stored - sent) % zoneStepNanos === 0n;
+  const zone = taken.overruledZone === undefined ? undefined : zoneNamed(taken.overruledZone);
+  const wallMs = Number(sent / 1_000_000n);
+  return zone !== undefined && stored - sent === BigInt(zone(wallMs) - wallMs) * 1_000_000n;
 }
 
 function restOf(payload: Buffer, { storedCount, limits }: CompareJob): EncodedBatch {

@@ -9,7 +9,7 @@ import { LabelSets } from './label-sets.js';
 import { RecordWriter } from './record-writer.js';
 import type { Format } from './format.js';
 import type { IngestLimits } from './limits.js';
-import type { Timing } from './record-times.js';
+import type { TakenTimes, Timing } from './record-times.js';
 import type { Remarks, Routing, Workspace } from './record-writer.js';
 import type { OpenRules, RulePlan, RuleReport } from './rules.js';
 
@@ -36,8 +36,8 @@ export interface DecodedRequest {
   /** The return value of `Format.decode`. */
   readonly report: unknown;
   readonly ruled?: RuleReport;
-  /** This is set for a producer's request whose time fields have only one reading. */
-  readonly statesOffsets?: boolean;
+  /** This is set for a producer's request whose records do not keep their time fields. */
+  readonly takenTimes?: TakenTimes;
 }
 
 /** A refusal is sent as plain data, because an error loses its class between threads. */
@@ -124,7 +124,7 @@ export class GroupDecoder {
     const ruled = accepted > 0 ? rules?.report() : undefined;
     if (!ruled?.missing.size) shards.forEach((batches, shard) => this.#batches.add(place, shard, batches));
     const decoded = ruled ? { accepted, remarks, report, ruled } : { accepted, remarks, report };
-    return isPinned && out.times.statesOffsets ? { ...decoded, statesOffsets: true } : decoded;
+    return isPinned && out.times.taken ? { ...decoded, takenTimes: out.times.taken } : decoded;
   }
 
   #read({ format: name, encodings = [], options }: RequestJob, body: Uint8Array, out: RecordWriter): unknown {

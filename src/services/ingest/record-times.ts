@@ -16,11 +16,17 @@ export interface Timing extends TimeSetting {
   readonly nowMs: number;
 }
 
+/** Describes a request whose records do not keep the text of their times, so that only the times may tell them apart. */
+export interface TakenTimes {
+  /** The request's zone, if the name of the time field has overruled it with UTC. Earlier releases read the times in this zone. */
+  readonly overruledZone?: string | undefined;
+}
+
 /** Since September 2001 a count of nanoseconds has 19 digits, so the length of a count tells its unit. */
 const usualNanosMin = 10n ** 18n;
 const usualHighMin = Number(usualNanosMin >> 32n);
 const clockSkewMs = 3_600_000;
-const countOrOffset = /^[\d.e+]+$|(?:Z|[+-]\d\d:?\d\d)$/i;
+const timeWithoutZone = /^\d{4}-\d\d-\d\d[T ][\d:.,]+$/;
 const zonesMax = 64;
 const zones = new Map<string, TimeZone | undefined>();
 
@@ -43,8 +49,8 @@ export class RecordTimes {
   problem = '';
   /** The reason why the time that `read` has found may be wrong. */
   doubt: string | undefined;
-  /** Whether the first time that `read` has found is a count or has its offset, so that no zone or year was supplied. */
-  statesOffsets: boolean | undefined;
+  taken: TakenTimes | undefined;
+  readonly #zone: string | undefined;
   readonly #parser: TimeParser | undefined;
   readonly #usualHighMax: number;
 
@@ -53,6 +59,7 @@ export class RecordTimes {
     this.isUnset = given === undefined;
     this.finder = new EventTimeFinder({ nowMs, mode, zone: zone === undefined ? undefined : zoneNamed(zone) });
     this.isAuto = mode !== undefined;
+    this.#zone = zone;
     // The parser is much faster than the finder, but only the finder follows a zone through a repeated hour.
     this.#parser = zone === undefined ? new TimeParser() : undefined;
     this.#usualHighMax = ((nowMs + clockSkewMs) * 1e6) / 2 ** 32;
@@ -61,6 +68,11 @@ export class RecordTimes {
   /** Whether the upper word of a time shows that it is plausible, so that it needs no further check. */
   isUsual(high: number): boolean {
     return high > usualHighMin && high < this.#usualHighMax;
+  }
+
+  /** Notes that the time fields are taken out of the records. */
+  takeFields(areUtc: boolean): void {
+    this.taken ??= { overruledZone: areUtc ? this.#zone : undefined };
   }
 
   /** Reads the value of a field that is known to be the time. */
@@ -72,7 +84,8 @@ export class RecordTimes {
       return false;
     }
     this.doubt = reader === parser ? undefined : this.finder.problem;
-    this.statesOffsets ??= countOrOffset.test(bytes.toString('latin1', start, end));
+    if (this.taken?.overruledZone !== undefined && !timeWithoutZone.test(bytes.toString('latin1', start, end)))
+      this.taken = {};
     this.low = reader.low;
     this.high = reader.high;
     return true;

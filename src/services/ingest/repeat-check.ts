@@ -24,7 +24,7 @@ export interface RepeatCheckParts extends RetryParts {
   readonly limits: IngestLimits;
 }
 
-export interface RepeatedRequest extends Pick<CompareJob, 'statesOffsets'> {
+export interface RepeatedRequest extends Pick<CompareJob, 'takenTimes'> {
   readonly stream: string;
   readonly signal: AbortSignal;
 }
@@ -59,7 +59,7 @@ export class RepeatCheck {
   async recognize(refusal: unknown, sent: EncodedBatch, producer: IngestProducer): Promise<Repeat> {
     if (!isLogboomError(refusal, 'PRODUCER_CONFLICT') && !isLogboomError(refusal, 'PRODUCER_OVERLAP')) throw refusal;
     const { workers, limits, pass, rules } = this.#parts;
-    const { stream, statesOffsets, signal } = this.#request;
+    const { stream, takenTimes, signal } = this.#request;
     const { firstRecordNumber } = producer;
     const storedCount = Math.min(sent.recordCount, Number(refusal.facts['next_record_number']) - firstRecordNumber);
     const knownSeq = refusal.facts['first_seq'] ?? this.#lastSeq;
@@ -74,7 +74,7 @@ export class RepeatCheck {
     const masked = (
       await rules?.allWriters.mask(stream, { ...sizes, codec: Codec.zstdLabels, payload }, limits.records)
     )?.batch;
-    const job = { sent, firstRecordNumber, storedCount, stored, masked, statesOffsets, limits: limits.records };
+    const job = { sent, firstRecordNumber, storedCount, stored, masked, takenTimes, limits: limits.records };
     const { isRepeat, rest } = await workers.run<CompareJob, Comparison>({ name: 'compare' }, job);
     if (!isRepeat) throw refusal;
     return { storedCount, rest };

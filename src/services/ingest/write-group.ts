@@ -236,7 +236,7 @@ export class WriteGroup {
     } catch (error) {
       this.#repeatCheck ??= new RepeatCheck(this.#parts, {
         stream: shardName(write.topic, shard),
-        statesOffsets: this.#members[0]?.decoded.statesOffsets === true,
+        takenTimes: this.#members[0]?.decoded.takenTimes,
         signal: this.#ended.signal,
       });
       const { storedCount, rest } = await this.#repeatCheck.recognize(error, batch, producer);

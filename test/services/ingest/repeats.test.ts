@@ -42,9 +42,12 @@ test('records whose times are now read otherwise are a repeat, and other records
   const fields = 'record_number=0&message_field=m&time_field=t&label_fields=l';
   const local = `producer_id=local&${fields}&time_zone=`;
   expect(await post(`${local}UTC`, event('2024-03-01 10:00:00'))).toBe(0);
-  expect(await post(`${local}Asia/Kathmandu`, event('2024-03-01 10:00:00'))).toBe(1);
+  expect(await post(`${local}UTC`, event('2024-03-01 10:00:00'))).toBe(1);
+  // The text of the time is not stored, so this could be another record.
+  expect(await post(`${local}Asia/Kathmandu`, event('2024-03-01 10:00:00'))).toBe('PRODUCER_CONFLICT');
   for (const other of [
-    event('2024-03-01 10:00:01'),
+    ...['2024-03-01 10:00:01', '2024-03-02 10:00:00', '2024-03-01 10:15:00 GMT'].map((time) => event(time)),
+    event('', { t: undefined }),
     ...[{ n: 2 }, { l: 'b' }, { o: 1 }].map((more) => event('2024-03-01 10:00:00', more)),
   ])
     expect(await post(`${local}UTC`, other), other[0]).toBe('PRODUCER_CONFLICT');
@@ -52,6 +55,20 @@ test('records whose times are now read otherwise are a repeat, and other records
   expect(await post(`producer_id=utc&${fields}`, event('2024-03-01T10:00:00Z'))).toBe(0);
   expect(await post(`producer_id=utc&${fields}`, event('2024-03-01T11:00:00Z'))).toBe('PRODUCER_CONFLICT');
   expect(await stored()).toEqual(['2024-03-01 10:00:00 up', 'up', 'up']);
+});
+
+test('a time field that stays in the record may be read otherwise, and one that names UTC as an earlier release did', async () => {
+  const { post } = await startNode();
+  const whole = 'producer_id=whole&record_number=0&time_field=t&time_zone=';
+  expect(await post(`${whole}UTC`, ['{"t":"2024-03-01 10:00:00"}'])).toBe(0);
+  expect(await post(`${whole}Asia/Kathmandu`, ['{"t":"2024-03-01 10:00:00"}'])).toBe(1);
+
+  const send = (field: string, time: string): Promise<unknown> =>
+    post(`producer_id=p&record_number=0&message_field=m&time_field=${field}&time_zone=Asia/Tokyo`, [
+      JSON.stringify({ m: 'up', [field]: `2024-03-01 ${time}` }),
+    ]);
+  expect([await send('t', '10:00:00'), await send('UtcTime', '10:00:00')]).toEqual([0, 1]);
+  for (const time of ['11:00:00', '10:00:00Z']) expect(await send('UtcTime', time)).toBe('PRODUCER_CONFLICT');
 });
 
 test('a request whose batches now end elsewhere is a repeat, and what it had left out is stored', async () => {

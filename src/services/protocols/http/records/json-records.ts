@@ -89,6 +89,7 @@ export class JsonRecordMapper {
     for (const [slot, { length }] of this.#names.entries()) (this.#slotsByLength[length] ??= []).push(slot);
     this.#found = new Int32Array(this.#names.length);
     this.#hasUtcField = timeFields.some(namesUtc);
+    if (messageFields.length > 0 && timeFields.length > 0) out.times.takeFields(timeFields.every(namesUtc));
     this.#fixedPairs = labels;
     this.#fixedLabels = out.labels(labels);
     this.#fixedKey = key === undefined ? undefined : Buffer.from(key);
