@@ -103,7 +103,7 @@ describe.each([
     return (await fetch(api + path, { method: 'POST', headers, body: indexes.map(item).join('') })).status;
   };
 
-  test('a request waits as a whole for a topic or a grant, and a forbidden item holds its sender up only for a while', async () => {
+  test('a request waits as a whole for a topic or a grant, and one item holds its sender up only for a while', async () => {
     const { api, textsOf } = await startShipperNode();
     const now = nodeEnvironmentParts.clock.monotonicMs.bind(nodeEnvironmentParts.clock);
     let skippedMs = 0;
@@ -119,6 +119,21 @@ describe.each([
     expect(await postTo(api, 'secret')).toBe(429);
     skippedMs += 600_000;
     expect([await postTo(api, 'secret'), await postTo(api, 'uncreated')]).toEqual([expect.toBeOneOf([200, 400]), 429]);
+    expect(await postTo(api, 'uncreated', 'shop')).toBeOneOf([200, 400]);
+    expect(await textsOf('shop')).toEqual(['shop', 'shop']);
+
+    // A grant that has come and is taken away again starts a new wait.
+    const grant = vi.spyOn(Sink.prototype, 'authorize');
+    onTestFinished(() => grant.mockRestore());
+    const postWithoutGrant = (): Promise<number> => {
+      grant.mockImplementationOnce(() => {
+        throw new LogboomError('PERMISSION_DENIED', 'no grant');
+      });
+      return postTo(api, 'shop-new');
+    };
+    expect([await postWithoutGrant(), await postTo(api, 'shop-new', 'shop')]).toEqual([429, 200]);
+    skippedMs += 600_000;
+    expect(await postWithoutGrant()).toBe(429);
   });
 });
 

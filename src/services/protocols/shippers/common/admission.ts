@@ -10,11 +10,11 @@ import type { Exchange } from '../../http/server/exchange.js';
 interface Sender {
   /** A topic that the sender was allowed to write lately. */
   topic: string;
-  /** The time since which its requests with nothing but forbidden items have waited, by their topic. */
+  /** The time since which its requests have waited, by the forbidden or missing topic. */
   readonly waitingSinceMs: Map<string, number>;
 }
 
-/** A sender that has other lines to deliver is held up this long by a request of which nothing is permitted. */
+/** A sender that has other lines to deliver is held up this long by a forbidden or missing topic. */
 const patienceMs = 5 * 60_000;
 const sendersMax = 10_000;
 const waitingTopicsMax = 16;
@@ -35,7 +35,6 @@ export class TopicAdmission {
    * @throws LogboomError with status 429 if the request has to wait for a topic or a grant
    */
   async admit(exchange: Exchange, topics: readonly string[]): Promise<ReadonlyMap<string, LogboomError>> {
-    const { sink } = this.#parts;
     const refusals = new Map<string, LogboomError>();
     try {
       const permitted = topics.filter((topic) => {
@@ -43,14 +42,11 @@ export class TopicAdmission {
         if (refusal !== undefined) refusals.set(topic, refusal);
         return refusal === undefined;
       });
-      if (permitted[0] !== undefined) this.#noteSender(exchange, permitted[0]);
-      else this.#waitForGrant(exchange, refusals);
-      // The write of a single topic finds out by itself that it is missing, and has stored nothing by then.
-      if (permitted.length > 1)
-        await Promise.all(permitted.map((topic) => sink.prepare(topic, exchange.context).catch(unlessOfItems)));
+      if (permitted.length === 0) this.#waitForGrant(exchange, refusals);
+      else for (const [topic, refusal] of await this.#waitForTopics(exchange, permitted)) refusals.set(topic, refusal);
       return refusals;
     } catch (error) {
-      sink.refused(this.#protocol, error);
+      this.#parts.sink.refused(this.#protocol, error);
       throw asRetryable(error);
     }
   }
@@ -65,28 +61,54 @@ export class TopicAdmission {
     }
   }
 
-  #noteSender(exchange: Exchange, topic: string): void {
-    if (this.#parts.authenticator.isOpen) return;
+  /** Returns the missing topics that have held up the request's other topics long enough. */
+  async #waitForTopics(exchange: Exchange, topics: readonly string[]): Promise<ReadonlyMap<string, LogboomError>> {
     const key = keyOf(exchange);
-    const sender = this.#senders.get(key);
-    if (sender !== undefined) return void (sender.topic = topic);
-    if (this.#senders.size === sendersMax) this.#senders.clear();
-    this.#senders.set(key, { topic, waitingSinceMs: new Map() });
+    const missing = new Map<string, LogboomError>();
+    const prepare = (topic: string): Promise<void> =>
+      this.#parts.sink.prepare(topic, exchange.context).catch((error: unknown) => {
+        if (isNotThereYet(error)) missing.set(topic, error);
+        // The write meets an error of the items again, and reports it for each.
+        else if (!isOfItems(error)) throw error;
+      });
+    // The write of a single topic finds out by itself that it is missing, and has stored nothing by then.
+    if (topics.length > 1 || this.#senders.get(key)?.waitingSinceMs.size) await Promise.all(topics.map(prepare));
+    const present = topics.filter((topic) => !missing.has(topic));
+    if (present[0] === undefined) throw missing.get(topics[0] as string) as LogboomError;
+    const sender = this.#noteSender(key, present[0]);
+    for (const topic of present) sender.waitingSinceMs.delete(topic);
+    this.#waitAWhile(sender, missing);
+    return missing;
+  }
+
+  #noteSender(key: string, topic: string): Sender {
+    let sender = this.#senders.get(key);
+    if (sender === undefined) {
+      if (this.#senders.size === sendersMax) this.#senders.clear();
+      this.#senders.set(key, (sender = { topic, waitingSinceMs: new Map() }));
+    }
+    sender.topic = topic;
+    return sender;
   }
 
   /** A sender that can write nothing else waits for its grant without a limit, because that blocks no other lines. */
   #waitForGrant(exchange: Exchange, refusals: ReadonlyMap<string, LogboomError>): void {
     const forbidden = [...refusals].find(([, { reason }]) => reason === 'PERMISSION_DENIED');
     if (forbidden === undefined) return;
-    const [topic, refusal] = forbidden;
     const sender = this.#senders.get(keyOf(exchange));
-    if (sender === undefined || this.#refusalOf(exchange, sender.topic) !== undefined) throw refusal;
-    const { waitingSinceMs } = sender;
+    if (sender === undefined || this.#refusalOf(exchange, sender.topic) !== undefined) throw forbidden[1];
+    this.#waitAWhile(sender, new Map([forbidden]));
+  }
+
+  /** Throws the refusal of a topic for which the sender has not waited long enough. */
+  #waitAWhile({ waitingSinceMs }: Sender, refusals: ReadonlyMap<string, LogboomError>): void {
+    if (refusals.size === 0) return;
     const nowMs = this.#parts.environment.clock.monotonicMs();
-    const sinceMs = waitingSinceMs.get(topic) ?? nowMs;
-    if (!waitingSinceMs.has(topic) && waitingSinceMs.size === waitingTopicsMax) waitingSinceMs.clear();
-    waitingSinceMs.set(topic, sinceMs);
-    if (nowMs - sinceMs < patienceMs) throw refusal;
+    for (const topic of refusals.keys()) if (!waitingSinceMs.has(topic)) waitingSinceMs.set(topic, nowMs);
+    for (const topic of waitingSinceMs.keys())
+      if (waitingSinceMs.size > waitingTopicsMax && !refusals.has(topic)) waitingSinceMs.delete(topic);
+    for (const [topic, refusal] of refusals)
+      if (nowMs - (waitingSinceMs.get(topic) as number) < patienceMs) throw refusal;
   }
 }
 
@@ -94,16 +116,14 @@ export class TopicAdmission {
 export const isOfItems = (error: unknown): error is LogboomError =>
   isLogboomError(error) && [400, 409].includes(httpStatusOf(error));
 
-/** The write meets an error of the items again, and reports it for each. */
-function unlessOfItems(error: unknown): void {
-  if (!isOfItems(error)) throw error;
-}
+const isNotThereYet = (error: unknown): error is LogboomError =>
+  isLogboomError(error, 'PERMISSION_DENIED') || isLogboomError(error, 'STREAM_NOT_FOUND');
 
 const keyOf = ({ request, context }: Exchange): string => `${request.socket.remoteAddress} ${context.authorization}`;
 
 /** Gives the error of a missing topic or grant the status after which senders keep their lines. */
 export function asRetryable(error: unknown): unknown {
-  if (!isLogboomError(error, 'PERMISSION_DENIED') && !isLogboomError(error, 'STREAM_NOT_FOUND')) return error;
+  if (!isNotThereYet(error)) return error;
   const message = `${error.message.replace(/\.$/, '')}; send again when the topic and its grant exist`;
   return new HttpError(429, error.reason, message, error.facts);
 }
