@@ -29,7 +29,7 @@ const notAllWriters =
   'its masks do not cover the agent, Kafka, gRPC appends or HTTP with a producer_id; add `allWriters: true` so that they do';
 
 const fewerFields =
-  'its drops and routes see no logfmt, no items of arrays and no `message` that became the line, as in 0.4.0; change one of them, or rename the set';
+  'its drops and routes see no logfmt, no items of arrays and no `message` that became the line, as in 0.4.0; change the `where` of a drop (or a route, if no drop has one), or rename the set';
 
 /** A file has a list under `rules`, a bare list, or one set. */
 async function readFiles(

@@ -58,10 +58,16 @@ export function requireWithinLimits(definitions: readonly string[]): void {
   throw new LogboomError('CONFIGURATION_INVALID', message);
 }
 
-/** A set goes on seeing fewer fields until its drops or routes change, so that applying an old file again deletes no more. */
+/**
+ * A set goes on seeing fewer fields until the conditions of its drops change, so that no other edit makes them delete more.
+ * A set without such conditions does so until its drops or routes change.
+ */
 function withReach(given: RuleSet, old: RuleSet | undefined, canSeeAllFields: boolean): RuleSet {
   const { seesAllFields: _, ...narrow } = given;
-  const selectionOf = ({ drop, route }: RuleSet): string => JSON.stringify([drop, route]);
+  const selectionOf = ({ drop, route }: RuleSet): string => {
+    const conditions = drop.filter((rule) => typeof rule !== 'string');
+    return JSON.stringify(conditions.length > 0 ? { conditions } : { drop, route });
+  };
   const isKept = old !== undefined && !old.seesAllFields && selectionOf(old) === selectionOf(given);
   return canSeeAllFields && !isKept ? given : narrow;
 }

@@ -76,7 +76,7 @@ test('a placeholder reads logfmt, but never the whole line, and no masked value'
   expect([...ruled!.missing.keys()]).toEqual(['team-shop']);
 });
 
-test('a set that was stored below level 5 drops no more until its drops or routes change', () => {
+test('a set that was stored below level 5 drops no more until the conditions of its drops change', () => {
   let entries: Entries = new Map();
   const lines = ['{"level":"debug"}', 'level=debug', '{"level":["debug"]}'];
   const apply = (written: object, isLevel5: boolean): [string, number] => {
@@ -96,5 +96,14 @@ test('a set that was stored below level 5 drops no more until its drops or route
   expect(apply({ drop }, false)).toEqual(['created', 1]);
   expect(apply({ drop }, true)).toEqual(['unchanged', 1]);
   expect(apply({ drop, mask: 'x', allWriters: true }, true)).toEqual(['updated', 1]);
+  const route = (level: string): object[] => [{ where: { level }, to: 'errors' }];
+  expect(apply({ drop: [drop, 'ping'], route: route('error') }, true)).toEqual(['updated', 1]);
   expect(apply({ drop: { where: { level: ['debug', 'trace'] } } }, true)).toEqual(['updated', 3]);
+
+  expect(apply({ route: route('error') }, false)).toEqual(['updated', 0]);
+  expect(apply({ route: route('error') }, true)).toEqual(['unchanged', 0]);
+  apply({ route: route('fatal') }, true);
+  expect([...entries.values()]).toContainEqual(
+    expect.objectContaining({ set: expect.objectContaining({ seesAllFields: true }) as unknown }),
+  );
 });
