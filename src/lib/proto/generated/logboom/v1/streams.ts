@@ -474,7 +474,10 @@ export interface AppendRequest {
   readonly paced?:
     | boolean
     | undefined;
-  /** Only the listeners that apply ingest rules, and recoveries, set this. Without it, the leader warns if the batch bypasses its topic's masks. */
+  /**
+   * The listeners that apply ingest rules, and recoveries, set this. Other clients must not: the leader takes it on trust, and neither
+   * applies the masks of `allWriters` nor warns, unless the append has a producer and no checkpoint.
+   */
   readonly fromIngest?: boolean | undefined;
 }
 
