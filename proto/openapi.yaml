@@ -1638,6 +1638,16 @@ components:
               words: { type: array, items: { type: string }, description: The texts to highlight. }
               fields: { type: array, items: { type: string } }
               parses_lines: { type: boolean }
+              other_meanings:
+                type: array
+                description: What else the search may mean. The message OtherMeaning of query.proto describes the fields.
+                items:
+                  type: object
+                  required: [message, search, missed_query]
+                  properties:
+                    message: { type: string }
+                    search: { type: string }
+                    missed_query: { type: string }
     EmptySearch:
       description: The message ExplainEmptySearchResponse of query.proto describes the fields.
       content:

@@ -2,11 +2,13 @@
 import { Ascii, byteAt, Bytes, copy, findByte, isAscii } from '../base/bytes';
 import { unset } from '../base/memory';
 import { derivedVersion } from '../base/version';
+import { removeColors } from '../text/colors';
 import { changedEnd, changedStart, decodeEscapes, isFinal } from '../text/escapes';
 import { toFolded, wordGaps } from '../text/scan';
 import { addFieldKeys, addGrams, windowReachBytes } from './grams';
 import { addIdsAndGrams } from './ids';
 import { KeySet } from './key-set';
+import { addOperatorKeys } from './operators';
 import { addKeyOfOddName, addKeyOfOtherValues, addValueKeys, seedOf } from './value-keys';
 import { beginWordList, clearBlockWords } from './word-list';
 import { addUnscannedWords, addWords, beginWords, forgetWords } from './words';
@@ -33,9 +35,11 @@ let ids = unset<KeySet>();
 let traits = 0;
 let textEnd = 0;
 let nextBackslash = 0;
+let nextEscape = 0;
 let fieldText = unset<Bytes>();
 let decodedOnce = unset<Bytes>();
 let decodedTwice = unset<Bytes>();
+let plainText = unset<Bytes>();
 
 export function beginIndex(): void {
   beginWordList();
@@ -46,6 +50,7 @@ export function beginIndex(): void {
   fieldText = Bytes.create();
   decodedOnce = Bytes.create();
   decodedTwice = Bytes.create();
+  plainText = Bytes.create();
   blockNumber = 0;
 }
 
@@ -60,6 +65,7 @@ export function beginBlockIndex(start: i32, end: i32, withWordsAndValues: boolea
   grams.clear(min((end - start) >> 2, 1 << 16));
   ids.clear(min((end - start) >> 1, 1 << 18));
   values.clear(min((end - start) >> 4, 1 << 15));
+  nextEscape = derivedVersion >= 3 ? findByte(Ascii.Escape, start, end) : end;
   clearBlockWords();
   forgetWords();
 }
@@ -102,6 +108,8 @@ export function indexLine(start: i32, end: i32): void {
   if (hasWordsAndValues) addWords(start, end, toFolded, wordGaps);
   if (nextBackslash < start) nextBackslash = findByte(Ascii.Backslash, start, textEnd);
   if (nextBackslash < end) indexDecoded(start, end, decodedOnce);
+  if (nextEscape < start) nextEscape = findByte(Ascii.Escape, start, textEnd);
+  if (nextEscape < end) indexPlain(start, end);
 }
 
 /** Indexes a label or an attribute, also as the text `name=value`. */
@@ -126,7 +134,15 @@ function indexDecoded(sourceStart: i32, sourceEnd: i32, buffer: Bytes): void {
   if (end - start === sourceEnd - sourceStart) return;
   // Only windows that touch a change have new grams.
   indexText(start, end, max(start, changedStart - windowReachBytes), min(end, changedEnd + windowReachBytes));
+  if (derivedVersion >= 3 && findByte(Ascii.Escape, start, end) < end) indexPlain(start, end);
   if (!isFinal && buffer === decodedOnce) indexDecoded(start, end, decodedTwice);
+}
+
+/** Indexes the text as a terminal shows it. */
+function indexPlain(sourceStart: i32, sourceEnd: i32): void {
+  const start = roomAfterZero(plainText, sourceEnd - sourceStart);
+  const end = removeColors(sourceStart, sourceEnd, start);
+  indexText(start, end, start, end);
 }
 
 function indexText(start: i32, end: i32, gramsStart: i32, gramsEnd: i32): void {
@@ -142,6 +158,7 @@ function indexText(start: i32, end: i32, gramsStart: i32, gramsEnd: i32): void {
 function indexGrams(start: i32, end: i32): void {
   if (derivedVersion >= 3) addIdsAndGrams(ids, grams, start, end);
   else addGrams(grams, start, end);
+  if (derivedVersion >= 3) addOperatorKeys(grams, start, end);
 }
 
 function hasPair(first: i32, second: i32, at: i32, end: i32): boolean {

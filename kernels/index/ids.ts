@@ -89,7 +89,7 @@ function writeKeys(out: i32, at: i32, starts: u64, length: i32, kind: u32): i32 
 }
 
 /** Returns the bytes that are among `count` values from `first` on, once the bits of `fold` are set in them. @inline */
-function bytesInRange(at: i32, first: i32, count: i32, fold: i32): u64 {
+export function bytesInRange(at: i32, first: i32, count: i32, fold: i32): u64 {
   if (ASC_FEATURE_SIMD) {
     const low = sixteenInRange(at, first, count, fold) | (sixteenInRange(at + 16, first, count, fold) << 16);
     const high = sixteenInRange(at + 32, first, count, fold) | (sixteenInRange(at + 48, first, count, fold) << 16);

@@ -224,7 +224,7 @@ function endOfString(at: i32, end: i32): i32 {
   return at;
 }
 
-function endOfControlSequence(at: i32, end: i32): i32 {
+export function endOfControlSequence(at: i32, end: i32): i32 {
   if (byteAt(at) !== Ascii.Escape || byteAt(at + 1) !== Ascii.OpenBracket) return at;
   let last = at + 2;
   while (last < end && byteAt(last) >= 0x20 && byteAt(last) < 0x40) last++;

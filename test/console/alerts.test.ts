@@ -77,7 +77,9 @@ test('a rule of the same name is replaced only when the user says so', async () 
   expect(await storedRules()).toEqual(before);
   await pictures(page, 'alert-dialog');
   await button(page, 'Replace it').click();
-  await expect.poll(storedRules).toEqual(['Disk: sum(count_over_time({topic="db"} |~ anywhere "(?i)disk" [5m])) > 2']);
+  await expect
+    .poll(storedRules)
+    .toEqual(['Disk: sum(count_over_time({topic="db"} |~ plain anywhere "(?i)disk" [5m])) > 2']);
 });
 
 test('firing alerts come first and stay text, a rule that fails says why, and one rule of a group can be deleted', async () => {

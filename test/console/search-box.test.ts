@@ -185,3 +185,20 @@ test.runIf(isSoak)('on a phone, a row shows its source, its columns and the end 
       .evaluate((line) => [line.scrollWidth - line.clientWidth, line.scrollHeight - line.clientHeight]),
   ).toEqual([0, 0]);
 });
+
+test('a pasted piece that is read as syntax gets a link to the text, and colour codes are left out', async () => {
+  const lines = ['jvm \u001b[1m-Xmx2g\u001b[0m set', 'jvm set'].map((msg) => ({
+    ts: new Date(startMs).toISOString(),
+    msg,
+  }));
+  await node.call('/v1/topics/jvm/records?message_field=msg&time_field=ts', lines);
+  const page = await open(explore());
+  await searchFor(page, 'jvm -Xmx2g set');
+  await expect.poll(() => linesOf(page)).toEqual(['jvm set']);
+  const link = page.locator('.notice', { hasText: '-Xmx2g is read as an exclusion' }).getByRole('link');
+  await link.waitFor();
+  await screenshot(page, 'explore-other-meaning');
+  await link.click();
+  await expect.poll(() => linesOf(page)).toEqual(['jvm -Xmx2g set']);
+  expect(await page.locator('.notice').count()).toBe(0);
+});

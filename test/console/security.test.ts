@@ -19,7 +19,7 @@ describe('an open node', () => {
     const long = `${'x'.repeat(1_000_000)}end`;
     const lines = [
       markup,
-      '\x1b[31mred\x1b]0;title\x07\0',
+      '\x1b[31mred\x1b[2J\x1b]0;title\x07\0',
       'invoice\u202efdp.exe',
       'שלום 1 2',
       `z${'\u0301'.repeat(300)}`,
@@ -37,7 +37,7 @@ describe('an open node', () => {
       .poll(() => linesOf(page))
       .toEqual([
         markup,
-        String.raw`\x1b[31mred\x1b]0;title\x07\x00`,
+        String.raw`red\x1b[2J\x1b]0;title\x07\x00`,
         String.raw`invoice\u202efdp.exe`,
         ...lines.slice(3, 6),
         `${'x'.repeat(400)}…`,

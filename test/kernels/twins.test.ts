@@ -4,11 +4,12 @@ import { expect, it } from 'vitest';
 import { Codec } from '../../src/lib/base/ports/compressor.js';
 import { RecordReader } from '../../src/lib/records/reader.js';
 import { labelName } from '../../src/services/query/common/records.js';
-import { someDecoded } from '../../src/services/query/common/searched-text.js';
+import { holdsWhenPlain, someDecoded, type Text } from '../../src/services/query/common/searched-text.js';
 import { stripeCounts, stripeOf, type FilterKind, type FilterShape } from '../../src/services/query/filter/bloom.js';
 import { Probe } from '../../src/services/query/filter/byte-probe.js';
 import { addGramKeysBetweenIds, addIdKeys } from '../../src/services/query/filter/id-keys.js';
 import { keysOfField } from '../../src/services/query/filter/keys.js';
+import { addOperatorKeys } from '../../src/services/query/filter/operator-keys.js';
 import {
   endOfPlainDecimal,
   isHash,
@@ -165,11 +166,15 @@ function expectFilter({ file, directory, block }: Built, kind: FilterKind, keys:
   expect(bits.toString('hex')).toBe(bloomBits(keys, stripeCounts[kind], block[kind]));
 }
 
-/** Returns each line and each `name=value`, and their decoded forms. */
+/** Returns each line and each `name=value`, their decoded forms, and those of each without colour codes. */
 const searchedTexts = ({ records, stored }: Built): Buffer[] =>
-  [...records, ...stored.map((pair) => lineOf(pair.join('=')))].flatMap((text) => {
-    const forms = [text.bytes.subarray(text.start, text.end)];
-    someDecoded(text, ({ bytes, start, end }) => forms.push(Buffer.from(bytes.subarray(start, end))) < 0);
+  [...records, ...stored.map((pair) => lineOf(pair.join('=')))].flatMap((text, at) => {
+    const forms: Buffer[] = [];
+    const add = ({ bytes, start, end }: Text): boolean => forms.push(Buffer.from(bytes.subarray(start, end))) < 0;
+    add(text);
+    // Only lines are searched without colours, so the kernel spares a field that has no escapes.
+    if (at < records.length) holdsWhenPlain(text, add);
+    someDecoded(text, (form) => add(form) || holdsWhenPlain(form, add));
     return forms;
   });
 
@@ -178,6 +183,7 @@ function expectGrams(built: Built): void {
   const ids = new Set<number>();
   for (const text of searchedTexts(built)) {
     addGramKeysBetweenIds(keys, text);
+    addOperatorKeys(keys, text);
     addIdKeys(ids, text);
   }
   expectFilter(built, 'ids', ids);

@@ -19,6 +19,7 @@ import {
   placeOf,
   shownFieldsOf,
   shownLabelsOf,
+  shownLineOf,
   timeMsOf,
   type FieldValue,
   type Hit,
@@ -82,6 +83,7 @@ function Fetched({ view, mark }: Omit<DetailsProps, 'hit'>): JSX.Element {
 function Body({ view, hit, mark }: DetailsProps & { readonly hit: Hit }): JSX.Element {
   const [lengthMax, setLengthMax] = useState(lineLengthAtFirst);
   const line = useMemo(() => lineOf(hit), [hit]);
+  const shownLine = useMemo(() => shownLineOf(hit), [hit]);
   const fields = useMemo(() => shownFieldsOf(hit), [hit]);
   const traceId = traceIdOf([...fields, ...labelsOf(hit)]);
   const level = levelOf(hit);
@@ -104,13 +106,13 @@ function Body({ view, hit, mark }: DetailsProps & { readonly hit: Hit }): JSX.El
       </div>
       <div class="code-block">
         <pre class="whole-line" tabIndex={0}>
-          <Text value={line} max={lengthMax} mark={mark} />
+          <Text value={shownLine} max={lengthMax} mark={mark} />
         </pre>
         <CopyButton text={line} label="Copy the line" />
       </div>
-      {line.length > lengthMax && (
+      {shownLine.length > lengthMax && (
         <Button small onClick={() => setLengthMax(Infinity)}>
-          Show all {formatCount(line.length)} characters
+          Show all {formatCount(shownLine.length)} characters
         </Button>
       )}
       {hit.line === undefined && (
@@ -211,7 +213,7 @@ function ContextLines({ place, mark }: { readonly place: string; readonly mark: 
           <div key={hit.seq} ref={index === at ? current : null} class="hit" aria-current={index === at || undefined}>
             <HitCells hit={hit} hasDate={hasDate} />
             <span class="line">
-              <Text value={lineOf(hit, 2000).replace(/\r$/, '')} mark={mark} />
+              <Text value={shownLineOf(hit, 2000).replace(/\r$/, '')} mark={mark} />
             </span>
           </div>
         ))}

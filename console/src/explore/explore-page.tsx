@@ -8,6 +8,7 @@ import { useLoad, type Loaded } from '../lib/use-load.js';
 import { Button, CodeBlock } from '../ui/controls.js';
 import { Empty, Notice, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
+import { OtherMeanings } from './box/other-meanings.js';
 import { useCompiled } from './compile.js';
 import { SearchError } from './gaps.js';
 import { phraseOf, type Compiled } from './logql.js';
@@ -93,7 +94,12 @@ function Answer({ view, loaded }: { readonly view: View; readonly loaded: Loaded
       </div>
     );
   if (compiled.mode === 'metric') return <MetricView view={view} />;
-  return view.tab === 'patterns' ? <PatternsView {...{ view, compiled }} /> : <LogsView {...{ view, compiled }} />;
+  return (
+    <>
+      <OtherMeanings view={view} compiled={compiled} />
+      {view.tab === 'patterns' ? <PatternsView {...{ view, compiled }} /> : <LogsView {...{ view, compiled }} />}
+    </>
+  );
 }
 
 function Welcome(): JSX.Element {

@@ -5,7 +5,7 @@ import { formatTime } from '../lib/format.js';
 import { useKeys } from '../lib/keys.js';
 import { Text } from '../ui/text.js';
 import { ColumnHeads, columnsOf, FieldCell, widthSampleSize } from './fields/columns.js';
-import { colorOfLevel, levelOf, lineOf, markedFields, placeOf, sourceOf, timeMsOf, type Hit } from './hits.js';
+import { colorOfLevel, levelOf, markedFields, placeOf, shownLineOf, sourceOf, timeMsOf, type Hit } from './hits.js';
 import { RowHeights, rowPixels } from './row-heights.js';
 
 const spareRows = 15;
@@ -174,7 +174,7 @@ export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children, 
 
 /** Without what a file from Windows adds: the details have every byte. */
 function shownLine(hit: Hit, wraps: boolean): string {
-  const line = lineOf(hit, 2 * (wraps ? wrappedLengthMax : lineLengthMax)).replace(/^\ufeff|\r?\n?$/g, '');
+  const line = shownLineOf(hit, 2 * (wraps ? wrappedLengthMax : lineLengthMax)).replace(/^\ufeff|\r?\n?$/g, '');
   return wraps ? line.replaceAll('\r\n', '\n') : line.replace(/\r?\n\t*/g, ' ↵ ');
 }
 

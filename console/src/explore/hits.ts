@@ -50,6 +50,12 @@ export function lineOf({ line, line_base64: base64 = '' }: Hit, lengthMax = Infi
   return line?.slice(0, lengthMax + 4) ?? new TextDecoder().decode(bytesOf(base64.slice(0, lengthMax * 8)));
 }
 
+// oxlint-disable-next-line no-control-regex -- colour codes begin with ESC
+const colorCodes = /\x1b(?:\[[\d;:]*[mK]|\(B|\]8[^\x07\x1b]*(?:\x07|\x1b\\))/g;
+
+/** Returns the line as a search sees it, without its colour codes. */
+export const shownLineOf = (hit: Hit, lengthMax?: number): string => lineOf(hit, lengthMax).replace(colorCodes, '');
+
 /** The label that best tells one sender from another. */
 export function sourceOf({ labels, topic }: Hit): string {
   const names = ['service_name', 'service', 'app', 'container', 'job', 'host'];
@@ -150,7 +156,7 @@ export function shownFieldsOf(hit: Hit): FieldValue[] {
 
 /** Says why a line without a match was found: `{user=Müller} `. It leaves out what the row has a column for. */
 export function markedFields(hit: Hit, mark: RegExp | undefined): string {
-  if (mark === undefined || mark.test(lineOf(hit, parsedLengthMax))) return '';
+  if (mark === undefined || mark.test(shownLineOf(hit, parsedLengthMax))) return '';
   const stored = Object.entries({ ...hit.labels, ...hit.attributes }).map(([name, value]) => ({ name, value }));
   const pairs = withoutAliases(stored)
     .filter(({ name, value }) => name !== 'topic' && name !== levelField && value !== sourceOf(hit))

@@ -8,6 +8,15 @@ export interface Compiled {
   /** The words and phrases that a search wants. */
   readonly words: readonly string[];
   readonly parses_lines: boolean;
+  /** A node of 0.4.0 leaves these out. */
+  readonly other_meanings?: readonly OtherMeaning[];
+}
+
+export interface OtherMeaning {
+  readonly message: string;
+  readonly search: string;
+  /** This finds the records that only the other meaning finds. It is empty if no query can tell. */
+  readonly missed_query: string;
 }
 
 export interface Field {
@@ -104,14 +113,14 @@ export function markOf({ mode, query: text, words }: Compiled): RegExp | undefin
   const isWords = mode === 'search';
   const terms = isWords
     ? words
-    : [...text.matchAll(/\|=\s*(?:(?:anywhere|decoded)\s*)?(?:"([^"\\]+)"|`([^`]+)`)/g)].map(
+    : [...text.matchAll(/\|=\s*(?:(?:plain\s+)?(?:anywhere|decoded)\s*)?(?:"([^"\\]+)"|`([^`]+)`)/g)].map(
         ([, quoted, raw = '']) => quoted ?? raw,
       );
   const longestFirst = terms.filter((term) => term !== '' && term.length <= 400).sort((a, b) => b.length - a.length);
   return longestFirst.length === 0
     ? undefined
     : new RegExp(
-        `(${longestFirst.map(isWords || /\|=\s*[ad]/.test(text) ? withEscapes : literal).join('|')})`,
+        `(${longestFirst.map(isWords || /\|=\s*[adp]/.test(text) ? withEscapes : literal).join('|')})`,
         isWords ? 'i' : '',
       );
 }

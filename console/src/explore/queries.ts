@@ -13,7 +13,7 @@ import { searchParamsOf, type Params } from '../lib/router.js';
 import { sumOf } from '../lib/sum.js';
 import { compile } from './compile.js';
 import { timeMsOf, type Hit } from './hits.js';
-import { countQueryOf, logQueryOf, stagesOf, type Field } from './logql.js';
+import { countQueryOf, logQueryOf, stagesOf, type Compiled, type Field } from './logql.js';
 import { backgroundJob, limitExceeded, type Job, type Progress } from './progress/jobs.js';
 import { addSeries, valueCountsOf, type Series, type ValueCount } from './counts/series.js';
 import { boundsOf, nanosOf, spanAround, spanOf, stepMsFor, type Span } from './time-range.js';
@@ -120,6 +120,15 @@ export async function loadHitsPage(run: Run, page: PageRequest, signal: AbortSig
     hitsMax = Number(facts['max']);
     return loadHitsPage(run, page, signal);
   }
+}
+
+/** Looks for one hit with the view's filters, for the time of one page. Only a complete answer can say no. */
+export async function mayHaveHits({ view, nowMs }: Run, compiled: Compiled, signal: AbortSignal): Promise<boolean> {
+  const { fromMs, toMs } = boundsOf(view, nowMs);
+  const times = { since_unix_nanos: nanosText(fromMs), until_unix_nanos: nanosText(toMs) };
+  const params = { query: logQueryOf(compiled, view.filters), ...times, reverse: true, limit: 1 };
+  const { hits, next_page_token: token } = await query<HitsPage>(view, params, signal);
+  return hits.length > 0 || token !== '';
 }
 
 /** Answers the first `limit` hits, however many pages that takes. */

@@ -1,6 +1,7 @@
 /** The text of a tool's result. An assistant pays for every character, and must learn of whatever is left out. */
 import type { Gap, Hit } from '../../client/index.js';
 import { gapText } from '../../lib/base/shards.js';
+import { withoutColorCodes } from '../../lib/parsers/common/colors.js';
 import { escapeControls, formatTime } from '../common/format.js';
 import { fieldText } from '../output/record-output.js';
 import { timeMsOf } from '../search/hit-output.js';
@@ -53,7 +54,7 @@ export class Answer {
       level === 'unknown' ? '' : clipped(level, 20),
       labels && (known ?? `${source}{${labels}}`),
       attributes && `{${attributes}}`,
-      clipped(hit.text, lineMax),
+      clipped(withoutColorCodes(hit.text), lineMax),
     ];
     return this.add(cells.filter((cell) => cell !== '').join(' '));
   }

@@ -5,6 +5,7 @@ import { parseDurationMs, type Quantity } from '../../lib/base/units.js';
 import { parseRequestTime } from '../../lib/parsers/time/request-time.js';
 import { UsageError } from '../common/failure.js';
 import { formatTime } from '../common/format.js';
+import { meaningsToName, meaningText } from '../search/other-meanings.js';
 import { msToNanos } from '../search/query-run.js';
 import type { Answer } from './answer.js';
 import type { LongSearch } from './long-search.js';
@@ -64,10 +65,11 @@ export async function scopeOf(input: ScopeInput, call: ToolCall, takesMetrics = 
   const untilMs = timeMsOf('until', input.until, search.nowMs);
   if (sinceMs !== undefined && untilMs !== undefined && sinceMs >= untilMs)
     throw new UsageError(`since (${formatTime(sinceMs)}) is not before until (${formatTime(untilMs)})`);
-  const { mode, query, parsesLines } = await client.search.compile(input.query, options);
+  const { mode, query, parsesLines, otherMeanings } = await client.search.compile(input.query, options);
   const isMetric = mode === 'metric';
   if (isMetric && !takesMetrics) throw new UsageError('this is a metric query; give it to the tool count');
   const request = { ...options, startNanos: msToNanos(sinceMs), endNanos: msToNanos(untilMs), allowPartial: true };
+  for (const meaning of await meaningsToName(client, otherMeanings, request)) answer.note(meaningText(meaning));
   return {
     ...{ logql: query, isMetric, sinceMs, untilMs, request },
     withFields: parsesLines ? query : `${query}\n| json | logfmt | drop __error__`,

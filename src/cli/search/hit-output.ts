@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type { Hit } from '../../client/index.js';
+import { withoutColorCodes } from '../../lib/parsers/common/colors.js';
 import { withoutAliases } from '../../services/query/common/shown-fields.js';
 import { asData, toJsonLine } from '../common/context.js';
 import type { CommandContext } from '../common/context.js';
@@ -98,7 +99,7 @@ export class HitPrinter {
     // Decoding would change invalid UTF-8, which a pipe must get unchanged.
     if (!this.#forTerminal && !(highlight && isUtf8(hit.line))) return hit.line;
     const { palette } = this.#context;
-    const whole = hit.text;
+    const whole = this.#forTerminal ? withoutColorCodes(hit.text) : hit.text;
     // The CR of a CRLF line end is stored, but is no part of the text.
     const text = this.#forTerminal ? whole.replace(/\r$/, '') : whole;
     const shown = (start: number, end?: number): string =>

@@ -54,7 +54,7 @@ function oneOf(name: string, values: readonly string[], asRegexp: (value: string
 
 function lineFilter(patterns: Patterns): string {
   const { texts, isInverted } = patterns;
-  const scope = patterns.scope === undefined ? '' : `${patterns.scope} `;
+  const scope = patterns.scope === undefined ? '' : `${patterns.isPlain ? 'plain ' : ''}${patterns.scope} `;
   if (areSubstrings(patterns))
     return isInverted
       ? texts.map((text) => ` != ${scope}${quote(text)}`).join('')

@@ -4,12 +4,13 @@ import type { Hit } from '../../client/index.js';
 import { decodeEscapes } from '../../lib/parsers/common/escapes.js';
 import {
   decodingsMax,
+  holdsWhenPlain,
   isSearched,
   namesField,
   someDecoded,
   textOfField,
 } from '../../services/query/common/searched-text.js';
-import type { SearchedFieldKind } from '../../services/query/common/searched-text.js';
+import type { SearchedFieldKind, Text } from '../../services/query/common/searched-text.js';
 import { regexpOfPatterns } from './patterns.js';
 import type { Patterns } from './patterns.js';
 
@@ -64,11 +65,13 @@ export async function loadMatcher(patterns: Patterns): Promise<PatternMatcher | 
     }
     return spans;
   };
-  const { scope, texts, isInverted = false } = patterns;
+  const { scope, texts, isPlain = false, isInverted = false } = patterns;
+  const isInForm = ({ bytes, start, end }: Text): boolean => regexp.test(bytes.toString('utf8', start, end));
   const isIn = (text: string): boolean =>
-    regexp.test(text) ||
-    (scope !== undefined &&
-      someDecoded(textOfField(text), ({ bytes, start, end }) => regexp.test(bytes.toString('utf8', start, end))));
+    regexp.test(text) || (scope !== undefined && someDecoded(textOfField(text), isInForm));
+  const isInPlain = (form: Text): boolean => holdsWhenPlain(form, isInForm);
+  const isInLine = (text: string): boolean =>
+    isIn(text) || (isPlain && (isInPlain(textOfField(text)) || someDecoded(textOfField(text), isInPlain)));
   const hasNames = texts.some(namesField);
   const kinds: SearchedFieldKind[] = scope === 'anywhere' ? ['labels', 'attributes'] : [];
   const matching = (fields?: Pick<Hit, SearchedFieldKind>): [string, string][] =>
@@ -78,8 +81,8 @@ export async function loadMatcher(patterns: Patterns): Promise<PatternMatcher | 
       ),
     );
   return {
-    selects: (text, fields) => (isIn(text) || matching(fields).length > 0) !== isInverted,
-    decidingFields: (text, fields) => (isIn(text) ? [] : matching(fields)),
+    selects: (text, fields) => (isInLine(text) || matching(fields).length > 0) !== isInverted,
+    decidingFields: (text, fields) => (isInLine(text) ? [] : matching(fields)),
     spans: (text) => spansThroughEscapes(text, spansOf, scope && text.length <= tracedLengthMax ? decodingsMax : 0),
   };
 }

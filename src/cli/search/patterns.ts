@@ -12,6 +12,8 @@ export interface Patterns {
   readonly isInverted?: boolean | undefined;
   /** Without a scope, only the bytes of the line are searched. */
   readonly scope?: FilterScope | undefined;
+  /** With a scope, the line is also searched without its colour codes. */
+  readonly isPlain?: boolean | undefined;
 }
 
 /**

@@ -10,6 +10,7 @@ import { jsonLine } from './hit-output.js';
 import { printLogQuery } from './log-query.js';
 import { loadMatcher } from './matcher.js';
 import { evaluateMetrics } from './metric-query.js';
+import { meaningsToName, meaningText } from './other-meanings.js';
 import { pointAt, withQueryRun } from './query-run.js';
 import type { QueryCommandOptions, QueryCommandRun } from './query-run.js';
 
@@ -25,37 +26,53 @@ const isLogQuery = (query: string): boolean => /^[\s(]*\{/.test(query.replaceAll
 
 export function runQuery(io: CommandIo, text: string, options: LogqlOptions): Promise<void> {
   return withQueryRun(io, options, async (run) => {
-    const { mode, query, words } = await compile(run, text);
+    const { mode, query, words, otherMeanings } = await compile(run, text);
     if (mode === 'metric') {
       checkMetricFlags(options);
       await printMetrics(run, query, options.step);
-      if (/^[-\d./]+$/.test(text)) run.remark(`that is arithmetic in LogQL; to search for the text, write '"${text}"'`);
+      if (!/[{a-z]/i.test(text)) run.remark(`that is arithmetic in LogQL; to search for the text, write '"${text}"'`);
       return;
     }
     if (options.step !== undefined)
       throw new UsageError('--step is for metric queries', 'To count hits: sum(count_over_time({...} [1m]))');
     const highlights = run.context.palette.isOn && run.context.format === 'text' && words.length > 0;
     const highlight = highlights
-      ? await loadMatcher({ texts: words, ignoresCase: true, scope: 'anywhere' })
+      ? await loadMatcher({ texts: words, ignoresCase: true, scope: 'anywhere', isPlain: true })
       : undefined;
+    if (options.follow) await nameOtherMeanings(run, otherMeanings);
     const count = await printLogQuery(run, { query, style: { ...options, highlight } });
     // A script that polls with LogQL should not pay for the further searches.
     const isWanted = mode === 'search' || (io.stderr.isTTY === true && !run.searchedNothing);
     const why = count === 0 && isWanted ? await run.whyEmpty(text) : undefined;
-    if (why === undefined) return;
-    run.remark(escapeControls(why.message));
-    if (why.suggestion !== '') run.remark(`This search has matches: ${escapeControls(why.suggestion)}`);
+    if (why !== undefined) run.remark(escapeControls(why.message));
+    if (why?.suggestion) run.remark(`This search has matches: ${escapeControls(why.suggestion)}`);
+    const unnamed = otherMeanings.filter(({ search }) => search !== why?.suggestion);
+    if (!options.follow) await nameOtherMeanings(run, unnamed);
   });
 }
 
-async function compile(run: QueryCommandRun, text: string): Promise<Pick<CompiledSearch, 'mode' | 'query' | 'words'>> {
+async function nameOtherMeanings(run: QueryCommandRun, meanings: CompiledSearch['otherMeanings']): Promise<void> {
+  const { client, context, options, request } = run;
+  // The first page has named them.
+  if (options.pageToken !== undefined || options.tailToken !== undefined || context.output.closed.aborted) return;
+  for (const meaning of await meaningsToName(client, meanings, request)) {
+    const { message, search } = meaning;
+    if (context.format === 'json') context.io.stderr.write(jsonLine(context, { otherMeaning: { message, search } }));
+    else context.note(context.messagePalette.dim(escapeControls(meaningText(meaning))));
+  }
+}
+
+async function compile(
+  run: QueryCommandRun,
+  text: string,
+): Promise<Pick<CompiledSearch, 'mode' | 'query' | 'words' | 'otherMeanings'>> {
   try {
     return await run.client.search.compile(text, { ...run.request, preferLogql: true });
   } catch (error) {
     if (!isLogboomError(error)) throw error;
     if (error.reason === 'UNIMPLEMENTED') {
       if (!/[{(]/.test(text)) run.remark('this server knows only LogQL; upgrade it, or use `logboom search`');
-      return { mode: isLogQuery(text) ? 'logql' : 'metric', query: text, words: [] };
+      return { mode: isLogQuery(text) ? 'logql' : 'metric', query: text, words: [], otherMeanings: [] };
     }
     const { line, column } = error.facts;
     if (column !== undefined) setHint(error, pointAt(text, Number(line), Number(column)));

@@ -61,7 +61,7 @@ export async function runSearch(
     patterns: wanted,
   });
   const ofBytes = searchOf(patterns);
-  const preferred = options.lineBytes ? ofBytes : searchOf({ ...patterns, scope: widestScopeOf(patterns) });
+  const scoped = options.lineBytes ? ofBytes : searchOf({ ...patterns, scope: widestScopeOf(patterns) });
   if (Math.max(...Object.values(contextLines(options))) > contextLinesMax)
     throw new UsageError(`-A, -B and -C show at most ${contextLinesMax} lines`);
   let found: number | undefined;
@@ -71,17 +71,22 @@ export async function runSearch(
       if (options.quiet) return findFirst(run, search);
       return options.count ? countMatches(run, search, searched) : printMatches(run, search, options);
     };
-    found = await find(preferred).catch((error: unknown) => {
-      if (preferred.query === ofBytes.query || run.hasAnswer) throw error;
-      // A page token belongs to its query, and may be from a search before the upgrade.
-      if (options.pageToken !== undefined && isLogboomError(error, 'PAGE_TOKEN_INVALID')) return find(ofBytes);
-      if (!refusesScope(error, run.lastQuery)) throw error;
-      if (!options.quiet)
-        run.context.note(
-          'a node runs an earlier release, so only the bytes of lines are searched, as with --line-bytes',
-        );
-      return find(ofBytes);
-    });
+    const isPlain = scoped.query !== ofBytes.query && (await allKnowPlain(run));
+    const preferred = isPlain ? searchOf({ ...scoped.patterns, isPlain }) : scoped;
+    const findOrFallBack = (search: Search): Promise<number> =>
+      find(search).catch((error: unknown) => {
+        if (search.query === ofBytes.query || run.hasAnswer) throw error;
+        // A page token belongs to its query, and may be from a search before the upgrade.
+        if (options.pageToken !== undefined && isLogboomError(error, 'PAGE_TOKEN_INVALID'))
+          return findOrFallBack(search === scoped ? ofBytes : scoped);
+        if (!refusesScope(error, run.lastQuery)) throw error;
+        if (!options.quiet)
+          run.context.note(
+            'a node runs an earlier release, so only the bytes of lines are searched, as with --line-bytes',
+          );
+        return find(ofBytes);
+      });
+    found = await findOrFallBack(preferred);
     const mayBeRegexp = !options.extendedRegexp && !options.fixedStrings && patterns.texts.some(looksLikeRegexp);
     if (found === 0 && mayBeRegexp && !options.quiet && io.stderr.isTTY === true)
       run.remark('the pattern was taken as plain text; for a regular expression, add -E');
@@ -95,6 +100,17 @@ export async function runSearch(
       throw new CommandError('INCOMPLETE', 'nothing was found, but not all records could be searched');
   });
   if (found === 0 && !options.follow) throw new NoMatch();
+}
+
+/** The server compiles a word with `plain` once every node can evaluate that. With `--partial`, merely trying it would leave gaps. */
+async function allKnowPlain({ client, request }: QueryCommandRun): Promise<boolean> {
+  try {
+    return (await client.search.compile('word', request)).query.includes(' plain ');
+  } catch (error) {
+    // The search itself reports a refusal better.
+    if (isLogboomError(error) && !error.retryable && error.reason !== 'DEADLINE_EXCEEDED') return false;
+    throw error;
+  }
 }
 
 /**

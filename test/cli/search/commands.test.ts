@@ -161,7 +161,7 @@ describe('search', () => {
   test('JSON has the place, the exact time, and a last line', async () => {
     expect(jsonOf(await run(['search', 'web', 'disk', '-o', 'json', '--explain']))).toMatchObject([
       { topic: 'web', shard: 0, seq: 0, timestamp_unix_nanos: String(at(0)), labels: { host_name: 'h0' } },
-      { hits: 1, end: 'all', gaps: [], explain: { queries: ['{topic="web"} |= anywhere "disk"'], shards: 1 } },
+      { hits: 1, end: 'all', gaps: [], explain: { queries: ['{topic="web"} |= plain anywhere "disk"'], shards: 1 } },
     ]);
   });
 

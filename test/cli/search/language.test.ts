@@ -27,6 +27,8 @@ test.each<[string, (line: DemoLine) => boolean]>([
   ['{service=checkout}', ({ labels }) => labels['service'] === 'checkout'],
   ['timeout OR deadlock', ({ value }) => value.includes('timeout')],
   ['timeout OR topic:*_db', ({ value, topic }) => value.includes('timeout') || topic === 'demo_db'],
+  ['timeo*', ({ value }) => value.includes('timeo')],
+  ['rv:140.0', ({ value }) => value.includes('rv:140.0')],
   ['Stock.java:88', ({ value }) => value.includes('Stock.java:88')],
 ])('query %s', async (search, holds) => {
   const { text, errors } = await run(['query', search, '-o', 'json']);
@@ -44,8 +46,7 @@ test.each([
   ['stauts>=500', 'stauts>=500', 'status>=500'],
   ['status:5xx', 'status:5xx', 'status:5*'],
   ['msg:failed', 'msg:failed', 'msg:*failed*'],
-  ['rv:140.0', 'rv:140.0', '"rv:140.0"'],
-  ['timeo*', 'timeo*', 'timeo'],
+  ['rv:140', 'rv:140', '"rv:140"'],
   ['timeout -msg:*failed*', '-msg:*failed*', ''],
   ['{topic="demo_web", host="x"} |= "GET"', 'host="x"', ''],
   ['| json | status="7" |= "a"', 'status="7"', ''],
@@ -68,11 +69,29 @@ test('the time range is blamed only if another one helps', async () => {
 });
 
 test.each([
-  ['07|Step|tick action:wake', '"07|Step|tick action:wake"'],
-  ['lock "main" held:false shared:true', '"lock \\"main\\" held:false shared:true"'],
+  ['07|Step|tick -wake', '"07|Step|tick -wake"'],
+  ['lock "main" held>1 shared:true', '"lock \\"main\\" held>1 shared:true"'],
 ])('the pasted line %s is suggested in quotes', async (line, suggestion) => {
   await fetch(`${served.node.addresses.api}/v1/topics/pasted/records`, { method: 'POST', body: line });
   expect(await served.client.search.whyEmpty(line)).toMatchObject({ suggestion });
+});
+
+test('another meaning is named beside the hits, if it finds more', async () => {
+  await served.client.topics.create('jvm');
+  await served.client.append('jvm', ['start jvm -Xmx2g', 'start jvm', '\u001b[31mjvm\u001b[0m halted']);
+  const { text, errors } = await run(['query', 'start jvm -Xmx2g']);
+  const message = '-Xmx2g is read as an exclusion, so lines that have it as text may be missing.';
+  const search = '"start jvm -Xmx2g"';
+  expect([text, errors]).toEqual(['start jvm\n', `${message} For the other meaning: ${search}\n`]);
+  const asJson = await run(['query', 'start jvm -Xmx2g', '-o', 'json']);
+  expect(JSON.parse(asJson.errors)).toEqual({ other_meaning: { message, search } });
+  expect(await get('compile', { search: 'start jvm -Xmx2g' })).toMatchObject({ other_meanings: [{ message, search }] });
+  expect((await run(['query', 'start jvm -halted'])).errors).toBe('');
+  for (const command of [
+    ['query', '"jvm halted"'],
+    ['search', 'jvm', 'jvm halted', '-B1'],
+  ])
+    expect((await run([...command, '--color=never'], { terminal: true })).text).toMatch(/:2: \S+ jvm halted\n$/);
 });
 
 test('other causes', async () => {
@@ -85,7 +104,7 @@ test('other causes', async () => {
 
 test('HTTP compiles a search, and places a mistake', async () => {
   expect(await get('compile', {})).toMatchObject({ mode: 'search', query: '{}' });
-  expect(await get('compile', { search: '502 a:b' })).toMatchObject({ words: ['502'], parses_lines: true });
+  expect(await get('compile', { search: '502 a:b' })).toMatchObject({ words: ['502', 'a:b'], parses_lines: true });
   expect(await get('compile', { search: 'a OR' })).toMatchObject({ error: { reason: 'QUERY_INVALID' } });
 });
 

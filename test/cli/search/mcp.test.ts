@@ -121,15 +121,20 @@ test('mistakes and empty results are explained', async () => {
   expect(await call('search', { query: 'service:payment', ...range })).toContain('has matches: service:payments');
 });
 
+test('another meaning of a search is named beside its hits', async () => {
+  expect(await call('search', { query: 'timeout OR -404', ...range })).toMatch(
+    /timeout[^]*^# -404 is read as text.*OR NOT 404$/m,
+  );
+});
+
 test('the token decides what is seen, in the newest revision of the protocol too', async () => {
   expect(await call('search', { query: 'pin:1' })).toBe('# No record matches pin:1. None has a field pin.');
   expect(await call('context', { id: 'vault#0:0' }, true)).toContain('PERMISSION_DENIED');
   const owner = await connect('owner', { versionNegotiation: { mode: { pin: '2026-07-28' } } });
   onTestFinished(() => owner.close());
   expect(await call('search', { query: 'pin:1' }, false, owner)).toContain('Recent values of pin include 1234');
-  expect(await call('search', { query: 'topic:vault tags:urgent' }, false, owner)).toMatch(
-    /tags is a JSON array.*"urgent"/s,
-  );
+  expect(await call('search', { query: 'topic:vault tags:urgent' }, false, owner)).toContain('["urgent"]');
+  expect(await call('search', { query: 'topic:vault tags:urg' }, false, owner)).toMatch(/tags is a JSON array.*"urg"/s);
 });
 
 test('the command ends with its input', async () => {

@@ -361,3 +361,12 @@ test('a rule that release 0.3.0 cannot parse needs feature level 4', async () =>
   world.featureLevel = 4;
   await expect(world.apply(rules)).resolves.toEqual([]);
 });
+
+test('a rule with plain, which release 0.4.0 cannot parse, needs feature level 5', async () => {
+  const world = new AlertWorld();
+  const rules = [{ alert: 'A', expr: '{} |= plain anywhere "timeout"' }];
+  world.featureLevel = 4;
+  await expect(world.apply(rules)).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
+  world.featureLevel = 5;
+  await expect(world.apply(rules)).resolves.toEqual([]);
+});

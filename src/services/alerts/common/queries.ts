@@ -35,6 +35,8 @@ export interface RuleAnalysis extends RulePlan {
   readonly hasLineCondition?: boolean;
   /** A label filter has `field()`, which release 0.4.0 cannot evaluate. */
   readonly hasFieldCondition?: boolean;
+  /** A line filter has `plain`, which release 0.4.0 cannot parse. */
+  readonly hasPlainFilter?: boolean;
 }
 
 /** The position before the record `seq` of the stream that had this epoch. */

@@ -54,6 +54,7 @@ function planOf(expr: string): RuleAnalysis {
     hasLineCondition: logs
       .flatMap(({ stages }) => stages)
       .some((stage) => stage.type === 'label-filter' && lineFiltersIn(stage).length > 0),
+    hasPlainFilter: logs.some(({ stages }) => stages.flatMap(lineFiltersIn).some(({ isPlain }) => isPlain)),
     hasFieldCondition: logs
       .flatMap(({ stages }) => stages)
       .some(

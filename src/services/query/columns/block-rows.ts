@@ -37,6 +37,8 @@ export class BlockRows {
    * not pay to read other parts in order to avoid the text.
    */
   readonly mayMeet: ((condition: IndexCondition) => boolean) | undefined;
+  /** The same for a condition of a label filter, on which the columns depend. So this pays in more cases. */
+  readonly mayMeetInFilter: BlockRows['mayMeet'];
   /** See `BlockFilters.mayLackValues`. */
   readonly mayLackValues: (names: readonly string[]) => boolean;
   readonly #file: SegmentFile;
@@ -53,11 +55,12 @@ export class BlockRows {
     group: GroupReader,
     block: Block,
     wanted: WantedRecords,
-    { mayMeet, mayLackValues }: Pick<BlockRows, 'mayMeet' | 'mayLackValues'>,
+    { mayMeet, mayMeetInFilter, mayLackValues }: Pick<BlockRows, 'mayMeet' | 'mayMeetInFilter' | 'mayLackValues'>,
   ) {
     this.mayLackValues = mayLackValues;
     this.#file = file;
     this.mayMeet = mayMeet;
+    this.mayMeetInFilter = mayMeetInFilter;
     this.group = group;
     this.block = block;
     this.wanted = wanted;

@@ -2,10 +2,11 @@
  * Evaluates the plan of a log query on the columns of a block. A row whose values a column does not know is left to the
  * query's own pipeline. So results are unchanged, and any query works.
  */
+import { escapeByte } from '../../../lib/parsers/common/colors.js';
 import { isErasureMode } from '../common/erasure-mode.js';
 import type { RequiredValue } from '../common/records.js';
 import type { Stage } from '../common/syntax.js';
-import { escapeByte, withoutSequences } from '../pipeline/decolorize.js';
+import { withoutSequences } from '../pipeline/decolorize.js';
 import { effectsOf, theLine } from '../pipeline/effects.js';
 import { impliedNamesOf, type ImpliedNames } from '../pipeline/implied.js';
 import { unpackParser } from '../pipeline/json.js';

@@ -2,9 +2,10 @@
  * Applies a line filter to a block. The whole text is searched for the filter's literals, and only rows that have one
  * are tested. A filter that is nothing but literals needs no further test.
  */
+import { escapeByte } from '../../../lib/parsers/common/colors.js';
 import type { IndexCondition } from '../common/records.js';
 import type { Stage } from '../common/syntax.js';
-import { backslash, escapesOf, LiteralFinder, rangeFinder } from '../filter/literal-finder.js';
+import { backslash, colorLiterals, escapesOf, LiteralFinder, rangeFinder } from '../filter/literal-finder.js';
 import { compileLineFilter } from '../pipeline/line-filter.js';
 import { StoredView } from '../pipeline/plain-entry.js';
 import { conditionOfLiterals } from '../pipeline/requirements.js';
@@ -14,7 +15,7 @@ import { RowView } from '../segment/row-view.js';
 import { passed, rejected, unsure, type BlockRows } from './block-rows.js';
 import type { ColumnStep } from './conditions.js';
 import { perBlock } from './derived.js';
-import { areOutlined, rowsContaining, type FlaggedRows } from './outline-search.js';
+import { areOutlined, outlineHas, rowsContaining, type FlaggedRows } from './outline-search.js';
 import { changeByCode, countState, findState } from '../segment/scanner/scanner.js';
 
 type RunFilter = (run: Run) => void;
@@ -35,6 +36,8 @@ export class BlockLineFilter {
   readonly #exact: LiteralFinder | undefined;
   /** This finds the escapes that may hide a literal from `#exact`, if the filter decodes lines. */
   readonly #escapes: LiteralFinder | undefined;
+  /** This finds those escapes and colour codes, if the filter is `plain`. */
+  readonly #escapesAndColors: LiteralFinder | undefined;
   /** A block that fails this condition has no line that matches. */
   readonly #needed: IndexCondition | undefined;
   /** A flag for each shape code whose attributes may match, of the groups that have such a shape. */
@@ -59,6 +62,8 @@ export class BlockLineFilter {
     const whole = equivalent && new LiteralFinder(equivalent);
     this.#exact = whole?.isExact === true && finders.length > 0 ? whole : undefined;
     this.#escapes = filter.scope && equivalent && new LiteralFinder(escapesOf(equivalent));
+    this.#escapesAndColors =
+      filter.isPlain && equivalent && new LiteralFinder([...escapesOf(equivalent), ...colorLiterals]);
     this.#needed = literals.length > 0 ? conditionOfLiterals(literals) : undefined;
   }
 
@@ -84,7 +89,7 @@ export class BlockLineFilter {
   }
 
   apply(rows: BlockRows): void {
-    if (rows.runs.length === 0 || (this.#isNegated && this.#isRuledOut(rows))) return;
+    if (rows.runs.length === 0 || (this.#isNegated && this.#isRuledOut(rows, rows.mayMeet))) return;
     let filter: RunFilter | undefined;
     for (const run of rows.runs) {
       const { from, to } = run;
@@ -98,7 +103,7 @@ export class BlockLineFilter {
 
   /** Returns the filter as a part of a label filter, which moves the rows that fail from state `open` to `failed`. */
   asCondition(open: number, failed: number): ColumnStep {
-    const factsOf = perBlock((rows) => ({ isRuledOut: this.#isRuledOut(rows) }));
+    const factsOf = perBlock((rows) => ({ isRuledOut: this.#isRuledOut(rows, rows.mayMeetInFilter) }));
     const testOf = perBlock((rows) => this.#rowTest(rows));
     return (rows, run) => {
       const { states } = rows;
@@ -112,14 +117,16 @@ export class BlockLineFilter {
     };
   }
 
-  #isRuledOut(rows: BlockRows): boolean {
-    return this.#needed !== undefined && !rows.isTextRead && rows.mayMeet?.(this.#needed) === false;
+  #isRuledOut(rows: BlockRows, mayMeet: BlockRows['mayMeet']): boolean {
+    return this.#needed !== undefined && !rows.isTextRead && mayMeet?.(this.#needed) === false;
   }
 
   #searchOutline(rows: BlockRows): FlaggedRows | undefined {
     // The search would overwrite a text that has been read.
-    if (this.#exact === undefined || rows.mayMeet === undefined || rows.isTextRead || !areOutlined(rows)) return undefined;
+    if (this.#exact === undefined || rows.mayMeet === undefined || rows.isTextRead || !areOutlined(rows))
+      return undefined;
     const { group } = rows;
+    if (this.#escapesAndColors !== undefined && outlineHas(group, escapeByte)) return undefined;
     if (!this.#flaggedOfGroup.has(group))
       this.#flaggedOfGroup.set(group, rowsContaining(group, this.#stage.equivalent ?? [], this.#exact, this.#escapes));
     return this.#flaggedOfGroup.get(group);
@@ -169,9 +176,16 @@ export class BlockLineFilter {
     const exact = this.#exact;
     if (exact?.open(text) !== true) return testOfCandidates(this.#finders);
     const isVerbatim = exactTest(exact, bounds, textStart);
-    if (this.#escapes === undefined || !text.includes(backslash)) return isVerbatim;
-    const isEscaped = testOfCandidates([this.#escapes]);
-    return (run, row) => isVerbatim(run, row) || isEscaped(run, row);
+    const disguises = this.#disguisesIn(text);
+    if (disguises === undefined) return isVerbatim;
+    const isDisguised = testOfCandidates([disguises]);
+    return (run, row) => isVerbatim(run, row) || isDisguised(run, row);
+  }
+
+  /** Returns the finder of what may hide a literal from `#exact`, or undefined if the text has nothing of that kind. */
+  #disguisesIn(text: Buffer): LiteralFinder | undefined {
+    if (this.#escapesAndColors !== undefined && text.includes(escapeByte)) return this.#escapesAndColors;
+    return this.#escapes !== undefined && text.includes(backslash) ? this.#escapes : undefined;
   }
 
   #matches(rows: BlockRows, run: Run, row: number): boolean {

@@ -31,6 +31,11 @@ export function areOutlined({ group, runs }: BlockRows): boolean {
   return true;
 }
 
+/** Whether an outlined line may have the byte. */
+export const outlineHas = ({ outline }: GroupReader, byte: number): boolean =>
+  outline !== undefined &&
+  (outline.gaps.includes(byte) || [...outline.columns.values()].some(({ alphabet }) => alphabet.includes(byte)));
+
 /**
  * Returns the flags of the group's outlined rows, or undefined if only the lines can tell. Like any use of the finder, this
  * overwrites the text of a block.

@@ -125,6 +125,8 @@ export interface Literal {
    * `name=value`.
    */
   readonly reach?: 'decoded' | 'values' | 'pairs';
+  /** Colour codes may stand within the literal, in the value or a decoded form of it. */
+  readonly isPlain?: true | undefined;
   /**
    * Texts that occur with the literal, in any case. A needle that ignores the case of letters beyond ASCII has these,
    * since its bytes are only a part of it, and may be empty.

@@ -3,6 +3,7 @@
  * them.
  */
 import { parseErrorKey } from '../../../lib/base/marks.js';
+import { withoutColors } from '../../../lib/parsers/common/colors.js';
 import { decodeEscapes, type UnescapedText } from '../../../lib/parsers/common/escapes.js';
 import type { RecordView } from './records.js';
 import { topicLabel } from './records.js';
@@ -46,6 +47,7 @@ function makeScratch(): (bytes: number) => Buffer {
 
 const decodingBuffers = Array.from({ length: decodingsMax }, makeScratch);
 const fieldBuffer = makeScratch();
+const plainBuffer = makeScratch();
 
 /** Whether `test` holds for a decoded form of the text. A form is valid only during the call of `test`. */
 export function someDecoded(text: Text, test: (form: UnescapedText) => boolean): boolean {
@@ -57,6 +59,12 @@ export function someDecoded(text: Text, test: (form: UnescapedText) => boolean):
     if (form.isFinal) break;
   }
   return false;
+}
+
+/** Whether `test` holds for the text without its colour codes, if it has any. That form is valid only during the call. */
+export function holdsWhenPlain(text: Text, test: (form: Text) => boolean): boolean {
+  const form = withoutColors(text, plainBuffer);
+  return form !== undefined && test(form);
 }
 
 /** Returns the value, or `name=value` if a name is given. The bytes are valid until the next call. */

@@ -71,6 +71,8 @@ export type StageKind =
       readonly kind: 'text' | 'regexp' | 'pattern';
       readonly isNegated: boolean;
       readonly scope?: FilterScope;
+      /** `plain` stands before the scope, so each form of the line is also searched without its colour codes. */
+      readonly isPlain?: true;
       readonly values: readonly string[];
       /** The alternatives that are written `ip("10.0.0.0/8")`. */
       readonly networks?: readonly string[];

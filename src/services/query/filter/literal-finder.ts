@@ -2,6 +2,7 @@
  * Finds candidate positions of any of several literals. The finder never misses a match. Unless it `isExact`, the
  * pipeline verifies each candidate.
  */
+import { colorStarts, escapeByte } from '../../../lib/parsers/common/colors.js';
 import { escapesHiding } from '../../../lib/parsers/common/escapes.js';
 import type { Literal } from '../common/records.js';
 import { Probe, probeBytesMax } from './byte-probe.js';
@@ -9,6 +10,12 @@ import { Probe, probeBytesMax } from './byte-probe.js';
 export const backslash = 0x5c;
 /** The letters that `k` and `s` also match when case is ignored. */
 const otherCases = [Buffer.from('\u212a'), Buffer.from('\u017f')];
+
+/** A line with colour codes that are not escaped has one of these. */
+export const colorLiterals: readonly Literal[] = colorStarts.map((start) => ({
+  bytes: Buffer.from(start),
+  ignoresCase: false,
+}));
 
 interface Needle {
   readonly probe: Probe;
@@ -26,9 +33,10 @@ export class LiteralFinder {
   readonly looksAtLabels: boolean;
   /** Whether a literal is at each candidate position. */
   readonly isExact: boolean;
-  readonly #all: readonly Needle[];
-  /** The needles without the escapes. One search for a backslash saves most batches a pass per escape. */
-  readonly #plain: readonly Needle[];
+  readonly #own: readonly Needle[];
+  /** These find what may hide a literal. One search for their first byte saves most texts a pass for each. */
+  readonly #escapes: readonly Needle[];
+  readonly #colors: readonly Needle[];
   #needles: readonly Needle[] = [];
   readonly #hasOtherCases: boolean;
   #bytes: Buffer = Buffer.alloc(0);
@@ -36,9 +44,9 @@ export class LiteralFinder {
   constructor(literals: readonly Literal[]) {
     const searched = literals.map((literal) => (literal.reach === 'pairs' ? withoutName(literal) : literal));
     const own = searched.map(needleOf);
-    const escapes = escapesOf(literals.filter(({ reach }) => reach !== undefined)).map(needleOf);
-    this.#all = [...own, ...escapes];
-    this.#plain = own;
+    this.#own = own;
+    this.#escapes = escapesOf(literals.filter(({ reach }) => reach !== undefined)).map(needleOf);
+    this.#colors = literals.some(({ isPlain }) => isPlain) ? colorLiterals.map(needleOf) : [];
     this.isExact = literals.every(({ bytes, reach }) => reach === undefined && bytes.length <= probeBytesMax);
     this.looksAtLabels = literals.some(({ reach }) => reach === 'values' || reach === 'pairs');
     this.length = own.reduce((least, { probe }) => Math.min(least, probe.length), probeBytesMax);
@@ -50,7 +58,9 @@ export class LiteralFinder {
   /** Returns false if `find` could miss a match in these bytes. */
   open(bytes: Buffer): boolean {
     this.#bytes = bytes;
-    this.#needles = this.#all.length > this.#plain.length && bytes.includes(backslash) ? this.#all : this.#plain;
+    this.#needles = this.#own;
+    if (this.#escapes.length > 0 && bytes.includes(backslash)) this.#needles = [...this.#needles, ...this.#escapes];
+    if (this.#colors.length > 0 && bytes.includes(escapeByte)) this.#needles = [...this.#needles, ...this.#colors];
     for (const needle of this.#needles) needle.place = -1;
     return this.length > 0 && !(this.#hasOtherCases && otherCases.some((letter) => bytes.includes(letter)));
   }

@@ -2,6 +2,7 @@
 import type { IndexCondition, Literal } from '../common/records.js';
 import { addGramKeysBetweenIds, addIdKeys } from './id-keys.js';
 import { addGramKeys, keysOfField } from './keys.js';
+import { addOperatorKeys } from './operator-keys.js';
 import { endOfPlainDecimal, isHash, keyOfOtherValues, keyOfValue, seedOf } from './value-keys.js';
 import { alphabets, hasLetters, wordsOf, type NeedleWord } from './words.js';
 
@@ -105,13 +106,13 @@ function partsWithoutFolding({ bytes, ignoresCase }: Literal): Uint8Array[] {
 }
 
 function textKeysOf(parts: readonly Uint8Array[]): TextKeys {
-  const keysBy = (add: typeof addGramKeys): Int32Array => {
+  const keysBy = (...adders: (typeof addGramKeys)[]): Int32Array => {
     const keys = new Set<number>();
-    for (const part of parts) add(keys, part);
+    for (const add of adders) for (const part of parts) add(keys, part);
     return Int32Array.from(keys);
   };
   return {
-    grams: keysBy(addGramKeysBetweenIds),
+    grams: keysBy(addOperatorKeys, addGramKeysBetweenIds),
     ids: chosenIdKeys(keysBy(addIdKeys)),
     olderGrams: keysBy(addGramKeys),
   };

@@ -1,20 +1,23 @@
 /** Tells LogQL from a search, and compiles the latter. */
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
+import type { OtherMeaning } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { invalidQuery } from '../common/errors.js';
 import { rangeFunctions } from '../logql/words.js';
 import { queryOf } from '../pipeline/query-cache.js';
 import { pipelineOf } from '../scan/compiled.js';
+import { otherMeaningsOf } from './other-meanings.js';
 import { parseSearch, type Term } from './parse.js';
 import { joined, type SearchTree } from './terms.js';
 import { toLogql, type Translation } from './to-logql.js';
 
 export interface CompiledText extends Translation {
   readonly mode: 'search' | 'logql' | 'metric';
+  readonly otherMeanings: OtherMeaning[];
 }
 
 /** `{"a": 1}` and `{pid=5}` are not selectors: people paste such parts of lines. */
 const selector = String.raw`\{\s*(\}|[\w.-]+\s*(=~|!~|!?=\s*["'“\x60]))`;
-const bareStage = /^\|([=~>]?\s*((anywhere|decoded)\s*)?["`]|\s*(json|logfmt)\b)/;
+const bareStage = /^\|([=~>]?\s*((plain\s+)?(anywhere|decoded)\s*)?["`]|\s*(json|logfmt)\b)/;
 /** A text that begins in one of these ways is meant as LogQL, so its mistakes are reported. */
 const logqlStarts = [
   bareStage,
@@ -44,20 +47,22 @@ export function compileText(text: string, prefersLogql = false, hasOlderNodes = 
     try {
       const query = prefix + text;
       const mode = queryOf(query).type === 'log' ? 'logql' : 'metric';
-      return { mode, query, words: [], fields: [], parsesLines: false };
+      return { mode, query, words: [], fields: [], parsesLines: false, otherMeanings: [] };
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       if (isMeant) throw prefix === '' ? error : withoutPrefix(error, text, prefix);
     }
   }
-  const translation = toLogql(treeOf(parseSearch(text)), hasOlderNodes);
+  const terms = parseSearch(text);
+  const translation = toLogql(treeOf(terms), hasOlderNodes);
   try {
     pipelineOf(translation.query);
   } catch (error) {
     if (!isLogboomError(error)) throw error;
-    throw invalidQuery(text, 0, `The search exceeds a limit of LogQL, in which it runs. ${problemOf(error)}`);
+    const problem = `The search exceeds a limit of LogQL, in which it runs. ${problemOf(error)}`;
+    throw invalidQuery(text, 0, `${problem} If it is a pasted line, put it in quotes.`);
   }
-  return { mode: 'search', ...translation };
+  return { mode: 'search', ...translation, otherMeanings: otherMeaningsOf(text, terms, hasOlderNodes) };
 }
 
 const problemOf = ({ message }: LogboomError): string => message.slice(message.indexOf(': ') + 2);

@@ -18,6 +18,7 @@ import { logPage } from '../fan-out/log-page.js';
 import { parseInWorker } from '../fan-out/plan.js';
 import { invalidField, nanosPerMs } from '../fan-out/requests.js';
 import { withTimeLimit } from '../fan-out/time-limit.js';
+import { excerpt } from './other-meanings.js';
 import type * as tasks from './tasks.js';
 
 const compileTask: TaskName<typeof tasks.compileTask> = { name: 'compile-search' };
@@ -139,7 +140,12 @@ class EmptySearch {
       for (const query of sampleQueries)
         if (hits.length === 0) hits = await this.#hits(query, { ...this.#period, limit });
       // A view is copied, because it would send its whole buffer to the worker.
-      const job = { search, step, sample: hits.map(({ bytes }) => new Uint8Array(bytes)) };
+      const job = {
+        search,
+        hasOlderNodes: hasOlderNodes(this.#parts),
+        step,
+        sample: hits.map(({ bytes }) => new Uint8Array(bytes)),
+      };
       const { remark, guesses } = await this.#parts.workers.run(adviceTask, job, [], this.#context.signal);
       if (remark !== '') message += ` ${remark}`;
       for (const guess of guesses)
@@ -188,5 +194,3 @@ class EmptySearch {
     }
   }
 }
-
-const excerpt = (term: string): string => (term.length > 200 ? `${term.slice(0, 200)}...` : term);

@@ -10,6 +10,7 @@ import { logQueryOf } from '../pipeline/query-cache.js';
 import { compileText, treeOf, type CompiledText } from './compile.js';
 import { isLineName } from './line-names.js';
 import { parseSearch, type Term } from './parse.js';
+import { phraseOf } from './quotes.js';
 import { isLevelName, namesFor, type WrittenField } from './terms.js';
 import { parserStages, toLogql } from './to-logql.js';
 import type { Span } from './tokens.js';
@@ -86,34 +87,28 @@ export interface Advice {
 const valuesShownMax = 6;
 
 /** `sample` has the encoded hits of the step's first sample query that found any. */
-export const adviceTask: Task<
-  { readonly search: string; readonly step: number; readonly sample: readonly Uint8Array[] },
-  Advice
-> = {
-  name: 'search-advice',
-  run({ search, step, sample }) {
-    if (compileText(search).mode !== 'search') return { remark: '', guesses: [] };
-    const parsed = parseSearch(search);
-    const { start, end, field } = parsed[step] as Term;
-    const written = search.slice(start, end);
-    const { remark, terms } =
-      field === undefined ? { remark: '', terms: withoutWildcards(written) } : adviceOnField(field, written, sample);
-    const searches = [
-      // Several terms that occur just as they are written were pasted from a line.
-      ...(parsed.length > 1 ? [quoted(search)] : []),
-      inOurSyntax(search),
-      ...terms.map((term) => search.slice(0, start) + term + search.slice(end)),
-      quoted(search),
-    ];
-    return { remark, guesses: [...new Set(searches)].filter((each) => each !== search).flatMap(guessOf) };
-  },
-};
+export const adviceTask: Task<SearchInput & { readonly step: number; readonly sample: readonly Uint8Array[] }, Advice> =
+  {
+    name: 'search-advice',
+    run({ search, hasOlderNodes, step, sample }) {
+      if (compileText(search).mode !== 'search') return { remark: '', guesses: [] };
+      const parsed = parseSearch(search);
+      const { start, end, field } = parsed[step] as Term;
+      const written = search.slice(start, end);
+      const { remark, terms } = field === undefined ? { remark: '', terms: [] } : adviceOnField(field, written, sample);
+      const searches = [
+        // Several terms that occur just as they are written were pasted from a line.
+        ...(parsed.length > 1 ? [quoted(search)] : []),
+        inOurSyntax(search),
+        ...terms.map((term) => search.slice(0, start) + term + search.slice(end)),
+        quoted(search),
+      ];
+      const others = [...new Set(searches)].filter((each) => each !== search);
+      return { remark, guesses: others.flatMap((each) => guessOf(each, hasOlderNodes)) };
+    },
+  };
 
-const quoted = (text: string): string => `"${text.trim().replaceAll('"', '\\"')}"`;
-
-/** A negation gets no such guess, because it would cover only the first of the words. */
-const withoutWildcards = (term: string): string[] =>
-  /^(?:-|NOT\b)/.test(term) ? [] : [term.replaceAll('*', ' ').trim()];
+const quoted = (text: string): string => phraseOf(text.trim());
 
 /** Rewrites the habits that people bring from other tools. */
 const inOurSyntax = (search: string): string =>
@@ -123,12 +118,11 @@ const inOurSyntax = (search: string): string =>
     .replaceAll(' && ', ' ')
     .replaceAll(/(?<=^|\s)!(?=\w)/g, '-')
     .replaceAll(/(?<=^|\s)'([^']+)'(?=\s|$)/g, '"$1"')
-    .replaceAll(/(?<=\w): (?=\S)/g, ':')
     .replaceAll(/(?<=[:=]\d)xx\b/gi, '*');
 
-function guessOf(search: string): Advice['guesses'] {
+function guessOf(search: string, hasOlderNodes: boolean): Advice['guesses'] {
   try {
-    const { mode, query } = compileText(search);
+    const { mode, query } = compileText(search, false, hasOlderNodes);
     return mode === 'search' ? [{ search, query }] : [];
   } catch (error) {
     if (isLogboomError(error)) return [];

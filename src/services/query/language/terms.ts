@@ -11,14 +11,26 @@ export type FieldTest = { readonly type: 'field'; readonly name: string; readonl
 );
 
 export type SearchTree =
-  | { readonly type: 'text'; readonly value: string }
+  /** With `hasWildcards`, each `*` stands for any characters but white space. */
+  | { readonly type: 'text'; readonly value: string; readonly hasWildcards?: true }
   /** A text such as `user=ann`, in this case and not as a part of a longer name or value. */
-  | { readonly type: 'pair'; readonly value: string }
+  | { readonly type: 'pair'; readonly value: string; readonly isOnlyInLine?: true }
   | FieldTest
   | { readonly type: 'not'; readonly parts: readonly [SearchTree] }
   | { readonly type: 'and' | 'or'; readonly parts: readonly SearchTree[] };
 
 export const textOf = (value: string): SearchTree => ({ type: 'text', value });
+
+/** A word without a letter or a digit, such as `*` or `***`, has no wildcard. */
+export const wordOf = (value: string): SearchTree =>
+  value.includes('*') && /[\p{L}\p{N}]/u.test(value) ? { type: 'text', value, hasWildcards: true } : textOf(value);
+
+/** Whether every line that contains the text is certain to match. */
+export function findsText(tree: SearchTree, text: string): boolean {
+  const finds = (part: SearchTree): boolean => findsText(part, text);
+  if (tree.type === 'and') return tree.parts.every(finds);
+  return tree.type === 'or' ? tree.parts.some(finds) : tree.type === 'text' && text.includes(tree.value);
+}
 
 export const not = (part: SearchTree): SearchTree =>
   part.type === 'not' ? part.parts[0] : { type: 'not', parts: [part] };
@@ -52,6 +64,9 @@ export const isLevelName = (name: string): boolean => name.toLowerCase() === 'le
 /** OpenTelemetry and Loki's senders call the service `service_name`. */
 export const namesFor = (name: string): string[] => (name === 'service' ? [name, 'service_name'] : [name]);
 
+/** Lucene writes `_exists_:user` for `user:*`. */
+const existsName = '_exists_';
+
 const quantities: readonly (readonly [Unit, RegExp])[] = [
   ['number', /^-?(?:\d{1,40}(?:\.\d{1,40})?|\.\d{1,40})(?:e[-+]?\d\d?)?$/],
   ['duration', /^(?:\d{1,12}(?:\.\d{1,9})?(?:[nuµm]?s|[mhd])){1,6}$/],
@@ -61,6 +76,8 @@ const quantities: readonly (readonly [Unit, RegExp])[] = [
 /** Returns undefined if the operator orders, and the value has no order. */
 export function fieldTreeOf(field: WrittenField): SearchTree | undefined {
   const { name, operator, value } = field;
+  if (name === existsName && operator === ':')
+    return fieldTreeOf({ name: value, operator, value: '*', isQuoted: false });
   const isLevel = isLevelName(name);
   const signed = (tree: SearchTree): SearchTree => (operator.startsWith('!') ? not(tree) : tree);
   if (operator.endsWith('~')) return signed(matching(isLevel ? detectedLevelLabel : name, value));
@@ -94,14 +111,19 @@ function equality({ name, value, isQuoted }: WrittenField): SearchTree {
 }
 
 /**
- * Widens `user=ann` to the records that lack the field and have that text, as in a message or a URL. The others are
- * still decided by their columns. `user:ann` stays as it is, because only a field has an index of short values.
+ * Widens a test of a field to the text that it was typed as. `user=ann` is found in any record, since a line may have the name
+ * twice. `user:ann` and `user="ann"` are found only where the field is missing, so labels and columns decide the other records.
  */
-export function orAsPair(tree: SearchTree, { name, operator, value, isQuoted }: WrittenField): SearchTree {
-  if (operator !== '=' || isQuoted || value.includes('*') || isLevelName(name) || name === topicLabel) return tree;
-  // In `denied for user=ann, retrying`, logfmt takes the comma for a part of the value.
-  const lacksField = matching(name, String.raw`(${literalPattern(value)}[^\w /-].*)?`);
-  return joined('or', [tree, joined('and', [lacksField, { type: 'pair', value: `${name}=${value}` }])]);
+export function orAsPair(
+  tree: SearchTree,
+  { name, operator, value, isQuoted }: WrittenField,
+  written: string,
+): SearchTree {
+  if (!/^[:=]$/.test(operator) || (!isQuoted && value.includes('*')) || isLevelName(name) || name === existsName)
+    return tree;
+  if (operator === '=' && !isQuoted) return joined('or', [tree, { type: 'pair', value: written }]);
+  if (name === topicLabel) return tree;
+  return joined('or', [tree, joined('and', [equal(name, ''), { type: 'pair', value: written, isOnlyInLine: true }])]);
 }
 
 /** A value that is no level, such as `audit` or `30`, is compared with the record's own field. */

@@ -7,7 +7,7 @@ import { opposites } from '../pipeline/label-filter.js';
 import { extractedSuffix } from '../pipeline/stage.js';
 import { withLineTests } from './line-names.js';
 import { joined, not, type FieldTest, type Ordering, type SearchTree, type Unit } from './terms.js';
-import { lineFilterOf, textConditionOf, wantedTexts } from './text-filters.js';
+import { lineFilterOf, textConditionOf, wantedTexts, withoutLinePairs } from './text-filters.js';
 
 /** A line that a parser cannot read only lacks the field. */
 export const parserStages = '| json | logfmt | drop __error__';
@@ -28,30 +28,30 @@ const convertible: Readonly<Record<Unit, string>> = {
 };
 
 /** Whether a name is tested as a label of LogQL, and not with `field()`. */
-type IsLabel = (name: string) => boolean;
+const isLabel = (name: string, hasOlderNodes: boolean): boolean =>
+  isAlwaysSet(name) || name.endsWith(extractedSuffix) || (hasOlderNodes && !isBeyondAscii(name));
 
 /** @param hasOlderNodes whether a node of 0.4.0 may have to answer. It lacks `field()`, so only names that it cannot test get that. */
 export function toLogql(search: SearchTree, hasOlderNodes = false): Translation {
-  const tree = withNegatedLeaves(withLineTests(search));
-  const isLabel: IsLabel = (name) =>
-    isAlwaysSet(name) || name.endsWith(extractedSuffix) || (hasOlderNodes && !isBeyondAscii(name));
+  const tree = withNegatedLeaves(withLineTests(hasOlderNodes ? withoutLinePairs(search) : search));
   const selector: string[] = [];
   const lineFilters: string[] = [];
   const labelFilters: string[] = [];
   for (const part of tree.type === 'and' ? tree.parts : [tree]) {
     const inner = part.type === 'not' ? part.parts[0] : part;
-    const lineFilter = lineFilterOf(inner, inner !== part);
+    const lineFilter = lineFilterOf(inner, inner !== part, hasOlderNodes);
     if (lineFilter !== undefined) lineFilters.push(lineFilter);
     else if (inner.type === 'field' && !('unit' in inner) && isAlwaysSet(inner.name))
-      selector.push(conditionOf(part, isLabel));
-    else if ('unit' in part && isLabel(part.name)) labelFilters.push(`| ${comparisonOf(part, part.operator)}`);
-    else labelFilters.push(`| ${conditionOf(part, isLabel)}`);
+      selector.push(conditionOf(part, hasOlderNodes));
+    else if ('unit' in part && isLabel(part.name, hasOlderNodes))
+      labelFilters.push(`| ${comparisonOf(part, part.operator)}`);
+    else labelFilters.push(`| ${conditionOf(part, hasOlderNodes)}`);
   }
   const tests = fieldTestsOf(search);
   const parsesLines = tests.some(({ name }) => !isAlwaysSet(name));
   const stages = [...lineFilters, ...(parsesLines ? [parserStages] : []), ...labelFilters];
   // In LogQL, a value that is no number passes a comparison with an error.
-  if (tests.some((test) => 'unit' in test && isLabel(test.name))) stages.push('| __error__=""');
+  if (tests.some((test) => 'unit' in test && isLabel(test.name, hasOlderNodes))) stages.push('| __error__=""');
   return {
     query: [`{${selector.join(', ')}}`, ...stages].join(' '),
     words: [...new Set(wantedTexts(tree))],
@@ -78,34 +78,36 @@ function fieldTestsOf(tree: SearchTree): FieldTest[] {
 const comparisonOf = ({ name, value }: FieldTest, operator: Ordering): string =>
   `${labelName(name)} ${operator} ${value}`;
 
-function conditionOf(tree: SearchTree, isLabel: IsLabel, isNegated = false): string {
+function conditionOf(tree: SearchTree, hasOlderNodes: boolean, isNegated = false): string {
   switch (tree.type) {
     case 'not':
-      return conditionOf(tree.parts[0], isLabel, true);
+      return conditionOf(tree.parts[0], hasOlderNodes, true);
     case 'text':
     case 'pair':
-      return textConditionOf(tree, isNegated);
+      return textConditionOf(tree, isNegated, hasOlderNodes);
     case 'field':
-      return fieldConditionOf(tree, isLabel(tree.name), isNegated);
+      return fieldConditionOf(tree, isLabel(tree.name, hasOlderNodes), isNegated);
     default:
       return tree.parts
         .map((part) =>
-          part.type === 'and' || part.type === 'or' ? `(${conditionOf(part, isLabel)})` : conditionOf(part, isLabel),
+          part.type === 'and' || part.type === 'or'
+            ? `(${conditionOf(part, hasOlderNodes)})`
+            : conditionOf(part, hasOlderNodes),
         )
         .join(` ${tree.type} `);
   }
 }
 
-function fieldConditionOf(test: FieldTest, isLabel: boolean, isNegated: boolean): string {
+function fieldConditionOf(test: FieldTest, asLabel: boolean, isNegated: boolean): string {
   const matches = isNegated ? '!~' : '=~';
-  const name = isLabel ? labelName(test.name) : `field(${quoted(test.name)})`;
+  const name = asLabel ? labelName(test.name) : `field(${quoted(test.name)})`;
   if (!('unit' in test)) {
     if (test.name === lineName) return `${lineName} ${matches} decoded ${quoted(test.value)}`;
     const matcher = `${name}${test.operator === '=~' ? matches : isNegated ? '!=' : '='}${quoted(test.value)}`;
     // `| json!="a"` would be a parser and a line filter.
     return stageWords.has(name.toLowerCase()) ? `(${matcher})` : matcher;
   }
-  if (!isLabel) return `${isNegated ? 'not ' : ''}${name} ${test.operator} ${test.value}`;
+  if (!asLabel) return `${isNegated ? 'not ' : ''}${name} ${test.operator} ${test.value}`;
   // The guard keeps the error away from a record that passes for another reason.
   const guard = `${name}${matches}${quoted(convertible[test.unit])}`;
   const operator = isNegated ? opposites[test.operator] : test.operator;

@@ -5,13 +5,16 @@
 import { invalidQuery } from '../common/errors.js';
 import { compileRegexp } from '../pipeline/regexp/regexp.js';
 import { compilationOf } from '../pipeline/stage.js';
+import { phraseEndsIn, startsWithJsonKey } from './quotes.js';
 import {
   fieldTreeOf,
+  findsText,
   isLevelName,
   joined,
   levels,
   orAsPair,
   textOf,
+  wordOf,
   type SearchTree,
   type WrittenField,
 } from './terms.js';
@@ -22,11 +25,9 @@ export interface Span {
   readonly end: number;
 }
 
-export type SearchToken = Span &
-  (
-    | { readonly kind: '(' | ')' | 'AND' | 'OR' | 'NOT' }
-    | { readonly kind: 'term'; readonly tree: SearchTree; readonly field?: WrittenField }
-  );
+type TermToken = Span & { readonly kind: 'term'; readonly tree: SearchTree; readonly field?: WrittenField };
+
+export type SearchToken = TermToken | (Span & { readonly kind: '(' | ')' | 'AND' | 'OR' | 'NOT' });
 
 const name = String.raw`[\p{L}_@][\p{L}\p{M}\p{N}_.@/-]{0,200}`;
 const patterns = {
@@ -35,18 +36,20 @@ const patterns = {
   keyword:
     /(?:AND|OR|NOT(?! (?:FOUND|NULL|EXISTS?|ALLOWED|ACCEPTABLE|AUTHORIZED|IMPLEMENTED|MODIFIED|SUPPORTED)\b))(?=[\s()]|$)/y,
   // `-1`, `--flag` and `->` are text.
-  minus: /-(?=[\p{L}"“„/(_@])/uy,
+  minus: /-(?=[\p{L}"“„/(_@]|\*[\p{L}\d.])/uy,
   phrase: /"((?:\\"|[^"])+)"|[“„”]([^“”]+)[”“]/y,
   head: new RegExp(String.raw`(${name})(:?[<>]=?|[=!]~(?=["“])|!=|==?|:)`, 'uy'),
   spacedHead: new RegExp(String.raw`(${name}) *([<>]=?|!=|==?(?= )) *`, 'uy'),
-  listHead: new RegExp(String.raw`(${name})(:|!?=)(?=\()`, 'uy'),
+  spacedColon: new RegExp(String.raw`(${name})(?: +: *|: +)`, 'uy'),
+  // `failed: (111 refused)` is prose, and `status: (502 OR 503)` is not.
+  listHead: new RegExp(String.raw`(${name})(?:(:|!?=)(?=\()| *: +(?=\([^()]* OR ))`, 'uy'),
   quotedValue: /"((?:[^"\\]|\\[^])*)"|[“„”]([^“”]*)[”“]|'([^']*)'/y,
   stage: /\|(?:[=~] *["`]| *(?:json|logfmt)(?=\s|$))/y,
   nextValue: /\s+(?!(?:AND|OR|NOT)\b)[\p{L}\d"/]/uy,
   range: /\[\S+ TO \S+\]/y,
 };
 const beforeGroup = new RegExp(String.raw`(?:^|\s|\)(?=AND|OR))(?:[-(]|AND|OR|NOT)*(?:${name}(?::|!?=)\(*)?$`, 'u');
-const parenthesesAndQuotes = /[()]|(?<=^|[\s(:=~-])(?:"(?:\\"|[^"])*"|[“„][^“”]*[”“])(?=[\s)]|$)/g;
+const parenthesesAndQuotes = /[()]|(?<=^|[\s(:=~-])(?:"(?:\\"|[^"])*"|[“„][^“”]*[”“])(?=[\s)]|$)|(?<=^|[\s(-])"/g;
 
 /** @throws LogboomError QUERY_INVALID */
 export const searchTokensOf = (text: string): SearchToken[] => new Scanner(text).tokens();
@@ -57,6 +60,10 @@ class Scanner {
   readonly #grouping = new Set<number>();
   /** The offsets of the parentheses that would group if they had a partner. */
   readonly #unpaired: number[] = [];
+  /** The ends of the phrases that have quotes of their own, by their starts. */
+  readonly #nestedEnds = new Map<number, number>();
+  /** The end of the latest phrase or value in quotes. */
+  #quotedEnd = 0;
   /** Each open group has an entry, which within `name:(a OR b)` is that name and operator. */
   readonly #lists: (Pick<WrittenField, 'name' | 'operator'> | undefined)[] = [];
 
@@ -65,7 +72,12 @@ class Scanner {
     const opens = (at: number): boolean => beforeGroup.test(text.slice(Math.max(0, at - 256), at));
     const closes = (at: number): boolean => /^\)+(?:\s|$|(?:AND|OR)\b)/.test(text.slice(at, at + 256));
     const open: number[] = [];
-    for (const { 0: found, index } of text.matchAll(parenthesesAndQuotes)) {
+    const phraseEndAt = phraseEndsIn(text);
+    const marks = new RegExp(parenthesesAndQuotes);
+    for (let match = marks.exec(text); match !== null; match = marks.exec(text)) {
+      const { 0: found, index } = match;
+      const nestedEnd = found === '"' ? phraseEndAt(index) : undefined;
+      if (nestedEnd !== undefined) this.#nestedEnds.set(index, (marks.lastIndex = nestedEnd));
       if (found === '(') open.push(index);
       if (found !== ')') continue;
       const start = open.pop();
@@ -80,10 +92,22 @@ class Scanner {
     const tokens: SearchToken[] = [];
     const next = (at = tokens.at(-1)?.end ?? 0): number => at + (this.#match('space', at)?.[0].length ?? 0);
     for (let at = next(); at < this.#text.length; at = next()) tokens.push(...this.#tokensAt(at));
+    const whole = this.#asOnePhrase(tokens);
+    if (whole !== undefined) return [whole];
     const [unpaired] = this.#unpaired;
     // Among mere words, half a pair is part of a line that was pasted.
     if (unpaired === undefined || tokens.every((token) => token.kind === 'term' && this.#isWord(token))) return tokens;
     throw unpairedParenthesis(this.#text, unpaired);
+  }
+
+  /** If the search ends in a quote that closes nothing else, that closes the quote with which it begins. */
+  #asOnePhrase(tokens: readonly SearchToken[]): SearchToken | undefined {
+    const start = tokens[0]?.start ?? 0;
+    const { start: lastStart = 0, end = 0 } = tokens.at(-1) ?? {};
+    const [, body] = /^"([^]+)"$/.exec(this.#text.slice(start, end)) ?? [];
+    if (body === undefined || end === this.#quotedEnd || startsWithJsonKey(this.#text.slice(lastStart)))
+      return undefined;
+    return { kind: 'term', start, end, tree: textOf(body) };
   }
 
   #isWord({ start, end }: Span): boolean {
@@ -106,7 +130,7 @@ class Scanner {
     const keyword = this.#match('keyword', start)?.[0] as 'AND' | 'OR' | 'NOT' | undefined;
     if (keyword !== undefined) return [{ kind: keyword, start, end: start + keyword.length }];
     if (this.#match('minus', start)) return [{ kind: 'NOT', start, end: start + 1 }];
-    const [head, listName = '', operator = ''] = this.#match('listHead', start) ?? [];
+    const [head, listName = '', operator = ':'] = this.#match('listHead', start) ?? [];
     if (head !== undefined && this.#grouping.has(start + head.length)) {
       this.#lists.push({ name: listName, operator });
       const open = { kind: '(', start, end: start + head.length + 1 } as const;
@@ -114,38 +138,75 @@ class Scanner {
     }
     return [
       this.#listedAt(start) ??
+        this.#spacedColonAt(start) ??
         this.#fieldAt(start, 'head') ??
         this.#fieldAt(start, 'spacedHead') ??
         this.#textAt(start),
     ];
   }
 
-  #textAt(start: number): SearchToken {
-    const { value, end } = this.#valueAt(start, 'phrase');
-    return { kind: 'term', start, end, tree: textOf(value) };
+  #textAt(start: number): TermToken {
+    const { value, end, isQuoted } = this.#valueAt(start, 'phrase');
+    // `\"` may be the user's escape, or a part of the line.
+    const forms = new Set([value, this.#text.slice(start + 1, end - 1)]);
+    return { kind: 'term', start, end, tree: isQuoted ? joined('or', [...forms].map(textOf)) : wordOf(value) };
+  }
+
+  /** Kibana writes `status: 502` and `status : 502` for a field, and lines have `error: timeout`. So both are found. */
+  #spacedColonAt(start: number): TermToken | undefined {
+    const [head, fieldName = ''] = this.#match('spacedColon', start) ?? [];
+    const at = start + (head?.length ?? 0);
+    if (head === undefined || !this.#isTextAt(at)) return undefined;
+    this.#refuseRange(fieldName, at);
+    const ordering = this.#orderingAt(at);
+    const { value, isQuoted } = this.#valueAt(at, 'phrase');
+    const field = { name: fieldName, operator: `:${ordering}`, value: value.slice(ordering.length), isQuoted };
+    const tree = fieldTreeOf(field);
+    if (tree === undefined) return undefined;
+    const { end, tree: valueText } = this.#textAt(at);
+    const asText = joined('and', [textOf(head.trimEnd()), valueText]);
+    return { kind: 'term', start, end, field, tree: joined('or', [tree, asText]) };
+  }
+
+  /** Whether a term begins here that is no syntax of its own. */
+  #isTextAt(at: number): boolean {
+    const starts = ['stage', 'keyword', 'minus', 'listHead', 'spacedColon'] as const;
+    if (this.#endsWord(at) || this.#grouping.has(at) || starts.some((each) => this.#match(each, at))) return false;
+    const field = this.#fieldAt(at, 'head');
+    return field === undefined ? this.#fieldAt(at, 'spacedHead') === undefined : findsText(field.tree, this.#text);
+  }
+
+  #orderingAt(at: number): string {
+    return /^[<>]=?/.exec(this.#text.slice(at, at + 2))?.[0] ?? '';
+  }
+
+  #refuseRange(fieldName: string, at: number): void {
+    if (this.#match('range', at))
+      throw invalidQuery(this.#text, at, `A range is two comparisons, such as ${fieldName}>=500 ${fieldName}<600.`);
   }
 
   #listedAt(start: number): SearchToken | undefined {
     const list = this.#lists.at(-1);
     if (list === undefined) return undefined;
-    const [ordering = ''] = /^[<>]=?/.exec(this.#text.slice(start, start + 2)) ?? [];
+    const ordering = this.#orderingAt(start);
     const { end, ...value } = this.#valueAt(start + ordering.length, 'quotedValue');
     const field = { name: list.name, operator: `:${ordering}`, ...value };
     const tree = fieldTreeOf(field);
     if (tree === undefined) throw this.#notOrdered(field, start);
     if (ordering === '' && !value.value.includes('*') && this.#text[start - 1] !== '-' && this.#match('nextValue', end))
       throw invalidQuery(this.#text, end, `A field has one value. For either, write ${list.name}:(a OR b).`);
-    return { kind: 'term', start, end, tree: ordering === '' ? orAsPair(tree, { ...field, ...list }) : tree };
+    const isPair = list.operator === '=' && ordering === '' && !value.isQuoted;
+    const written = `${list.name}=${value.value}`;
+    return { kind: 'term', start, end, tree: isPair ? orAsPair(tree, { ...field, ...list }, written) : tree };
   }
 
-  #fieldAt(start: number, form: 'head' | 'spacedHead'): SearchToken | undefined {
+  #fieldAt(start: number, form: 'head' | 'spacedHead'): TermToken | undefined {
     const [head, fieldName = '', operator = ''] = this.#match(form, start) ?? [];
     // In `user= host=a` the first value is empty.
     if (head === undefined || /^[^ <>!]+= +$/.test(head)) return undefined;
     const text = this.#text;
     const at = start + head.length;
-    if (this.#match('range', at))
-      throw invalidQuery(text, at, `A range is two comparisons, such as ${fieldName}>=500 ${fieldName}<600.`);
+    this.#refuseRange(fieldName, at);
     const { end, value, isQuoted } = this.#valueAt(at, 'quotedValue');
     const field = { name: fieldName, operator, value, isQuoted };
     const written = text.slice(start, end);
@@ -166,7 +227,7 @@ class Scanner {
       start,
       end,
       field,
-      tree: mayBeText(field, written) ? joined('or', [tree, textOf(written)]) : orAsPair(tree, field),
+      tree: mayBeText(field, written) ? joined('or', [tree, textOf(written)]) : orAsPair(tree, field, written),
     };
   }
 
@@ -184,8 +245,11 @@ class Scanner {
     if (whole !== undefined && this.#endsWord(start + whole.length)) {
       const body = plain && (form === 'phrase' ? plain.replaceAll('\\"', '"') : unescaped(plain));
       const value = body ?? curly ?? single ?? '';
-      return { value, end: start + whole.length, isQuoted: true };
+      return { value, end: (this.#quotedEnd = start + whole.length), isQuoted: true };
     }
+    const nestedEnd = form === 'phrase' ? this.#nestedEnds.get(start) : undefined;
+    if (nestedEnd !== undefined && this.#endsWord(nestedEnd))
+      return { value: text.slice(start + 1, nestedEnd - 1), end: (this.#quotedEnd = nestedEnd), isQuoted: true };
     if (/^["“„][^"“”]+$/.test(text.slice(start)))
       throw invalidQuery(text, start, 'This quote is not closed. Add a " after the text.');
     let end = start;
@@ -226,8 +290,8 @@ function unescaped(body: string): string {
 /** These are `code = Unavailable`, `q=a&page=2`, `user='root'`, `Stock.java:88`, `localhost:8080` and `fd00:1::2`. */
 function mayBeText({ name: fieldName, operator, value, isQuoted }: WrittenField, written: string): boolean {
   if (!/^(?::|==?)$/.test(operator)) return false;
-  // Chinese has no spaces, so all that precedes a colon looks like a name. So does a path.
-  if (/[^\w.@-]/.test(fieldName)) return true;
+  // Chinese has no spaces, so all that precedes a colon looks like a name.
+  if (/[^\w.@/-]/.test(fieldName)) return true;
   if (written[fieldName.length] === ' ' || written.endsWith("'")) return true;
   if (isQuoted) return false;
   if (/[=&,;"<\]})]/.test(value)) return true;

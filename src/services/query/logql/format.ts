@@ -124,7 +124,12 @@ function stageText(stage: StageKind): string {
     case 'line-filter': {
       const operator = `${stage.isNegated ? '!' : '|'}${{ text: '=', regexp: '~', pattern: '>' }[stage.kind]}`;
       const networks = stage.networks?.map((network) => `ip(${quoted(network)})`) ?? [];
-      return words(operator, stage.scope, [...stage.values.map(quoted), ...networks].join(' or '));
+      return words(
+        operator,
+        stage.isPlain && 'plain',
+        stage.scope,
+        [...stage.values.map(quoted), ...networks].join(' or '),
+      );
     }
     case 'json':
       return words('| json', extractionsText(stage.extractions));

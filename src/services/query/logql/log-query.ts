@@ -6,7 +6,6 @@ import type {
   Comparison,
   Extraction,
   FieldCondition,
-  FilterScope,
   LabelAssignment,
   LabelFilter,
   LineCondition,
@@ -18,6 +17,7 @@ import type {
 } from '../common/syntax.js';
 import { lineName } from '../common/syntax.js';
 import { type GrammarNode, all, child, childAt, decimalOf, durationNanosOf, stringOf } from './grammar.js';
+import type { Widening } from './tokens.js';
 
 /** @param node has the Selector and the PipelineExpr as its children */
 export function logQuery(query: string, node: GrammarNode): LogQuery {
@@ -58,18 +58,22 @@ function lineCondition(node: GrammarNode): LineCondition | undefined {
   const { name, operator, value } = matcher(node);
   const { token } = childAt(node, 2);
   if (name !== lineName || !operator.endsWith('~') || token.kind !== 'string' || !token.scope) return undefined;
-  const { scope, position } = token;
+  const { position } = token;
   const isNegated = operator === '!~';
   return {
     type: 'line',
     name,
-    stage: { type: 'line-filter', kind: 'regexp', isNegated, scope, values: [value], position },
+    stage: { type: 'line-filter', kind: 'regexp', isNegated, ...wideningOf(token), values: [value], position },
   };
 }
 
+const wideningOf = ({ scope, isPlain }: Widening): Widening => ({
+  ...(scope && { scope }),
+  ...(isPlain && { isPlain }),
+});
+
 function lineFilters(query: string, node: GrammarNode): Stage[] {
-  const filters: { operator: string; position: number; values: string[]; networks?: string[]; scope?: FilterScope }[] =
-    [];
+  const filters: { operator: string; position: number; values: string[]; networks?: string[] }[] = [];
   const parts = all(node, 'Filter', 'Ip', 'String');
   for (const [index, part] of parts.entries()) {
     const filter = filters.at(-1);
@@ -77,7 +81,7 @@ function lineFilters(query: string, node: GrammarNode): Stage[] {
     if (filter === undefined || part.name === 'Filter') {
       filters.push({ operator: token.text, position: token.position, values: [] });
     } else if (token.kind === 'string') {
-      if (token.scope) filter.scope = token.scope;
+      Object.assign(filter, wideningOf(token));
       const isIp = token.isIp ?? parts[index - 1]?.name === 'Ip';
       if (isIp && !filter.operator.endsWith('='))
         throw invalidQuery(query, filter.position, `ip() follows |= or !=, not ${filter.operator}.`);

@@ -7,10 +7,16 @@ import type { FilterScope } from '../common/syntax.js';
 /** These limits bound the depth of the tree. Not far above them, Lezer gives up on long chains of operators. */
 const limits = { characters: 128 * 1024, operators: 300, parentheses: 128 };
 
+/** The words between a line filter's operator and its string. */
+export interface Widening {
+  readonly scope?: FilterScope;
+  readonly isPlain?: true;
+}
+
 export type LogqlToken = { readonly text: string; readonly position: number } & (
   | { readonly kind: 'word'; readonly field?: { readonly key: string; readonly isNegated: boolean } }
   | { readonly kind: 'symbol' }
-  | { readonly kind: 'string'; readonly value: string; readonly scope?: FilterScope; readonly isIp?: true }
+  | ({ readonly kind: 'string'; readonly value: string; readonly isIp?: true } & Widening)
   | { readonly kind: 'number' | 'bytes'; readonly value: number; readonly decimal: string }
   | { readonly kind: 'duration'; readonly value: bigint }
 );
@@ -58,8 +64,7 @@ export function tokenize(query: string): LogqlToken[] {
       const problem = `The query has more than ${limits.operators} operators, pipes and commas.`;
       throw invalidQuery(query, position, `${problem} Write a long list as one regular expression.`);
     }
-    const scope = token.kind === 'string' ? takeScope(tokens) : undefined;
-    tokens.push(token.kind === 'string' && scope ? { ...token, scope } : token);
+    tokens.push(token.kind === 'string' ? { ...token, ...takeWidening(tokens) } : token);
     if (token.text === ')') foldIp(tokens);
     // These parentheses add nothing to the depth of the tree.
     if (token.text === ')' && foldField(tokens)) [opened, closed] = [opened - 1, closed - 1];
@@ -68,13 +73,15 @@ export function tokenize(query: string): LogqlToken[] {
   return tokens;
 }
 
-/** Loki's grammar lacks the word in `|= anywhere "text"`, so it becomes a part of the string's token. */
-function takeScope(tokens: LogqlToken[]): FilterScope | undefined {
-  const word = tokens.at(-1)?.text.toLowerCase();
-  if ((word !== 'anywhere' && word !== 'decoded') || !/^(?:[|!][=~>]|=~)$/.test(tokens.at(-2)?.text ?? ''))
-    return undefined;
-  tokens.pop();
-  return word;
+/** Loki's grammar lacks the words in `|= plain anywhere "text"`, so they become a part of the string's token. */
+function takeWidening(tokens: LogqlToken[]): Widening {
+  const scope = tokens.at(-1)?.text.toLowerCase();
+  const isPlain = tokens.at(-2)?.text.toLowerCase() === 'plain';
+  const count = isPlain ? 2 : 1;
+  if ((scope !== 'anywhere' && scope !== 'decoded') || !/^(?:[|!][=~>]|=~)$/.test(tokens.at(-1 - count)?.text ?? ''))
+    return {};
+  tokens.splice(-count);
+  return { scope, ...(isPlain && { isPlain }) };
 }
 
 /** The grammar refuses `ip("network")` in some chains of line filters, and takes a string in all of them. */

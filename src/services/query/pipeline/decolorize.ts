@@ -5,8 +5,6 @@ import { literalOf, Needle } from './needle.js';
 import type { CompiledStage, View } from './stage.js';
 import { Layer } from './stage.js';
 
-/** A line without this byte has no control sequence. */
-export const escapeByte = 0x1b;
 const introducer = new Needle(literalOf('\u001b['));
 
 class PlainLayer extends Layer {

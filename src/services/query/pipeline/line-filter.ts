@@ -3,7 +3,7 @@ import { isErasureMode } from '../common/erasure-mode.js';
 import type { Labels, Literal } from '../common/records.js';
 import { rememberingLast } from '../common/records.js';
 import type { SearchedFieldKind } from '../common/searched-text.js';
-import { isSearched, namesField, someDecoded, textOfField } from '../common/searched-text.js';
+import { holdsWhenPlain, isSearched, namesField, someDecoded, textOfField } from '../common/searched-text.js';
 import type { Stage } from '../common/syntax.js';
 import { compileIp } from './ip.js';
 import type { LineBytes } from './needle.js';
@@ -54,7 +54,7 @@ function compileFilter(filter: LineFilter, place: StagePosition, input: View): C
  * those that the index knows.
  */
 function compileWideFilter(
-  { values, isNegated, scope }: LineFilter,
+  { values, isNegated, scope, isPlain }: LineFilter,
   tests: readonly LineMatcher[],
   input: View,
 ): CompiledStage {
@@ -64,6 +64,10 @@ function compileWideFilter(
     return false;
   };
   const isIn = (text: LineBytes): boolean => isInBytes(text) || someDecoded(text, isInBytes);
+  const isInForm = isPlain
+    ? (form: LineBytes): boolean => isInBytes(form) || holdsWhenPlain(form, isInBytes)
+    : isInBytes;
+  const isInLine = (line: LineBytes): boolean => isInForm(line) || someDecoded(line, isInForm);
   const testOf = (kind: SearchedFieldKind): ((fields: Labels) => boolean) =>
     rememberingLast((fields) => {
       for (const [name, value] of fields)
@@ -77,12 +81,14 @@ function compileWideFilter(
   const isInAttributes = testOf('attributes');
   return {
     enter() {
-      if (isIn(input.line())) return !isNegated;
+      if (isInLine(input.line())) return !isNegated;
       const record = input.record();
       return (scope === 'anywhere' && (isInLabels(record.labels) || isInAttributes(record.attributes()))) !== isNegated;
     },
     judge: () => 'some',
-    literals: isNegated ? [] : requiredByAny(tests).map((group) => group.map((literal) => ({ ...literal, reach }))),
+    literals: isNegated
+      ? []
+      : requiredByAny(tests).map((group) => group.map((literal) => ({ ...literal, reach, isPlain }))),
     equivalent: isNegated ? undefined : equivalentToAny(tests),
   };
 }

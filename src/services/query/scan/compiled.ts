@@ -4,7 +4,7 @@ import { ColumnUnwrap } from '../columns/unwrap.js';
 import type { QueryPipeline } from '../common/records.js';
 import { pushedDown } from '../metrics/push-down.js';
 import { readsOf } from '../metrics/reads.js';
-import { namesInFilter } from '../pipeline/effects.js';
+import { namesInFilter, theLine } from '../pipeline/effects.js';
 import { compileLabelFilter, compilePipeline } from '../pipeline/pipeline.js';
 import { planOf } from '../pipeline/plan.js';
 import { cached, logQueryOf, metricQueryOf, queryOf } from '../pipeline/query-cache.js';
@@ -33,7 +33,9 @@ export const leafJudgesOf: (text: string) => readonly QueryPipeline['judge'][] =
     const { log } = leaf.range;
     const reads = readsOf(text, leaf);
     const filtered = log.stages.flatMap((stage) => (stage.type === 'label-filter' ? namesInFilter(stage.filter) : []));
-    const names = [...new Set([...reads, ...filtered])].filter((name) => !isErrorLabel(name));
+    // A condition on the line leaves the verdict open by itself, unless the labels decide without it.
+    const tested = filtered.filter((name) => name !== theLine);
+    const names = [...new Set([...reads, ...tested])].filter((name) => !isErrorLabel(name));
     const selector = names.map((name) => ({ name, operator: '!=', value: '', position: 0 }) as const);
     let ofLabelled: QueryPipeline | undefined;
     return (labels, mayHaveAttribute) => {

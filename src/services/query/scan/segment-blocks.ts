@@ -33,6 +33,7 @@ export class SegmentBlocks {
   readonly #openGroupsMax: number;
   readonly #columnBytesMax = new Map<RowGroup, number>();
   #madeFilters: BlockFilters | undefined;
+  #prefersText = false;
 
   /** @param isInOrder whether blocks are read in ascending order, so that one open group is enough */
   constructor(file: SegmentFile, topic: string, wanted: WantedRecords, isInOrder = true) {
@@ -83,6 +84,7 @@ export class SegmentBlocks {
    * than half as much as these blocks' text, which their hits need anyway.
    */
   preferText(numbers: readonly number[]): void {
+    this.#prefersText = true;
     for (const number of numbers) {
       const { text } = this.at(number);
       const group = this.#groups[number] as RowGroup;
@@ -100,6 +102,7 @@ export class SegmentBlocks {
     const mayMeet = (condition: IndexCondition): boolean => this.#filters.mayMeet(number, condition);
     return new BlockRows(this.#file, this.#readerOf(number), block, this.wanted, {
       mayMeet: asksIndex && !this.#file.hasOthers ? mayMeet : undefined,
+      mayMeetInFilter: this.#prefersText || this.#hasOthers(block) ? undefined : mayMeet,
       mayLackValues: (names) => this.#filters.mayLackValues(number, names),
     });
   }

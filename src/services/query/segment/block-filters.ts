@@ -10,6 +10,12 @@ import { unreadable, type Part } from './part.js';
 import type { SegmentFile } from './segment-file.js';
 import { WordList } from './word-list.js';
 
+/** The trait `oddEscapes` misses a colour code whose first byte is written in these ways, in some form of the line. */
+const escapedColors: readonly Literal[] = ['\\u001b', '\\x1b'].map((text) => ({
+  bytes: Buffer.from(text),
+  ignoresCase: true,
+}));
+
 export class BlockFilters {
   readonly #file: SegmentFile;
   readonly #blocks: readonly Block[];
@@ -38,6 +44,7 @@ export class BlockFilters {
    * @throws SegmentUnreadable
    */
   mayMeet(block: number, condition: IndexCondition): boolean {
+    if (condition.type === 'text' && condition.literal.isPlain && this.#mayHideBehindColors(block)) return true;
     switch (condition.type) {
       case 'all':
         return idsFirst(condition.parts).every((part) => this.mayMeet(block, part));
@@ -87,6 +94,12 @@ export class BlockFilters {
     const older = this.#older?.[block];
     if (older !== undefined) return names.some((name) => older.mayHave(name));
     return this.#has(block, 'oddNames') && this.#filtersOf('values').mayHoldAny(block, names.map(keyOfOddName));
+  }
+
+  /** Before derived version 3, the index lacks the text that colour codes interrupt. */
+  #mayHideBehindColors(block: number): boolean {
+    if (this.#hasIds) return false;
+    return this.#has(block, 'oddEscapes') || escapedColors.some((literal) => this.#mayHaveWords(block, literal));
   }
 
   #has(block: number, trait: keyof typeof blockTraits): boolean {

@@ -144,20 +144,19 @@ test.each([
       'GET /a?user=ann&b=1',
       'su --user=ann',
       '{"msg":"a\\nuser=ann\\nb"}',
-    ],
-    [
-      'user=anna',
-      '(user=Ann)',
-      'ruser=ann',
-      'db-user=ann',
-      'user=ann.lee',
-      '(user=ann-lee)',
-      'user=anné',
       '{"user":"bob","msg":"user=ann"}',
+      'from user=bob to user=ann',
+      '\u001b[36muser\u001b[0m=ann',
     ],
+    ['user=anna', '(user=Ann)', 'ruser=ann', 'db-user=ann', 'user=ann.lee', '(user=ann-lee)', 'user=anné'],
   ],
   ['user=(ann OR bob)', ['user=ann', 'GET /a?user=bob'], ['GET /a?user=eve']],
-  ['user:ann', ['user=ann'], ['(user=ann)']],
+  ['user:ann', ['user=ann', 'for user:ann.'], ['(user=ann)', 'user:anna', 'user=bob user:ann']],
+  ['user==ann', ['user=ann'], ['(user=ann)']],
+  ['topic=pay', ['lag topic=pay'], ['topic=payments']],
+  ['null*error', ['a NullPointerError', 'null*error'], ['null error']],
+  ['status : 502', ['{"status":502}', 'status : 502'], ['{"status":200,"bytes":15020}']],
+  ['_exists_:user', ['user=ann'], ['user', '_exists_:user']],
   ...['service:pay', 'service=pay', 'service:p*', 'service=~"pay|"'].map((search): [string, string[], string[]] => [
     search,
     ['service=pay', 'service_name=pay', '{"service":{"name":"pay"}}'],
@@ -182,11 +181,22 @@ test.each([
   }
 });
 
-test('name=value reads no text of records that have the field', async () => {
-  const lines = Array.from({ length: 400 }, (_, n) => ({ value: `status=${n === 7 ? 502 : 200}`, timeNanos: 1n }));
+test('name:value reads no text, though some records lack the field and have its words', async () => {
+  const lines = Array.from({ length: 400 }, (_, n) => ({
+    value: n % 2 === 0 ? 'status: 502 expected' : `status=${n === 7 ? 502 : 200}`,
+    timeNanos: 1n,
+  }));
   const { segment } = writeLines(await temporaryDirectory(), lines, { blockBytes: 1024 });
-  const { found, work } = await inSegment(segment, 'status=502');
+  const { found, work } = await inSegment(segment, 'status:502');
   expect([found.length, work.blocksScanned]).toEqual([1, 0]);
+});
+
+test('the index skips coloured blocks that lack a phrase', async () => {
+  const valueOf = (n: number): string => `\u001b[31mERROR\u001b[0m ${n === 7 ? 'dead\u001b[1mlock' : 'timeout'}`;
+  const lines = Array.from({ length: 400 }, (_, n) => ({ value: valueOf(n), timeNanos: 1n }));
+  const { segment } = writeLines(await temporaryDirectory(), lines, { blockBytes: 1024 });
+  const { found, work } = await inSegment(segment, '"error deadlock"');
+  expect([found.length, work.blocksScanned]).toEqual([1, 1]);
 });
 
 test('a word OR a field reads only the text of blocks that have the word', async () => {

@@ -11,6 +11,7 @@ import { rounds } from '../../../support/rounds.js';
 function shown(tree: SearchTree): string {
   if ('parts' in tree) return `${tree.type}(${tree.parts.map(shown).join(', ')})`;
   if (tree.type === 'pair') return `‹${tree.value}›`;
+  if ('hasWildcards' in tree) return `like(${tree.value})`;
   return tree.type === 'text' ? `«${tree.value}»` : `${tree.name} ${tree.operator} ${tree.value}`;
 }
 
@@ -19,12 +20,18 @@ function parsed(search: string): SearchTree {
   return treeOf(parseSearch(search));
 }
 
-const meaningOf = (search: string): string => shown(parsed(search));
+/** `name:value` is also text where the field is missing. That part is shown as a `+` after the field's test. */
+const meaningOf = (search: string): string =>
+  shown(parsed(search)).replaceAll(
+    /(or\()?([\w.]+) = ([^,]*), and\(\2 = , ‹[^›]+›\)(\))?/g,
+    (_, open = '', name, value, close = '') =>
+      open && close ? `${name} = ${value}+` : `${open}${name} = ${value}+${close}`,
+  );
 
 test.each([
   ...String.raw`https://example.com/a?b=1&c=(2) 12:30:05 2026-01-31T12:00:00Z 2026-01-31 502 ::1 fe80::1 2001:db8::1 [::1]:80
-    10.0.0.1:5432 /var/log/app.log C:\logs\a.txt std::vector --flag --port=80 -1 foo(bar) foo() (*Server).Serve () error:
-    List<String> a->b a=>b YWJj== "status":502 {"a":1} ann@example.com or NOTICE time* - #42 $5 :) (half 急須`.split(
+    10.0.0.1:5432 /var/log/app.log C:\logs\a.txt std::vector --flag --port=80 -1 foo(bar) foo() () error:
+    List<String> a->b a=>b YWJj== "status":502 {"a":1} ann@example.com or NOTICE - *** */* #42 $5 :) (half 急須`.split(
     /\s+/,
   ),
 ])('%s is text', (text) => {
@@ -35,7 +42,7 @@ test.each([
 test.each([
   ...['Stock.java:88', 'localhost:8080', 'db-1:5432', 'fd00:1::2', 'aa:bb:cc:dd:ee:ff', 'arn:aws:s3:::logs'],
   ...['git@example.com:a/b.git', 'q=lamp&page=2', 'code = Unavailable', "user='root'", '{pid=5}'],
-  ...['状态:失败', 'città=Roma', 'स्थिति:ठीक', 'app.kubernetes.io/name:shop', 'src/main.go:88'],
+  ...['状态:失败', 'città=Roma', 'स्थिति:ठीक', 'src/main.go:88'],
 ])('%s is a field or text', (text) => {
   expect(parsed(text)).toMatchObject({ type: 'or', parts: [{ type: 'field' }, { value: text }] });
 });
@@ -43,8 +50,19 @@ test.each([
 test.each([
   ['', 'and()'],
   ['*', 'and()'],
-  ['error: x', 'and(«error:», «x»)'],
-  ['ruser= rhost=a', String.raw`and(«ruser=», or(rhost = a, and(rhost =~ (a[^\w /-].*)?, ‹rhost=a›)))`],
+  ['error: x', 'or(error = x, and(«error:», «x»))'],
+  ['-status : "a b"', 'not(or(status = a b, and(«status :», «a b»)))'],
+  ['took: >=2s', 'or(took >= 2s, and(«took:», «>=2s»))'],
+  ['status: (502 OR 503) x: (a b)', 'and(or(status = 502, status = 503), «x:», «a», «b»)'],
+  ['a: -b c: d:1 e: OR f', 'or(and(«a:», not(«b»), «c:», d = 1+, «e:»), «f»)'],
+  ['_exists_:user -_exists_:(a OR b)', 'and(not(user = ), not(or(not(a = ), not(b = ))))'],
+  ['time* -*Error "a*" (*Server).Serve', 'and(like(time*), not(like(*Error)), «a*», like((*Server).Serve))'],
+  ['a:1 app.kubernetes.io/name==shop', 'and(a = 1+, app.kubernetes.io/name = shop)'],
+  ['topic=a topic:b', 'and(or(topic = a, ‹topic=a›), topic = b)'],
+  ['"a - "GET /" 200 "-" (x)" -"{"a":1}"', 'and(«a - "GET /" 200 "-" (x)», not(«{"a":1}»))'],
+  ['"5" disk -a"', '«5" disk -a»'],
+  ['"status":502 "a b" "user":"ann"', 'and(«"status":502», «a b», «"user":"ann"»)'],
+  ['ruser= rhost=a', 'and(«ruser=», or(rhost = a, ‹rhost=a›))'],
   ['foo(a, b)', 'and(«foo(a,», «b)»)'],
   ['failed (111: refused), again', 'and(«failed», «(111:», «refused),», «again»)'],
   ['“timed out” -„a b“', 'and(«timed out», not(«a b»))'],
@@ -52,17 +70,20 @@ test.each([
   ['a b OR c AND NOT d', 'or(and(«a», «b»), and(«c», not(«d»)))'],
   ['-(a OR b) NOT(c) ((d))', 'and(not(or(«a», «b»)), not(«c»), «d»)'],
   ['(a)OR(b)', 'or(«a», «b»)'],
-  ['a:1 b="2" c==3 d!=4 e != 5', 'and(a = 1, b = 2, c = 3, not(d = 4), not(e = 5))'],
+  ['a:1 b="2" c==3 d!=4 e != 5', 'and(a = 1+, b = 2+, c = 3, not(d = 4), not(e = 5))'],
   ['a>=1 b:<2.5 c > 1s d<=2MB', 'and(a >= 1, b < 2.5, c > 1s, d <= 2MB)'],
-  ['a:* b:x.* c:"*" -d:*', 'and(not(a = ), b =~ x\\..*, c = *, d = )'],
-  [String.raw`msg:"a \"b\"" p=~"\d+"`, String.raw`and(msg = a "b", p =~ \d+)`],
+  ['a:* b:x.* c:"*" -d:*', 'and(not(a = ), b =~ x\\..*, c = *+, d = )'],
+  [String.raw`msg:"a \"b\"" p=~"\d+"`, String.raw`and(msg = a "b"+, p =~ \d+)`],
   ['status:(404 OR >=500) x', 'and(or(status = 404, status >= 500), «x»)'],
   ['Level:WARNING level:30', 'and(detected_level = warn, level = 30)'],
   ['level:SEVERE', 'and(detected_level = error, «severe»)'],
   ['404 NOT FOUND NOT GET', 'and(«404», «NOT», «FOUND», not(«GET»))'],
   ['耗时>500 статус:(a OR b)', 'and(耗时 > 500, or(статус = a, статус = b))'],
-  ['http.status:502', 'http.status = 502'],
-  [String.raw`"user \"bob\" failed" "C:\new\"`, String.raw`and(«user "bob" failed», «C:\new\»)`],
+  ['http.status:502', 'http.status = 502+'],
+  [
+    String.raw`"user \"bob\" failed" "C:\new\"`,
+    String.raw`and(or(«user "bob" failed», «user \"bob\" failed»), «C:\new\»)`,
+  ],
   ['level>warn', 'detected_level =~ error|critical|fatal'],
   ['{app=checkout} x', 'and(or(app = checkout, «{app=checkout}»), «x»)'],
 ])('%s means %s', (search, meaning) => expect(meaningOf(search)).toBe(meaning));
@@ -103,12 +124,34 @@ test('LogQL stays as it is', () => {
 test('each condition takes its cheapest form', () => {
   expect(compileText('http.status>=500 (a OR b) -c topic:web level:error')).toMatchObject({
     query:
-      '{topic="web", detected_level="error"} |~ anywhere "(?i)a" or "(?i)b" !~ anywhere "(?i)c"' +
+      '{topic="web", detected_level="error"} |~ plain anywhere "(?i)a" or "(?i)b" !~ plain anywhere "(?i)c"' +
       ' | json | logfmt | drop __error__ | field("http.status") >= 500',
     words: ['a', 'b'],
     fields: ['http_status', 'topic', 'detected_level'],
   });
 });
+
+test('while a node is older, a search has nothing that it lacks', () => {
+  expect(compileText('a -status:502', false, true).query).toBe(
+    '{} |~ anywhere "(?i)a" | json | logfmt | drop __error__ | status!="502"',
+  );
+});
+
+test.each([
+  ['java -Xmx2g', '-Xmx2g is read as an exclusion', '"java -Xmx2g"'],
+  ['a="b" c', 'a="b" is read as a test of a field', String.raw`"a=\"b\" c"`],
+  ['GET -404', '-404 is read as text', 'GET NOT 404'],
+  ['(a NOT ALLOWED) b', 'NOT ALLOWED', '(a -ALLOWED) b'],
+])('%s has another meaning', (text, message, search) => {
+  expect(compileText(text).otherMeanings).toMatchObject([{ message: expect.stringContaining(message), search }]);
+});
+
+test.each(['', 'a OR b', '"a -b"', 'error: x*', '--flag -> -', 'db-1:5432', '{a="b"}'])(
+  '%j has one meaning',
+  (text) => {
+    expect(compileText(text).otherMeanings).toEqual([]);
+  },
+);
 
 test("a field may have the name of one of LogQL's words", () => {
   for (const name of [...keywords, 'anywhere', 'field']) {
@@ -116,7 +159,7 @@ test("a field may have the name of one of LogQL's words", () => {
     const [query = '', older = ''] = [false, true].map(
       (hasOlderNodes) => compileText(search, false, hasOlderNodes).query,
     );
-    expect(JSON.stringify(parseQuery(query)).split(`"key":"${name}"`), query).toHaveLength(5);
+    expect(JSON.stringify(parseQuery(query)).split(`"key":"${name}"`), query).toHaveLength(6);
     expect(JSON.stringify(parseQuery(older)).split(`"name":"${name}"`), older).toHaveLength(6);
   }
 });
@@ -142,7 +185,7 @@ test('field() belongs only in a label filter', () => {
 });
 
 test('a condition on the line belongs only in a label filter', () => {
-  const query = '{} | a="b" or __line__ =~ anywhere "c" and __line__ !~ decoded "d"';
+  const query = '{} | a="b" or __line__ =~ anywhere "c" and __line__ !~ plain decoded "d" != plain anywhere "e"';
   expect(formatQuery(parseQuery(query))).toBe(query);
   const line = '__line__ =~ anywhere "c"';
   for (const wrong of [`{${line}}`, `{} | drop ${line}`, `sum_over_time({} | unwrap a | ${line} [1m])`])

@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: 2f23a17651892ee65d05c9fb70c2f03c
+// `npm run generate` compiles this from kernels/. Digest of the sources: b0abcff8ff2b30a6b3e2afc4b5db1a34
 
 export interface KernelFunctions {
   readonly firstFreeAddress: () => number;

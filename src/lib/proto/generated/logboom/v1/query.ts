@@ -505,6 +505,18 @@ export interface CompileSearchResponse {
   readonly fields: readonly string[];
   /** Whether the query extracts the fields of JSON and logfmt lines. */
   readonly parsesLines: boolean;
+  /** What else the search may mean. Show these beside the hits. */
+  readonly otherMeanings: readonly OtherMeaning[];
+}
+
+/** A piece of a line may be valid syntax, as -Xmx2g is an exclusion. And -404 is text, which may be meant as an exclusion. */
+export interface OtherMeaning {
+  /** A sentence on how the search is read. */
+  readonly message: string;
+  /** The search for the other meaning. */
+  readonly search: string;
+  /** If this is set, it is LogQL for the records that only the other meaning finds. Show the meaning unless this answers without a hit. */
+  readonly missedQuery: string;
 }
 
 export interface ExplainEmptySearchRequest {
@@ -4602,7 +4614,7 @@ export const CompileSearchRequest: MessageFns<CompileSearchRequest> = {
 };
 
 function createBaseCompileSearchResponse(): CompileSearchResponse {
-  return { mode: "", query: "", words: [], fields: [], parsesLines: false };
+  return { mode: "", query: "", words: [], fields: [], parsesLines: false, otherMeanings: [] };
 }
 
 export const CompileSearchResponse: MessageFns<CompileSearchResponse> = {
@@ -4621,6 +4633,9 @@ export const CompileSearchResponse: MessageFns<CompileSearchResponse> = {
     }
     if (message.parsesLines !== false) {
       writer.uint32(40).bool(message.parsesLines);
+    }
+    for (const v of message.otherMeanings) {
+      OtherMeaning.encode(v!, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -4678,6 +4693,14 @@ export const CompileSearchResponse: MessageFns<CompileSearchResponse> = {
             message.parsesLines = reader.bool();
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.otherMeanings.push(OtherMeaning.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4700,6 +4723,86 @@ export const CompileSearchResponse: MessageFns<CompileSearchResponse> = {
     message.words = object.words?.map((e) => e) || [];
     message.fields = object.fields?.map((e) => e) || [];
     message.parsesLines = object.parsesLines ?? false;
+    message.otherMeanings = object.otherMeanings?.map((e) => OtherMeaning.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseOtherMeaning(): OtherMeaning {
+  return { message: "", search: "", missedQuery: "" };
+}
+
+export const OtherMeaning: MessageFns<OtherMeaning> = {
+  encode(message: OtherMeaning, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.message !== "") {
+      writer.uint32(10).string(message.message);
+    }
+    if (message.search !== "") {
+      writer.uint32(18).string(message.search);
+    }
+    if (message.missedQuery !== "") {
+      writer.uint32(26).string(message.missedQuery);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OtherMeaning {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOtherMeaning() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.message = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.search = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.missedQuery = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<OtherMeaning>): OtherMeaning {
+    return OtherMeaning.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<OtherMeaning>): OtherMeaning {
+    const message = createBaseOtherMeaning() as any;
+    message.message = object.message ?? "";
+    message.search = object.search ?? "";
+    message.missedQuery = object.missedQuery ?? "";
     return message;
   },
 };
