@@ -143,7 +143,8 @@ test.each([
   ['GET -404', '-404 is read as text', 'GET NOT 404'],
   ['(a NOT ALLOWED) b', 'NOT ALLOWED', '(a -ALLOWED) b'],
 ])('%s has another meaning', (text, message, search) => {
-  expect(compileText(text).otherMeanings).toMatchObject([{ message: expect.stringContaining(message), search }]);
+  const meaning = { message: expect.stringContaining(message) as string, search };
+  expect(compileText(text).otherMeanings).toMatchObject([meaning]);
 });
 
 test.each(['', 'a OR b', '"a -b"', 'error: x*', '--flag -> -', 'db-1:5432', '{a="b"}'])(
