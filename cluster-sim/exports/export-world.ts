@@ -67,7 +67,7 @@ export class ExportWorld {
       openStore: () => Promise.resolve(this.store.mount(inProcess)),
       isLink: () => Promise.resolve(false),
       writers: {
-        check: () => Promise.resolve(),
+        check: () => Promise.resolve(undefined),
         open: (_spec, shard, fromSeq) => writerOf(shard, fromSeq, () => sleep(clock, this.#workMs())),
       },
     };

@@ -33,10 +33,8 @@ export interface RuleAnalysis extends RulePlan {
   readonly firesOnSilence?: boolean;
   /** Whether a label filter tests the line, which release 0.3.0 cannot parse. */
   readonly hasLineCondition?: boolean;
-  /** A label filter has `field()`, which release 0.4.0 cannot evaluate. */
-  readonly hasFieldCondition?: boolean;
-  /** A line filter has `plain`, which release 0.4.0 cannot parse. */
-  readonly hasPlainFilter?: boolean;
+  /** This names the syntax that release 0.4.0 cannot parse, if the query has any. */
+  readonly fifthLevelSyntax?: string | undefined;
 }
 
 /** The position before the record `seq` of the stream that had this epoch. */

@@ -29,10 +29,9 @@ export async function applyRuleGroups(
   const groups = await planGroups(parts, { namespace, groups: given }, context);
   if (groups.some(({ analyses }) => analyses.some(({ hasLineCondition }) => hasLineCondition)))
     requireFeatureLevel('a rule with __line__ in a label filter', fourthFeatureLevel, parts.featureLevel());
-  if (groups.some(({ analyses }) => analyses.some(({ hasFieldCondition }) => hasFieldCondition)))
-    requireFeatureLevel('a rule with field() in a label filter', fifthFeatureLevel, parts.featureLevel());
-  if (groups.some(({ analyses }) => analyses.some(({ hasPlainFilter }) => hasPlainFilter)))
-    requireFeatureLevel('a rule with plain in a line filter', fifthFeatureLevel, parts.featureLevel());
+  for (const { fifthLevelSyntax } of groups.flatMap(({ analyses }) => analyses))
+    if (fifthLevelSyntax !== undefined)
+      requireFeatureLevel(`a rule with ${fifthLevelSyntax}`, fifthFeatureLevel, parts.featureLevel());
   if (given.some(({ rules }) => rules.some(({ record }) => record)))
     requireFeatureLevel('a recording rule', fourthFeatureLevel, parts.featureLevel());
   const application = { namespace, groups, replace, author: caller.name ?? '', starts: {} };

@@ -15,7 +15,7 @@ export function pitfallsOf(query: Query): string[] {
   return [...new Set([operatorPitfall(query), ...ofLeaves])].filter((text) => text !== undefined);
 }
 
-export const conditionsOf = (filter: LabelFilter): LabelFilter[] =>
+const conditionsOf = (filter: LabelFilter): LabelFilter[] =>
   'left' in filter ? [...conditionsOf(filter.left), ...conditionsOf(filter.right)] : [filter];
 
 /** A record passes a comparison that cannot convert its value, unless a later filter looks at the error before it is dropped. */

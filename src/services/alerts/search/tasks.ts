@@ -8,6 +8,7 @@ import type { LogQuery, MetricQuery } from '../../query/common/syntax.js';
 import { formatQuery } from '../../query/logql/format.js';
 import { leavesOf } from '../../query/logql/leaves.js';
 import { lineFiltersIn } from '../../query/pipeline/effects.js';
+import { fifthLevelSyntaxIn } from '../../query/language/new-syntax.js';
 import { errorLabel } from '../../query/pipeline/stage.js';
 import { planTask } from '../../query/scan/tasks.js';
 import { cutText } from '../common/labels.js';
@@ -16,7 +17,7 @@ import type { TemplateData } from '../common/ports.js';
 import type { FoundSample, RuleLeaf, RuleAnalysis, RuleReplay, ReplayRequest } from '../common/queries.js';
 import { matchBatches } from './match-task.js';
 import type { MatchInput, MatchOutput } from './pages.js';
-import { conditionsOf, pitfallsOf } from './pitfalls.js';
+import { pitfallsOf } from './pitfalls.js';
 import { labelsOf, replaySeries } from './replay.js';
 
 type Planned = Awaited<ReturnType<typeof planTask.run>>;
@@ -54,12 +55,7 @@ function planOf(expr: string): RuleAnalysis {
     hasLineCondition: logs
       .flatMap(({ stages }) => stages)
       .some((stage) => stage.type === 'label-filter' && lineFiltersIn(stage).length > 0),
-    hasPlainFilter: logs.some(({ stages }) => stages.flatMap(lineFiltersIn).some(({ isPlain }) => isPlain)),
-    hasFieldCondition: logs
-      .flatMap(({ stages }) => stages)
-      .some(
-        (stage) => stage.type === 'label-filter' && conditionsOf(stage.filter).some(({ type }) => type === 'field'),
-      ),
+    fifthLevelSyntax: fifthLevelSyntaxIn(query),
   };
 }
 

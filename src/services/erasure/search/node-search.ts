@@ -1,7 +1,7 @@
 /** Finds the positions of an erasure with the pages of an ordinary log query, and then the other records that have its text. */
 import { setImmediate } from 'node:timers/promises';
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
-import { fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
+import { fifthFeatureLevel, fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import { auditTopics, topicOfStream } from '../../../lib/base/shards.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import type { EraseRequest } from '../../../lib/proto/generated/logboom/v1/erasures.js';
@@ -12,12 +12,13 @@ import type { PassSharing } from '../../../server/api/common/pass-sharing.js';
 import { anyone, type Caller } from '../../../server/auth/authenticator.js';
 import { inErasureMode } from '../../query/common/erasure-mode.js';
 import { inLokiMode, isLokiMode } from '../../query/common/loki-mode.js';
-import type { QueryParts } from '../../query/common/parts.js';
+import { hasOlderNodes, type QueryParts } from '../../query/common/parts.js';
 import type { LogQuery } from '../../query/common/syntax.js';
 import { parseInWorker } from '../../query/fan-out/plan.js';
 import { selectedTopicsOf } from '../../query/fan-out/shard-listing.js';
 import { decodeTailToken } from '../../query/fan-out/tail-token.js';
 import { formatQuery } from '../../query/logql/format.js';
+import { fifthLevelSyntaxIn } from '../../query/language/new-syntax.js';
 import type { ErasureSearch } from '../common/ports.js';
 import { Found, Others, type HitSink } from './hits.js';
 import { missingTopicsOf } from './missing-topics.js';
@@ -63,6 +64,9 @@ export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch 
 
 /** The node that leads a shard searches it, and leaders move. */
 function requireExactNodes({ cluster }: QueryParts, query: LogQuery): void {
+  const syntax = fifthLevelSyntaxIn(query);
+  if (syntax !== undefined && hasOlderNodes({ cluster }))
+    requireFeatureLevel(`an erasure with ${syntax}`, fifthFeatureLevel, cluster.featureLevel());
   const isOlder = cluster.nodes.known.some(({ id }) => cluster.levelOfNode(id) < fourthFeatureLevel);
   if (!isOlder || !isMisreadByOlderNodes(query)) return;
   const what = 'an erasure that compares numbers, or filters on the result of a stage that can fail,';

@@ -5,6 +5,7 @@
 import * as z from 'zod';
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
+import { fifthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import { shardName } from '../../../lib/base/shards.js';
@@ -27,6 +28,7 @@ export interface CreationParts {
   readonly writers: ExportFileWriters;
   readonly peers: PeerCalls;
   readonly nodes: ClusterNodes;
+  readonly featureLevel: () => number;
 }
 
 const checkCalls = { final: 'export-check-location', trial: 'export-try-location' };
@@ -68,7 +70,10 @@ export class Creation {
     const { environment, table, stores, writers } = this.#parts;
     const { location } = requested;
     stores.resolve(location);
-    await writers.check(requested.spec, signal);
+    const syntax = await writers.check(requested.spec, signal);
+    // A node of 0.4.0 could not parse the filter, so the shards that it leads would stall.
+    if (syntax !== undefined)
+      requireFeatureLevel(`an export with ${syntax}`, fifthFeatureLevel, this.#parts.featureLevel());
     requireCreatable(await table.read(signal), requested);
     const starts = await this.#starts(requested.topic, how.fromNewest, signal);
     const id = nextIdentity(environment.random);

@@ -5,6 +5,8 @@ import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { labelName, type SeqRange } from '../../query/common/records.js';
+import { fifthLevelSyntaxIn } from '../../query/language/new-syntax.js';
+import { queryOf } from '../../query/pipeline/query-cache.js';
 import { pipelineOf } from '../../query/scan/compiled.js';
 import { packBatches, unpackBatches, type PackedBatches } from '../../query/scan/packing.js';
 import { queryOfFilter, exportRowsOf } from './from-batches.js';
@@ -24,7 +26,7 @@ async function formatOf({ format }: FileSpec): Promise<RowFormat> {
   return (await import('./text.js'))[format === 'csv' ? 'csv' : 'jsonLines'];
 }
 
-function checkSpec({ format, compression, filter, fields }: FileSpec): void {
+function checkSpec({ format, compression, filter, fields }: FileSpec): string | undefined {
   const invalid = (field: string, message: string): LogboomError =>
     new LogboomError('INVALID_ARGUMENT', message, { facts: { field } });
   if (!compressionsOf[format].includes(compression)) {
@@ -49,10 +51,12 @@ function checkSpec({ format, compression, filter, fields }: FileSpec): void {
     }
     taken.add(name.toLowerCase());
   }
-  pipelineOf(queryOfFilter(filter));
+  const query = queryOfFilter(filter);
+  pipelineOf(query);
+  return fifthLevelSyntaxIn(queryOf(query));
 }
 
-export const checkTask: Task<FileSpec, void> = { name: 'check-file-spec', run: checkSpec };
+export const checkTask: Task<FileSpec, string | undefined> = { name: 'check-file-spec', run: checkSpec };
 
 interface EncodeInput {
   readonly spec: FileSpec;

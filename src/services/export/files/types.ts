@@ -69,8 +69,12 @@ export interface ExportFileWriter {
 }
 
 export interface ExportFileWriters {
-  /** @throws LogboomError INVALID_ARGUMENT, QUERY_INVALID, QUERY_NOT_SUPPORTED for a spec that cannot be written */
-  check(spec: FileSpec, signal?: AbortSignal): Promise<void>;
+  /**
+   * Names the filter's syntax that needs feature level 5, if it has any.
+   *
+   * @throws LogboomError INVALID_ARGUMENT, QUERY_INVALID, QUERY_NOT_SUPPORTED for a spec that cannot be written
+   */
+  check(spec: FileSpec, signal?: AbortSignal): Promise<string | undefined>;
   open(spec: FileSpec, shard: FileShard, fromSeq: number, signal?: AbortSignal): ExportFileWriter;
 }
 

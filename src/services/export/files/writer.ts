@@ -34,7 +34,7 @@ export class PooledFileWriters implements ExportFileWriters {
     this.#pieceBytes = pieceBytes;
   }
 
-  check(spec: FileSpec, signal?: AbortSignal): Promise<void> {
+  check(spec: FileSpec, signal?: AbortSignal): Promise<string | undefined> {
     return this.#workers.run(checkTask, spec, [], signal);
   }
 

@@ -1,0 +1,17 @@
+/** Finds the LogQL that release 0.4.0 cannot parse. Whatever any node may have to evaluate later waits for feature level 5 to use it. */
+import type { LabelFilter, LogQuery, MetricQuery, Stage } from '../common/syntax.js';
+import { leavesOf } from '../logql/leaves.js';
+import { lineFiltersIn } from '../pipeline/effects.js';
+
+/** Returns words that name the syntax in an error, or undefined if the query has none. */
+export function fifthLevelSyntaxIn(query: LogQuery | MetricQuery): string | undefined {
+  const stages: readonly Stage[] =
+    query.type === 'log'
+      ? query.stages
+      : leavesOf(query).flatMap(({ log, unwrap }) => [...log.stages, ...(unwrap?.filters ?? [])]);
+  if (stages.some((stage) => stage.type === 'label-filter' && hasField(stage.filter))) return 'field() in a label filter';
+  return stages.flatMap(lineFiltersIn).some(({ isPlain }) => isPlain) ? 'plain in a line filter' : undefined;
+}
+
+const hasField = (filter: LabelFilter): boolean =>
+  'left' in filter ? hasField(filter.left) || hasField(filter.right) : filter.type === 'field';
