@@ -93,9 +93,11 @@ export interface PipelineEntry {
   fields(): EntryFields;
 }
 
-export interface EntryFields extends Readonly<Record<'labels' | 'attributes' | 'parsed', Labels>> {
-  /** The odd fields that parsers have found. */
-  readonly oddParsed?: readonly OddField[] | undefined;
+export type FieldOrigin = 'labels' | 'attributes' | 'parsed';
+
+export interface EntryFields extends Readonly<Record<FieldOrigin, Labels>> {
+  /** The odd fields that no stage has overwritten or removed. */
+  readonly odd?: readonly (OddField & { readonly origin: FieldOrigin })[] | undefined;
 }
 
 /** The start is inclusive, and the end is exclusive. */

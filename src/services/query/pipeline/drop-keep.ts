@@ -2,7 +2,7 @@
 import type { Stage } from '../common/syntax.js';
 import { compileMatcher } from './matcher.js';
 import type { CompiledStage, StageFields, Known, StagePosition, View } from './stage.js';
-import { errorDetailsLabel, errorLabel, isErrorLabel, Layer } from './stage.js';
+import { errorDetailsLabel, errorLabel, isErrorLabel, Layer, removeField } from './stage.js';
 
 type Label = (name: string) => string;
 
@@ -42,7 +42,8 @@ export function compileDropOrKeep(
       (name) => labelAfter(inputLabel, name),
       (fields) => {
         for (const kind of [fields.labels, fields.attributes, fields.parsed])
-          for (const [name, value] of kind) if (removes(name, value)) kind.delete(name);
+          for (const [name, value] of kind) if (removes(name, value)) removeField(fields, name);
+        fields.odd &&= fields.odd.filter(({ name, value }) => !removes(name, value));
         if (mayRemoveError && !fields.parsed.has(errorLabel)) fields.parsed.delete(errorDetailsLabel);
       },
     ),

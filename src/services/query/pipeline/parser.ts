@@ -5,7 +5,7 @@ import { detectedLevelLabel } from './detected-level.js';
 import type { ImpliedNames } from './implied.js';
 import type { LineBytes } from './needle.js';
 import type { CompiledStage, StageFailure, StageFields, View } from './stage.js';
-import { addFailure, extractedSuffix as suffix, failureLabel, isErrorLabel, Layer, removeField } from './stage.js';
+import { addFailure, addOddFields, extractedSuffix as suffix, failureLabel, isErrorLabel, Layer } from './stage.js';
 
 /** Reads one line at a time into numbered fields. A name may occur twice. */
 export interface StageParser {
@@ -73,6 +73,15 @@ export function parserStage(parser: StageParser, input: View, implied: ImpliedNa
 
 function mayGive(parser: StageParser, name: string): boolean {
   return parser.names === undefined || parser.names.includes(name) || name.endsWith(suffix);
+}
+
+/** Makes room for a parsed value. An attribute that loses its name with `_extracted` to another value becomes hidden. */
+function displace(fields: StageFields, name: string, parsedValue: string): void {
+  const value = fields.attributes.get(name);
+  if (value !== undefined && value !== parsedValue && name.endsWith(suffix))
+    fields.odd = [{ origin: 'attributes', key: name, name, value, isHidden: true }, ...(fields.odd ?? [])];
+  fields.labels.delete(name);
+  fields.attributes.delete(name);
 }
 
 class ParserLayer extends Layer {
@@ -156,14 +165,11 @@ class ParserLayer extends Layer {
       if (parsed.has(name) || (isThere && !this.input.yields(name))) continue;
       const value = parser.value(index);
       if (value === '') continue;
-      if (isThere) removeField(fields, name);
+      if (isThere) displace(fields, name, value);
       parsed.set(name, value);
     }
     if (mayHaveOdd && parser.key !== undefined)
-      fields.oddParsed = [
-        ...(fields.oddParsed ?? []),
-        ...this.#oddFields(new Set([...parsed.keys()].slice(sizeBefore))),
-      ];
+      addOddFields(fields, 'parsed', this.#oddFields(new Set([...parsed.keys()].slice(sizeBefore))));
     return fields;
   }
 

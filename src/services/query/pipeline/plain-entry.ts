@@ -7,7 +7,7 @@ import type { ImpliedNames } from './implied.js';
 import type { LineBytes } from './needle.js';
 import { bytesOfLine } from './needle.js';
 import type { StageFields, View } from './stage.js';
-import { errorDetailsLabel, errorLabel, extractedSuffix, isErrorLabel, removeField } from './stage.js';
+import { addOddFields, errorDetailsLabel, errorLabel, extractedSuffix, isErrorLabel, removeField } from './stage.js';
 import { Budget } from './templates/values.js';
 
 /** Returns the entry of a record to which no stage is applied. */
@@ -71,6 +71,8 @@ export class StoredView implements View {
   fields(): StageFields {
     const record = this.record();
     const fields = { labels: new Map(record.labels), attributes: new Map(record.attributes()), parsed: new Map() };
+    addOddFields(fields, 'labels', record.labels.odd);
+    addOddFields(fields, 'attributes', record.attributes().odd);
     removeField(fields, errorLabel);
     removeField(fields, errorDetailsLabel);
     if (!fields.labels.has(detectedLevelLabel))

@@ -5,7 +5,7 @@
  * only when that is read. So `| json` costs nothing where only stream labels are used, and makes one string for `|
  * status = 500`.
  */
-import type { Labels, Literal, OddField, RecordView } from '../common/records.js';
+import type { EntryFields, FieldOrigin, Labels, Literal, OddField, RecordView } from '../common/records.js';
 import type { LineBytes } from './needle.js';
 import type { Budget } from './templates/values.js';
 
@@ -24,8 +24,8 @@ export interface StageFailure {
   readonly details: string;
 }
 
-export interface StageFields extends Readonly<Record<'labels' | 'attributes' | 'parsed', Map<string, string>>> {
-  oddParsed?: readonly OddField[];
+export interface StageFields extends Readonly<Record<FieldOrigin, Map<string, string>>> {
+  odd?: EntryFields['odd'];
 }
 
 /** The current record as the stages so far have left it. */
@@ -90,10 +90,16 @@ export abstract class Layer implements View {
   }
 }
 
+/** Removes every field that has this LogQL name, so that none is still shown under its sender's name. */
 export function removeField(fields: StageFields, name: string): void {
   fields.labels.delete(name);
   fields.attributes.delete(name);
   fields.parsed.delete(name);
+  fields.odd &&= fields.odd.filter((field) => field.name !== name);
+}
+
+export function addOddFields(fields: StageFields, origin: FieldOrigin, odd: readonly OddField[] | undefined): void {
+  if (odd !== undefined) fields.odd = [...(fields.odd ?? []), ...odd.map((field) => ({ ...field, origin }))];
 }
 
 /** A record keeps its first failure. */

@@ -1,8 +1,8 @@
 /** Writes the Hit message of query.proto. */
 import { ByteBuffer, utf8Bytes } from '../../../lib/base/byte-buffer.js';
 import { writeAttributes } from '../../../lib/records/writer.js';
-import { detectedLevelLabel, extractedSuffix, topicLabel } from '../common/records.js';
-import type { EncodedHit, EntryFields, Labels, OddField, PipelineEntry } from '../common/records.js';
+import { detectedLevelLabel, topicLabel } from '../common/records.js';
+import type { EncodedHit, EntryFields, FieldOrigin, Labels, PipelineEntry } from '../common/records.js';
 import { shownPairsOf } from '../common/shown-fields.js';
 
 /** The tags, lengths and numbers of a Hit take less than this. */
@@ -48,33 +48,17 @@ function writeFields(entry: PipelineEntry): void {
   writeAttributes(out, parsed, 0x42);
 }
 
-/** Returns the entry's fields with the odd ones. A stage that removes a name removes all fields that have it. */
+/** Returns the entry's fields with the odd ones. */
 export function shownFieldsOf(entry: PipelineEntry): EntryFields {
   const fields = entry.fields();
-  const { labels, attributes, parsed, oddParsed } = fields;
-  const stored = entry.record.attributes();
-  const oddLabels = entry.record.labels.odd;
-  const replaced = parsed.size === 0 ? [] : replacedOf(stored, parsed);
-  if ((oddLabels ?? stored.odd ?? oddParsed) === undefined && replaced.length === 0) return fields;
+  const { labels, attributes, parsed, odd } = fields;
+  if (odd === undefined) return fields;
   const taken = new Set([...labels.keys(), ...attributes.keys(), ...parsed.keys()]);
-  const completed = (own: Labels, odd: readonly OddField[] = [], others: readonly OddField[] = []): Labels => {
-    const kept = odd.filter(({ name }) => own.has(name) || others.some((other) => other.name === name));
-    return new Map([...own, ...shownPairsOf([...others, ...kept], taken, entry.isAsInLoki)]);
+  const completed = (origin: FieldOrigin): Labels => {
+    const own = odd.filter((field) => field.origin === origin);
+    return new Map([...fields[origin], ...shownPairsOf(own, taken, entry.isAsInLoki)]);
   };
-  return {
-    labels: completed(labels, oddLabels),
-    attributes: completed(attributes, stored.odd, replaced),
-    parsed: completed(parsed, oddParsed),
-  };
-}
-
-/** Returns the attributes whose name with `_extracted` a parsed field has taken. */
-function replacedOf(attributes: Labels, parsed: Labels): OddField[] {
-  const replaced: OddField[] = [];
-  for (const [name, value] of attributes)
-    if (name.endsWith(extractedSuffix) && (parsed.get(name) ?? value) !== value)
-      replaced.push({ key: name, name, value, isHidden: true });
-  return replaced;
+  return { labels: completed('labels'), attributes: completed('attributes'), parsed: completed('parsed') };
 }
 
 /** The encoded fields of a source's last hit. */
