@@ -53,7 +53,7 @@ export function compileText(text: string, prefersLogql = false, hasOlderNodes = 
       if (isMeant) throw prefix === '' ? error : withoutPrefix(error, text, prefix);
     }
   }
-  const terms = parseSearch(text);
+  const terms = parseSearch(text, hasOlderNodes);
   const translation = toLogql(treeOf(terms), hasOlderNodes);
   try {
     pipelineOf(translation.query);

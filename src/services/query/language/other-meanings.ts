@@ -9,7 +9,7 @@ import { searchTokensOf } from './tokens.js';
 export const excerpt = (term: string): string => (term.length > 200 ? `${term.slice(0, 200)}...` : term);
 
 export function otherMeaningsOf(search: string, terms: readonly Term[], hasOlderNodes: boolean): OtherMeaning[] {
-  return [asText(search, terms, hasOlderNodes), asExclusion(search)].filter((each) => each !== undefined);
+  return [asText(search, terms, hasOlderNodes), asExclusion(search, hasOlderNodes)].filter((each) => each !== undefined);
 }
 
 function asText(search: string, terms: readonly Term[], hasOlderNodes: boolean): OtherMeaning | undefined {
@@ -33,8 +33,8 @@ function readingOf({ tree, field }: Term, written: string): string {
 }
 
 /** Lines often have `-1` and `NOT FOUND`, so those are text. */
-function asExclusion(search: string): OtherMeaning | undefined {
-  for (const { kind, start, end } of searchTokensOf(search)) {
+function asExclusion(search: string, hasOlderNodes: boolean): OtherMeaning | undefined {
+  for (const { kind, start, end } of searchTokensOf(search, hasOlderNodes)) {
     const [written, sign = ''] = /^(-(?![->])(?=\S*[\p{L}\d])|NOT )\S+/u.exec(search.slice(start, end + 20)) ?? [];
     if (kind !== 'term' || written === undefined) continue;
     return {

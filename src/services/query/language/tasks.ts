@@ -51,7 +51,7 @@ export const stepsTask: Task<SearchInput, { readonly query: string; readonly ste
 const nameOf = ({ name }: WrittenField): string => (isLevelName(name) ? detectedLevelLabel : labelName(name));
 
 function stepsOfSearch(search: string, hasOlderNodes: boolean): Step[] {
-  const terms = parseSearch(search);
+  const terms = parseSearch(search, hasOlderNodes);
   const queryOfFirst = (count: number): string => toLogql(treeOf(terms.slice(0, count)), hasOlderNodes).query;
   return terms.map(({ start, end, field }, at) => {
     const before = `${queryOfFirst(at)} ${parserStages}`;
@@ -91,8 +91,8 @@ export const adviceTask: Task<SearchInput & { readonly step: number; readonly sa
   {
     name: 'search-advice',
     run({ search, hasOlderNodes, step, sample }) {
-      if (compileText(search).mode !== 'search') return { remark: '', guesses: [] };
-      const parsed = parseSearch(search);
+      if (compileText(search, false, hasOlderNodes).mode !== 'search') return { remark: '', guesses: [] };
+      const parsed = parseSearch(search, hasOlderNodes);
       const { start, end, field } = parsed[step] as Term;
       const written = search.slice(start, end);
       const { remark, terms } = field === undefined ? { remark: '', terms: [] } : adviceOnField(field, written, sample);

@@ -1,4 +1,5 @@
 /** Writes the tree of a search as LogQL, with each condition in the form that the index serves best. */
+import { fifthFeatureLevel, fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import { detectedLevelLabel, isBeyondAscii, labelName, topicLabel } from '../common/records.js';
 import { lineName } from '../common/syntax.js';
 import { quoted } from '../logql/format.js';
@@ -29,9 +30,9 @@ const convertible: Readonly<Record<Unit, string>> = {
 
 /** Whether a name is tested as a label of LogQL, and not with `field()`. */
 const isLabel = (name: string, hasOlderNodes: boolean): boolean =>
-  isAlwaysSet(name) || name.endsWith(extractedSuffix) || (hasOlderNodes && !isBeyondAscii(name));
+  isAlwaysSet(name) || name.endsWith(extractedSuffix) || hasOlderNodes;
 
-/** @param hasOlderNodes whether a node of 0.4.0 may have to answer. It lacks `field()`, so only names that it cannot test get that. */
+/** @param hasOlderNodes whether a node of 0.4.0 may have to answer. It lacks `field()` and `plain`. */
 export function toLogql(search: SearchTree, hasOlderNodes = false): Translation {
   const tree = withNegatedLeaves(withLineTests(hasOlderNodes ? withoutLinePairs(search) : search));
   const selector: string[] = [];
@@ -48,6 +49,9 @@ export function toLogql(search: SearchTree, hasOlderNodes = false): Translation 
     else labelFilters.push(`| ${conditionOf(part, hasOlderNodes)}`);
   }
   const tests = fieldTestsOf(search);
+  // Only `_exists_:` gives such a name then. Its label would stand for every name of that length.
+  if (hasOlderNodes && tests.some(({ name }) => isBeyondAscii(name)))
+    requireFeatureLevel('a test of a name beyond ASCII', fifthFeatureLevel, fourthFeatureLevel);
   const parsesLines = tests.some(({ name }) => !isAlwaysSet(name));
   const stages = [...lineFilters, ...(parsesLines ? [parserStages] : []), ...labelFilters];
   // In LogQL, a value that is no number passes a comparison with an error.

@@ -29,7 +29,6 @@ type TermToken = Span & { readonly kind: 'term'; readonly tree: SearchTree; read
 
 export type SearchToken = TermToken | (Span & { readonly kind: '(' | ')' | 'AND' | 'OR' | 'NOT' });
 
-const name = String.raw`[\p{L}_@][\p{L}\p{M}\p{N}_.@/-]{0,200}`;
 const patterns = {
   space: /\s*/y,
   // `404 NOT FOUND` must not exclude the very lines that it was copied from.
@@ -38,24 +37,37 @@ const patterns = {
   // `-1`, `--flag` and `->` are text.
   minus: /-(?=[\p{L}"“„/(_@]|\*[\p{L}\d.])/uy,
   phrase: /"((?:\\"|[^"])+)"|[“„”]([^“”]+)[”“]/y,
-  head: new RegExp(String.raw`(${name})(:?[<>]=?|[=!]~(?=["“])|!=|==?|:)`, 'uy'),
-  spacedHead: new RegExp(String.raw`(${name}) *([<>]=?|!=|==?(?= )) *`, 'uy'),
-  spacedColon: new RegExp(String.raw`(${name})(?: +: *|: +)`, 'uy'),
-  // `failed: (111 refused)` is prose, and `status: (502 OR 503)` is not.
-  listHead: new RegExp(String.raw`(${name})(?:(:|!?=)(?=\()| *: +(?=\([^()]* OR ))`, 'uy'),
   quotedValue: /"((?:[^"\\]|\\[^])*)"|[“„”]([^“”]*)[”“]|'([^']*)'/y,
   stage: /\|(?:[=~] *["`]| *(?:json|logfmt)(?=\s|$))/y,
   nextValue: /\s+(?!(?:AND|OR|NOT)\b)[\p{L}\d"/]/uy,
   range: /\[\S+ TO \S+\]/y,
 };
-const beforeGroup = new RegExp(String.raw`(?:^|\s|\)(?=AND|OR))(?:[-(]|AND|OR|NOT)*(?:${name}(?::|!?=)\(*)?$`, 'u');
+
+/** Returns the patterns with those that have the name of a field. */
+const syntaxOf = (name: string): Readonly<Record<PatternName, RegExp>> => ({
+  ...patterns,
+  head: new RegExp(String.raw`(${name})(:?[<>]=?|[=!]~(?=["“])|!=|==?|:)`, 'uy'),
+  spacedHead: new RegExp(String.raw`(${name}) *([<>]=?|!=|==?(?= )) *`, 'uy'),
+  spacedColon: new RegExp(String.raw`(${name})(?: +: *|: +)`, 'uy'),
+  // `failed: (111 refused)` is prose, and `status: (502 OR 503)` is not.
+  listHead: new RegExp(String.raw`(${name})(?:(:|!?=)(?=\()| *: +(?=\([^()]* OR ))`, 'uy'),
+  beforeGroup: new RegExp(String.raw`(?:^|\s|\)(?=AND|OR))(?:[-(]|AND|OR|NOT)*(?:${name}(?::|!?=)\(*)?$`, 'u'),
+});
+type PatternName = keyof typeof patterns | 'head' | 'spacedHead' | 'spacedColon' | 'listHead' | 'beforeGroup';
+
+const syntaxes = {
+  current: syntaxOf(String.raw`[\p{L}_@][\p{L}\p{M}\p{N}_.@/-]{0,200}`),
+  /** A node of 0.4.0 cannot test a name beyond ASCII, so a term with one is text, as it was in that release. */
+  older: syntaxOf(String.raw`[a-zA-Z_@][\w.@/-]{0,200}`),
+};
 const parenthesesAndQuotes = /[()]|(?<=^|[\s(:=~-])(?:"(?:\\"|[^"])*"|[“„][^“”]*[”“])(?=[\s)]|$)|(?<=^|[\s(-])"/g;
 
 /** @throws LogboomError QUERY_INVALID */
-export const searchTokensOf = (text: string): SearchToken[] => new Scanner(text).tokens();
+export const searchTokensOf = (text: string, hasOlderNodes = false): SearchToken[] => new Scanner(text, hasOlderNodes).tokens();
 
 class Scanner {
   readonly #text: string;
+  readonly #syntax: typeof syntaxes.current;
   /** The offsets of the parentheses that group. Those of `foo(bar)` and `(*Server).Serve` do not. */
   readonly #grouping = new Set<number>();
   /** The offsets of the parentheses that would group if they had a partner. */
@@ -67,9 +79,10 @@ class Scanner {
   /** Each open group has an entry, which within `name:(a OR b)` is that name and operator. */
   readonly #lists: (Pick<WrittenField, 'name' | 'operator'> | undefined)[] = [];
 
-  constructor(text: string) {
+  constructor(text: string, hasOlderNodes: boolean) {
     this.#text = text;
-    const opens = (at: number): boolean => beforeGroup.test(text.slice(Math.max(0, at - 256), at));
+    this.#syntax = hasOlderNodes ? syntaxes.older : syntaxes.current;
+    const opens = (at: number): boolean => this.#syntax.beforeGroup.test(text.slice(Math.max(0, at - 256), at));
     const closes = (at: number): boolean => /^\)+(?:\s|$|(?:AND|OR)\b)/.test(text.slice(at, at + 256));
     const open: number[] = [];
     const phraseEndAt = phraseEndsIn(text);
@@ -267,9 +280,9 @@ class Scanner {
     return /\s/.test(character) || (character === ')' && this.#grouping.has(at));
   }
 
-  #match(pattern: keyof typeof patterns, at: number): RegExpExecArray | null {
-    patterns[pattern].lastIndex = at;
-    return patterns[pattern].exec(this.#text);
+  #match(pattern: PatternName, at: number): RegExpExecArray | null {
+    this.#syntax[pattern].lastIndex = at;
+    return this.#syntax[pattern].exec(this.#text);
   }
 }
 
