@@ -129,6 +129,11 @@ export class BlockRows {
     return this.group.fieldNames(kind)?.filter((name) => name !== errorLabel);
   }
 
+  /** Whether `mayLackValues` also knows of the keys of logfmt that give one name. */
+  get knowsLogfmtCollisions(): boolean {
+    return this.#file.directory.derivedVersion >= 3;
+  }
+
   mayHaveAttribute(name: string): boolean {
     return this.group.mayHaveAttribute(name);
   }
@@ -237,6 +242,16 @@ export class BlockRows {
 
   labelsAt(run: Run, row: number): Labels {
     return this.#ownRun(run, row).labels;
+  }
+
+  /** Whether each source of the run has a label with exactly this key. Those of a joined run may spell a name differently. */
+  hasLabelKey(run: Run, key: string): boolean {
+    for (let row = run.from; row < run.to; ) {
+      const { labels, to } = this.#ownRun(run, row);
+      if (labels.sent?.some((field) => field.key === key && field.value !== '') !== true) return false;
+      row = to;
+    }
+    return true;
   }
 
   shardSeqAt(row: number): number {

@@ -18,10 +18,10 @@ export function columnOfField({ key, name }: FieldCondition): ColumnOf {
   const factsOf = perBlock((rows) => ({ mayLackValues: rows.mayLackValues(names) }));
   const label: ColumnOf = (_, { labels }) => labels.get(name) ?? '';
   const attribute: ColumnOf = (rows) => rows.column('attributes', name);
-  const origins = [label, attribute, parsedColumn('json', name), parsedColumn('logfmt', name)];
+  const origins = [label, attribute, parsedColumn('json', name), logfmtColumn(name)];
   // A name without `_` has only one spelling.
   const column = name.includes('_')
-    ? onlyOf(origins, key)
+    ? labelFirst(label, key, onlyOf(origins, key))
     : origins.reduceRight((rest, first) => eitherOf(first, rest));
   return (rows, run) => (factsOf(rows).mayLackValues ? undefined : column(rows, run));
 }
@@ -35,6 +35,24 @@ function parsedColumn(kind: 'json' | 'logfmt', name: string): ColumnOf {
     const values = mayCollide ? group.column(kind, name) : rows.column(kind, name);
     return firstOf(onlyUnknown(group.column(kind, errorLabel)), values);
   };
+}
+
+/** A label with the very key hides the other origins. Its spelling is decoded only if they leave a doubt. */
+function labelFirst(label: ColumnOf, key: string, ofAll: ColumnOf): ColumnOf {
+  return (rows, run) => {
+    const column = ofAll(rows, run);
+    if (typeof column === 'string') return column;
+    const value = label(rows, run);
+    return value !== '' && rows.hasLabelKey(run, key) ? value : column;
+  };
+}
+
+/** An older segment does not say how logfmt's keys were spelled, so there a value under a name with `_` may hide another. */
+function logfmtColumn(name: string): ColumnOf {
+  const column = parsedColumn('logfmt', name);
+  if (!name.includes('_')) return column;
+  const ifEmpty = computed([column], ([value]) => (value === '' ? '' : undefined));
+  return (rows, run) => (rows.knowsLogfmtCollisions ? column : ifEmpty)(rows, run);
 }
 
 const unknownRows = new WeakMap<ColumnValues, ColumnValues>();

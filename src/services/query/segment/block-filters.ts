@@ -57,7 +57,7 @@ export class BlockFilters {
         return looksAtFields && this.#older?.[block]?.mayHideFields === true;
       }
       case 'odd': {
-        const mayBeOdd = this.#mayHaveOdd(block, condition.names) || this.#older?.[block]?.mayHaveBrokenJson === true;
+        const mayBeOdd = this.mayLackValues(block, condition.names) || this.#older?.[block]?.mayHaveBrokenJson === true;
         return mayBeOdd && this.mayMeet(block, condition.part);
       }
       case 'stored':
@@ -87,10 +87,6 @@ export class BlockFilters {
    * @param names the field's LogQL name, and then those of its parents
    */
   mayLackValues(block: number, names: readonly string[]): boolean {
-    return this.#mayHaveOdd(block, names) || this.#older?.[block]?.mayCollideInLogfmt(names[0] ?? '') === true;
-  }
-
-  #mayHaveOdd(block: number, names: readonly string[]): boolean {
     const older = this.#older?.[block];
     if (older !== undefined) return names.some((name) => older.mayHave(name));
     return this.#has(block, 'oddNames') && this.#filtersOf('values').mayHoldAny(block, names.map(keyOfOddName));

@@ -65,11 +65,6 @@ export class OlderOddNames {
     );
   }
 
-  /** The list does not say how logfmt's keys were spelled, and several may give a name with `_`. */
-  mayCollideInLogfmt(name: string): boolean {
-    return name.includes('_') && lists(this.#list, 'logfmt', name);
-  }
-
   get #list(): FieldList {
     const { runs, fields } = this.#group.parts;
     if (!namesByPart.has(runs)) this.#file.require([runs, fields]);
