@@ -104,12 +104,12 @@ export function indexOddName(seed: u32): void {
 
 /** Lines must be scanned, and come in their order. */
 export function indexLine(start: i32, end: i32): void {
-  indexGrams(start, end);
+  indexGrams(start, end, true);
   if (hasWordsAndValues) addWords(start, end, toFolded, wordGaps);
   if (nextBackslash < start) nextBackslash = findByte(Ascii.Backslash, start, textEnd);
-  if (nextBackslash < end) indexDecoded(start, end, decodedOnce);
+  if (nextBackslash < end) indexDecoded(start, end, decodedOnce, true);
   if (nextEscape < start) nextEscape = findByte(Ascii.Escape, start, textEnd);
-  if (nextEscape < end) indexPlain(start, end);
+  if (nextEscape < end) indexPlain(start, end, true);
 }
 
 /** Indexes a label or an attribute, also as the text `name=value`. */
@@ -119,35 +119,35 @@ export function indexField(nameStart: i32, nameEnd: i32, valueStart: i32, valueE
   const end = copy(equals + 1, valueStart, valueEnd);
   store<u8>(equals, Ascii.Equals);
   addFieldKeys(grams, start, equals, end);
-  indexText(start, end, start, end);
+  indexText(start, end, start, end, false);
   if (hasWordsAndValues) addValueKeys(values, seedOf(nameStart, nameEnd), valueStart, valueEnd);
   if (findByte(Ascii.Backslash, valueStart, valueEnd) === valueEnd) return;
-  indexDecoded(start, end, decodedOnce);
+  indexDecoded(start, end, decodedOnce, false);
   // `line_format` can hand a field to a parser.
   if (hasPair(Ascii.Backslash, Ascii.LowerX, start, end)) addTrait(Trait.OddEscapes);
 }
 
 /** A line of JSON is often a string in another, so it is decoded twice. */
-function indexDecoded(sourceStart: i32, sourceEnd: i32, buffer: Bytes): void {
+function indexDecoded(sourceStart: i32, sourceEnd: i32, buffer: Bytes, isOfLine: boolean): void {
   const start = roomAfterZero(buffer, sourceEnd - sourceStart);
   const end = decodeEscapes(sourceStart, sourceEnd, start);
   if (end - start === sourceEnd - sourceStart) return;
   // Only windows that touch a change have new grams.
-  indexText(start, end, max(start, changedStart - windowReachBytes), min(end, changedEnd + windowReachBytes));
-  if (derivedVersion >= 3 && findByte(Ascii.Escape, start, end) < end) indexPlain(start, end);
-  if (!isFinal && buffer === decodedOnce) indexDecoded(start, end, decodedTwice);
+  indexText(start, end, max(start, changedStart - windowReachBytes), min(end, changedEnd + windowReachBytes), isOfLine);
+  if (derivedVersion >= 3 && findByte(Ascii.Escape, start, end) < end) indexPlain(start, end, isOfLine);
+  if (!isFinal && buffer === decodedOnce) indexDecoded(start, end, decodedTwice, isOfLine);
 }
 
 /** Indexes the text as a terminal shows it. */
-function indexPlain(sourceStart: i32, sourceEnd: i32): void {
+function indexPlain(sourceStart: i32, sourceEnd: i32, isOfLine: boolean): void {
   const start = roomAfterZero(plainText, sourceEnd - sourceStart);
   const end = removeColors(sourceStart, sourceEnd, start);
-  indexText(start, end, start, end);
+  indexText(start, end, start, end, isOfLine);
 }
 
-function indexText(start: i32, end: i32, gramsStart: i32, gramsEnd: i32): void {
+function indexText(start: i32, end: i32, gramsStart: i32, gramsEnd: i32, isOfLine: boolean): void {
   store<u8>(end, 0);
-  indexGrams(gramsStart, gramsEnd);
+  indexGrams(gramsStart, gramsEnd, isOfLine);
   if (hasWordsAndValues) addUnscannedWords(start, end);
   if (isAscii(gramsStart, gramsEnd)) return;
   // These are the last two bytes of U+212A and of U+017F.
@@ -155,10 +155,10 @@ function indexText(start: i32, end: i32, gramsStart: i32, gramsEnd: i32): void {
     addTrait(Trait.FoldingLetters);
 }
 
-function indexGrams(start: i32, end: i32): void {
+function indexGrams(start: i32, end: i32, isOfLine: boolean): void {
   if (derivedVersion >= 3) addIdsAndGrams(ids, grams, start, end);
   else addGrams(grams, start, end);
-  if (derivedVersion >= 3) addOperatorKeys(grams, start, end);
+  if (derivedVersion >= 3) addOperatorKeys(grams, start, end, isOfLine);
 }
 
 function hasPair(first: i32, second: i32, at: i32, end: i32): boolean {

@@ -6,10 +6,11 @@ import type { KeySet } from './key-set';
 
 const nameByteMin = 0x41;
 
-export function addOperatorKeys(keys: KeySet, start: i32, end: i32): void {
+export function addOperatorKeys(keys: KeySet, start: i32, end: i32, isOfLine: boolean): void {
   for (let at = start + 1; at < end - 1; at += 64) {
     // A colon and a `>` differ only in the bit 4.
-    const signs = bytesInRange(at, Ascii.Greater, 1, 4);
+    let signs = bytesInRange(at, Ascii.Greater, 1, 4);
+    if (isOfLine) signs |= bytesInRange(at, Ascii.Equals, 1, 0);
     if (signs === 0) continue;
     for (let left = signs & ~bytesInRange(at - 1, 0, nameByteMin, 0); left !== 0; left &= left - 1) {
       const sign = at + i32(ctz(left));

@@ -186,6 +186,7 @@ function expectGrams(built: Built): void {
     addOperatorKeys(keys, text);
     addIdKeys(ids, text);
   }
+  for (const line of searchedTexts({ ...built, stored: [] })) addOperatorKeys(keys, line, true);
   expectFilter(built, 'ids', ids);
   expectFilter(built, 'grams', keys);
 }

@@ -246,7 +246,7 @@ export class BlockRows {
 
   /** Whether each source of the run has a label with exactly this key. Those of a joined run may spell a name differently. */
   hasLabelKey(run: Run, key: string): boolean {
-    for (let row = run.from; row < run.to; ) {
+    for (let row = run.from; row < run.to;) {
       const { labels, to } = this.#ownRun(run, row);
       if (labels.sent?.some((field) => field.key === key && field.value !== '') !== true) return false;
       row = to;

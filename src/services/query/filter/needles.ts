@@ -37,13 +37,14 @@ const letterKeysMax = 12;
 const sampledBytesMin = 18;
 
 export const needleOf: (literal: Literal) => Needle = remembered((literal) => {
-  const keys = textKeysOf([literal.bytes]);
+  const isOfLine = literal.reach === 'decoded';
+  const keys = textKeysOf([literal.bytes], isOfLine);
   const parts = partsWithoutFolding(literal);
   const words = wordsOf(literal).map((word) => {
     const isSampled = word.bytes.length >= sampledBytesMin && (word.alphabet & alphabets.beyondAscii) === 0;
     return { word, letters: word.grams.subarray(0, isSampled ? 0 : letterKeysMax) };
   });
-  return { keys, foldingKeys: parts.length === 1 ? keys : textKeysOf(parts), words };
+  return { keys, foldingKeys: parts.length === 1 ? keys : textKeysOf(parts, isOfLine), words };
 });
 
 export const keysOfStored: (field: IndexCondition & { readonly type: 'stored' }) => Int32Array = remembered(
@@ -105,14 +106,14 @@ function partsWithoutFolding({ bytes, ignoresCase }: Literal): Uint8Array[] {
   return [...parts, bytes.subarray(start)];
 }
 
-function textKeysOf(parts: readonly Uint8Array[]): TextKeys {
+function textKeysOf(parts: readonly Uint8Array[], isOfLine: boolean): TextKeys {
   const keysBy = (...adders: (typeof addGramKeys)[]): Int32Array => {
     const keys = new Set<number>();
     for (const add of adders) for (const part of parts) add(keys, part);
     return Int32Array.from(keys);
   };
   return {
-    grams: keysBy(addOperatorKeys, addGramKeysBetweenIds),
+    grams: keysBy((keys, part) => addOperatorKeys(keys, part, isOfLine), addGramKeysBetweenIds),
     ids: chosenIdKeys(keysBy(addIdKeys)),
     olderGrams: keysBy(addGramKeys),
   };

@@ -9,7 +9,8 @@ export function fifthLevelSyntaxIn(query: LogQuery | MetricQuery): string | unde
     query.type === 'log'
       ? query.stages
       : leavesOf(query).flatMap(({ log, unwrap }) => [...log.stages, ...(unwrap?.filters ?? [])]);
-  if (stages.some((stage) => stage.type === 'label-filter' && hasField(stage.filter))) return 'field() in a label filter';
+  if (stages.some((stage) => stage.type === 'label-filter' && hasField(stage.filter)))
+    return 'field() in a label filter';
   return stages.flatMap(lineFiltersIn).some(({ isPlain }) => isPlain) ? 'plain in a line filter' : undefined;
 }
 

@@ -9,7 +9,9 @@ import { searchTokensOf } from './tokens.js';
 export const excerpt = (term: string): string => (term.length > 200 ? `${term.slice(0, 200)}...` : term);
 
 export function otherMeaningsOf(search: string, terms: readonly Term[], hasOlderNodes: boolean): OtherMeaning[] {
-  return [asText(search, terms, hasOlderNodes), asExclusion(search, hasOlderNodes)].filter((each) => each !== undefined);
+  return [asText(search, terms, hasOlderNodes), asExclusion(search, hasOlderNodes)].filter(
+    (each) => each !== undefined,
+  );
 }
 
 function asText(search: string, terms: readonly Term[], hasOlderNodes: boolean): OtherMeaning | undefined {

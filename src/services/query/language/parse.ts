@@ -23,7 +23,10 @@ export function parseSearch(text: string, hasOlderNodes = false): Term[] {
   const { tree } = merged('and', parseSearch(selector.replaceAll(/[{,}]/g, ' ').replaceAll('=', '==')));
   const span = { start: selector.indexOf('{'), end: selector.length };
   const first = { kind: 'term', ...span, tree: joined('or', [tree, textOf(selector.trim())]) } as const;
-  return new Parser(text, [first, ...searchTokensOf(text, hasOlderNodes).filter(({ start }) => start >= span.end)]).terms();
+  return new Parser(text, [
+    first,
+    ...searchTokensOf(text, hasOlderNodes).filter(({ start }) => start >= span.end),
+  ]).terms();
 }
 
 const merged = (type: 'and' | 'or', terms: readonly Term[]): Term => ({

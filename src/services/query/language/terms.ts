@@ -111,8 +111,9 @@ function equality({ name, value, isQuoted }: WrittenField): SearchTree {
 }
 
 /**
- * Widens a test of a field to the text that it was typed as. `user=ann` is found in any record, since a line may have the name
- * twice. `user:ann` and `user="ann"` are found only where the field is missing, so labels and columns decide the other records.
+ * Widens a test of a field to the text that it was typed as. `user=ann` is found in any line, since a line may have the name
+ * twice. It is looked for in other fields only where the field is missing: the label `user` has that text too, so the index could not
+ * rule it out. `user:ann` and `user="ann"` are found only where the field is missing, so labels and columns decide the other records.
  */
 export function orAsPair(
   tree: SearchTree,
@@ -121,9 +122,11 @@ export function orAsPair(
 ): SearchTree {
   if (!/^[:=]$/.test(operator) || (!isQuoted && value.includes('*')) || isLevelName(name) || name === existsName)
     return tree;
-  if (operator === '=' && !isQuoted) return joined('or', [tree, { type: 'pair', value: written }]);
-  if (name === topicLabel) return tree;
-  return joined('or', [tree, joined('and', [equal(name, ''), { type: 'pair', value: written, isOnlyInLine: true }])]);
+  const inLine: SearchTree = { type: 'pair', value: written, isOnlyInLine: true };
+  const ifMissing = (pair: SearchTree): SearchTree[] =>
+    name === topicLabel ? [] : [joined('and', [equal(name, ''), pair])];
+  if (operator !== '=' || isQuoted) return joined('or', [tree, ...ifMissing(inLine)]);
+  return joined('or', [tree, inLine, ...ifMissing({ type: 'pair', value: written })]);
 }
 
 /** A value that is no level, such as `audit` or `30`, is compared with the record's own field. */

@@ -63,7 +63,8 @@ const syntaxes = {
 const parenthesesAndQuotes = /[()]|(?<=^|[\s(:=~-])(?:"(?:\\"|[^"])*"|[“„][^“”]*[”“])(?=[\s)]|$)|(?<=^|[\s(-])"/g;
 
 /** @throws LogboomError QUERY_INVALID */
-export const searchTokensOf = (text: string, hasOlderNodes = false): SearchToken[] => new Scanner(text, hasOlderNodes).tokens();
+export const searchTokensOf = (text: string, hasOlderNodes = false): SearchToken[] =>
+  new Scanner(text, hasOlderNodes).tokens();
 
 class Scanner {
   readonly #text: string;

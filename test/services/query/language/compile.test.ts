@@ -62,7 +62,7 @@ test.each([
   ['"a - "GET /" 200 "-" (x)" -"{"a":1}"', 'and(«a - "GET /" 200 "-" (x)», not(«{"a":1}»))'],
   ['"5" disk -a"', '«5" disk -a»'],
   ['"status":502 "a b" "user":"ann"', 'and(«"status":502», «a b», «"user":"ann"»)'],
-  ['ruser= rhost=a', 'and(«ruser=», or(rhost = a, ‹rhost=a›))'],
+  ['ruser= rhost=a', 'and(«ruser=», or(rhost = a, ‹rhost=a›, and(rhost = , ‹rhost=a›)))'],
   ['foo(a, b)', 'and(«foo(a,», «b)»)'],
   ['failed (111: refused), again', 'and(«failed», «(111:», «refused),», «again»)'],
   ['“timed out” -„a b“', 'and(«timed out», not(«a b»))'],
@@ -165,10 +165,18 @@ test("a field may have the name of one of LogQL's words", () => {
   }
 });
 
-test('beside a node of 0.4.0, only a name that it cannot test gets field()', () => {
-  expect(compileText('http.status>=500 耗时>5', false, true).query).toBe(
-    '{} | json | logfmt | drop __error__ | http_status >= 500 | field("耗时") > 5 | __error__=""',
+test('beside a node of 0.4.0, a name is a label, or text if it is beyond ASCII', () => {
+  const older = (search: string): ReturnType<typeof compileText> => compileText(search, false, true);
+  expect(older('http.status>=500 耗时>5').query).toBe(
+    '{} |~ anywhere "(?i)耗时>5" | json | logfmt | drop __error__ | http_status >= 500 | __error__=""',
   );
+  for (const text of ['错误:超时', 'größe=5']) expect(older(text).query).toBe(`{} |~ anywhere "(?i)${text}"`);
+  for (const search of ['-错误: 超时', '错误:(a OR b)', 'größe >= 5 a=b', '{a=b} имя!=x message:x', '-a/b=c x*']) {
+    const { query, otherMeanings } = older(search);
+    for (const each of [query, ...otherMeanings.map(({ missedQuery }) => missedQuery)])
+      expect(each, search).not.toMatch(/field\(|plain/);
+  }
+  expect(() => older('_exists_:错误')).toThrow('needs feature level 5');
 });
 
 test('field() belongs only in a label filter', () => {

@@ -327,3 +327,62 @@ test.each([2, 3])('an array slows only searches for its own name, in derived ver
   expect((await workOf('trace.id==1')).slice(0, 2)).toEqual([133, 0]);
   expect(await workOf('zones:south')).toEqual([1, 1, 1]);
 });
+
+test.each<[string, Partial<Line>, Record<string, string>]>([
+  ['| json | label_format t_l_phone="***"', { value: '{"téléphone":"0612"}' }, { t_l_phone: '***' }],
+  ['| json | label_format a_b="***"', { value: '{"a.b":"1","a_b":"2"}' }, { a_b: '***' }],
+  ['| json | drop a_b | label_format a_b="***"', { value: '{"a.b":"1","a_b":"2"}' }, { a_b: '***' }],
+  ['| json | keep c | label_format a_b="***"', { value: '{"a.b":"1","a_b":"2"}' }, { a_b: '***' }],
+  ['| drop a_b="2"', { attributes: { 'a.b': '1', a_b: '2' } }, { a_b: '1', 'a.b': '1' }],
+  ...['', '| logfmt', '| logfmt | drop host_extracted'].map(
+    (before): [string, Partial<Line>, Record<string, string>] => [
+      `${before} | label_format host_extracted="***"`,
+      { value: 'host=c', labels: { host: 'a' }, attributes: { host: 'b' } },
+      { host_extracted: '***' },
+    ],
+  ),
+  [
+    '| drop host_extracted | logfmt',
+    { value: 'host=c', labels: { host: 'a' }, attributes: { host: 'b' } },
+    { host_extracted: 'c' },
+  ],
+])("what %s removes does not return under its sender's name", (stages, line, wanted) => {
+  const { attributes, parsed } = hitsInBatch(`{} ${stages}`, [{ value: 'text', ...line }])[0]!;
+  const shown = [...attributes, ...parsed].filter(({ key }) => key !== 'detected_level');
+  expect(Object.fromEntries(shown.map(({ key, value }) => [key, value]))).toEqual(wanted);
+});
+
+test.each([
+  ['json', 'app=shop', 200, 'none'],
+  ['json', 'topic=web', 400, 'none'],
+  ['json', 'topic=other', 0, 'none'],
+  ['json', 'status=500', 1, 'none'],
+  ['json', '-status=200', 1, 'none'],
+  ['logfmt', 'app=shop', 200, 'none'],
+  ['logfmt', 'status=500', 1, 'one'],
+] as const)(
+  'in %s, a count of %s reads only blocks whose lines have that text',
+  async (format, search, count, read) => {
+    const lines = Array.from({ length: 400 }, (_, n) => {
+      const status = n === 7 ? 500 : 200;
+      const value =
+        format === 'json' ? JSON.stringify({ status, msg: 'a shop app' }) : `status=${status} msg="a shop app"`;
+      return { value, labels: { app: n % 2 === 0 ? 'shop' : 'cart' }, timeNanos: 1n };
+    });
+    const { segment } = writeLines(folder, lines, { blockBytes: 1024 });
+    const { count: counted, work } = await countInSegment(compileText(search).query, segment);
+    expect([counted, work.blocksScanned]).toEqual([count, read === 'one' ? 1 : 0]);
+  },
+);
+
+test('in a segment of 0.4.0, a label decides without text, whatever the keys of logfmt', async () => {
+  const lines = Array.from({ length: 400 }, (_, n) => ({
+    value: `key${n}=1 service.name=line`,
+    labels: { service_name: n % 2 === 0 ? 'shop' : 'cart' },
+    timeNanos: 1n,
+  }));
+  const { segment } = writeLines(folder, lines, { blockBytes: 1024, derivedVersion: 2 });
+  const { count, work } = await countInSegment(compileText('service_name==shop').query, segment);
+  expect([count, work.blocksScanned]).toEqual([200, 0]);
+  expect((await countInSegment(compileText('service.name==line').query, segment)).count).toBe(400);
+});

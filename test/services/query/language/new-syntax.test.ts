@@ -1,22 +1,25 @@
 /** LogQL that release 0.4.0 cannot parse is refused wherever such a node might have to evaluate it. */
 import { expect, test } from 'vitest';
-import type { Task } from '../../../../src/lib/platform/worker-pool.js';
 import { nodeSearch } from '../../../../src/services/erasure/search/node-search.js';
 import { Creation } from '../../../../src/services/export/control/creation.js';
 import { checkTask } from '../../../../src/services/export/files/tasks.js';
 import type { FileSpec } from '../../../../src/services/export/files/types.js';
 import { fifthLevelSyntaxIn } from '../../../../src/services/query/language/new-syntax.js';
 import { parseQuery } from '../../../../src/services/query/logql/parse.js';
+import { planTask } from '../../../../src/services/query/scan/tasks.js';
 
 const filters = ['| a="b" or field("tags")="x"', '|= plain anywhere "x"', '| a="b" or __line__ =~ plain decoded "x"'];
-const refusal = { reason: 'FEATURE_LEVEL_UNSUPPORTED', facts: { needed: expect.toSatisfy((level) => Number(level) === 5) } };
+const refusal = {
+  reason: 'FEATURE_LEVEL_UNSUPPORTED',
+  facts: { needed: expect.toSatisfy((level) => Number(level) === 5) },
+};
 const signal = new AbortController().signal;
 /** The step after the check of the level throws this. */
 const accepted = new Error('accepted');
 const accept = (): Promise<never> => Promise.reject(accepted);
 
-test('new syntax is found after unwrap too', () => {
-  const query = parseQuery('1 + sum_over_time({} | unwrap n | field("a")="b" [1m])');
+test('new syntax is found in a metric query too', () => {
+  const query = parseQuery('1 + count_over_time({} | field("a")="b" [1m])');
   expect(fifthLevelSyntaxIn(query)).toBe('field() in a label filter');
 });
 
@@ -42,7 +45,7 @@ test.each(filters)('an erasure with %s is refused beside a node of 0.4.0', async
   const find = (filter: string, level: number): Promise<unknown> =>
     nodeSearch(
       {
-        workers: { run: async (task: Task<unknown, unknown>, input: unknown) => task.run(input) },
+        workers: { run: async (_: unknown, input: never) => planTask.run(input) },
         cluster: { nodes: { known: [{ id: 1 }] }, levelOfNode: () => level, featureLevel: () => level },
       } as never,
       { share: accept } as never,

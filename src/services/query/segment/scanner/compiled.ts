@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: b0abcff8ff2b30a6b3e2afc4b5db1a34
+// `npm run generate` compiles this from kernels/. Digest of the sources: 3a9c9ab671263a8ebb21590c1095e015
 
 export interface KernelFunctions {
   readonly findState: (row: number, to: number, state: number) => number;
