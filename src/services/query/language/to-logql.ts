@@ -46,6 +46,9 @@ export function toLogql(search: SearchTree, hasOlderNodes = false): Translation 
       selector.push(conditionOf(part, hasOlderNodes));
     else if ('unit' in part && isLabel(part.name, hasOlderNodes))
       labelFilters.push(`| ${comparisonOf(part, part.operator)}`);
+    // As a stage of its own, the text of `-status=200` would be planned before the field, which rejects most rows by its column.
+    else if (inner.type === 'pair' && labelFilters.length > 0)
+      labelFilters.push(`| (${labelFilters.pop()?.slice('| '.length)}) and ${conditionOf(part, hasOlderNodes)}`);
     else labelFilters.push(`| ${conditionOf(part, hasOlderNodes)}`);
   }
   const tests = fieldTestsOf(search);

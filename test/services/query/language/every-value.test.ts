@@ -360,6 +360,7 @@ test.each([
   ['json', '-status=200', 1, 'none'],
   ['logfmt', 'app=shop', 200, 'none'],
   ['logfmt', 'status=500', 1, 'one'],
+  ['logfmt', '-status=200', 1, 'one'],
 ] as const)(
   'in %s, a count of %s reads only blocks whose lines have that text',
   async (format, search, count, read) => {

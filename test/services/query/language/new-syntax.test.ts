@@ -11,7 +11,7 @@ import { planTask } from '../../../../src/services/query/scan/tasks.js';
 const filters = ['| a="b" or field("tags")="x"', '|= plain anywhere "x"', '| a="b" or __line__ =~ plain decoded "x"'];
 const refusal = {
   reason: 'FEATURE_LEVEL_UNSUPPORTED',
-  facts: { needed: expect.toSatisfy((level) => Number(level) === 5) },
+  facts: { needed: expect.toSatisfy((level) => Number(level) === 5) as unknown },
 };
 const signal = new AbortController().signal;
 /** The step after the check of the level throws this. */
