@@ -5,7 +5,7 @@ import { asksForHash, idsFirst, keysOfStored, keysOfValue, needleOf } from '../f
 import { blockTraits } from '../filter/traits.js';
 import { keyOfOddName } from '../filter/value-keys.js';
 import type { Block, Directory } from './directory.js';
-import { OlderOddNames } from './older/odd-names.js';
+import { GroupOddNames } from './odd/group-names.js';
 import { unreadable, type Part } from './part.js';
 import type { SegmentFile } from './segment-file.js';
 import { WordList } from './word-list.js';
@@ -22,20 +22,17 @@ export class BlockFilters {
   readonly #filters: Partial<Record<FilterKind, StripedFilters>> = {};
   readonly #hasIds: boolean;
   readonly #words: WordList | undefined;
-  /** Before derived version 3, these tell what the index of each block does not. */
-  readonly #older: readonly OlderOddNames[] | undefined;
+  #oddNames: readonly GroupOddNames[] | undefined;
   readonly #mayHaveAttribute: (block: number, name: string) => boolean;
 
   /** @param blocks all those of the file. A block's number is its index there. */
   constructor(file: SegmentFile, blocks: readonly Block[], mayHaveAttribute: (block: number, name: string) => boolean) {
-    const { words, derivedVersion, groups } = file.directory;
+    const { words, derivedVersion } = file.directory;
     this.#file = file;
     this.#blocks = blocks;
     this.#hasIds = derivedVersion >= 3;
     this.#words = words && new WordList(file, words, blocks.length);
     this.#mayHaveAttribute = mayHaveAttribute;
-    if (derivedVersion < 3)
-      this.#older = groups.flatMap((group) => group.blocks.map(() => new OlderOddNames(file, group)));
   }
 
   /**
@@ -54,10 +51,12 @@ export class BlockFilters {
         const { literal } = condition;
         if (this.#mayHaveGrams(block, literal) && this.#mayHaveWords(block, literal)) return true;
         const looksAtFields = literal.reach === 'values' || literal.reach === 'pairs';
-        return looksAtFields && this.#older?.[block]?.mayHideFields === true;
+        return looksAtFields && !this.#hasIds && this.#oddNamesOf(block).mayHideFields;
       }
       case 'odd': {
-        const mayBeOdd = this.mayLackValues(block, condition.names) || this.#older?.[block]?.mayHaveBrokenJson === true;
+        if (!this.#mayListOdd(block, condition.names)) return false;
+        const group = this.#oddNamesOf(block);
+        const mayBeOdd = condition.names.some((name) => group.mayHave(name)) || group.mayHaveBrokenJson;
         return mayBeOdd && this.mayMeet(block, condition.part);
       }
       case 'stored':
@@ -87,8 +86,21 @@ export class BlockFilters {
    * @param names the field's LogQL name, and then those of its parents
    */
   mayLackValues(block: number, names: readonly string[]): boolean {
-    const older = this.#older?.[block];
-    if (older !== undefined) return names.some((name) => older.mayHave(name));
+    if (!this.#mayListOdd(block, names)) return false;
+    const group = this.#oddNamesOf(block);
+    // In an older segment, the column of the field takes care of collisions in logfmt.
+    return names.some((name) => group.mayHave(name)) || (this.#hasIds && group.mayCollideInLogfmt(names[0] ?? ''));
+  }
+
+  #oddNamesOf(block: number): GroupOddNames {
+    const file = this.#file;
+    this.#oddNames ??= file.directory.groups.flatMap((group) => group.blocks.map(() => new GroupOddNames(file, group)));
+    return this.#oddNames[block] as GroupOddNames;
+  }
+
+  /** Returns false if the index rules out that one of the names is odd, which saves reading the group's parts. */
+  #mayListOdd(block: number, names: readonly string[]): boolean {
+    if (!this.#hasIds) return true;
     return this.#has(block, 'oddNames') && this.#filtersOf('values').mayHoldAny(block, names.map(keyOfOddName));
   }
 

@@ -307,6 +307,18 @@ test("a hit keeps LogQL's names beside those of the sender, until a stage remove
   ]);
 });
 
+test('a crowded filter of values makes no ordinary name odd', async () => {
+  const lines = Array.from({ length: 6000 }, (_, n) => ({
+    value: JSON.stringify({ n, m: n + 1e4, status: 503, tags: [] }),
+    timeNanos: 1n,
+  }));
+  const { segment } = writeLines(folder, lines, { blockBytes: 8192 });
+  for (const search of ['status>=500', '-a.b.c.d.e.f>1']) {
+    const { count, work } = await countInSegment(compileText(search).query, segment);
+    expect([count, work.blocksScanned], search).toEqual([6000, 0]);
+  }
+});
+
 test.each([2, 3])('an array slows only searches for its own name, in derived version %i', async (derivedVersion) => {
   const lines = Array.from({ length: 400 }, (_, n) => ({
     value: JSON.stringify({

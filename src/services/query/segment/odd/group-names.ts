@@ -1,11 +1,12 @@
 /**
- * Before derived version 3, the index does not say under which names a record has an array or several fields, and it lacks
- * the values of hidden labels and attributes. This file finds those names in a group's own parts, once for each worker.
+ * Finds the names under which a record of a group has an array or several fields, in the group's own parts and once for each
+ * worker. Before derived version 3 the index does not have these names, and from then on its filter can give false positives.
  */
 import { shapeFieldsStart } from '../../../../lib/records/parts.js';
 import { visitAttributes } from '../../../../lib/records/reader.js';
 import { labelName } from '../../common/records.js';
 import { errorLabel, extractedSuffix } from '../../pipeline/stage.js';
+import { afterTopic } from '../../records/fields.js';
 import { Dictionary } from '../dictionary.js';
 import { groupRowsMax, type RowGroup } from '../directory.js';
 import { fieldListOf, listsAttribute, otherFields, type FieldKind, type FieldList } from '../field-list.js';
@@ -27,7 +28,7 @@ const namesByPart = new WeakMap<Part, StoredNames>();
 const brokenByPart = new WeakMap<Part, boolean>();
 
 /** All methods throw SegmentUnreadable and RangesNeeded. */
-export class OlderOddNames {
+export class GroupOddNames {
   readonly #file: SegmentFile;
   readonly #group: RowGroup;
 
@@ -36,7 +37,7 @@ export class OlderOddNames {
     this.#group = group;
   }
 
-  /** Whether a record may have a label or an attribute that is not in the index. */
+  /** Whether a record may have a label or an attribute whose name an earlier one has. */
   get mayHideFields(): boolean {
     // Each list has the level and the other fields.
     const { attributes } = this.#list;
@@ -65,6 +66,11 @@ export class OlderOddNames {
     );
   }
 
+  /** The list does not say how logfmt's keys were spelled, and several may give a name with `_`. */
+  mayCollideInLogfmt(name: string): boolean {
+    return name.includes('_') && lists(this.#list, 'logfmt', name);
+  }
+
   get #list(): FieldList {
     const { runs, fields } = this.#group.parts;
     if (!namesByPart.has(runs)) this.#file.require([runs, fields]);
@@ -76,7 +82,7 @@ export class OlderOddNames {
     return namesIn(part, (finder) => {
       for (const input = this.#file.read(part); input.left > 0;) {
         const start = input.skip(input.number());
-        finder.add(input.bytes, start, input.position);
+        finder.add(input.bytes, this.#file.hasManyTopics ? afterTopic(input.bytes, start) : start, input.position);
         // The labels of a run are followed by its rows, its bytes and two times.
         input.number();
         input.number();
