@@ -92,8 +92,8 @@ export class RecordWriter {
   isBodyCut = false;
   /** The records begin within their lines, so masks treat their beginnings as the possible rest of a secret. */
   beginsWithinLine = false;
-  /** The body is a piece of a stream, which has no limit on its records. */
-  isStreamed = false;
+  /** The request may have more than `itemsMax` records. */
+  takesAnyCount = false;
   readonly times: RecordTimes;
   readonly labelSets: LabelSets;
   readonly #routing: Routing;
@@ -417,7 +417,7 @@ export class RecordWriter {
 
   #countItem(): void {
     this.#seen += 1;
-    if (this.#seen > itemsMax && !this.isStreamed) throw tooManyItems('records', itemsMax);
+    if (this.#seen > itemsMax && !this.takesAnyCount) throw tooManyItems('records', itemsMax);
   }
 
   #countMark(kind: MarkKind, cause: string): void {

@@ -137,7 +137,7 @@ describe.each([
   });
 });
 
-test('every route has the limit on items, but a stream has none', async () => {
+test("every route has the limit on items, but Logboom's own", async () => {
   const { api, client } = await startShipperNode();
   const many = (text: string): string => text.repeat(500_001);
   const send = async (method: string, path: string, body: string): Promise<number> => {
@@ -151,12 +151,12 @@ test('every route has the limit on items, but a stream has none', async () => {
   const lines = '/v1/topics/shop/records?format=lines';
   for (const [path, body] of [
     ['/services/collector/raw', many('\n')],
-    [lines, many('\n')],
     ['/v1/logs', `{"resourceLogs":[{"scopeLogs":[{"logRecords":[${many('{},')}{}]}]}]}`],
   ] as const)
     expect(await send('POST', path, body), path).toBe(413);
   expect((await client.topics.get('shop')).shards.map(({ nextSeq }) => nextSeq)).toEqual([0]);
-  expect(await send('PUT', lines, many('\n'))).toBe(200);
+  // Release 0.4.0 stored such a file.
+  expect(await send('POST', lines, many('\n'))).toBe(200);
 });
 
 test.each(['/_bulk?pipeline=redact', '/_ingest/pipeline/redact'])(

@@ -150,6 +150,7 @@ function optionsOf(query: AppendQuery, exchange: Exchange): JsonOptions {
   if (binary !== 'true' && binary !== 'false') throw badParameter('binary', 'must be true or false');
   return {
     isBinary: binary === 'true',
+    takesAnyCount: true,
     hasProducer: query.text('producer_id') !== undefined,
     recordsField: query.text('records_field') || undefined,
     encoding: encodingOf(exchange),

@@ -52,7 +52,7 @@ class JsonBody {
 
   constructor(body: Buffer, out: RecordWriter, options: JsonOptions) {
     const { piece, recordsField } = options;
-    resume(out, piece);
+    resume(out, options);
     this.#body = body;
     this.#out = out;
     this.#options = options;

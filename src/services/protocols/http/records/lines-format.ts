@@ -11,9 +11,10 @@ const jsonDocument = /^\s*(?:\[\s*\{\s*"|\{\r?\n\s*")/;
 
 export const linesFormat: TextFormat<TextOptions> = {
   name: 'lines',
-  decode(body, out, { encoding: declared, isBinary, hasProducer, labels, attributes = [], key, piece }) {
+  decode(body, out, options) {
+    const { encoding: declared, isBinary, hasProducer, labels, attributes = [], key, piece } = options;
     const after = piece?.after;
-    resume(out, piece);
+    resume(out, options);
     const lineBytesMax = out.limits.records.recordBytesMax;
     const encoding = isBinary ? 'utf-8' : (after?.encoding ?? encodingOfBody(body, declared));
     // A reader that starts at a later offset does not look for a byte order mark.

@@ -218,7 +218,7 @@ export class StreamedAppend {
   async #store(end: BodyPiece['end']): Promise<void> {
     if (this.#heldBytes === 0 && end !== 'whole') return;
     const body = Buffer.concat(this.#held.splice(0));
-    const options = { ...this.#request.options, piece: { after: this.#progress, end, isStreamed: true } };
+    const options = { ...this.#request.options, piece: { after: this.#progress, end } };
     // The write has no abort signal, so that the bytes received before the sender disconnected are stored too.
     const { authorization } = this.#exchange.context;
     const result = await this.#parts.sink

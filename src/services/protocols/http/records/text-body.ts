@@ -25,6 +25,8 @@ export interface TextOptions {
   /** Every record gets these attributes. */
   readonly attributes?: readonly LabelPair[];
   readonly key?: string | undefined;
+  /** Released programs send whole files to Logboom's own route, so only the size of their body is limited. */
+  readonly takesAnyCount?: boolean;
   /** This is set when the body is a piece of a streamed request. */
   readonly piece?: BodyPiece;
 }
@@ -34,8 +36,6 @@ export interface BodyPiece {
   readonly after: BodyProgress | undefined;
   /** `open`: more follows, so an unfinished record is left for the next piece. `cut`: the request broke off. */
   readonly end: 'open' | 'whole' | 'cut';
-  /** The node has cut the piece, so its sender cannot be blamed for the number of its records. */
-  readonly isStreamed?: boolean;
 }
 
 /** Any worker may get the next piece, so this holds all that it must know of the earlier ones. */
@@ -58,9 +58,9 @@ export interface TextReport {
 
 export type TextFormat<Options> = Format<Options, RecordWriter, TextReport>;
 
-export function resume(out: RecordWriter, piece: BodyPiece | undefined): void {
+export function resume(out: RecordWriter, { piece, takesAnyCount = false }: TextOptions): void {
   out.isBodyCut = piece?.end === 'cut';
-  out.isStreamed = piece?.isStreamed === true;
+  out.takesAnyCount = takesAnyCount;
   const after = piece?.after;
   if (after === undefined) return;
   out.line = after.lines;
