@@ -18,8 +18,8 @@ import { logPage } from '../fan-out/log-page.js';
 import { parseInWorker } from '../fan-out/plan.js';
 import { invalidField, nanosPerMs } from '../fan-out/requests.js';
 import { withTimeLimit } from '../fan-out/time-limit.js';
-import { excerpt } from './other-meanings.js';
 import type * as tasks from './tasks.js';
+import { excerpt } from './terms.js';
 
 const compileTask: TaskName<typeof tasks.compileTask> = { name: 'compile-search' };
 const stepsTask: TaskName<typeof tasks.stepsTask> = { name: 'search-steps' };

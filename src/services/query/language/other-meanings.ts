@@ -2,11 +2,9 @@
 import type { OtherMeaning } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Term } from './parse.js';
 import { phraseOf } from './quotes.js';
-import { findsText, joined, not, textOf } from './terms.js';
+import { excerpt, findsText, joined, not, textOf } from './terms.js';
 import { toLogql } from './to-logql.js';
 import { searchTokensOf } from './tokens.js';
-
-export const excerpt = (term: string): string => (term.length > 200 ? `${term.slice(0, 200)}...` : term);
 
 export function otherMeaningsOf(search: string, terms: readonly Term[], hasOlderNodes: boolean): OtherMeaning[] {
   return [asText(search, terms, hasOlderNodes), asExclusion(search, hasOlderNodes)].filter(

@@ -19,6 +19,9 @@ export type SearchTree =
   | { readonly type: 'not'; readonly parts: readonly [SearchTree] }
   | { readonly type: 'and' | 'or'; readonly parts: readonly SearchTree[] };
 
+/** Shortens a term for a message. */
+export const excerpt = (term: string): string => (term.length > 200 ? `${term.slice(0, 200)}...` : term);
+
 export const textOf = (value: string): SearchTree => ({ type: 'text', value });
 
 /** A word without a letter or a digit, such as `*` or `***`, has no wildcard. */
