@@ -54,9 +54,10 @@ export const compareTask: Task<CompareJob, Comparison> = {
     for (let index = 0; index < storedCount; index += 1) {
       const earlier = stored.next().value;
       const [asSent, asMasked] = forms.map((form) => form.next().value as ComparedRecord);
-      // A mask may have taken the text of the time.
-      const isRepeat =
-        isRepeatOf(earlier, asSent, job.takenTimes) || isRepeatOf(earlier, asMasked, job.takenTimes ?? {});
+      // A mask may have taken the text of the time, so two times must agree. A record without a time has none to differ in.
+      const haveTimes = earlier?.nanos !== undefined && asMasked?.nanos !== undefined;
+      const takenByMasks = job.takenTimes ?? (haveTimes ? {} : undefined);
+      const isRepeat = isRepeatOf(earlier, asSent, job.takenTimes) || isRepeatOf(earlier, asMasked, takenByMasks);
       if (!isRepeat) return { isRepeat };
     }
     return { isRepeat: true, rest: storedCount < sent.recordCount ? restOf(payload, job) : undefined };

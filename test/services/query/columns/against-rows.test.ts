@@ -294,9 +294,9 @@ it('a plan changes nothing that is read', () => {
           const entry = pipeline.run(reader);
           const read = (part: string): unknown => {
             if (part === theLine) return entry && Buffer.from(entry.line()).toString();
-            return part === allLabels
-              ? Object.values(entry?.fields() ?? {}).map((kind) => [...kind].sort())
-              : entry?.label(part);
+            if (part !== allLabels || entry === undefined) return entry?.label(part);
+            const { labels, attributes, parsed, odd } = entry.fields();
+            return [...[labels, attributes, parsed].map((kind) => [...kind].sort()), odd ?? []];
           };
           results.push(JSON.stringify(entry && reads.map(read)));
         }
