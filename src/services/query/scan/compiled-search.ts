@@ -78,5 +78,11 @@ export function compileSearch({ search, limits }: SearchTaskInput): CompiledSear
     finish: () => samples.finish(),
   };
   const ofSummaries = new SummarySamples(samples, leafJudgesOf(query)[leaf] as QueryPipeline['judge']);
-  return { pipeline: leafPipelinesOf(query)[leaf] as QueryPipeline, columns, time: samples.time, collector, samples: ofSummaries };
+  return {
+    pipeline: leafPipelinesOf(query)[leaf] as QueryPipeline,
+    columns,
+    time: samples.time,
+    collector,
+    samples: ofSummaries,
+  };
 }
