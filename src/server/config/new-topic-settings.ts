@@ -16,6 +16,13 @@ export const newTopicSettings = {
       max: topicShardsMax,
       description: 'Number of shards for a topic that is created automatically.',
     }),
+    maxShards: integer({
+      default: 0,
+      min: 0,
+      max: topicShardsMax,
+      description:
+        'Number of shards up to which a busy topic grows by itself, if it was created automatically; 0 means that none grows (docs/overview/topics.md).',
+    }),
     retentionAgeMs: durationMs({
       default: 0,
       min: 0,

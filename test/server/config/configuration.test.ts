@@ -105,6 +105,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'ingest.topic': ['all', 'all'],
   'newTopics.right': ['append', 'append'],
   'newTopics.shards': ['4', 4],
+  'newTopics.maxShards': ['8', 8],
   'newTopics.retentionAgeMs': ['1h', 3_600_000],
   'newTopics.deleteEmptyAfterMs': ['1h', 3_600_000],
   'newTopics.localAgeMs': ['2d', 172_800_000],
