@@ -22,8 +22,11 @@ export class Restore {
   readonly #prefix: string;
   readonly #survivors: Survivors | undefined;
   readonly #random: RandomStream;
-  /** The manifests that were harmed, or one of whose chunks was. */
-  readonly #spoilt = new Set<string>();
+  /**
+   * By manifest: the snapshots that were harmed, as they were before. A restore does without a lost page of segments, and
+   * the book must still know those segments.
+   */
+  readonly #spoilt = new Map<string, StoredSnapshot>();
   readonly #without: string[] = [];
   #allowMissing: boolean;
 
@@ -44,7 +47,7 @@ export class Restore {
     if (newest === undefined || older.length === 0) return;
     const own = newest.chunks.filter((chunk) => older.every(({ chunks }) => !chunks.includes(chunk)));
     harmObject(this.#cluster, this.#random.pick([newest.manifest, ...own]));
-    this.#spoilt.add(newest.manifest);
+    this.#spoilt.set(newest.manifest, newest);
   }
 
   async run(): Promise<void> {
@@ -177,6 +180,7 @@ export class Restore {
   }
 
   #snapshotsOf(partitionId: number): StoredSnapshot[] {
-    return confirmedSnapshots(this.#bucket, this.#prefix, partitionId);
+    const snapshots = confirmedSnapshots(this.#bucket, this.#prefix, partitionId);
+    return snapshots.map((snapshot) => this.#spoilt.get(snapshot.manifest) ?? snapshot);
   }
 }
