@@ -1,19 +1,20 @@
-/** Measures the CPU time of a cluster that nobody uses: `npm run bench -- idle --help`. */
+/** Measures the CPU time, memory and disk of a cluster that nobody uses: `npm run bench -- idle --help`. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { benchCommand, positiveArgument, profileOption, profilingFlags, type CommonFlags } from './support/flags.js';
-import { startCluster, type Cluster } from './support/nodes.js';
-import { cpuSecondsOf } from './support/proc.js';
+import { startCluster, type BenchNode, type Cluster } from './support/nodes.js';
+import { anonymousBytesOf, cpuSecondsOf } from './support/proc.js';
 import { scratchDirectory } from './support/scratch.js';
+import { diskBytesOf } from './support/usage.js';
 
 /** After the start: stores are flushed, caches are filled, and what runs once a second is compiled. */
 const settleMs = 120_000;
-/** Leaderships are handed over until they are even. Of a cluster at rest, the metadata's group may have something to say. */
-const restMessagesPerSecondMax = 10;
+/** Leaderships are handed over until they are even. At rest, the nodes still send about ten heartbeats and checks a second. */
+const restMessagesPerSecondMax = 20;
 const restLookMs = 5000;
 const restMsMax = 300_000;
 
 const flags = benchCommand('idle')
-  .description('Measures the CPU time of three idle nodes on this machine.')
+  .description('Measures the CPU time, memory and disk of three idle nodes on this machine.')
   .option('--seconds <n>', 'how long to measure', positiveArgument, 30)
   .option('--partitions <n>', 'how many partitions the cluster has', positiveArgument, 256)
   .addOption(profileOption)
@@ -31,6 +32,11 @@ async function measure(cluster: Cluster): Promise<void> {
   const percent = (100 * (cpuSeconds() - cpuBefore)) / seconds;
   const messages = ((await sentMessages(cluster)) - messagesBefore) / seconds;
   console.log(`the nodes together take ${percent.toFixed(1)} % of a core, and send ${messages.toFixed(1)} messages/s`);
+  const megabytes = (bytesOf: (node: BenchNode) => number): string =>
+    (cluster.nodes.reduce((sum, node) => sum + bytesOf(node), 0) / cluster.nodes.length / 1e6).toFixed(1);
+  const memory = megabytes(({ pid }) => anonymousBytesOf(pid));
+  const disk = megabytes(({ dataDirectory }) => diskBytesOf(dataDirectory));
+  console.log(`each node has ${memory} MB of memory without mapped files, and ${disk} MB on disk`);
 }
 
 async function atRest(cluster: Cluster): Promise<void> {
