@@ -2,6 +2,7 @@
  * Everything that a run is made of, decided beforehand from the seed and written down: so that a run can be repeated,
  * stored as JSON, and shrunk by leaving things out.
  */
+import type { LoadScale } from '../src/server/cluster/leadership/append-load.js';
 import type { Configuration } from '../src/server/config/index.js';
 import type { NetworkWeather } from './network/network.js';
 import type { Topology } from './network/topologies.js';
@@ -444,6 +445,12 @@ export interface BadNodePlan {
   readonly atMs: number;
 }
 
+/** The producers are steady, and their records are of one size. */
+export interface BalancingPlan {
+  readonly scale: LoadScale;
+  readonly faultsUntilMs: number;
+}
+
 export interface Plan {
   readonly seed: number;
   readonly profile: Profile;
@@ -478,6 +485,7 @@ export interface Plan {
   readonly erasure?: ErasurePlan;
   readonly operator?: OperatorPlan;
   readonly badNode?: BadNodePlan;
+  readonly balancing?: BalancingPlan;
   /** Undefined: sealing is switched off. */
   readonly sealing?: SealingPlan;
   /** Undefined: no stream has local limits. */

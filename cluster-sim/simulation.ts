@@ -2,6 +2,7 @@
 import { AccessWorkload } from './access/access-workload.js';
 import { AlertWorkload } from './alerts/alert-workload.js';
 import { checkSoundNodesStayFit } from './bad-node/fitness-checker.js';
+import { BalanceChecker } from './balancing/balance-checker.js';
 import { FenceBook } from './checkers/fence-book.js';
 import { StreamBooks } from './checkers/stream-books.js';
 import type { Violation } from './checkers/verdict.js';
@@ -162,6 +163,7 @@ class Simulation {
     }
     this.#sampler.run();
     if (membership !== undefined) checkSoundNodesStayFit(cluster);
+    if (this.#plan.balancing !== undefined) new BalanceChecker(cluster, this.#plan.balancing).run();
     const nemesis = new Nemesis(cluster);
     nemesis.run();
     const clients = this.#clients();

@@ -152,6 +152,9 @@ export const invariants = {
   'fitness-does-not-flap': 'A node that was found unfit does not count as fit while its defect lasts (rule 25).',
   'sound-nodes-stay-fit':
     'A node is slow, unreachable or without its repository only after such a fault of its own (rule 25).',
+  'steady-load-moves-few-leaders':
+    'Under a steady load, no partition changes its leader more than twice, nor all more than once on average.',
+  'leaders-follow-the-load': "In the end, no single transfer could take more than a quarter of a node's load away.",
   'only-the-receiver-answers': 'A call between nodes is answered only by the node that it is meant for (rule 24).',
   'clones-leave-the-original-alone':
     'A clone with addresses of its own connects to no address of its original, on any port (rule 24).',

@@ -26,7 +26,7 @@ abstract class Appender extends Client {
   }
 
   protected interval(): Promise<void> {
-    const isSteady = this.cluster.plan.profile === 'calm';
+    const isSteady = this.cluster.plan.profile === 'calm' || this.cluster.plan.balancing !== undefined;
     return this.sleep(isSteady ? this.#intervalMs : this.random.exponential(this.#intervalMs));
   }
 
@@ -37,7 +37,8 @@ abstract class Appender extends Client {
     const values: string[] = [];
     while (values.length < count) {
       this.#issued += 1;
-      const filler = recordBytesMax > 0 ? '.'.repeat(this.random.integer(0, recordBytesMax)) : '';
+      const isFixed = recordBytesMax === 0 || this.cluster.plan.balancing !== undefined;
+      const filler = '.'.repeat(isFixed ? recordBytesMax : this.random.integer(0, recordBytesMax));
       values.push(`${this.kind}-${this.id}-${this.#issued}-${filler}`);
     }
     this.books.issued(values);

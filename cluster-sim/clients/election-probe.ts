@@ -16,7 +16,7 @@ export class ElectionProbe extends Client {
 
   protected async work(): Promise<void> {
     const { partition, node } = await this.cluster.nextElection();
-    if (!this.isRunning) return;
+    if (!this.isRunning || !this.cluster.plan.streams.some((stream) => stream.partition === partition)) return;
     const reads = this.#readAtLeaders(partition);
     this.appended = this.#appendAt(node, partition).catch((error: unknown) => {
       if (!this.isExpected(error)) throw error;

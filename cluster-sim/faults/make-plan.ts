@@ -2,6 +2,7 @@
 import { withLongCuts } from '../access/draw-access.js';
 import { withAlerts } from '../alerts/draw-alerts.js';
 import { withBadNode } from '../bad-node/draw-bad-node.js';
+import { balancesLoad, withBalancing } from '../balancing/draw-balancing.js';
 import { RandomStream } from '../engine/random.js';
 import { withErasure } from '../erasure/draw-erasure.js';
 import { fairWeather } from '../network/network.js';
@@ -60,6 +61,7 @@ function planOfProfile(seed: number, profile: Profile, durationMs: number): Plan
     case 'quiet':
       return quietPlan(seed, durationMs);
     case 'groups':
+      if (balancesLoad(seed)) return withBalancing(withGroup({ ...calmPlan(seed, durationMs), profile }));
       return withSealing(withGroup(swarmPlan(seed, durationMs, profile)));
     case 'exports':
       return withSealing(withExport(swarmPlan(seed, durationMs, profile)));

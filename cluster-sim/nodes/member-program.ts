@@ -172,6 +172,7 @@ export class MemberProgram implements ServerProgram {
       name: `node-${id}`,
       version: `simulated ${this.#featureLevel}`,
       featureLevel: this.#featureLevel,
+      loadScale: plan.balancing?.scale,
       memoryRssBytes: () => 0,
       onReplay: () => {},
       onFatal,

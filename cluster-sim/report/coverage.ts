@@ -203,6 +203,9 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
   ],
   groups: [
     ...everySealing,
+    'busy partitions given another leader',
+    'failovers while leaders were balanced',
+    'runs ended with leaders balanced by load',
     'commits of lost leases refused',
     'commits of members accepted',
     'commits of older positions sent',

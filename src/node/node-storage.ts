@@ -13,7 +13,7 @@ import { NodePurge, type PurgedPart, type PurgeLsns } from '../core/retention/no
 import { RetentionSchedule } from '../core/retention/retention-schedule.js';
 import { RetentionTask, type RetentionTaskOptions } from '../core/retention/retention-task.js';
 import { Sealing } from '../core/sealing/sealing.js';
-import { ClusterMember } from '../server/cluster/cluster-member.js';
+import { ClusterMember, type ClusterMemberParts } from '../server/cluster/cluster-member.js';
 import { openDataDirectory } from '../server/cluster/common/data-directory.js';
 import {
   partitionManagerOptions,
@@ -55,6 +55,7 @@ export interface NodeStorageParts {
   readonly version: string;
   /** See `ClusterMemberParts`. */
   readonly featureLevel?: number;
+  readonly loadScale?: ClusterMemberParts['loadScale'];
   /** The addresses that clients and other nodes are given. */
   readonly advertisedAddresses: readonly string[];
   /** Is awaited once the node has locked its data directory, and before it joins a cluster, which may take long. */
@@ -199,6 +200,7 @@ export class NodeStorage {
       name,
       version,
       featureLevel,
+      loadScale: this.#parts.loadScale,
       advertisedAddresses,
       onReplica: (replica) => {
         const retention = this.#retentionOf(replica);

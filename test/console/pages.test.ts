@@ -141,7 +141,7 @@ test('a topic with local limits shows what is on the disk, and what only the rep
 
 test('Cluster pictures the LSNs of each partition, and says why trimming is held and what to do', async () => {
   const page = await signedIn('cluster', 'watcher');
-  await textsOf(rowsOf(page, 'Nodes')).toEqual([like(/^node-1 .* ok default 3 3 /)]);
+  await textsOf(rowsOf(page, 'Nodes')).toEqual([like(/^node-1 .* ok default 3 3 \d+% \d+% /)]);
   const partition = page.getByRole('region', { name: 'Partition 1' });
   const client = clientOfOwner();
   // Both are read anew each time, because the log may still grow.

@@ -82,6 +82,11 @@ function nodeColumns({ partitions, membership }: Cluster): Column<Node>[] {
     class: 'number wide-only',
     cell: (node) => (answers(node) ? <Text value={text(node)} /> : none),
   });
+  const share = (title: string, field: 'append_share' | 'byte_share'): Column<Node> => ({
+    title,
+    class: 'number wide-only',
+    cell: ({ load }) => (load ? `${Math.round(100 * load[field])}%` : none),
+  });
   const stateOf = (node: Node): JSX.Element => {
     if (!answers(node)) return <Badge tone="bad">unreachable</Badge>;
     if (node.state !== 'ok') return <Badge tone="bad">refuses appends</Badge>;
@@ -113,6 +118,8 @@ function nodeColumns({ partitions, membership }: Cluster): Column<Node>[] {
       class: 'number',
       cell: ({ id }) => partitions.filter(({ replicas }) => replicas.some((each) => each.node_id === id)).length,
     },
+    share('Appends', 'append_share'),
+    share('Bytes', 'byte_share'),
     reported('Disk free', (node) => formatBytes(node.disk_free_bytes)),
     {
       title: 'Full in',

@@ -15,6 +15,8 @@ export interface Node {
   readonly wal_bytes: number;
   readonly memory_rss_bytes: number;
   readonly state: string;
+  /** Missing for a node that does not answer, or runs an older release. */
+  readonly load?: { readonly append_share: number; readonly byte_share: number };
 }
 
 export interface Replica {

@@ -20,7 +20,7 @@ export function formatTable(
   const layout = header.map((_, index) => ({
     index,
     width: cells.reduce((width, row) => Math.max(width, row[index]?.length ?? 0), 0),
-    isNumeric: rows.length > 0 && rows.every((row) => /^[\d,.]+( [KMGTP]?i?B)?$|^-$/.test(String(row[index]))),
+    isNumeric: rows.length > 0 && rows.every((row) => /^[\d,.]+( [KMGTP]?i?B|%)?$|^-$/.test(String(row[index]))),
   }));
   const keys = layout.slice(0, keyColumns);
   let part = [...keys];

@@ -41,9 +41,12 @@ export { initialPlacement } from './placement/initial-placement.js';
 export { nextFeatureLevel } from './placement/next-feature-level.js';
 export { leaderTransfers } from './placement/leader-transfers.js';
 export type { LeaderTransfer } from './placement/leader-transfers.js';
+export { leadersByLoad, meanLoad } from './placement/load-balance.js';
+export type { LoadedPartition, LoadSample } from './placement/load-balance.js';
 export { verdictOn } from './placement/liveness.js';
 export type { Liveness } from './placement/liveness.js';
 export { nextMove } from './placement/next-move.js';
+export { preferredLeaderMove } from './placement/move.js';
 export type { Move } from './placement/move.js';
 
 export { nextReconcileStep, placementReports } from './reconcile.js';

@@ -10,6 +10,7 @@ import type { VerifyInWorker } from '../../core/streams/index.js';
 import { streamsLimitsOf } from '../cluster/common/partition-options.js';
 import type { Partitions, StreamsReplica } from '../cluster/common/partitions.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
+import type { AppendLoad } from '../cluster/leadership/append-load.js';
 import type { Leaders } from '../cluster/leadership/leaders.js';
 import type { MembershipAdmin } from '../cluster/membership/membership.js';
 import type { PeerCalls } from '../cluster/peers/cluster-links.js';
@@ -90,7 +91,7 @@ export interface ServicesParts {
 
 export interface ClusterAccess {
   readonly leaders: Leaders;
-  readonly leadership: TransferParts['leadership'];
+  readonly leadership: TransferParts['leadership'] & { readonly load: Pick<AppendLoad, 'count' | 'rates'> };
   readonly remote: RemoteCalls;
   readonly nodes: ClusterNodes;
   readonly membership: MembershipAdmin;
@@ -271,6 +272,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
     rateLimits,
     verifyInWorker: parts.verifyInWorker,
     requireSpace: cluster.requireSpace,
+    onStored: (partitionId, bytes) => cluster.leadership.load.count(partitionId, bytes),
     kafkaBatchRecordsMax: configuration.kafka.batchRecords,
   });
   const sessionOptions = {
@@ -345,6 +347,7 @@ function adminServices(
   const nodeId = (): NodeId => nodeFacts().identity.nodeId;
   const accepted = { featureLevel: parts.cluster.featureLevel, limits: streamsLimitsOf(configuration) };
   const cluster = new ClusterMethods({
+    appendRates: () => parts.cluster.leadership.load.rates,
     unfitCausesOf: (id) => parts.cluster.leadership.causesOf(id),
     configuration,
     partitions,

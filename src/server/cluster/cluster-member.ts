@@ -39,6 +39,7 @@ import type { FormationRecord } from './common/formation-record.js';
 import type { MemberOptions } from './common/partition-options.js';
 import type { Partitions } from './common/partitions.js';
 import type { NodeManager, NodeReplica, OwnStreamsReplica } from './common/replicas.js';
+import type { LoadScale } from './leadership/append-load.js';
 import type { MembershipAdmin } from './membership/membership.js';
 import type { RegistrationParts } from './membership/registration.js';
 import type { LinkSecurity, PeerCalls } from './peers/cluster-links.js';
@@ -57,6 +58,8 @@ export interface ClusterMemberParts {
   readonly version: string;
   /** The highest level that this build supports. Only the simulator overrides it. */
   readonly featureLevel?: number | undefined;
+  /** Only the simulator sets this, because its runs are short and have few appends. */
+  readonly loadScale?: LoadScale | undefined;
   /** The addresses advertised to clients and other nodes. */
   readonly advertisedAddresses: readonly string[];
   /**
@@ -130,6 +133,7 @@ export class ClusterMember {
       links,
       clocks,
       waitReason,
+      loadScale: parts.loadScale,
       view: () => this.view,
     });
     const view = new ClusterView({ nodeId, replicas, links, installation, leadership });

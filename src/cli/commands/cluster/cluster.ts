@@ -20,9 +20,10 @@ import { addInitCommand } from './cluster-init.js';
 import { addMemberCommands } from './cluster-members.js';
 
 const statusExamples = `
-Shows each node's state and the partitions that it leads. For each partition,
-shows the leader, the nodes with replicas, and the lag of the slowest replica in
-entries. Problems are listed with their cause and what to do.
+Shows each node's state, the partitions that it leads, and its share of the
+last minute's appends and bytes. For each partition, shows the leader, the nodes
+with replicas, and the lag of the slowest replica in entries. Problems are
+listed with their cause and what to do.
 
 Examples:
   logboom cluster status
@@ -98,6 +99,8 @@ function stateText(node: NodeInfo, nodes: readonly NodeInfo[], isOdd: boolean): 
   return stateWords.get(code) ?? code.toLowerCase().replaceAll('_', ' ');
 }
 
+const shareText = (share: number | undefined): string => (share === undefined ? '-' : `${Math.round(100 * share)}%`);
+
 function nodeTable(
   nodes: readonly NodeInfo[],
   partitions: readonly PartitionInfo[],
@@ -120,10 +123,12 @@ function nodeTable(
       held.length,
       node.version,
       isSilent ? '-' : formatDuration(Math.max(0, Date.now() - node.startedUnixMs)),
+      shareText(node.load?.appendShare),
+      shareText(node.load?.byteShare),
     ];
   });
   return formatTable(
-    ['ID', 'NAME', 'ZONE', 'STATE', 'ADDRESS', 'LEADS', 'REPLICAS', 'VERSION', 'UP'],
+    ['ID', 'NAME', 'ZONE', 'STATE', 'ADDRESS', 'LEADS', 'REPLICAS', 'VERSION', 'UP', 'APPENDS', 'BYTES'],
     rows,
     columns,
     2,

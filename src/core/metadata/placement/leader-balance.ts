@@ -18,14 +18,21 @@ export interface LeaderSwap {
  * path from a node with n preferred leaderships to a node with at most n - 2. Moving each leadership along its edge
  * takes one from the first node and gives one to the last. This function returns the last edge of a shortest such path.
  * Repeating it terminates: the sum of the squared counts never grows, and either that sum or the path shrinks.
+ *
+ * @param pinned partitions that count, but keep their preferred leader
  */
-export function nextLeaderSwap(preferences: Preferences, candidates: ReadonlySet<NodeId>): LeaderSwap | undefined {
+export function nextLeaderSwap(
+  preferences: Preferences,
+  candidates: ReadonlySet<NodeId>,
+  pinned?: ReadonlySet<PartitionId>,
+): LeaderSwap | undefined {
   const counts = new Map<NodeId, number>();
   for (const nodeId of [...candidates].toSorted((one, other) => one - other)) counts.set(nodeId, 0);
   const edges = new Map<NodeId, LeaderSwap[]>();
   for (const [partitionId, [from, ...others]] of preferences) {
     if (from === undefined || !candidates.has(from)) continue;
     counts.set(from, (counts.get(from) ?? 0) + 1);
+    if (pinned?.has(partitionId)) continue;
     const swaps = others.filter((to) => candidates.has(to)).map((to) => ({ partitionId, from, to }));
     edges.set(from, [...(edges.get(from) ?? []), ...swaps]);
   }
@@ -73,6 +80,6 @@ export function leaderFirst(placement: Preferences): Map<PartitionId, readonly N
 }
 
 /** Returns the nodes with `first` moved to the front. */
-export function preferring(nodes: readonly NodeId[], first: NodeId): readonly NodeId[] {
+function preferring(nodes: readonly NodeId[], first: NodeId): readonly NodeId[] {
   return [first, ...nodes.filter((nodeId) => nodeId !== first)];
 }

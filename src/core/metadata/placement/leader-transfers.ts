@@ -23,7 +23,7 @@ export interface LeaderTransfer {
  * rejects it until the target has caught up.
  *
  * The transfers converge: in the end every partition is led by its preferred replica, or by the best available one.
- * `nextMove` balances the preferred leaders.
+ * `nextMove` and `leadersByLoad` choose the preferred leaders.
  *
  * @param leaders node that leads each partition, as far as known
  * @param declined replicas of a partition that were recently asked to lead and did not take over

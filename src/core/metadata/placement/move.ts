@@ -1,6 +1,6 @@
 /** A change of the placement of one partition, and why. */
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
-import type { ReplicaRole } from '../common/types.js';
+import type { PartitionView, ReplicaRole } from '../common/types.js';
 
 export type MoveReason =
   /** A joining replica is redirected, because its node has died or is draining. */
@@ -16,7 +16,9 @@ export type MoveReason =
   /** A metadata learner is promoted to voter. */
   | 'metadata-voter'
   /** No replica moves; another one becomes the preferred leader. */
-  | 'preferred-leader';
+  | 'preferred-leader'
+  /** The same, because of the nodes' load and not their counts. */
+  | 'leader-load';
 
 /** A `set-placement` to be proposed. */
 export interface Move {
@@ -29,4 +31,12 @@ export interface Move {
   readonly from: ReplicaId | undefined;
   /** The node that gets a replica, or becomes the preferred leader. */
   readonly to: NodeId | undefined;
+}
+
+/** Makes the replica on node `to` the preferred leader of a partition whose replicas are all settled. */
+export function preferredLeaderMove(reason: MoveReason, { id, version, replicas }: PartitionView, to: NodeId): Move {
+  const desired = replicas
+    .toSorted((one, other) => Number(other.nodeId === to) - Number(one.nodeId === to))
+    .map(({ nodeId, role }) => ({ nodeId, role }));
+  return { reason, partitionId: id, expectedVersion: version, desired, from: undefined, to };
 }

@@ -2,17 +2,22 @@
  * Plans the next change of replica placement. The leader of partition 0 calls this pure function and proposes the
  * result.
  */
-import type { NodeId } from '../../../lib/base/ids.js';
+import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import { clusterSettings } from '../common/settings.js';
 import type { ClusterSettings } from '../common/settings.js';
 import type { ClusterState, NodeView, PartitionView, ReplicaView } from '../common/types.js';
-import { nextLeaderSwap, preferring } from './leader-balance.js';
+import { nextLeaderSwap } from './leader-balance.js';
 import { metadataPartitionId } from '../common/limits.js';
 import { takesReplicas, isAlive, isDead, isEligible } from './liveness.js';
 import type { Liveness } from './liveness.js';
 import { nextMetadataMove } from './metadata-group.js';
-import type { Move, MoveReason } from './move.js';
+import { preferredLeaderMove, type Move, type MoveReason } from './move.js';
 import { zonePenalty } from './zones.js';
+
+export interface PlacementRules {
+  /** These partitions keep their preferred leaders, which are chosen by load. */
+  readonly pinned?: ReadonlySet<PartitionId>;
+}
 
 /**
  * Returns the most urgent move, or undefined if there is none. While `moves-max` partitions are moving, it returns only
@@ -26,7 +31,7 @@ import { zonePenalty } from './zones.js';
  * Safety: a group is left alone unless a majority of its voters is on live nodes, and no move leaves it without such a
  * majority. Pure rebalancing moves touch only fully healthy groups (`#isWhole`).
  */
-export function nextMove(state: ClusterState, liveness: Liveness): Move | undefined {
+export function nextMove(state: ClusterState, liveness: Liveness, rules: PlacementRules = {}): Move | undefined {
   const metadata = nextMetadataMove(state, liveness);
   if (metadata !== undefined) return metadata;
   const planner = new Planner(state, liveness);
@@ -43,7 +48,7 @@ export function nextMove(state: ClusterState, liveness: Liveness): Move | undefi
       planner.balance();
     if (needed !== undefined) return needed;
   }
-  return planner.balanceLeaders();
+  return planner.balanceLeaders(rules.pinned);
 }
 
 /** Whether all of the partition's replicas are settled. */
@@ -188,29 +193,14 @@ class Planner {
     return undefined;
   }
 
-  balanceLeaders(): Move | undefined {
+  balanceLeaders(pinned: PlacementRules['pinned']): Move | undefined {
     const whole = this.partitions.filter((partition) => this.#isWhole(partition));
     const preferences = new Map(
       whole.map(({ id, replicas }) => [id, replicas.filter(isVoter).map(({ nodeId }) => nodeId)]),
     );
-    const swap = nextLeaderSwap(preferences, new Set(this.#eligible.map((node) => node.id)));
+    const swap = nextLeaderSwap(preferences, new Set(this.#eligible.map((node) => node.id)), pinned);
     const partition = whole.find(({ id }) => id === swap?.partitionId);
-    if (swap === undefined || partition === undefined) return undefined;
-    const order = preferring(
-      partition.replicas.map(({ nodeId }) => nodeId),
-      swap.to,
-    );
-    const desired = partition.replicas.toSorted(
-      (one, other) => order.indexOf(one.nodeId) - order.indexOf(other.nodeId),
-    );
-    return {
-      reason: 'preferred-leader',
-      partitionId: partition.id,
-      expectedVersion: partition.version,
-      desired: desired.map(({ nodeId, role }) => ({ nodeId, role })),
-      from: undefined,
-      to: swap.to,
-    };
+    return swap && partition && preferredLeaderMove('preferred-leader', partition, swap.to);
   }
 
   #shift(partition: PartitionView, from: NodeView, to: NodeView): Move | undefined {

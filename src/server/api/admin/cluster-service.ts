@@ -14,6 +14,7 @@ import type { ReplicaStatus, ReplicaVerification } from '../../../core/partition
 import type { WalStats } from '../../../core/wal/types.js';
 import type { Configuration } from '../../config/index.js';
 import type { NodeIdentity } from '../../cluster/common/data-directory.js';
+import type { AppendRates } from '../../cluster/leadership/append-load.js';
 import type { Leaders } from '../../cluster/leadership/leaders.js';
 import { metadataPartition } from '../../cluster/common/replicas.js';
 import { encodeClusterDescription } from '../wire/cluster-description.js';
@@ -69,6 +70,7 @@ export interface ClusterMethodsParts {
   readonly limits: StreamsLimits;
   readonly others: ClusterNodes;
   readonly leaders: Pick<Leaders, 'leaderOf'>;
+  readonly appendRates: () => AppendRates;
   readonly unfitCausesOf: (nodeId: NodeId) => readonly Init<messages.Cause>[];
 }
 
@@ -113,7 +115,7 @@ export class ClusterMethods {
             unfitCauses: this.#parts.unfitCausesOf(asked.node.id),
           },
     );
-    return { ...own, nodes: [...own.nodes, ...nodes].toSorted(byId) };
+    return { ...own, nodes: withLoadShares([...own.nodes, ...nodes].toSorted(byId)) };
   }
 
   #describeSelf(isForClients: boolean): Description {
@@ -158,6 +160,7 @@ export class ClusterMethods {
               disconnectedPeers: facts.disconnectedPeers,
               rollback: facts.rollback && rollbackCause(facts.rollback),
               unfitCauses: this.#parts.unfitCausesOf(id),
+              load: this.#parts.appendRates(),
               memoryRssBytes: facts.memoryRssBytes,
               divergedStates: this.#parts.partitions.storage?.listDivergedStates() ?? [],
             },
@@ -371,6 +374,21 @@ function unreachableNode(node: NodeView, failure: string, details: messages.Caus
     state: `unreachable: ${failure}`,
     problem: { code: 'UNREACHABLE', message: failure, details },
   };
+}
+
+function withLoadShares(nodes: readonly NodeMessage[]): NodeMessage[] {
+  const shareOf = (load: Init<messages.NodeLoad>, rate: keyof AppendRates): number => {
+    const total = nodes.reduce((sum, node) => sum + (node.load?.[rate] ?? 0), 0);
+    return total === 0 ? 0 : (load[rate] ?? 0) / total;
+  };
+  return nodes.map(({ load, ...node }) => ({
+    ...node,
+    load: load && {
+      ...load,
+      appendShare: shareOf(load, 'appendsPerSecond'),
+      byteShare: shareOf(load, 'bytesPerSecond'),
+    },
+  }));
 }
 
 const byId = (left: NodeMessage, right: NodeMessage): number => left.id - right.id;

@@ -1,5 +1,5 @@
 /**
- * Each node tells every other node which partitions it leads, and why it is unfit to lead, if it is.
+ * Each node tells every other node which partitions it leads, how busy they are, and why it is unfit to lead, if it is.
  * A node without a replica of a partition has no other way to learn of its elections. This is only a hint: a node
  * that does not lead rejects the requests sent to it.
  */
@@ -7,6 +7,7 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { sleep, untilNextRoundMs } from '../../../lib/base/ports/clock.js';
 import { asPartitionId, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { LoadSample } from '../../../core/metadata/index.js';
 import type { CallMethod } from '../../../core/transport/index.js';
 import { diskFull, handicapOf, stopping, type UnfitCause } from '../fitness/fitness.js';
 
@@ -29,6 +30,8 @@ const leadsNoMore = asPartitionId(-1);
 const shortOfSpace = asPartitionId(-2);
 /** This sentinel has the causes of unfitness, as JSON, in place of a wait reason. Release 0.4.0 knows only the two above. */
 const unfitCauses = asPartitionId(-3);
+/** This sentinel has the loads of the busy partitions in the same way. */
+const busyLoads = asPartitionId(-4);
 
 export interface Led {
   readonly partitionId: PartitionId;
@@ -45,6 +48,7 @@ export interface LeaderGossipParts {
   /** The partitions that this node leads. */
   readonly led: () => readonly Led[];
   readonly causes: () => readonly UnfitCause[];
+  readonly load: () => LoadSample;
   /** The connected nodes, each with a value that identifies the current connection. */
   readonly peers: () => ReadonlyMap<NodeId, unknown>;
   readonly call: (nodeId: NodeId, request: Uint8Array) => Promise<unknown>;
@@ -55,6 +59,7 @@ interface ReceivedAnnouncement {
   readonly text: string;
   readonly causes: readonly UnfitCause[];
   readonly isShortOfSpace: boolean;
+  readonly load: LoadSample;
   readonly led: ReadonlyMap<PartitionId, Led>;
 }
 
@@ -122,6 +127,11 @@ export class LeaderGossip {
     return this.#received.get(nodeId)?.isShortOfSpace ?? false;
   }
 
+  /** The last word of a node that is no longer connected does not count. */
+  get loads(): LoadSample[] {
+    return [...this.#parts.peers().keys()].flatMap((nodeId) => this.#received.get(nodeId)?.load ?? []);
+  }
+
   #newest(partitionId: PartitionId): (Led & { readonly nodeId: NodeId }) | undefined {
     let newest: (Led & { readonly nodeId: NodeId }) | undefined;
     for (const [nodeId, { led }] of this.#received) {
@@ -167,8 +177,8 @@ export class LeaderGossip {
 
   /** Sends the announcement to each peer that has not been sent it recently on its current connection. */
   #announce(): void {
-    const { environment, led, causes, peers, call } = this.#parts;
-    const text = encode(led(), causes());
+    const { environment, led, causes, load, peers, call } = this.#parts;
+    const text = encode(led(), causes(), load());
     const request = new TextEncoder().encode(text);
     const nowMs = environment.clock.monotonicMs();
     for (const [nodeId, connection] of peers()) {
@@ -196,11 +206,12 @@ export class LeaderGossip {
 
 type Row = [partitionId: PartitionId, term: number, waitsFor: string, isHeld?: boolean];
 
-function encode(led: readonly Led[], causes: readonly UnfitCause[]): string {
+function encode(led: readonly Led[], causes: readonly UnfitCause[], load: LoadSample): string {
   const rows = led.map(({ partitionId, term, waitsFor, isHeld }): Row => [partitionId, term, waitsFor, isHeld]);
   if (handicapOf(causes) > 0) rows.push([leadsNoMore, 0, '']);
   if (causes.some(({ code }) => code === 'DISK_FULL')) rows.push([shortOfSpace, 0, '']);
   if (causes.length > 0) rows.push([unfitCauses, 0, JSON.stringify(causes)]);
+  if (load.size > 0) rows.push([busyLoads, 0, JSON.stringify([...load])]);
   return JSON.stringify(rows);
 }
 
@@ -213,5 +224,7 @@ function decode(text: string): Omit<ReceivedAnnouncement, 'text'> {
   const implied = led.delete(leadsNoMore) ? [isShortOfSpace ? diskFull : stopping] : [];
   const stated = led.get(unfitCauses)?.waitsFor;
   led.delete(unfitCauses);
-  return { causes: stated === undefined ? implied : (JSON.parse(stated) as UnfitCause[]), isShortOfSpace, led };
+  const load = new Map(JSON.parse(led.get(busyLoads)?.waitsFor ?? '[]') as [PartitionId, number][]);
+  led.delete(busyLoads);
+  return { causes: stated === undefined ? implied : (JSON.parse(stated) as UnfitCause[]), isShortOfSpace, load, led };
 }

@@ -4,6 +4,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import { handicapOf, type UnfitCause } from '../fitness/fitness.js';
 import { NodeFitness } from '../fitness/node-fitness.js';
 import { serveJsonCall, type JsonCall } from '../peers/json-call.js';
+import { AppendLoad, type LoadScale } from './append-load.js';
 import { CatchUp } from './catch-up.js';
 import { LeaderGossip, leadersMethod } from './leader-gossip.js';
 import { LeaderHolds } from './leader-holds.js';
@@ -33,6 +34,7 @@ export interface NodeLeadershipParts {
   readonly view: () => Pick<ClusterView, 'state' | 'partition'>;
   /** Returns the reason why the reconciliation of a group that this node leads is waiting, or an empty string. */
   readonly waitReason: (partitionId: PartitionId) => string;
+  readonly loadScale?: LoadScale | undefined;
 }
 
 export class NodeLeadership {
@@ -41,6 +43,7 @@ export class NodeLeadership {
   readonly catchUp: CatchUp;
   readonly fitness: NodeFitness;
   readonly holds: LeaderHolds;
+  readonly load: AppendLoad;
   readonly #parts: NodeLeadershipParts;
   readonly #handover: UnfitHandover;
   readonly #reviews: PeriodicTask;
@@ -58,9 +61,11 @@ export class NodeLeadership {
           isHeld: this.#holdsHere(led.partitionId),
         })),
       causes: () => this.fitness.causes,
+      load: () => this.load.own,
       peers: () => links.hellos,
       call: (to, request) => links.call(to, leadersMethod, request),
     });
+    this.load = new AppendLoad(environment.clock, () => this.gossip.loads, parts.loadScale);
     this.catchUp = new CatchUp(environment.clock);
     this.led = new LedPartitions(environment.clock, parts.clocks, () => this.#onChange());
     this.fitness = new NodeFitness({
@@ -96,6 +101,7 @@ export class NodeLeadership {
   }
 
   async #review(): Promise<void> {
+    this.load.step();
     await this.fitness.lookForDamage();
     this.fitness.review();
     this.#handover.step(this.fitness.causes);

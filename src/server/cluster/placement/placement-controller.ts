@@ -11,12 +11,13 @@ import {
   verdictOn,
 } from '../../../core/metadata/index.js';
 import { handicapOf, takesReplicas } from '../fitness/fitness.js';
+import { LoadBalancer } from './load-balancer.js';
 import { LivenessTracker } from './node-liveness.js';
 import { overtakeVersion } from './table-version.js';
 import { TransferPauses } from '../leadership/transfer-pauses.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { ClusterState, LeaderTransfer, Liveness } from '../../../core/metadata/index.js';
+import type { ClusterState, LeaderTransfer, Liveness, Move } from '../../../core/metadata/index.js';
 import type { MetadataProposals } from '../common/metadata-proposals.js';
 import type { ClusterView } from '../common/cluster-view.js';
 import type { Leaders } from '../leadership/leaders.js';
@@ -42,7 +43,7 @@ export interface PlacementControllerParts {
   /** The other nodes that are connected now, and the feature level that each supports. */
   readonly links: { readonly hellos: ReadonlyMap<NodeId, { readonly featureLevel: number }> };
   readonly joins: Pick<JoinHandler, 'arriving'>;
-  readonly leadership: Pick<NodeLeadership, 'causesOf' | 'isHeld' | 'transfer'>;
+  readonly leadership: Pick<NodeLeadership, 'causesOf' | 'isHeld' | 'load' | 'transfer'>;
   readonly leaders: Pick<Leaders, 'leaderOf'>;
 }
 
@@ -53,6 +54,8 @@ interface Situation {
   readonly verdicts: readonly string[];
   /** The leader of each partition, in table order. */
   readonly leaders: readonly (NodeId | undefined)[];
+  /** The partitions that the balance by count leaves alone. */
+  readonly pinned: readonly PartitionId[];
 }
 
 export class PlacementController {
@@ -61,11 +64,13 @@ export class PlacementController {
   readonly #liveness = new LivenessTracker();
   #lastTransferMs = Number.NEGATIVE_INFINITY;
   readonly #pauses: TransferPauses;
+  readonly #balancer: LoadBalancer;
   #atRest: Situation | undefined;
 
   constructor(parts: PlacementControllerParts) {
     this.#parts = parts;
     this.#pauses = new TransferPauses(parts.environment.clock, transferPauseMsMax);
+    this.#balancer = new LoadBalancer({ ...parts, pauses: this.#pauses });
     this.#rounds = new PeriodicTask(parts.environment.clock, checkEveryMs, () => this.#checkIfLeader());
   }
 
@@ -82,6 +87,7 @@ export class PlacementController {
     if (state !== undefined) await this.#check(state).catch((error: unknown) => this.#failed(error));
     else {
       this.#liveness.reset();
+      this.#balancer.reset();
       this.#atRest = undefined;
     }
   }
@@ -102,10 +108,13 @@ export class PlacementController {
     const seenVersion = Math.max(view.state?.tableVersion ?? 0, view.lostVersion);
     if (seenVersion > state.tableVersion) return overtakeVersion(this.#parts.proposals, state, seenVersion);
     await this.#raiseFeatureLevel(state);
+    const byLoad = this.#balancer.moves(state, liveness);
+    for (const move of byLoad) await this.#propose(move);
+    if (byLoad.length > 0) return;
     const situation = this.#situation(state, present, liveness);
     if (this.#atRest !== undefined && isSame(this.#atRest, situation)) return;
     this.#atRest = undefined;
-    const hasMoved = await this.#move(state, liveness);
+    const hasMoved = await this.#move(situation, liveness);
     const hasTransferred = await this.#transfer(state, liveness, nowMs);
     if (!hasMoved && !hasTransferred) this.#atRest = situation;
   }
@@ -116,6 +125,7 @@ export class PlacementController {
       state,
       verdicts: present.map((id) => verdictOn(id, liveness, settings)),
       leaders: Array.from(state.partitions.keys(), (id) => this.#parts.leaders.leaderOf(id)),
+      pinned: [...this.#balancer.pinned(state)],
     };
   }
 
@@ -133,11 +143,14 @@ export class PlacementController {
   }
 
   /** Returns whether there was something to move. */
-  async #move(state: ClusterState, liveness: Liveness): Promise<boolean> {
+  async #move({ state, pinned }: Situation, liveness: Liveness): Promise<boolean> {
+    const move = nextMove(state, liveness, { pinned: new Set(pinned) });
+    if (move !== undefined) await this.#propose(move);
+    return move !== undefined;
+  }
+
+  async #propose({ partitionId, expectedVersion, desired, reason, from, to }: Move): Promise<void> {
     const { environment, proposals } = this.#parts;
-    const move = nextMove(state, liveness);
-    if (move === undefined) return false;
-    const { partitionId, expectedVersion, desired, reason, from, to } = move;
     const requestId = nextIdentity(environment.random);
     environment.logger.info('changing replica placement', {
       partition: partitionId,
@@ -146,7 +159,6 @@ export class PlacementController {
       ...(to === undefined ? {} : { toNode: to }),
     });
     await proposals.propose({ type: 'set-placement', partitionId, requestId, expectedVersion, desired });
-    return true;
   }
 
   /** Returns whether there was something to transfer, or may be once recent transfers, pauses and holds are over. */
@@ -208,7 +220,10 @@ export class PlacementController {
 }
 
 const isSame = (one: Situation, other: Situation): boolean =>
-  one.state === other.state && areSame(one.verdicts, other.verdicts) && areSame(one.leaders, other.leaders);
+  one.state === other.state &&
+  areSame(one.verdicts, other.verdicts) &&
+  areSame(one.leaders, other.leaders) &&
+  areSame(one.pinned, other.pinned);
 
 const areSame = (one: readonly unknown[], other: readonly unknown[]): boolean =>
   one.length === other.length && one.every((value, at) => value === other[at]);

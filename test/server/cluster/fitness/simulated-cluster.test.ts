@@ -7,6 +7,7 @@ import type { SimulatedNode } from '../../../../cluster-sim/nodes/simulated-node
 import { Counts } from '../../../../cluster-sim/report/counts.js';
 import { TimeLine } from '../../../../cluster-sim/report/time-line.js';
 import { settleLater } from '../../../../cluster-sim/simulated-clock.js';
+import { encodeRecordSet, textRecord } from '../../../core/streams/support/records.js';
 
 async function simulate(work: (cluster: Cluster, world: World) => Promise<void>): Promise<void> {
   const world = new World();
@@ -80,4 +81,30 @@ test('nothing moves while the repository is away for all, although they notice i
     expect(await cluster.leaderOf(1)!.memberProgram!.server!.storage.repository!.connection.check()).toBe(false);
     await world.sleep(90_000);
     expect(terms()).toEqual(before);
+  }));
+
+test("every node reports each node's share of the last minute's appends and bytes", () =>
+  simulate(async (cluster, world) => {
+    const [small, large] = cluster.plan.streams;
+    for (const [{ name }, sizes] of [
+      [small!, [0, 0, 0]],
+      [large!, [10_000]],
+    ] as const) {
+      const api = apiOf(cluster.nodes[0]!);
+      await api.call('CreateStream', { name }, {});
+      for (const size of sizes) {
+        const batch = { records: encodeRecordSet([textRecord('x'.repeat(size))]) };
+        await api.call('Append', { stream: name, batch }, {});
+      }
+    }
+    const loadOf = async (asked: SimulatedNode, partition: number) => {
+      const { nodes } = await apiOf(asked).call('DescribeCluster', {}, {});
+      return nodes.find(({ id }) => id === cluster.leaderOf(partition)!.id)!.load!;
+    };
+    for (const node of cluster.nodes) {
+      expect((await loadOf(node, small!.partition)).appendShare).toBeCloseTo(0.75);
+      expect((await loadOf(node, large!.partition)).byteShare).toBeGreaterThan(0.99);
+    }
+    await world.sleep(70_000);
+    expect(await loadOf(cluster.nodes[0]!, small!.partition)).toMatchObject({ appendsPerSecond: 0, appendShare: 0 });
   }));

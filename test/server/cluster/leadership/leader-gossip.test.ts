@@ -6,7 +6,7 @@ import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { diskFull, stopping, type UnfitCause } from '../../../../src/server/cluster/fitness/fitness.js';
 import { LeaderGossip } from '../../../../src/server/cluster/leadership/leader-gossip.js';
 import { ManualClock } from '../../../support/manual-clock.js';
-import type { NodeId } from '../../../../src/lib/base/ids.js';
+import type { NodeId, PartitionId } from '../../../../src/lib/base/ids.js';
 import type { PeerCallContext } from '../../../../src/core/transport/index.js';
 import type { Led } from '../../../../src/server/cluster/leadership/leader-gossip.js';
 
@@ -25,6 +25,7 @@ let calls: NodeId[];
 let failing: Set<NodeId>;
 let newest: Uint8Array;
 let causes: UnfitCause[];
+let load: Map<PartitionId, number>;
 let gossip: LeaderGossip;
 
 beforeEach(async () => {
@@ -34,10 +35,12 @@ beforeEach(async () => {
   calls = [];
   failing = new Set();
   causes = [];
+  load = new Map();
   gossip = new LeaderGossip({
     environment: { clock, logger: noLogger },
     led: () => leads,
     causes: () => causes,
+    load: () => load,
     peers: () => peers,
     call: async (nodeId, request) => {
       calls.push(nodeId);
@@ -119,4 +122,19 @@ test('unfitness is told in the words of release 0.4.0 too, and those are underst
   await handler.handle(Buffer.from('[[-1,0,""]]'), { hello: { nodeId: n2 } } as unknown as PeerCallContext);
   await handler.handle(Buffer.from('[[-1,0,""],[-2,0,""]]'), { hello: { nodeId: n3 } } as unknown as PeerCallContext);
   expect([gossip.causesOf(n2), gossip.causesOf(n3)]).toEqual([[stopping], [diskFull]]);
+});
+
+test('loads are told only while there are some, and count only while their node is connected', async () => {
+  const idle = newest;
+  load = new Map([[asPartitionId(2), 500_000]]);
+  await told(2500);
+  const { handler } = gossip;
+  if (handler.kind !== 'unary') throw new Error('it is a call with one answer');
+  await handler.handle(newest, { hello: { nodeId: n2 } } as unknown as PeerCallContext);
+  expect(gossip.loads).toEqual([load]);
+  peers.delete(n2);
+  expect(gossip.loads).toEqual([]);
+  load = new Map();
+  await told(2500);
+  expect(newest).toEqual(idle);
 });

@@ -4,6 +4,7 @@ import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { asNodeId, asPartitionId } from '../../../../src/lib/base/ids.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { diskFull, type UnfitCause } from '../../../../src/server/cluster/fitness/fitness.js';
+import { AppendLoad } from '../../../../src/server/cluster/leadership/append-load.js';
 import { PlacementController } from '../../../../src/server/cluster/placement/placement-controller.js';
 import { supportedFeatureLevel } from '../../../../src/core/metadata/index.js';
 import { Cluster, describeNode, initialize } from '../../../core/metadata/support/cluster.js';
@@ -78,6 +79,7 @@ beforeEach(() => {
     },
     leadership: {
       causesOf: (nodeId) => (full.has(nodeId) ? [diskFull] : (unfit.get(nodeId) ?? [])),
+      load: new AppendLoad(clock, () => []),
       isHeld: () => isHeld,
       transfer: async (from, request) => {
         transfers.push({ from, request });

@@ -397,7 +397,21 @@ export interface Node {
     | Cause
     | undefined;
   /** Set if the snapshot repository is on the file system of the data directory. */
-  readonly repositorySharesDisk?: boolean | undefined;
+  readonly repositorySharesDisk?:
+    | boolean
+    | undefined;
+  /** Not set by a node that does not answer, nor by one of 0.4.0 or before. */
+  readonly load: NodeLoad | undefined;
+}
+
+/** The appends that a node has stored as a leader in about the last minute. */
+export interface NodeLoad {
+  readonly appendsPerSecond: number;
+  /** Before compression. */
+  readonly bytesPerSecond: number;
+  /** From 0 to 1, among the nodes that report a load. Both are 0 if there were no appends, and with own_view. */
+  readonly appendShare: number;
+  readonly byteShare: number;
 }
 
 /** The trend of a disk's free space. */
@@ -4114,6 +4128,7 @@ function createBaseNode(): Node {
     divergedStates: [],
     diskShareProblem: undefined,
     repositorySharesDisk: undefined,
+    load: undefined,
   };
 }
 
@@ -4206,6 +4221,9 @@ export const Node: MessageFns<Node> = {
     }
     if (message.repositorySharesDisk !== undefined) {
       writer.uint32(264).bool(message.repositorySharesDisk);
+    }
+    if (message.load !== undefined) {
+      NodeLoad.encode(message.load, writer.uint32(274).fork()).join();
     }
     return writer;
   },
@@ -4457,6 +4475,14 @@ export const Node: MessageFns<Node> = {
             message.repositorySharesDisk = reader.bool();
             continue;
           }
+          case 34: {
+            if (tag !== 274) {
+              break;
+            }
+
+            message.load = NodeLoad.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4512,6 +4538,98 @@ export const Node: MessageFns<Node> = {
       ? Cause.fromPartial(object.diskShareProblem)
       : undefined;
     message.repositorySharesDisk = object.repositorySharesDisk ?? undefined;
+    message.load = (object.load !== undefined && object.load !== null) ? NodeLoad.fromPartial(object.load) : undefined;
+    return message;
+  },
+};
+
+function createBaseNodeLoad(): NodeLoad {
+  return { appendsPerSecond: 0, bytesPerSecond: 0, appendShare: 0, byteShare: 0 };
+}
+
+export const NodeLoad: MessageFns<NodeLoad> = {
+  encode(message: NodeLoad, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.appendsPerSecond !== 0) {
+      writer.uint32(9).double(message.appendsPerSecond);
+    }
+    if (message.bytesPerSecond !== 0) {
+      writer.uint32(17).double(message.bytesPerSecond);
+    }
+    if (message.appendShare !== 0) {
+      writer.uint32(25).double(message.appendShare);
+    }
+    if (message.byteShare !== 0) {
+      writer.uint32(33).double(message.byteShare);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeLoad {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeLoad() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.appendsPerSecond = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.bytesPerSecond = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.appendShare = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.byteShare = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<NodeLoad>): NodeLoad {
+    return NodeLoad.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodeLoad>): NodeLoad {
+    const message = createBaseNodeLoad() as any;
+    message.appendsPerSecond = object.appendsPerSecond ?? 0;
+    message.bytesPerSecond = object.bytesPerSecond ?? 0;
+    message.appendShare = object.appendShare ?? 0;
+    message.byteShare = object.byteShare ?? 0;
     return message;
   },
 };

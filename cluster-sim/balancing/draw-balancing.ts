@@ -1,0 +1,51 @@
+/** Turns a calm plan into one whose steady producers load the nodes unevenly. */
+import { RandomStream } from '../engine/random.js';
+import { drawActions } from '../faults/draw-actions.js';
+import { streamPlan } from '../faults/draw-weather.js';
+import type { ActionKind, Plan } from '../plan.js';
+import { storedSeeds } from '../seeds/seeds.js';
+import { placedByName } from '../stream-places.js';
+
+/** After the faults, the cluster has this long to find its balance and to show that it keeps it. */
+const steadyMs = 90_000;
+const streamCount = 8;
+const recordBytes = 600;
+const failovers: ReadonlySet<ActionKind> = new Set<ActionKind>(['crash', 'power-loss', 'power-loss-all', 'restart']);
+
+export const balancesLoad = (seed: number): boolean =>
+  seed % 3 === 1 && !storedSeeds.some((stored) => stored.seed === seed && stored.profile === 'groups');
+
+export function withBalancing(calm: Plan): Plan {
+  const random = new RandomStream(calm.seed, 'balancing plan');
+  const nodes = random.pick([3, 4, 5, 6]);
+  const partitions = random.integer(nodes + 1, 9);
+  // The streams crowd into a few partitions, and in some seeds one of these outweighs all others.
+  const busy = random.shuffled(Array.from({ length: partitions }, (_, index) => index + 1)).slice(0, nodes + 1);
+  const heavy = random.pick([0, 0, 5]);
+  const streams = Array.from({ length: streamCount }, (_, index) =>
+    placedByName(streamPlan(`busy-${index}`, index < heavy ? (busy[0] as number) : random.pick(busy)), partitions),
+  );
+  const plan: Plan = {
+    ...calm,
+    nodes,
+    initialVoters: Array.from({ length: nodes }, (_, index) => index + 1),
+    partitions,
+    tickMs: 300,
+    streams,
+    clients: {
+      ...calm.clients,
+      appendsPerSecond: 3 * streamCount,
+      producers: streamCount,
+      recordBytesMax: recordBytes,
+    },
+  };
+  return {
+    ...plan,
+    durationMs: calm.durationMs + steadyMs,
+    balancing: { faultsUntilMs: calm.durationMs, scale: { sampleMs: 2000, busyLoad: recordBytes, bytesPerAppend: 0 } },
+    // Balancing waits while a node is away, so more faults would leave no move to race with.
+    actions: drawActions(random, plan)
+      .filter(({ kind }) => failovers.has(kind))
+      .filter((action, index, all) => action.atMs < calm.durationMs && random.chance(1 / all.length)),
+  };
+}
