@@ -273,6 +273,7 @@ export type Disturbance = (typeof disturbances)[number];
 
 /** The server's own cluster code, formed of the nodes that vote from the start. */
 export interface MembershipPlan {
+  readonly strictZones?: boolean;
   readonly disturbances?: readonly Disturbance[];
   readonly replicationFactor: number;
   /** Streams that applications use through the product's client. They know no lulls: only without them all groups fall quiet. */

@@ -2428,6 +2428,14 @@ components:
               version: { type: string }
               advertised_addresses: { type: array, items: { type: string } }
               disk_free_bytes: { type: integer, format: int64 }
+              load:
+                type: object
+                description: The appends that the node has stored as a leader in about the last minute. A share is from 0 to 1.
+                properties:
+                  appends_per_second: { type: number }
+                  bytes_per_second: { type: number }
+                  append_share: { type: number }
+                  byte_share: { type: number }
               disk_forecast:
                 type: object
                 description: Missing while the disk is not filling.

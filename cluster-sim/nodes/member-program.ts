@@ -308,6 +308,7 @@ export class MemberProgram implements ServerProgram {
         nodes: this.#finds === 'list' && founders.length > 1 ? founders : [],
         join: this.#finds === 'members' ? others.map((other) => linkAddressOf(other, this.installation)) : [],
         replicationFactor: this.#finds === 'list' && founders.length > 1 ? this.#plan.replicationFactor : undefined,
+        strictZones: this.#plan.strictZones ?? false,
         heartbeatMs: 2 * plan.tickMs,
         electionTimeoutMs: settings.electionTicks * plan.tickMs,
         leaseDriftBound: plan.readMode === 'lease' ? leaseDriftBound : undefined,

@@ -45,7 +45,8 @@ export { leadersByLoad, meanLoad } from './placement/load-balance.js';
 export type { LoadedPartition, LoadSample } from './placement/load-balance.js';
 export { verdictOn } from './placement/liveness.js';
 export type { Liveness } from './placement/liveness.js';
-export { nextMove } from './placement/next-move.js';
+export { nextMove, shortByZones } from './placement/next-move.js';
+export { crowdsZone, majorityZone } from './placement/zones.js';
 export { preferredLeaderMove } from './placement/move.js';
 export type { Move } from './placement/move.js';
 

@@ -272,7 +272,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
     rateLimits,
     verifyInWorker: parts.verifyInWorker,
     requireSpace: cluster.requireSpace,
-    onStored: (partitionId, bytes) => cluster.leadership.load.count(partitionId, bytes),
+    countLoad: (partitionId, bytes) => cluster.leadership.load.count(partitionId, bytes),
     kafkaBatchRecordsMax: configuration.kafka.batchRecords,
   });
   const sessionOptions = {

@@ -133,6 +133,7 @@ export class ClusterMember {
       links,
       clocks,
       waitReason,
+      strictZones: configuration.cluster.strictZones,
       loadScale: parts.loadScale,
       view: () => this.view,
     });
@@ -192,6 +193,7 @@ export class ClusterMember {
       joins,
       leadership,
       leaders: this.leaders,
+      zones: leadership.gossip,
     });
 
     links.handle(reportMethod, proposals.handler);
@@ -245,6 +247,8 @@ export class ClusterMember {
       },
       pending: () => this.#joins.pending,
       waitReason: (id) => this.#groupReconciler.waitReason(id) || this.leadership.gossip.waitReason(id),
+      hasStrictZones: () => this.leadership.gossip.hasStrictZones,
+      shortByZones: () => this.#controller.shortByZones,
       propose: (command) => this.#proposals.propose(command),
       approve: (nodeId) => this.#joins.approve(nodeId),
       replace: (nodeId) => this.#joins.replace(nodeId),

@@ -20,6 +20,11 @@ export const clusterSettings = {
       description:
         'Lets all nodes share one cluster.nodes while the cluster grows. A node that is not listed, or that finds the listed nodes in a cluster without it, joins them instead of exiting. The list may then have a single node.',
     }),
+    strictZones: flag({
+      default: false,
+      description:
+        "Never gives one zone the majority of a partition's replicas, even if the partition then lacks one. It is in force while any node has it.",
+    }),
     linkHost: text({
       default: '',
       defaultText: 'host',

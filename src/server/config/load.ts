@@ -2,7 +2,7 @@
 import { parseDocument } from 'yaml';
 import { LogboomError } from '../../lib/base/errors.js';
 import { findViolations } from './validation.js';
-import { sizedDefaults } from './sizing.js';
+import { partOfMachine, sizedDefaults } from './sizing.js';
 import { isServiceLink } from './service-links.js';
 import { settingEntries } from './setting-entries.js';
 import { nearestName } from '../../lib/base/suggest.js';
@@ -74,7 +74,8 @@ export function loadConfiguration(sources: ConfigurationSources = {}): LoadedCon
     values.set(entry.key, isPath && sources.expandPath ? sources.expandPath(value) : value);
   }
   refuse(problems);
-  const { machine = { cores: 2, installedBytes: Infinity } } = sources;
+  const whole = sources.machine ?? { cores: 2, installedBytes: Infinity };
+  const machine = partOfMachine(whole, values.get('nodesOnMachine') as number);
   const limitBytes = (values.get('memoryBytes') as number | undefined) ?? machine.limitBytes;
   for (const [key, value] of sizedDefaults({ ...machine, limitBytes }, (each) => values.get(each) as number))
     if (!given.has(key)) values.set(key, value);

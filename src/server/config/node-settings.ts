@@ -68,6 +68,13 @@ export const nodeSettings = {
     description:
       'Memory that the node may use. It lowers the defaults of the memory budgets to fit (docs/operate/operations.md). Settings that you give are not changed.',
   }),
+  nodesOnMachine: integer({
+    default: 1,
+    min: 1,
+    max: 64,
+    description:
+      "Number of nodes that share this machine. The defaults of the workers and the memory budgets fit this node's part of its cores and memory.",
+  }),
 } as const;
 
 export const runtimeSettings = {

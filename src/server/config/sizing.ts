@@ -7,6 +7,13 @@ export const memoryBytesMin = 480 * mib;
 /** The main thread cannot keep more query processes busy. */
 const workersMax = 16;
 
+/** Returns the part of the machine that each of several nodes has. */
+export function partOfMachine(machine: Machine, nodes: number): Machine {
+  if (nodes === 1) return machine;
+  const { cores, installedBytes, limitBytes = Infinity } = machine;
+  return { cores: cores / nodes, installedBytes, limitBytes: Math.min(limitBytes, installedBytes / nodes) };
+}
+
 /** @param valueOf returns a setting as it was given, or else its default for two cores and no limit */
 export function sizedDefaults(machine: Machine, valueOf: (key: string) => number): ReadonlyMap<string, number> {
   const limitBytes = Math.max(machine.limitBytes ?? Infinity, memoryBytesMin);

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { asNodeId, asPartitionId, asReplicaId } from '../../../src/lib/base/ids.js';
 import type { NodeId, PartitionId } from '../../../src/lib/base/ids.js';
-import { initialPlacement, leaderTransfers, nextMove } from '../../../src/core/metadata/index.js';
+import { initialPlacement, leaderTransfers, nextMove, shortByZones } from '../../../src/core/metadata/index.js';
 import type {
   ClusterState,
   Liveness,
@@ -532,4 +532,30 @@ describe('leadership', () => {
     back.set(asNodeId(3), { lastSeenMs: nowMs, upSinceMs: nowMs - 1_000 });
     expect(to(back)).toBe(1);
   });
+});
+
+test('with strict zones no zone gets a majority, whichever nodes die or drain, and what stays short is named', () => {
+  const node = fc.record({
+    zone: fc.nat({ max: 3 }),
+    state: fc.constantFrom<MemberState>('active', 'active', 'draining'),
+    life: fc.constantFrom<MadeNode['life']>('alive', 'alive', 'dead'),
+  });
+  const factor = fc.constantFrom(1, 3, 3, 5);
+  fc.assert(
+    fc.property(fc.array(node, { minLength: 3, maxLength: 9 }), factor, (drawn, replicationFactor) => {
+      const nodes = drawn.map((each, at) => (at < 3 ? { ...each, zone: at } : each));
+      const liveness = livenessOf(nodes);
+      let state = stateOf(nodes, [[1, 2, 3], [2, 3, 1], [3]], { 'replication-factor': replicationFactor });
+      for (let move; (move = nextMove(state, liveness, { strictZones: true }));) {
+        state = after(state, move, true);
+        const nodeIds = move.desired.map(({ nodeId }) => nodeId);
+        expect(Math.max(...zonesOf(state, nodeIds))).toBeLessThanOrEqual(Math.max(1, nodeIds.length / 2));
+      }
+      const lenient = nextMove(state, liveness);
+      const isNeeded = ['dead-node', 'under-replicated', 'draining-node'].includes(lenient?.reason ?? '');
+      if (isNeeded) expect(shortByZones(state, liveness)).toContain(lenient!.partitionId);
+      else if (lenient === undefined) expect(shortByZones(state, liveness)).toEqual([]);
+    }),
+    { numRuns: 200 },
+  );
 });

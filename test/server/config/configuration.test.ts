@@ -23,6 +23,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   advertisedAddresses: ['a.example:1, [::1]:2', ['a.example:1', '[::1]:2']],
   partitions: ['16', 16],
   memoryBytes: ['2GiB', 2 ** 31],
+  nodesOnMachine: ['4', 4],
   'cluster.nodes': [
     '2@b.example:7402, 1@[::1]:7402',
     [
@@ -31,6 +32,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
     ],
   ],
   'cluster.join': ['127.0.0.1:7402,[::1]:7412', ['127.0.0.1:7402', '[::1]:7412']],
+  'cluster.strictZones': ['true', true],
   'cluster.autoJoin': ['true', true],
   'cluster.linkHost': ['127.0.0.2', '127.0.0.2'],
   'cluster.linkPort': ['7409', 7409],

@@ -13,7 +13,7 @@ import type { ClusterState, NodeView, PartitionView, ReplicaView } from '../comm
 import { isAlive, isDead, isEligible } from './liveness.js';
 import type { Liveness } from './liveness.js';
 import type { Move, MoveReason } from './move.js';
-import { zonePenalty } from './zones.js';
+import { crowdsZone, zonePenalty } from './zones.js';
 
 /**
  * Returns the desired number of metadata voters. It is odd, because an even number survives no more failures than the
@@ -28,9 +28,9 @@ const isDesired = ({ state }: ReplicaView): boolean => state === 'joining' || st
 const isVoter = ({ role }: ReplicaView): boolean => role === 'voter';
 
 /** Returns the next change to the metadata group's placement, or undefined if none is needed or possible now. */
-export function nextMetadataMove(state: ClusterState, liveness: Liveness): Move | undefined {
+export function nextMetadataMove(state: ClusterState, liveness: Liveness, strictZones = false): Move | undefined {
   const partition = state.partitions.get(metadataPartitionId as PartitionView['id']);
-  return partition && new MetadataPlanner(state, partition, liveness).next();
+  return partition && new MetadataPlanner(state, partition, liveness, strictZones).next();
 }
 
 class MetadataPlanner {
@@ -38,9 +38,11 @@ class MetadataPlanner {
   readonly #partition: PartitionView;
   readonly #liveness: Liveness;
   readonly #settings: ClusterSettings;
+  readonly #strictZones: boolean;
 
-  constructor(state: ClusterState, partition: PartitionView, liveness: Liveness) {
+  constructor(state: ClusterState, partition: PartitionView, liveness: Liveness, strictZones: boolean) {
     this.#state = state;
+    this.#strictZones = strictZones;
     this.#partition = partition;
     this.#liveness = liveness;
     this.#settings = clusterSettings(state.settings);
@@ -64,15 +66,15 @@ class MetadataPlanner {
   #moreVoters(): Move | undefined {
     const { replicas } = this.#partition;
     const voters = replicas.filter(isVoter);
-    const [promoted, another] = this.#readyLearners();
-    if (promoted === undefined || !this.#hasMajority(voters)) return undefined;
+    const ready = this.#readyLearners();
+    if (ready.length === 0 || !this.#hasMajority(voters)) return undefined;
     if (voters.some(({ state }) => state !== 'settled')) {
       // Redirect even while the voter being replaced is still leaving, because that voter waits for a replacement.
       const stuck = voters.find((replica) => replica.state === 'joining' && this.#isDead(replica));
-      return stuck && this.#move('redirect', { removed: stuck, promoted });
+      return stuck && this.#replace('redirect', stuck, ready);
     }
     const dead = voters.find((replica) => this.#isDead(replica));
-    if (dead !== undefined) return this.#move('dead-node', { removed: dead, promoted });
+    if (dead !== undefined) return this.#replace('dead-node', dead, ready);
     const active = [...this.#state.nodes.values()].filter((node) => node.state === 'active').length;
     const staying = voters.filter(({ nodeId }) => this.#state.nodes.get(nodeId)?.state === 'active').length;
     // A draining voter that the quorum depends on, as in a group of two, needs a replacement before it can leave.
@@ -80,8 +82,29 @@ class MetadataPlanner {
       ({ nodeId }) => this.#isDraining(nodeId) && isNeededForQuorum(this.#partition, nodeId),
     );
     // A group of two voters stops when either fails, so a second is promoted only if a third can follow at once.
-    const isGrowing = staying < metadataVoters(active) && (voters.length > 1 || another !== undefined);
+    // With strict zones the same holds for a fourth, because a zone with two of four would stop the group.
+    const needsPair = voters.length === 1 || (this.#strictZones && staying % 2 === 1);
+    const promoted = ready.find((one) => this.#keepsZones(undefined, one));
+    if (promoted === undefined) return undefined;
+    const hasPair = ready.some((other) => other !== promoted && this.#keepsZones(undefined, promoted, other));
+    const isGrowing = staying < metadataVoters(active) && (hasPair || !needsPair);
     return isGrowing || isMissed ? this.#move('metadata-voter', { promoted }) : undefined;
+  }
+
+  #replace(reason: MoveReason, removed: ReplicaView, ready: readonly ReplicaView[]): Move | undefined {
+    const promoted = ready.find((one) => this.#keepsZones(removed, one));
+    return promoted && this.#move(reason, { removed, promoted });
+  }
+
+  /** Voters on draining nodes do not count, because they leave with their nodes. */
+  #keepsZones(removed: ReplicaView | undefined, ...promoted: readonly ReplicaView[]): boolean {
+    if (!this.#strictZones) return true;
+    const before = this.#partition.replicas.filter(
+      (one) => isVoter(one) && isDesired(one) && !this.#isDraining(one.nodeId),
+    );
+    const after = [...before.filter((one) => one !== removed), ...promoted];
+    const nodesOf = (replicas: readonly ReplicaView[]): NodeView[] => replicas.flatMap((one) => this.#nodeOf(one));
+    return !crowdsZone(nodesOf(before), nodesOf(after));
   }
 
   /**

@@ -12,11 +12,13 @@ import { takesReplicas, isAlive, isDead, isEligible } from './liveness.js';
 import type { Liveness } from './liveness.js';
 import { nextMetadataMove } from './metadata-group.js';
 import { preferredLeaderMove, type Move, type MoveReason } from './move.js';
-import { zonePenalty } from './zones.js';
+import { crowdsZone, zonePenalty } from './zones.js';
 
 export interface PlacementRules {
   /** These partitions keep their preferred leaders, which are chosen by load. */
   readonly pinned?: ReadonlySet<PartitionId>;
+  /** No move gives one zone the majority of a group's voters, even if the group then lacks a replica. */
+  readonly strictZones?: boolean;
 }
 
 /**
@@ -32,9 +34,9 @@ export interface PlacementRules {
  * majority. Pure rebalancing moves touch only fully healthy groups (`#isWhole`).
  */
 export function nextMove(state: ClusterState, liveness: Liveness, rules: PlacementRules = {}): Move | undefined {
-  const metadata = nextMetadataMove(state, liveness);
+  const metadata = nextMetadataMove(state, liveness, rules.strictZones);
   if (metadata !== undefined) return metadata;
-  const planner = new Planner(state, liveness);
+  const planner = new Planner(state, liveness, rules.strictZones === true);
   const moving = planner.partitions.filter((partition) => planner.isMoving(partition)).length;
   const redirect = planner.firstMove((partition) => planner.redirect(partition));
   if (redirect !== undefined) return redirect;
@@ -51,6 +53,18 @@ export function nextMove(state: ClusterState, liveness: Liveness, rules: Placeme
   return planner.balanceLeaders(rules.pinned);
 }
 
+/** Returns the partitions that would get a missing replica, or one for a dead or draining node's, without strict zones. */
+export function shortByZones(state: ClusterState, liveness: Liveness): PartitionId[] {
+  const strict = new Planner(state, liveness, true);
+  const lenient = new Planner(state, liveness, false);
+  const canMend = (planner: Planner, partition: PartitionView): boolean =>
+    (planner.redirect(partition) ??
+      planner.leaveDeadNode(partition) ??
+      planner.grow(partition) ??
+      planner.leaveDrainingNode(partition)) !== undefined;
+  return strict.partitions.filter((each) => canMend(lenient, each) && !canMend(strict, each)).map(({ id }) => id);
+}
+
 /** Whether all of the partition's replicas are settled. */
 const isAtRest = (partition: PartitionView): boolean => partition.replicas.every(({ state }) => state === 'settled');
 const isDesired = ({ state }: ReplicaView): boolean => state === 'joining' || state === 'settled';
@@ -62,6 +76,7 @@ class Planner {
   readonly settings: ClusterSettings;
   readonly #nodes: ReadonlyMap<NodeId, NodeView>;
   readonly #liveness: Liveness;
+  readonly #strictZones: boolean;
   /** Live, active nodes, ascending by id. */
   readonly #eligible: readonly NodeView[];
   /** The eligible nodes that can take new replicas. */
@@ -69,11 +84,12 @@ class Planner {
   /** The number of desired replicas on each node. */
   readonly #loads = new Map<NodeId, number>();
 
-  constructor(state: ClusterState, liveness: Liveness) {
+  constructor(state: ClusterState, liveness: Liveness, strictZones: boolean) {
     this.partitions = [...state.partitions.values()].filter(({ id }) => id !== metadataPartitionId);
     this.settings = clusterSettings(state.settings);
     this.#nodes = state.nodes;
     this.#liveness = liveness;
+    this.#strictZones = strictZones;
     this.#eligible = [...state.nodes.values()].filter((node) => isEligible(node, liveness, this.settings));
     this.#targets = this.#eligible.filter(({ id }) => takesReplicas(id, liveness));
     for (const node of state.nodes.keys()) this.#loads.set(node, 0);
@@ -141,7 +157,8 @@ class Planner {
     if (move === undefined || voters > 1 || this.settings.replicationFactor === 2) return move;
     // A group of two voters stops when either fails, so the second is added together with a third.
     const third = this.#eligible.length < 3 ? undefined : this.#bestTarget(partition, undefined, to);
-    return third && { ...move, desired: [...move.desired, { nodeId: third.id, role: 'voter' }] };
+    if (third === undefined || this.#crowdsZone(partition, undefined, to, third)) return undefined;
+    return { ...move, desired: [...move.desired, { nodeId: third.id, role: 'voter' }] };
   }
 
   /** Removes a voter after the replication factor was lowered. */
@@ -243,7 +260,7 @@ class Planner {
     const aliveAfter = after.filter((replica) => isVoter(replica) && this.#isUp(replica)).length;
     const isNewVoter = to !== undefined && (from?.role ?? 'voter') === 'voter';
     const votersAfter = after.filter(isVoter).length + (isNewVoter ? 1 : 0);
-    if (!this.#hasMajority(partition)) return undefined;
+    if (!this.#hasMajority(partition) || this.#crowdsZone(partition, from, ...(to ? [to] : []))) return undefined;
     if (aliveAfter + (isNewVoter ? 1 : 0) < majorityOf(votersAfter)) return undefined;
     const added = to && { nodeId: to.id, role: from?.role ?? ('voter' as const) };
     // The new replica takes the position of the old one, which keeps the order of leader preference.
@@ -259,6 +276,12 @@ class Planner {
       from: from?.replicaId,
       to: to?.id,
     };
+  }
+
+  /** A node that still has a leaving replica may keep it, because that only cancels a move. */
+  #crowdsZone(partition: PartitionView, from: ReplicaView | undefined, ...added: readonly NodeView[]): boolean {
+    if (!this.#strictZones || partition.replicas.some(({ nodeId }) => nodeId === added[0]?.id)) return false;
+    return crowdsZone(this.#nodesOf(partition), [...this.#nodesOf(partition, from), ...added]);
   }
 
   /** Whether enough voters are alive to commit a membership change. */

@@ -15,3 +15,20 @@ export function zonePenalty(nodes: Iterable<{ readonly zone: string }>): number 
   for (const count of zoneCounts(nodes).values()) sum += count * count;
   return sum;
 }
+
+interface InZone {
+  readonly zone: string;
+}
+
+/** Returns the zone that has several of these voters and their majority, if there is one. */
+export function majorityZone(voters: readonly InZone[]): string | undefined {
+  return [...zoneCounts(voters)].find(([, count]) => count > Math.max(1, voters.length / 2))?.[0];
+}
+
+/** Whether a change of a group's voters gives a zone their majority, or enlarges the majority that it has. */
+export function crowdsZone(before: readonly InZone[], after: readonly InZone[]): boolean {
+  const zone = majorityZone(after);
+  if (zone === undefined) return false;
+  const countIn = (voters: readonly InZone[]): number => zoneCounts(voters).get(zone) ?? 0;
+  return zone !== majorityZone(before) || countIn(after) > countIn(before);
+}

@@ -1,7 +1,7 @@
 /** The methods of ClusterService that change membership and placement. All but one run on the metadata leader. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
-import { clusterSettings, isNeededForQuorum, settingRules } from '../../../core/metadata/index.js';
+import { clusterSettings, crowdsZone, isNeededForQuorum, settingRules } from '../../../core/metadata/index.js';
 import { metadataPartition } from '../../cluster/common/replicas.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Random } from '../../../lib/base/ports/random.js';
@@ -37,6 +37,8 @@ export class MembershipMethods {
       })),
       placements: [...state.partitions.values()].map((partition) => this.#placementMessage(partition)),
       settings: settingRules.map(({ name }) => settingMessage(state, name)),
+      strictZones: this.#membership.hasStrictZones(),
+      shortByZones: [...this.#membership.shortByZones()],
     };
   }
 
@@ -81,12 +83,19 @@ export class MembershipMethods {
     if (current.some(({ nodeId }) => nodeId === toNode)) {
       throw invalid('to_node', `node ${toNode} has a replica of partition ${partitionId} already`);
     }
+    const desired = current.map(({ nodeId, role }) => ({ nodeId: nodeId === fromNode ? toNode : nodeId, role }));
+    if (this.#membership.hasStrictZones() && crowdsZone(this.#nodesOf(current), this.#nodesOf(desired))) {
+      throw invalid(
+        'to_node',
+        `the zone of node ${toNode} would have the majority of partition ${partitionId}, which cluster.strictZones forbids; choose a node in another zone`,
+      );
+    }
     await this.#propose({
       type: 'set-placement',
       partitionId,
       requestId: nextIdentity(this.#random),
       expectedVersion: partition.version,
-      desired: current.map(({ nodeId, role }) => ({ nodeId: nodeId === fromNode ? toNode : nodeId, role })),
+      desired,
     });
     return this.#placementMessage(this.#partition(partitionId));
   }
@@ -122,6 +131,12 @@ export class MembershipMethods {
     const partition = this.#membership.state().partitions.get(id as PartitionId);
     if (partition !== undefined) return partition;
     throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${id}`, { facts: { partition: id } });
+  }
+
+  /** An unknown node is in a zone of its own here, and the metadata refuses it. */
+  #nodesOf(replicas: readonly { readonly nodeId: number }[]): { readonly zone: string }[] {
+    const { nodes } = this.#membership.state();
+    return replicas.map(({ nodeId }) => nodes.get(nodeId as NodeId) ?? { zone: `unknown ${nodeId}` });
   }
 
   #member(nodeId: number): Init<messages.Member> {

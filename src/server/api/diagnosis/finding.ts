@@ -22,6 +22,7 @@ export type FindingCode =
   | 'NO_LEADER'
   | 'NO_RESERVE'
   | 'SINGLE_COPY'
+  | 'TOO_FEW_ZONES'
   | 'REPLICA_FAULT'
   | 'REPLICA_BOOTSTRAPPING'
   | 'REPLICA_CORRUPT'

@@ -8,6 +8,7 @@ import type {
   PendingNode,
 } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
+import { zoneFindings } from './zone-findings.js';
 
 /** The reasons for which a Raft group may wait. Other waits last only a moment, and are not reported. */
 const waits: readonly {
@@ -56,6 +57,7 @@ export function membershipFindings(membership: Membership): Finding[] {
     ...featureLevelFindings(membership),
     ...membership.placements.flatMap(placementFindings),
     ...singleCopyFindings(membership),
+    ...zoneFindings(membership),
   ];
 }
 

@@ -63,7 +63,7 @@ export interface AppendHandlerParts {
   readonly rateLimits?: RateLimits;
   readonly requireSpace?: (partitionId: PartitionId) => void;
   /** Is told the uncompressed size of each batch that was stored. */
-  readonly onStored?: (partitionId: PartitionId, bytes: number) => void;
+  readonly countLoad?: (partitionId: PartitionId, bytes: number) => void;
   readonly limits: StreamsLimits;
   /** The maximum number of records in a Kafka client's batch. The default is the limit for all other batches. */
   readonly kafkaBatchRecordsMax?: number;
@@ -103,7 +103,7 @@ export class AppendHandler {
   readonly #verifyInWorker: VerifyInWorker | undefined;
   readonly #rateLimits: RateLimits | undefined;
   readonly #requireSpace: AppendHandlerParts['requireSpace'];
-  readonly #onStored: AppendHandlerParts['onStored'];
+  readonly #countLoad: AppendHandlerParts['countLoad'];
   readonly #limits: StreamsLimits;
   readonly #kafkaLimits: StreamsLimits;
   readonly #featureLevel: () => number;
@@ -122,7 +122,7 @@ export class AppendHandler {
     this.#verifyInWorker = parts.verifyInWorker;
     this.#rateLimits = parts.rateLimits;
     this.#requireSpace = parts.requireSpace;
-    this.#onStored = parts.onStored;
+    this.#countLoad = parts.countLoad;
     this.#limits = parts.limits;
     this.#kafkaLimits = {
       ...parts.limits,
@@ -351,7 +351,7 @@ export class AppendHandler {
     queuePosition?.done();
     const { result } = await proposed;
     if (result.type === 'appended' && !result.repeated) {
-      this.#onStored?.(replica.partitionId, (command as AppendCommand).uncompressedBytes);
+      this.#countLoad?.(replica.partitionId, (command as AppendCommand).uncompressedBytes);
     }
     return result.type === 'maybe-sealed'
       ? this.#proposeRepeat(replica, command as AppendCommand, result, signal)

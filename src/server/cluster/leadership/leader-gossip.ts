@@ -32,6 +32,8 @@ const shortOfSpace = asPartitionId(-2);
 const unfitCauses = asPartitionId(-3);
 /** This sentinel has the loads of the busy partitions in the same way. */
 const busyLoads = asPartitionId(-4);
+/** This sentinel means that the node has the setting cluster.strictZones. */
+const wantsStrictZones = asPartitionId(-5);
 
 export interface Led {
   readonly partitionId: PartitionId;
@@ -49,6 +51,7 @@ export interface LeaderGossipParts {
   readonly led: () => readonly Led[];
   readonly causes: () => readonly UnfitCause[];
   readonly load: () => LoadSample;
+  readonly strictZones: boolean;
   /** The connected nodes, each with a value that identifies the current connection. */
   readonly peers: () => ReadonlyMap<NodeId, unknown>;
   readonly call: (nodeId: NodeId, request: Uint8Array) => Promise<unknown>;
@@ -60,6 +63,7 @@ interface ReceivedAnnouncement {
   readonly causes: readonly UnfitCause[];
   readonly isShortOfSpace: boolean;
   readonly load: LoadSample;
+  readonly strictZones: boolean;
   readonly led: ReadonlyMap<PartitionId, Led>;
 }
 
@@ -127,6 +131,11 @@ export class LeaderGossip {
     return this.#received.get(nodeId)?.isShortOfSpace ?? false;
   }
 
+  /** One node with the setting is enough, so that a node which was added without it cannot lift the rule. */
+  get hasStrictZones(): boolean {
+    return this.#parts.strictZones || [...this.#received.values()].some(({ strictZones }) => strictZones);
+  }
+
   /** The last word of a node that is no longer connected does not count. */
   get loads(): LoadSample[] {
     return [...this.#parts.peers().keys()].flatMap((nodeId) => this.#received.get(nodeId)?.load ?? []);
@@ -177,8 +186,8 @@ export class LeaderGossip {
 
   /** Sends the announcement to each peer that has not been sent it recently on its current connection. */
   #announce(): void {
-    const { environment, led, causes, load, peers, call } = this.#parts;
-    const text = encode(led(), causes(), load());
+    const { environment, led, causes, load, strictZones, peers, call } = this.#parts;
+    const text = encode(led(), causes(), load(), strictZones);
     const request = new TextEncoder().encode(text);
     const nowMs = environment.clock.monotonicMs();
     for (const [nodeId, connection] of peers()) {
@@ -206,12 +215,13 @@ export class LeaderGossip {
 
 type Row = [partitionId: PartitionId, term: number, waitsFor: string, isHeld?: boolean];
 
-function encode(led: readonly Led[], causes: readonly UnfitCause[], load: LoadSample): string {
+function encode(led: readonly Led[], causes: readonly UnfitCause[], load: LoadSample, strictZones: boolean): string {
   const rows = led.map(({ partitionId, term, waitsFor, isHeld }): Row => [partitionId, term, waitsFor, isHeld]);
   if (handicapOf(causes) > 0) rows.push([leadsNoMore, 0, '']);
   if (causes.some(({ code }) => code === 'DISK_FULL')) rows.push([shortOfSpace, 0, '']);
   if (causes.length > 0) rows.push([unfitCauses, 0, JSON.stringify(causes)]);
   if (load.size > 0) rows.push([busyLoads, 0, JSON.stringify([...load])]);
+  if (strictZones) rows.push([wantsStrictZones, 0, '']);
   return JSON.stringify(rows);
 }
 
@@ -226,5 +236,12 @@ function decode(text: string): Omit<ReceivedAnnouncement, 'text'> {
   led.delete(unfitCauses);
   const load = new Map(JSON.parse(led.get(busyLoads)?.waitsFor ?? '[]') as [PartitionId, number][]);
   led.delete(busyLoads);
-  return { causes: stated === undefined ? implied : (JSON.parse(stated) as UnfitCause[]), isShortOfSpace, load, led };
+  const strictZones = led.delete(wantsStrictZones);
+  return {
+    causes: stated === undefined ? implied : (JSON.parse(stated) as UnfitCause[]),
+    isShortOfSpace,
+    load,
+    strictZones,
+    led,
+  };
 }

@@ -34,6 +34,7 @@ export interface NodeLeadershipParts {
   readonly view: () => Pick<ClusterView, 'state' | 'partition'>;
   /** Returns the reason why the reconciliation of a group that this node leads is waiting, or an empty string. */
   readonly waitReason: (partitionId: PartitionId) => string;
+  readonly strictZones: boolean;
   readonly loadScale?: LoadScale | undefined;
 }
 
@@ -62,6 +63,7 @@ export class NodeLeadership {
         })),
       causes: () => this.fitness.causes,
       load: () => this.load.own,
+      strictZones: parts.strictZones,
       peers: () => links.hellos,
       call: (to, request) => links.call(to, leadersMethod, request),
     });

@@ -10,6 +10,9 @@ export interface MembershipAdmin {
   readonly pending: () => readonly PendingSketch[];
   /** Returns the reason why a group's reconciliation is waiting, or an empty string. */
   readonly waitReason: (partitionId: PartitionId) => string;
+  readonly hasStrictZones: () => boolean;
+  /** Returns the partitions that lack a replica only because of strict zones. */
+  readonly shortByZones: () => readonly PartitionId[];
   /** @throws LogboomError the reason why the command was rejected */
   readonly propose: (command: MetadataCommand) => Promise<AppliedResult>;
   readonly approve: (nodeId: NodeId) => Promise<void>;

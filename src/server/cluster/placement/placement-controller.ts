@@ -8,6 +8,7 @@ import {
   nextFeatureLevel,
   nextMove,
   presentNodes,
+  shortByZones,
   verdictOn,
 } from '../../../core/metadata/index.js';
 import { handicapOf, takesReplicas } from '../fitness/fitness.js';
@@ -45,6 +46,7 @@ export interface PlacementControllerParts {
   readonly joins: Pick<JoinHandler, 'arriving'>;
   readonly leadership: Pick<NodeLeadership, 'causesOf' | 'isHeld' | 'load' | 'transfer'>;
   readonly leaders: Pick<Leaders, 'leaderOf'>;
+  readonly zones: { readonly hasStrictZones: boolean };
 }
 
 /** The inputs of planning. If a check finds nothing to do, planning is skipped until they change. */
@@ -56,6 +58,7 @@ interface Situation {
   readonly leaders: readonly (NodeId | undefined)[];
   /** The partitions that the balance by count leaves alone. */
   readonly pinned: readonly PartitionId[];
+  readonly strictZones: boolean;
 }
 
 export class PlacementController {
@@ -66,6 +69,7 @@ export class PlacementController {
   readonly #pauses: TransferPauses;
   readonly #balancer: LoadBalancer;
   #atRest: Situation | undefined;
+  #lastLiveness: Liveness | undefined;
 
   constructor(parts: PlacementControllerParts) {
     this.#parts = parts;
@@ -82,11 +86,19 @@ export class PlacementController {
     return this.#rounds.stop();
   }
 
+  /** The partitions that lack a replica only because of strict zones. Only the metadata leader knows them. */
+  get shortByZones(): readonly PartitionId[] {
+    const { view, zones } = this.#parts;
+    const state = zones.hasStrictZones ? view.leaderState : undefined;
+    return state && this.#lastLiveness ? shortByZones(state, this.#lastLiveness) : [];
+  }
+
   async #checkIfLeader(): Promise<void> {
     const state = this.#parts.view.leaderState;
     if (state !== undefined) await this.#check(state).catch((error: unknown) => this.#failed(error));
     else {
       this.#liveness.reset();
+      this.#lastLiveness = undefined;
       this.#balancer.reset();
       this.#atRest = undefined;
     }
@@ -104,6 +116,7 @@ export class PlacementController {
       }),
     );
     const liveness = this.#liveness.observe(present, alive, nowMs);
+    this.#lastLiveness = liveness;
     const { view } = this.#parts;
     const seenVersion = Math.max(view.state?.tableVersion ?? 0, view.lostVersion);
     if (seenVersion > state.tableVersion) return overtakeVersion(this.#parts.proposals, state, seenVersion);
@@ -126,6 +139,7 @@ export class PlacementController {
       verdicts: present.map((id) => verdictOn(id, liveness, settings)),
       leaders: Array.from(state.partitions.keys(), (id) => this.#parts.leaders.leaderOf(id)),
       pinned: [...this.#balancer.pinned(state)],
+      strictZones: this.#parts.zones.hasStrictZones,
     };
   }
 
@@ -143,8 +157,8 @@ export class PlacementController {
   }
 
   /** Returns whether there was something to move. */
-  async #move({ state, pinned }: Situation, liveness: Liveness): Promise<boolean> {
-    const move = nextMove(state, liveness, { pinned: new Set(pinned) });
+  async #move({ state, pinned, strictZones }: Situation, liveness: Liveness): Promise<boolean> {
+    const move = nextMove(state, liveness, { pinned: new Set(pinned), strictZones });
     if (move !== undefined) await this.#propose(move);
     return move !== undefined;
   }
@@ -221,6 +235,7 @@ export class PlacementController {
 
 const isSame = (one: Situation, other: Situation): boolean =>
   one.state === other.state &&
+  one.strictZones === other.strictZones &&
   areSame(one.verdicts, other.verdicts) &&
   areSame(one.leaders, other.leaders) &&
   areSame(one.pinned, other.pinned);

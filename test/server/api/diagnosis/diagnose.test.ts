@@ -108,3 +108,14 @@ test.each([
   const placements = [{ partition: 1, replicas: Array.from({ length: copies }, () => ({ state: 'settled' })) }];
   expect(membershipFindings(Membership.fromPartial({ members, placements })).map(({ code }) => code)).toEqual(codes);
 });
+
+test.each([
+  [true, 'aab', [{ code: 'TOO_FEW_ZONES', partitions: [1], details: { cause: 'MAJORITY' } }]],
+  [true, 'abc', []],
+  [false, 'aab', []],
+])('with strict zones %s, voters in the zones %s get the findings %j', (strictZones, zones, findings) => {
+  const members = [...zones].map((zone, at) => ({ id: at + 1, zone, state: 'active' }));
+  const replicas = members.map(({ id }) => ({ node: id, role: 'voter', state: 'settled' }));
+  const membership = Membership.fromPartial({ strictZones, members, placements: [{ partition: 1, replicas }] });
+  expect(membershipFindings(membership)).toMatchObject(findings);
+});

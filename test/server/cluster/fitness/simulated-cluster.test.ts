@@ -1,17 +1,21 @@
-/** Fitness and operators' transfers on three simulated nodes. */
+/** Fitness, operators' transfers, load and zones on a few simulated nodes. */
 import { expect, test } from 'vitest';
 import { World } from '../../../../cluster-sim/engine/world.js';
 import { makePlan } from '../../../../cluster-sim/faults/make-plan.js';
 import { Cluster } from '../../../../cluster-sim/nodes/cluster.js';
 import type { SimulatedNode } from '../../../../cluster-sim/nodes/simulated-node.js';
+import type { Plan } from '../../../../cluster-sim/plan.js';
 import { Counts } from '../../../../cluster-sim/report/counts.js';
 import { TimeLine } from '../../../../cluster-sim/report/time-line.js';
 import { settleLater } from '../../../../cluster-sim/simulated-clock.js';
 import { encodeRecordSet, textRecord } from '../../../core/streams/support/records.js';
 
-async function simulate(work: (cluster: Cluster, world: World) => Promise<void>): Promise<void> {
+async function simulate(
+  work: (cluster: Cluster, world: World) => Promise<void>,
+  more: Partial<Plan> = {},
+): Promise<void> {
   const world = new World();
-  const plan = { ...makePlan(1, 'calm', 0), tickMs: 100, electionTicks: 10 };
+  const plan = { ...makePlan(1, 'calm', 0), tickMs: 100, electionTicks: 10, ...more };
   const cluster = new Cluster({ world, plan, counts: new Counts(), timeLine: new TimeLine(false), mutant: undefined });
   const run = async (): Promise<void> => {
     for (const node of cluster.nodes) node.start();
@@ -108,3 +112,39 @@ test("every node reports each node's share of the last minute's appends and byte
     await world.sleep(70_000);
     expect(await loadOf(cluster.nodes[0]!, small!.partition)).toMatchObject({ appendsPerSecond: 0, appendShare: 0 });
   }));
+
+const zones = ['a', 'b', 'c', 'a', 'b', 'c'];
+
+test('with strict zones, a dead machine leaves partitions short, and status says so until one of its nodes is back', () =>
+  simulate(
+    async (cluster, world) => {
+      const api = apiOf(cluster.nodes[0]!);
+      const findings = async () => (await api.call('Diagnose', {}, {})).findings;
+      const zonesOf = async (partition: number) => {
+        const { placements } = await api.call('DescribeMembership', {}, {});
+        const voters = placements[partition]!.replicas.filter(({ role }) => role === 'voter');
+        return voters
+          .map(({ node }) => zones[node - 1]!)
+          .toSorted()
+          .join('');
+      };
+      expect((await findings()).map(({ code }) => code)).not.toContain('TOO_FEW_ZONES');
+      const { placements, members } = await api.call('DescribeMembership', {}, {});
+      expect(members).toHaveLength(6);
+      const [first, second] = placements[1]!.replicas.map(({ node }) => node);
+      const move = { partition: 1, fromNode: first!, toNode: ((second! + 2) % 6) + 1 };
+      expect(await api.call('MovePartition', move, {}).catch(String)).toContain('cluster.strictZones forbids');
+
+      await api.call('SetClusterSetting', { name: 'dead-node-delay-ms', value: '5000' }, {});
+      for (const id of [3, 6]) cluster.node(id)!.crash('process', id === 3 ? 40_000 : 600_000);
+      await world.sleep(30_000);
+      for (const partition of [1, 2, 3]) expect(await zonesOf(partition)).toBe('abc');
+      expect(await zonesOf(0)).toBe('aabbc');
+      expect((await findings()).filter(({ code }) => code === 'TOO_FEW_ZONES')).toMatchObject([
+        { severity: 'degraded', partitions: [1, 2, 3], details: { cause: 'SHORT' } },
+      ]);
+      await world.sleep(40_000);
+      expect((await findings()).map(({ code }) => code)).not.toContain('TOO_FEW_ZONES');
+    },
+    { nodes: 6, tickMs: 200, membership: { replicationFactor: 3, applicationStreams: 0, zones, strictZones: true } },
+  ));

@@ -41,6 +41,7 @@ beforeEach(async () => {
     led: () => leads,
     causes: () => causes,
     load: () => load,
+    strictZones: true,
     peers: () => peers,
     call: async (nodeId, request) => {
       calls.push(nodeId);
@@ -92,9 +93,12 @@ test('what another node says of itself is known, and who watches hears of news o
     environment: { clock, logger: noLogger },
     led: () => [],
     causes: () => [],
+    load: () => new Map(),
+    strictZones: false,
     peers: () => new Map(),
     call: async () => {},
   });
+  expect(other.hasStrictZones).toBe(false);
   let changes = 0;
   other.watch(() => (changes += 1));
   const { handler } = other;
@@ -110,6 +114,7 @@ test('what another node says of itself is known, and who watches hears of news o
   expect([other.causesOf(n2), other.causesOf(n3)]).toEqual([[diskFull], []]);
   expect([1, 2].map((id) => other.isHeld(asPartitionId(id)))).toEqual([false, true]);
   expect([other.isShortOfSpace(n2), other.isShortOfSpace(n3)]).toEqual([true, false]);
+  expect(other.hasStrictZones).toBe(true);
   expect(changes).toBe(1);
 });
 

@@ -51,6 +51,7 @@ function start(): void {
     },
     joins: { arriving: [] },
     leaders: { leaderOf: (id) => leaders.get(id) },
+    zones: { hasStrictZones: false },
     leadership: {
       load,
       causesOf: (id) => (unfit.has(id) ? [{ code: 'SLOW_DISK', message: '' }] : []),

@@ -77,6 +77,7 @@ beforeEach(() => {
         return leaders.get(partitionId);
       },
     },
+    zones: { hasStrictZones: false },
     leadership: {
       causesOf: (nodeId) => (full.has(nodeId) ? [diskFull] : (unfit.get(nodeId) ?? [])),
       load: new AppendLoad(clock, () => []),

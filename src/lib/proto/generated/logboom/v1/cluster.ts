@@ -132,6 +132,10 @@ export interface DescribeMembershipResponse {
   readonly settings: readonly ClusterSetting[];
   /** The feature level in effect, which every member supports. It decides which commands and formats may be written. */
   readonly featureLevel: number;
+  /** Whether a node has the setting cluster.strictZones. */
+  readonly strictZones: boolean;
+  /** The partitions that lack a replica, or keep one on a dead or draining node, only because of that setting. */
+  readonly shortByZones: readonly number[];
 }
 
 export interface Member {
@@ -1901,7 +1905,17 @@ export const DescribeMembershipRequest: MessageFns<DescribeMembershipRequest> = 
 };
 
 function createBaseDescribeMembershipResponse(): DescribeMembershipResponse {
-  return { clusterId: "", tableVersion: 0, members: [], pending: [], placements: [], settings: [], featureLevel: 0 };
+  return {
+    clusterId: "",
+    tableVersion: 0,
+    members: [],
+    pending: [],
+    placements: [],
+    settings: [],
+    featureLevel: 0,
+    strictZones: false,
+    shortByZones: [],
+  };
 }
 
 export const DescribeMembershipResponse: MessageFns<DescribeMembershipResponse> = {
@@ -1926,6 +1940,16 @@ export const DescribeMembershipResponse: MessageFns<DescribeMembershipResponse> 
     }
     if (message.featureLevel !== 0) {
       writer.uint32(56).uint32(message.featureLevel);
+    }
+    if (message.strictZones !== false) {
+      writer.uint32(64).bool(message.strictZones);
+    }
+    if (message.shortByZones.length !== 0) {
+      writer.uint32(74).fork();
+      for (const v of message.shortByZones) {
+        writer.uint32(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -1999,6 +2023,32 @@ export const DescribeMembershipResponse: MessageFns<DescribeMembershipResponse> 
             message.featureLevel = reader.uint32();
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.strictZones = reader.bool();
+            continue;
+          }
+          case 9: {
+            if (tag === 72) {
+              message.shortByZones.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 74) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.shortByZones.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2023,6 +2073,8 @@ export const DescribeMembershipResponse: MessageFns<DescribeMembershipResponse> 
     message.placements = object.placements?.map((e) => PartitionPlacement.fromPartial(e)) || [];
     message.settings = object.settings?.map((e) => ClusterSetting.fromPartial(e)) || [];
     message.featureLevel = object.featureLevel ?? 0;
+    message.strictZones = object.strictZones ?? false;
+    message.shortByZones = object.shortByZones?.map((e) => e) || [];
     return message;
   },
 };
