@@ -34,9 +34,13 @@ done
 
 cd "$(dirname "$0")"
 if [ -f logboom.yaml ]; then
-  name=logboom
+  user=logboom name=logboom
+  # Nodes that share a machine have their ids in the names of their units and directories.
+  for unit in logboom-[0-9]*.service; do
+    [ ! -f "$unit" ] || name=${unit%.service}
+  done
 elif [ -f agent.yaml ]; then
-  name=logboom-agent
+  user=logboom-agent name=logboom-agent
 else
   fail "$PWD is not a folder that \`logboom cluster setup\` wrote"
 fi
@@ -63,10 +67,10 @@ for file in ca.pem node.key; do
   fi
 done
 
-id $name >/dev/null 2>&1 || useradd --system --user-group --home-dir /var/lib/$name --shell /usr/sbin/nologin $name
+id $user >/dev/null 2>&1 || useradd --system --user-group --home-dir /var/lib/$name --shell /usr/sbin/nologin $user
 # A service has this PATH, which lacks a Node.js in someone's home directory.
-(cd / && runuser -u $name -- env PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin logboom --version >/dev/null) ||
-  fail "the user $name cannot run logboom: install Node.js and the package below /usr or /usr/local"
+(cd / && runuser -u $user -- env PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin logboom --version >/dev/null) ||
+  fail "the user $user cannot run logboom: install Node.js and the package below /usr or /usr/local"
 
 # put FILE DIRECTORY OWNER MODE
 put() {
@@ -88,12 +92,12 @@ for file in *; do
   case $file in
     install.sh) ;;
     *.service) put "$file" "$units" root 644 ;;
-    *) [ ! -f "$file" ] || put "$file" "$target" $name 600 ;;
+    *) [ ! -f "$file" ] || put "$file" "$target" $user 600 ;;
   esac
 done
 # A restore needs the directory before systemd would create it.
 install -d -m 700 /var/lib/$name
-chown $name: /var/lib/$name
+chown $user: /var/lib/$name
 
 systemctl daemon-reload
 [ $start = yes ] || exit 0

@@ -18,9 +18,10 @@ import {
 import {
   agentConfiguration,
   clientVariables,
-  founderConfiguration,
   joinerConfiguration,
   joinerConsoleUrls,
+  joinerFiles,
+  nodeConfiguration,
   serviceFiles,
   tokenFiles,
 } from './contents.js';
@@ -29,29 +30,43 @@ import { folderOf, SetupDirectory } from './directory.js';
 import type { Files } from './directory.js';
 import { addressOf, parseEndpoint, parseFounders, parseLoadBalancer, requireFit, requireOwnName } from './hosts.js';
 import type { Machine } from './hosts.js';
-import type { ClusterOptions, RunOptions } from './options.js';
-import { asAdministrator, firstSteps, installCommand, registerStep, startStep, step, writeReport } from './report.js';
+import { chooseRoom, endpointsOn, nodesOn, nodesPerMachine, savedRoom } from './layout.js';
+import type { ClusterOptions, RunOptions, SavedOptions } from './options.js';
+import {
+  admitCommand,
+  asAdministrator,
+  firstSteps,
+  installCommand,
+  registerStep,
+  startStep,
+  step,
+  writeReport,
+} from './report.js';
 
 export async function createCluster(context: CommandContext, run: RunOptions, options: ClusterOptions): Promise<void> {
   const directory = new SetupDirectory(run.out);
   const machines = parseFounders(options.nodes, options.inPlace === true);
-  const plan: Plan = { directory, options, machines, balancer: parseLoadBalancer(options.loadBalancer, machines) };
+  const nodes = nodesOn(options, machines);
+  const saved = (await directory.isEmpty()) ? undefined : await directory.savedOptions();
+  const room = saved === undefined ? chooseRoom(options, nodes.length) : savedRoom(saved);
+  const balancer = parseLoadBalancer(options.loadBalancer, machines);
+  const plan: Plan = { directory, options, machines, nodes, room, balancer };
   const secrets = await readSecrets(options);
   const folders = foldersOf(plan, secrets);
   requireUsableDirectory(plan, run.sharedDirectory === true);
-  if (!(await directory.isEmpty())) requireSameOptions(run.out, await directory.savedOptions(), options);
+  if (saved !== undefined) requireSameOptions(run.out, saved, options);
   const missing = [...folders].filter(([name]) => !directory.has(name));
   const kept = [...folders.keys()].filter((name) => directory.has(name)).map((name) => directory.pathOf(name));
 
   const warnings = [...warningsOf(plan), ...warningsOfCredentials(secrets['credentials.env'])];
   if (!run.skipChecks && kept.length === 0) {
-    warnings.push(...(await checkHosts([...machines, ...(plan.balancer ? [plan.balancer] : [])])));
+    warnings.push(...(await checkHosts([...machines, ...(balancer ? [balancer] : [])])));
     warnings.push(...(await checkIssuer(context, options.oidcIssuer)));
     warnings.push(...(await checkBucket(context, options.repository, secrets['credentials.env'])));
   }
   for (const [name, makeFiles] of missing) await directory.create(name, await makeFiles());
   const written = missing.map(([name]) => directory.pathOf(name));
-  await writeReport(context, { written, kept, warnings, steps: firstSteps(plan) });
+  await writeReport(context, { written, kept, warnings, steps: firstSteps(plan), room });
 }
 
 /**
@@ -59,19 +74,19 @@ export async function createCluster(context: CommandContext, run: RunOptions, op
  * the others read the CA and the tokens from it, so the folders of two runs fit together.
  */
 function foldersOf(plan: Plan, secrets: Files): Map<string, () => Promise<Files>> {
-  const { directory, options, machines, balancer } = plan;
+  const { directory, options, nodes, room, balancer } = plan;
   const folders = new Map<string, () => Promise<Files>>();
   const tokens = tokenFiles(options);
   folders.set('admin', async () => {
     const { key, certificate } = await newAuthority();
-    const saved = `${JSON.stringify(options, null, 2)}\n`;
+    const saved = `${JSON.stringify({ ...options, room }, null, 2)}\n`;
     return { ...tokens, 'ca.key': key, 'ca.pem': certificate, 'env.sh': clientVariables(plan), 'setup.json': saved };
   });
-  for (const machine of machines) {
-    const configuration = founderConfiguration(plan, machine);
+  for (const machine of nodes) {
+    const configuration = nodeConfiguration(plan, machine);
     folders.set(folderOf(machine), async () => ({
       ...secrets,
-      ...(await serviceFiles(options, 'logboom.service')),
+      ...(await serviceFiles(options, machine)),
       ...(await identityFiles(await directory.authority(), machine, balancer ? [balancer.host] : [])),
       'logboom.yaml': configuration,
       'ca.pem': await directory.read('admin', 'ca.pem'),
@@ -79,7 +94,7 @@ function foldersOf(plan: Plan, secrets: Files): Map<string, () => Promise<Files>
     }));
   }
   return folders.set('agent', async () => ({
-    ...(await serviceFiles(options, 'logboom-agent.service')),
+    ...(await serviceFiles(options)),
     'agent.yaml': agentConfiguration(plan),
     'ca.pem': await directory.read('admin', 'ca.pem'),
     'agent.token': await directory.read('admin', 'agent.token'),
@@ -91,7 +106,7 @@ async function identityFiles(authority: Authority, { id, host }: Machine, shared
   return { 'node.key': key, 'node.pem': await issueCertificate(authority, id, key, [host, ...shared]) };
 }
 
-function requireSameOptions(out: string, saved: ClusterOptions, given: ClusterOptions): void {
+function requireSameOptions(out: string, { room: _room, ...saved }: SavedOptions, given: ClusterOptions): void {
   const flags = (Object.keys({ ...saved, ...given }) as (keyof ClusterOptions)[])
     .filter((key) => !isDeepStrictEqual(saved[key], given[key]))
     .map((key) => `--${key.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`);
@@ -112,7 +127,7 @@ function warningsOf({ machines: { length }, options }: Plan): string[] {
 }
 
 const lastIdOf = (options: ClusterOptions, nodes: readonly Machine[]): number =>
-  Math.max(options.nodes.split(',').length, ...nodes.map(({ id }) => id));
+  Math.max(options.nodes.split(',').length * nodesPerMachine(options), ...nodes.map(({ id }) => id));
 
 export async function addNode(context: CommandContext, run: RunOptions, address: string): Promise<void> {
   if (address.includes(',')) throw new UsageError('--add-node takes one node: run the command once for each');
@@ -121,32 +136,41 @@ export async function addNode(context: CommandContext, run: RunOptions, address:
   const options = await directory.savedOptions();
   const nodes = await directory.nodes();
   const [model] = nodes;
-  const existing = nodes.find((node) => addressOf(node) === addressOf(endpoint));
-  const machine = existing ?? { id: lastIdOf(options, nodes) + 1, ...endpoint };
-  const folder = directory.pathOf(folderOf(machine));
-  const urls = joinerConsoleUrls(model, machine);
+  const added: Machine[] = [];
+  const own = endpointsOn(options, endpoint).map((each): Machine => {
+    const existing = nodes.find((node) => addressOf(node) === addressOf(each));
+    if (existing === undefined) added.push({ id: lastIdOf(options, nodes) + added.length + 1, ...each });
+    return existing ?? (added.at(-1) as Machine);
+  });
+  const pathOf = (node: Machine): string => directory.pathOf(folderOf(node));
+  const kept = own.filter((node) => !added.includes(node));
+  const urls = own.flatMap((node) => joinerConsoleUrls(model, node));
+  const admission = own.length === 1 ? 'Admit it, once it runs:' : 'Admit them, once they run:';
   const steps = [
-    startStep({ directory, options }, [machine]),
-    step('Admit it, once it runs:', asAdministrator(directory), `logboom cluster add ${machine.id}`),
+    startStep({ directory, options }, own),
+    step(admission, asAdministrator(directory), ...own.map(admitCommand)),
     ...(urls.length > 0 ? [registerStep(urls)] : []),
   ];
-  if (existing) {
-    const warnings = [
-      `${addressOf(existing)} is node ${existing.id} already. If it has lost its disk, admit it with \`logboom cluster replace ${existing.id}\` instead`,
-    ];
-    return writeReport(context, { written: [], kept: [folder], warnings, steps });
+  if (added.length === 0) {
+    const warnings = kept.map(
+      (node) =>
+        `${addressOf(node)} is node ${node.id} already. If it has lost its disk, admit it with \`logboom cluster replace ${node.id}\` instead`,
+    );
+    return writeReport(context, { written: [], kept: kept.map(pathOf), warnings, steps });
   }
 
-  if (nodes.length >= nodesMax) throw new UsageError(`${run.out} has ${nodesMax} nodes, which is a cluster's maximum`);
-  requireFit(machine, nodes, options.inPlace === true);
+  if (nodes.length + added.length > nodesMax)
+    throw new UsageError(`${run.out} has ${nodes.length} nodes, and a cluster's maximum is ${nodesMax}`);
+  const others = nodes.filter((node) => !kept.includes(node));
+  for (const node of added) requireFit(node, others, options.inPlace === true);
   const authority = await directory.authority();
   const identity = await readIdentity(directory, model, authority);
   if (identity === undefined)
     throw new UsageError(foreignCertificate(directory, model), 'Set the new node up by hand.');
   const shared = identity.hosts.filter((host) => host !== model.host);
-  for (const name of shared) requireOwnName(name, [machine]);
-  const peers = nodes.map(({ configuration }) => advertisedLinkAddress(configuration));
-  const warnings = run.skipChecks ? [] : await checkHosts([machine]);
+  for (const name of shared) requireOwnName(name, added);
+  const peers = others.map(({ configuration }) => advertisedLinkAddress(configuration));
+  const warnings = run.skipChecks ? [] : await checkHosts([endpoint]);
   const { repository } = model.configuration.snapshots;
   if (!isBucket(repository) && !options.inPlace)
     warnings.push(`the repository ${repository} is a directory: all nodes must mount one file system there`);
@@ -154,17 +178,20 @@ export async function addNode(context: CommandContext, run: RunOptions, address:
     warnings.push(
       'the first node was set up alone: see "Grow a single node into a cluster" in docs/operate/cluster.md',
     );
-  await directory.create(folderOf(machine), {
-    ...(await directory.filesOf(folderOf(model))),
-    ...(await identityFiles(authority, machine, shared)),
-    'logboom.yaml': joinerConfiguration(model, machine, peers),
-  });
+  for (const node of added) {
+    await directory.create(folderOf(node), {
+      ...joinerFiles(await directory.filesOf(folderOf(model)), model, node),
+      ...(await identityFiles(authority, node, shared)),
+      'logboom.yaml': joinerConfiguration(model, node, peers),
+    });
+  }
+  const written = added.map(pathOf);
   const compare = step(
-    `${folder} is a copy of ${folderOf(model)}. Add what you changed only on the machines, such as tokens.yaml.`,
+    `${written.length === 1 ? written[0] : 'Each new folder'} is a copy of ${folderOf(model)}. Add what you changed only on the machines, such as tokens.yaml.`,
   );
   await writeReport(context, {
-    written: [folder],
-    kept: [],
+    written,
+    kept: kept.map(pathOf),
     warnings,
     steps: options.inPlace ? steps : [compare, ...steps],
   });

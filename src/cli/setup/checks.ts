@@ -74,7 +74,7 @@ export async function checkBucket(context: CommandContext, url: string, credenti
     const clusters = await probeRepository(url, context.signal);
     if (clusters.length === 0) return [];
     return [
-      `the repository has snapshots of cluster ${clusters.join(', ')}. To restore them, run install.sh with --no-start: see docs/operate/restore.md`,
+      `the repository has snapshots of cluster ${clusters.join(', ')}. To restore them, set the cluster up with the --partitions that it had, and run install.sh with --no-start: see docs/operate/restore.md`,
     ];
   } catch (error) {
     if (isLogboomError(error))

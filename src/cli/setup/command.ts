@@ -16,6 +16,9 @@ those machines. See docs/operate/production.md.
 A node is a host name or an IP address, by which clients and the other nodes
 reach it. With HOST:PORT or [IPV6]:PORT, its ports begin there and not at 7400.
 
+With --nodes-per-machine, the nodes of a machine share its cores and memory, and
+their ports are ten apart. No machine gets the majority of a partition.
+
 A folder that exists is never written again, so you can edit its files, and
 repeat an interrupted run. --add-node copies the first node's files with your
 edits. --renew replaces only the nodes' certificates.
@@ -53,7 +56,8 @@ export function addSetupCommand(cluster: Command, io: CommandIo): void {
         .argParser(durationArgument)
         .default(durationArgument('30d'), '30d'),
     )
-    .option('--partitions <n>', 'number of partitions, which cannot change later', positiveArgument)
+    .option('--partitions <n>', 'cannot change later; by default enough for ten times the nodes', positiveArgument)
+    .option('--nodes-per-machine <n>', 'for large machines: one node for every four to eight cores', positiveArgument)
     .option('--alertmanager <url>', 'Alertmanager that gets all alerts; can be repeated', repeated)
     .option('--webhook <url>', 'webhook that gets all alerts; can be repeated', repeated)
     .option('--agent-topics <topics>', "topics that the agents' token may create and append to", '*')
@@ -69,7 +73,7 @@ export function addSetupCommand(cluster: Command, io: CommandIo): void {
     .requiredOption('--out <dir>', 'directory for the folders')
     .option('--skip-checks', 'try neither the hosts, the bucket nor the provider')
     .addOption(
-      new Option('--add-node <host>', 'write the folder of one more node')
+      new Option('--add-node <host>', 'write the folders of one more machine')
         .argParser(joined)
         .conflicts([...ofNewCluster, 'loadBalancer', 'renew']),
     )

@@ -17,12 +17,17 @@ import { folderOf } from './directory.js';
 import type { Files, SetupDirectory, WrittenNode } from './directory.js';
 import { addressOf } from './hosts.js';
 import type { Endpoint, Machine } from './hosts.js';
-import type { ClusterOptions } from './options.js';
+import { nodesPerMachine, serviceNameOf } from './layout.js';
+import type { ClusterOptions, Room } from './options.js';
 
 export interface Plan {
   readonly directory: SetupDirectory;
   readonly options: ClusterOptions;
+  /** The first node of each machine. These form the cluster. */
   readonly machines: readonly Machine[];
+  /** All nodes, including those that join. */
+  readonly nodes: readonly Machine[];
+  readonly room: Room;
   readonly balancer: Endpoint | undefined;
 }
 
@@ -38,8 +43,8 @@ const listenHostOf = ({ host }: Endpoint): string => (isLoopback(host) ? host : 
 
 const consoleUrlOf = (machine: Machine): string => new URL(`https://${addressOf(machine, 'api')}`).origin;
 
-export const consoleUrls = ({ machines, balancer }: Plan): string[] =>
-  balancer ? [new URL(`https://${addressOf(balancer)}`).origin] : machines.map(consoleUrlOf);
+export const consoleUrls = ({ nodes, balancer }: Plan): string[] =>
+  balancer ? [new URL(`https://${addressOf(balancer)}`).origin] : nodes.map(consoleUrlOf);
 
 /** People sign in at a new node's own address if they do so at the model's, and not only at a load balancer. */
 export function joinerConsoleUrls(model: WrittenNode, machine: Machine): string[] {
@@ -48,11 +53,18 @@ export function joinerConsoleUrls(model: WrittenNode, machine: Machine): string[
 }
 
 /** @throws LogboomError CONFIGURATION_INVALID if the node would refuse it */
-export function founderConfiguration(plan: Plan, machine: Machine): string {
-  const { directory, options, machines } = plan;
-  const home = options.inPlace ? path.resolve(directory.pathOf(folderOf(machine))) : '/etc/logboom';
+export function nodeConfiguration(plan: Plan, machine: Machine): string {
+  const { directory, options, machines, room } = plan;
+  const service = serviceNameOf(options, machine);
+  const home = options.inPlace ? path.resolve(directory.pathOf(folderOf(machine))) : `/etc/${service}`;
   const file = (name: string): string => quote(`${home}/${name}`);
   const founders = machines.length === 1 ? [] : machines.map((each) => `${each.id}@${addressOf(each, 'peers')}`);
+  const members = machines.some(({ id }) => id === machine.id)
+    ? `nodes: ${quote(founders)}`
+    : `join: ${quote(machines.map((each) => addressOf(each, 'peers')))}`;
+  const isShared = machine.zone !== undefined;
+  const sharing = `zone: ${quote(machine.zone)}\nnodesOnMachine: ${nodesPerMachine(options)}\n`;
+  const growth = `  # A busy topic grows by itself, up to this many shards.\n  maxShards: ${room.maxShards}\n`;
   const signIn = `oidc:
   issuer: ${quote(options.oidcIssuer)}
   clientId: ${quote(options.oidcClientId)}
@@ -65,12 +77,12 @@ nodeId: ${machine.id}
 advertisedAddresses: ${quote([addressOf(machine)])}
 host: ${quote(listenHostOf(machine))}
 port: ${machine.port}
-dataDir: ${options.inPlace ? file('data') : '/var/lib/logboom/data'}
-# This cannot change after the first start.
-partitions: ${options.partitions ?? settings.partitions.default}
+dataDir: ${options.inPlace ? file('data') : `/var/lib/${service}/data`}
+${isShared ? sharing : ''}# This cannot change after the first start.
+partitions: ${room.partitions}
 cluster:
-  nodes: ${quote(founders)}
-  linkCertificateFile: ${file('node.pem')}
+  ${members}
+${isShared ? '  strictZones: true\n' : ''}  linkCertificateFile: ${file('node.pem')}
   linkKeyFile: ${file('node.key')}
   linkCaFile: ${file('ca.pem')}
 tls:
@@ -95,7 +107,7 @@ newTopics:
   # Agents and other senders create the topics that they may append to.
   right: append
   retentionAgeMs: ${formatDurationMs(options.retention)}
-alerts:
+${room.maxShards > 0 ? growth : ''}alerts:
   alertmanagerUrls: ${quote(options.alertmanager ?? [])}
   webhookUrls: ${quote(options.webhook ?? [])}
   externalUrl: ${quote(consoleUrls(plan)[0])}
@@ -107,10 +119,11 @@ export function joinerConfiguration(model: WrittenNode, machine: Machine, peers:
   const home = path.dirname(model.configuration.cluster.linkKeyFile);
   const isInPlace = path.basename(home) === folderOf(model);
   const newHome = isInPlace ? path.join(home, '..', folderOf(machine)) : home;
-  const document = parseDocument(model.text.replaceAll(home, () => newHome));
+  const document = parseDocument(renamed(model.text, model, machine).replaceAll(home, () => newHome));
   for (const key of ['nodeName', 'zone', 'cluster.nodes', 'cluster.linkHost', 'kafka.advertisedAddress'])
     for (const keys of [[key], key.split('.')]) if (document.hasIn(keys)) document.deleteIn(keys);
   document.set('nodeId', machine.id);
+  if (machine.zone !== undefined) document.set('zone', machine.zone);
   document.set('advertisedAddresses', [addressOf(machine)]);
   document.set('port', machine.port);
   for (const key of ['host', 'httpHost'] as const)
@@ -119,6 +132,24 @@ export function joinerConfiguration(model: WrittenNode, machine: Machine, peers:
   const urls = joinerConsoleUrls(model, machine);
   if (urls.length > 0) document.setIn(['oidc', 'consoleUrls'], [...model.configuration.oidc.consoleUrls, ...urls]);
   return validated(document.toString({ lineWidth: 0 }));
+}
+
+/** Turns the model's unit and directories into the new node's. They have a number only where nodes share a machine. */
+function renamed(text: string, model: Machine, machine: Machine): string {
+  if (machine.zone === undefined) return text;
+  const name = new RegExp(`(^|/etc/|/var/lib/|StateDirectory=)logboom-${model.id}\\b`, 'g');
+  return text.replaceAll(name, `$1logboom-${machine.id}`);
+}
+
+/** Returns the files of the model's folder, with its unit made over for the new node. */
+export function joinerFiles(files: Files, model: Machine, machine: Machine): Files {
+  return Object.fromEntries(
+    Object.entries(files).map(([name, content]) =>
+      name.endsWith('.service')
+        ? [renamed(name, model, machine), renamed(content.toString(), model, machine)]
+        : [name, content],
+    ),
+  );
 }
 
 function validated(text: string): string {
@@ -178,7 +209,18 @@ unset LOGBOOM_TOKEN
 `;
 }
 
-export async function serviceFiles({ inPlace }: ClusterOptions, unit: string): Promise<Files> {
-  const read = (name: string): Promise<Buffer> => readFile(packageFile(`deploy/systemd/${name}`));
-  return inPlace ? {} : { [unit]: await read(unit), 'install.sh': await read('install.sh') };
+const readSystemdFile = (name: string): Promise<string> => readFile(packageFile(`deploy/systemd/${name}`), 'utf8');
+
+/** Returns the unit and the installer of a node, or without one, of an agent. */
+export async function serviceFiles(options: ClusterOptions, node?: Machine): Promise<Files> {
+  if (options.inPlace) return {};
+  const installer = { 'install.sh': await readSystemdFile('install.sh') };
+  if (node === undefined)
+    return { ...installer, 'logboom-agent.service': await readSystemdFile('logboom-agent.service') };
+  const name = serviceNameOf(options, node);
+  const limit = node.zone === undefined ? '' : `MemoryMax=${Math.floor(100 / nodesPerMachine(options))}%\n`;
+  const unit = (await readSystemdFile('logboom.service'))
+    .replaceAll('/etc/logboom/', `/etc/${name}/`)
+    .replace('StateDirectory=logboom\n', `${limit}StateDirectory=${name}\n`);
+  return { ...installer, [`${name}.service`]: unit };
 }

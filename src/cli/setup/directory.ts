@@ -13,7 +13,7 @@ import { UsageError } from '../common/failure.js';
 import type { Authority } from './authority.js';
 import { parseEndpoint } from './hosts.js';
 import type { Machine } from './hosts.js';
-import type { ClusterOptions } from './options.js';
+import type { SavedOptions } from './options.js';
 
 /** The contents of a folder's files, by name. */
 export type Files = Readonly<Record<string, string | Buffer>>;
@@ -53,7 +53,7 @@ export class SetupDirectory {
     return !this.has() || (await readdir(this.#root)).every((name) => name.startsWith(stagingPrefix));
   }
 
-  async savedOptions(): Promise<ClusterOptions> {
+  async savedOptions(): Promise<SavedOptions> {
     if (!this.has('admin', 'setup.json'))
       throw new UsageError(
         `${this.#root} ${(await this.isEmpty()) ? 'has' : 'is not empty, and has'} no admin/setup.json of an earlier run`,
@@ -61,7 +61,7 @@ export class SetupDirectory {
       );
     const text = await this.read('admin', 'setup.json');
     try {
-      const saved = JSON.parse(text) as ClusterOptions;
+      const saved = JSON.parse(text) as SavedOptions;
       if (typeof saved.nodes === 'string') return saved;
     } catch {
       // The error below covers this case too.

@@ -14,6 +14,8 @@ export interface Endpoint {
 /** `port` is the node's gRPC port. */
 export interface Machine extends Endpoint {
   readonly id: number;
+  /** It names the machine, and is set only if that has several nodes. */
+  readonly zone?: string;
 }
 
 export const portOffsets = { grpc: 0, metrics: 1, peers: 2, ...listenerPortOffsets } as const;
@@ -82,7 +84,7 @@ export function requireFit(machine: Endpoint, others: readonly Endpoint[], isInP
     if (!isInPlace)
       throw new UsageError(
         `two nodes are on ${host}, where they would share their files and fail together`,
-        'Give each node a machine. For a trial on this one, set up a cluster with --in-place.',
+        'Name each machine once; --nodes-per-machine puts several nodes on each. For a trial on this one, set up a cluster with --in-place.',
       );
     if (Math.abs(other.port - port) < portsPerNode)
       throw new UsageError(

@@ -9,6 +9,7 @@ export interface ClusterOptions {
   /** The age in milliseconds, or 0 for no limit. */
   readonly retention: number;
   readonly partitions?: number;
+  readonly nodesPerMachine?: number;
   readonly loadBalancer?: string;
   readonly alertmanager?: readonly string[];
   readonly webhook?: readonly string[];
@@ -19,6 +20,18 @@ export interface ClusterOptions {
   readonly oidcScopes?: string;
   readonly oidcGroupsClaim?: string;
   readonly inPlace?: boolean;
+}
+
+/** How far a cluster can grow. */
+export interface Room {
+  readonly partitions: number;
+  /** With 0, no topic grows by itself. */
+  readonly maxShards: number;
+}
+
+/** The room is saved too, because a later release may choose another one for the same options. */
+export interface SavedOptions extends ClusterOptions {
+  readonly room?: Room;
 }
 
 export interface RunOptions {

@@ -2,6 +2,7 @@
 import path from 'node:path';
 import { toJsonLine } from '../common/context.js';
 import type { CommandContext } from '../common/context.js';
+import { plural } from '../common/format.js';
 import { isBucket } from './checks.js';
 import { agentGroup, consoleUrls, shellWord } from './contents.js';
 import type { Plan } from './contents.js';
@@ -9,6 +10,7 @@ import { folderOf } from './directory.js';
 import type { SetupDirectory } from './directory.js';
 import { addressOf, portOffsets } from './hosts.js';
 import type { Machine } from './hosts.js';
+import type { Room } from './options.js';
 
 export interface Step {
   readonly what: string;
@@ -20,16 +22,18 @@ export interface Report {
   readonly kept: readonly string[];
   readonly warnings: readonly string[];
   readonly steps: readonly Step[];
+  readonly room?: Room;
 }
 
 export const step = (what: string, ...commands: readonly string[]): Step => ({ what, commands });
 
 export async function writeReport(context: CommandContext, report: Report): Promise<void> {
   if (context.format === 'json') return context.output.write(toJsonLine(report));
-  const { written, kept, warnings, steps } = report;
+  const { written, kept, warnings, steps, room } = report;
   const lines = [
     ...written.map((name) => `wrote ${name}`),
     ...kept.map((name) => `kept ${name} as it is`),
+    ...(room === undefined ? [] : [roomText(room)]),
     ...steps.flatMap(({ what, commands }, index) => [
       `\n${index + 1}. ${what}`,
       ...commands.map((command) => `     ${command}`),
@@ -37,6 +41,12 @@ export async function writeReport(context: CommandContext, report: Report): Prom
   ];
   await context.output.write(`${lines.join('\n')}\n`);
   for (const warning of warnings) context.note(`warning: ${warning}`);
+}
+
+function roomText({ partitions, maxShards }: Room): string {
+  const growth =
+    maxShards > 1 ? ` A busy topic grows by itself, to at most ${maxShards} shards (newTopics.maxShards).` : '';
+  return `\nThe cluster has ${plural(partitions, 'partition')}, a number that cannot change later, and can spread its leaders over as many nodes.${growth}`;
 }
 
 export const installCommand = (directory: SetupDirectory, folder: string, host: string): string =>
@@ -59,11 +69,13 @@ export function startStep(
 export const asAdministrator = (directory: SetupDirectory): string =>
   `. ${shellWord(path.resolve(directory.pathOf('admin', 'env.sh')))}`;
 
-function preparations({ options, machines }: Plan): Step[] {
+export const admitCommand = ({ id }: Machine): string => `logboom cluster add ${id}`;
+
+function preparations({ options, nodes }: Plan): Step[] {
   const { repository, inPlace, credentialsFile } = options;
   if (inPlace) return isBucket(repository) ? [step("Export the bucket's credentials in this shell.")] : [];
   const ports = (...listeners: readonly (keyof typeof portOffsets)[]): string =>
-    [...new Set(machines.flatMap(({ port }) => listeners.map((name) => port + portOffsets[name])))].join(', ');
+    [...new Set(nodes.flatMap(({ port }) => listeners.map((name) => port + portOffsets[name])))].join(', ');
   const firewall = step(
     `Open the ports ${ports('grpc', 'peers')} between the nodes, and ${ports('grpc', 'api', 'kafka', 'postgres')} for clients.`,
   );
@@ -80,7 +92,8 @@ export const registerStep = (urls: readonly string[]): Step =>
   step(`Register at the provider as redirect URI: ${urls.map((url) => `${url}/v1/sign-in/callback`).join(' ')}`);
 
 export function firstSteps(plan: Plan): Step[] {
-  const { directory, options, machines } = plan;
+  const { directory, options, machines, nodes } = plan;
+  const joiners = nodes.slice(machines.length);
   const urls = consoleUrls(plan);
   const signIn = [
     registerStep(urls),
@@ -91,13 +104,14 @@ export function firstSteps(plan: Plan): Step[] {
   ];
   return [
     ...preparations(plan),
-    startStep(plan, machines),
+    startStep(plan, nodes),
     step(
       'The nodes answer some seconds after the last has started. Then check the cluster and its repository:',
       asAdministrator(directory),
       'logboom cluster status',
       'logboom snapshot create --all',
     ),
+    ...(joiners.length > 0 ? [step("Admit each machine's further nodes:", ...joiners.map(admitCommand))] : []),
     step(
       `Start agents, and give their group "${agentGroup}" work with \`logboom pipeline apply\`:`,
       options.inPlace
@@ -109,7 +123,7 @@ export function firstSteps(plan: Plan): Step[] {
       `Open the console at ${urls[0]}. Give colleagues' browsers a load balancer with its own certificate: if they trust ${directory.pathOf('admin', 'ca.pem')}, whoever has ca.key can pose as any website.`,
     ),
     step(
-      `Let only Prometheus reach the metrics, which need no token: ${machines.map((each) => addressOf(each, 'metrics')).join(', ')}.`,
+      `Let only Prometheus reach the metrics, which need no token: ${nodes.map((each) => addressOf(each, 'metrics')).join(', ')}.`,
     ),
     step(
       `Back up ${directory.pathOf()} as a secret. Renew the certificates within two years:`,

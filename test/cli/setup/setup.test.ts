@@ -143,6 +143,10 @@ test.each([
   ['localhost --agent-topics a,,b', '--agent-topics'],
   ['localhost --oidc-client-id logs', 'needs both'],
   ['localhost --oidc-scopes groups', 'needs both'],
+  ['localhost --nodes-per-machine 2', 'needs three machines'],
+  [`${three} --nodes-per-machine 22`, 'at most 64 nodes'],
+  ['localhost:65520,::1,127.0.0.2 --nodes-per-machine 2', 'first port must be'],
+  ['localhost:7400,localhost:7410,localhost:7420 --in-place --nodes-per-machine 2', 'named twice'],
   ['localhost --renew', 'cannot be used with'],
 ])('--nodes %s is refused, and nothing is written', async (line, said) => {
   const { create, out } = await makePlace();
@@ -231,4 +235,73 @@ test("--renew replaces only this CA's certificates, and never makes another CA",
   rmSync(file('admin/ca.key'));
   expect(await run('--renew')).toMatchObject(refusal('ca.key is missing'));
   expect(after).toMatchObject(all());
+});
+
+test.each([
+  ['localhost', 16],
+  [three, 32],
+  [`${three},127.0.0.4,127.0.0.5`, 64],
+])('the cluster of %s gets %i partitions and topics that grow, and the report says so', async (nodes, partitions) => {
+  const { create, settingsOf } = await makePlace();
+  expect((await create(nodes)).text).toMatch(new RegExp(`has ${partitions} partitions.*at most ${partitions} shards`));
+  expect(settingsOf(1)).toMatchObject({ partitions, newTopics: { maxShards: partitions } });
+});
+
+test('a second run keeps the partitions of the first, also of one by release 0.4.0', async () => {
+  const { create, file, read, settingsOf } = await makePlace();
+  await create();
+  const { room, ...options } = JSON.parse(read('admin/setup.json')) as { room: object };
+  for (const [saved, partitions, maxShards] of [
+    [{ ...options, room }, 32, 32],
+    [options, 8, 0],
+  ] as const) {
+    writeFileSync(file('admin/setup.json'), JSON.stringify(saved));
+    rmSync(file('node-3'), { recursive: true });
+    expect(JSON.parse((await create(three, '-o', 'json')).text)).toMatchObject({ room: { partitions } });
+    expect(settingsOf(3)).toMatchObject({ partitions, newTopics: { maxShards } });
+  }
+});
+
+test('nodes that share a machine have their own units, directories and ports, and its name as their zone', async () => {
+  const { create, run, read, file, settingsOf, all } = await makePlace();
+  const { text } = await create('a.localhost,b.localhost,c.localhost', '--nodes-per-machine', '2');
+  expect(text.match(/cluster add \d+/g)).toEqual(['cluster add 4', 'cluster add 5', 'cluster add 6']);
+  expect(settingsOf(1).cluster.nodes.map(({ id }) => id)).toEqual([1, 2, 3]);
+  expect((await run('--add-node', 'd.localhost')).text).toMatch(/cluster add 7\s+logboom cluster add 8/);
+  for (const [id, zone, port] of [
+    [2, 'b.localhost', 7400],
+    [5, 'b.localhost', 7410],
+    [8, 'd.localhost', 7410],
+  ] as const) {
+    expect(settingsOf(id)).toMatchObject({
+      zone,
+      port,
+      partitions: 64,
+      nodesOnMachine: 2,
+      dataDir: `/var/lib/logboom-${id}/data`,
+      tls: { keyFile: `/etc/logboom-${id}/node.key` },
+      cluster: { strictZones: true },
+    });
+    expect(readdirSync(file(`node-${id}`)).filter((name) => name.endsWith('.service'))).toEqual([
+      `logboom-${id}.service`,
+    ]);
+    const unit = read(`node-${id}/logboom-${id}.service`);
+    expect(unit.match(/logboom-\d+/g)).toEqual([1, 2, 3].map(() => `logboom-${id}`));
+    expect(unit).toContain('MemoryMax=50%');
+  }
+  expect(settingsOf(5).cluster.join).toEqual(['a.localhost:7402', 'b.localhost:7402', 'c.localhost:7402']);
+  const before = all();
+  expect((await run('--add-node', 'd.localhost')).errors).toContain('is node 8 already');
+  expect(await run('--add-node', 'd.localhost:7410')).toMatchObject(refusal('two nodes are on d.localhost'));
+  expect(all()).toEqual(before);
+});
+
+test('a node sizes itself for its part of the machine', () => {
+  const gib = 2 ** 30;
+  const load = (text: string, cores: number, installedBytes: number, limitBytes?: number) => {
+    const machine = { cores, installedBytes, limitBytes };
+    return { ...loadConfiguration({ file: { path: '', text }, machine }).configuration, nodesOnMachine: 0 };
+  };
+  expect(load('nodesOnMachine: 4', 16, 16 * gib)).toEqual(load('nodesOnMachine: 1', 4, 4 * gib, 4 * gib));
+  expect(load('nodesOnMachine: 4', 16, 64 * gib).query.threads).toBe(4);
 });

@@ -1,6 +1,33 @@
 {{/* The servers' settings, except the list of nodes: the list changes with the number of replicas, which must restart no pod. */}}
 {{- define "logboom.serverSettings" -}}
-{{- mustMergeOverwrite (include "logboom.serverDefaults" . | fromYaml) (deepCopy .Values.server.config) | toYaml -}}
+{{- $defaults := include "logboom.serverDefaults" . | fromYaml -}}
+{{- with include "logboom.room" . | fromYaml -}}
+{{- $defaults = mustMergeOverwrite $defaults (dict "partitions" (int .partitions) "newTopics" (dict "maxShards" (int .maxShards))) -}}
+{{- end -}}
+{{- mustMergeOverwrite $defaults (deepCopy .Values.server.config) | toYaml -}}
+{{- end -}}
+
+{{/*
+The partitions and shards that the chart has chosen, or nothing. Volumes open only with the number of partitions that they were made with, so
+the chart chooses only when it sees that the cluster is new. `helm template` sees nothing: it gets no list at all, and not an empty one.
+*/}}
+{{- define "logboom.room" -}}
+{{- $name := include "logboom.name" . -}}
+{{- $room := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-room" $name) | dig "data" dict -}}
+{{- if and (not $room) .Release.IsInstall -}}
+{{- $claims := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" -}}
+{{- $isNew := not (empty $claims) -}}
+{{- range $claims.items -}}
+{{- $isNew = and $isNew (not (regexMatch (printf "^data-%s-[0-9]+$" $name) .metadata.name)) -}}
+{{- end -}}
+{{- if $isNew -}}
+{{- /* Each of ten times the nodes can lead a partition, up to the 64 nodes that a cluster may have. */ -}}
+{{- $nodes := int .Values.server.replicas -}}
+{{- $partitions := .Values.server.config.partitions | default (eq $nodes 1 | ternary 16 (eq $nodes 3 | ternary 32 64)) -}}
+{{- $room = dict "partitions" (int $partitions) "maxShards" (min $partitions 256) -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $room -}}
 {{- end -}}
 
 {{- define "logboom.serverDefaults" -}}

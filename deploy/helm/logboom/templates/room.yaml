@@ -1,0 +1,13 @@
+{{- with include "logboom.room" . | fromYaml }}
+# What the chart chose for this cluster when it was new.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "logboom.metadata" (list $ "server" "-room") | nindent 2 }}
+  annotations:
+    # The volumes outlive the release, and open only with this number of partitions.
+    helm.sh/resource-policy: keep
+data:
+  partitions: {{ quote .partitions }}
+  maxShards: {{ quote .maxShards }}
+{{- end }}
