@@ -9,6 +9,7 @@ const benchmarks: readonly Benchmark[] = [
   ['month', () => import('./month/main.js'), 'searches, counts and SQL over 10 GB, beside VictoriaLogs'],
   ['search', () => import('./search/main.js'), 'look-ups and counts in plain text, beside VictoriaLogs'],
   ['ingest', () => import('./ingest/main.js'), 'large requests of each protocol, beside VictoriaLogs'],
+  ['spread', () => import('./spread/main.js'), 'how evenly six nodes share ingest and scans, and what shards cost'],
   ['peers', () => import('./peers/main.js'), 'appends, reads and failover, beside Kafka, JetStream and etcd'],
   ['kafka', () => import('./kafka/main.js'), "Produce and Fetch with Kafka's Java client, beside Kafka"],
   ['agent', () => import('./agent/main.js'), 'tailing files, beside the OpenTelemetry Collector'],

@@ -53,6 +53,20 @@ export function call(url: string, body?: string, options: RequestOptions = {}): 
   });
 }
 
+const pushAttemptsMax = 600;
+
+/** A server that is behind with its background work asks senders to come back. */
+export async function push(url: string, body: string): Promise<unknown> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await call(url, body);
+    } catch (error) {
+      if (attempt === pushAttemptsMax || !/^(429|503):/.test((error as Error).message)) throw error;
+      await delay(500);
+    }
+  }
+}
+
 /** @param get answers a route below `/loki/api/v1/` */
 export async function askLoki(
   get: (route: string) => Promise<string>,

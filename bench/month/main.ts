@@ -1,11 +1,10 @@
 /** A month of logs, searched, counted and asked in SQL, beside VictoriaLogs: docs/overview/benchmarks.md has the method. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { readPieces } from '../corpus/corpus.js';
 import { unlessWrong } from '../driver/answers.js';
 import { Comparison, comparisonCommand, type ComparisonFlags, type SystemName } from '../driver/comparison.js';
-import { call, type System } from '../driver/systems.js';
+import { push, type System } from '../driver/systems.js';
 import { decimalArgument, expressionArgument, positiveArgument } from '../support/flags.js';
 import { removeDirectory, scratchDirectory } from '../support/scratch.js';
 import { geometricMean, medianMsOf } from '../support/statistics.js';
@@ -26,7 +25,6 @@ const root = flags.keep ?? scratchDirectory(flags.directory);
 
 const connections = 3;
 const quietSeconds = 10;
-const pushAttemptsMax = 600;
 
 interface Load {
   readonly subjects: Subjects;
@@ -40,18 +38,6 @@ async function kept<Value>(file: string, make: () => Value | Promise<Value>): Pr
   return JSON.parse(readFileSync(file, 'utf8')) as Value;
 }
 
-/** A server that is behind with its background work asks senders to come back. */
-async function push({ pushUrl }: System, body: string): Promise<unknown> {
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      return await call(pushUrl, body);
-    } catch (error) {
-      if (attempt === pushAttemptsMax || !/^(429|503):/.test((error as Error).message)) throw error;
-      await delay(500);
-    }
-  }
-}
-
 async function load(name: SystemName, dataDirectory: string, plan: Plan): Promise<Load> {
   removeDirectory(dataDirectory);
   const system = await comparison.start(name, dataDirectory);
@@ -61,7 +47,7 @@ async function load(name: SystemName, dataDirectory: string, plan: Plan): Promis
   const timer = setInterval(showProgress, 30_000).unref();
   const bodies = company.pushes();
   const sendSome = async (): Promise<void> => {
-    for (const body of bodies) await push(system, body);
+    for (const body of bodies) await push(system.pushUrl, body);
   };
   await Promise.all(Array.from({ length: connections }, sendSome));
   clearInterval(timer);

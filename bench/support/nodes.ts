@@ -1,4 +1,4 @@
-/** Logboom as the benchmarks run it: one node with all its listeners, or a cluster of three. */
+/** Logboom as the benchmarks run it: one node with all its listeners, or a cluster. */
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { LogboomClient } from '../../src/client/index.js';
@@ -92,9 +92,9 @@ export interface Cluster {
   discard(): Promise<void>;
 }
 
-/** Starts three nodes of `logboom server`, which has no HTTP API without `--api-enabled`. */
-export async function startCluster(directory: string, options: NodeOptions): Promise<Cluster> {
-  const ports = await Promise.all([freeDevPorts(), freeDevPorts(), freeDevPorts()]);
+/** Starts nodes of `logboom server`, which has no HTTP API without `--api-enabled`. */
+export async function startCluster(directory: string, options: NodeOptions, nodeCount = 3): Promise<Cluster> {
+  const ports = await Promise.all(Array.from({ length: nodeCount }, () => freeDevPorts()));
   const members = ports.map((port, index) => `${index + 1}@127.0.0.1:${port + 2}`).join(',');
   const nodes = await Promise.all(
     ports.map((port, index) => {
