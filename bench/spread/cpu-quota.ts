@@ -9,7 +9,8 @@ const periodMicroseconds = 20_000;
 export function limitCpu(pid: number, cores: number): () => void {
   // The group lies below the benchmark's own, so that the limits of that one still hold.
   const memberships = readFileSync('/proc/self/cgroup', 'utf8');
-  const [, controller = '', own = ''] = /^\d+:(cpu|cpu,cpuacct):(.*)$/m.exec(memberships) ?? /^0:():(.*)$/m.exec(memberships) ?? [];
+  const [, controller = '', own = ''] =
+    /^\d+:(cpu|cpu,cpuacct):(.*)$/m.exec(memberships) ?? /^0:():(.*)$/m.exec(memberships) ?? [];
   const isVersion2 = controller === '';
   const group = path.join('/sys/fs/cgroup', controller, own, `logboom-bench-${pid}`);
   const set = (file: string, value: number | string): void => writeFileSync(path.join(group, file), String(value));

@@ -182,6 +182,8 @@ class NodeProcess implements RunningNode {
       timeoutMs: Math.max(timeoutMs, indexTimeoutMsMin),
       // Nobody waits for a build, so only a backlog is worth the memory of another.
       burstMs: 5000,
+      // A shard of a busy topic fills a segment every few minutes, and a new thread would compile everything again for each.
+      idleMs: 5 * 60_000,
     });
     this.#sealedWorkers = new WorkerPool({
       module: programFile('sealed-worker'),

@@ -1,17 +1,27 @@
 /**
  * The rule for derived files. In each pass, the unindexed records of all streams go into one file. A stream that has more than
  * two blocks of them is left to the sealer while it grows or its partition seals, unless it gets no segment for 30 intervals.
+ * A record in a derived file is built again when it is sealed, which only searches repay. So a growing stream that nobody
+ * searches waits longer: a small gap for every 30th pass, and a large one for its segment.
  * Small files of similar size are merged, and a file is written anew once most of it is no longer needed.
  */
 import { segmentWeightOf, type SearchSegment } from '../common/segments.js';
 
-/** These weights are multiples of `query.blockBytes`. Less than `fileMin` costs a search little, and would make many tiny files. */
-export const blocks = { fileMin: 1 / 8, large: 2 };
+/** These weights are multiples of `query.blockBytes`. */
+export const blocks = {
+  /** Less than this costs a search little, and would make many tiny files. */
+  fileMin: 1 / 8,
+  large: 2,
+  /** This much of a node's records may wait for want of searches, which bounds what the next search must scan. */
+  unwatchedMax: 128,
+};
 
 /** These durations are multiples of `query.indexIntervalMs`. */
 export const intervals = {
   /** A stream counts as growing for this long after an append. */
   growing: 3,
+  /** A stream counts as watched for this long after a search, which spans the pauses of a live dashboard. */
+  watched: 15,
   sealer: 30,
   /** A replaced file is kept this long for the searches that still use it. */
   grace: 5,

@@ -104,6 +104,7 @@ export class Catalog {
       const stream = streams[at];
       if (stream === undefined) return;
       const { derived } = stream;
+      stream.wasSearched = true;
       stream.position = at;
       hasHoles[at] = Number(derived.length > 1);
       bounds[3 * at] = Math.max(range.fromSeq, derived[0]?.fromSeq ?? 0);

@@ -30,7 +30,7 @@ export class IndexMetrics {
       blocks: metrics.gauge('logboom_index_blocks', 'Blocks in the search index and in searchable sealed segments.'),
       unindexedRecords: metrics.gauge(
         'logboom_index_unindexed_records',
-        'Unindexed records, which searches must scan. Those of the last second or two are normal, and some segments under heavy ingest. The records of a follower count only once it is searched.',
+        'Unindexed records, which searches must scan. Those of the last second or two are normal, and some segments under heavy ingest or while nobody searches. The records of a follower count only once it is searched.',
       ),
       waitingStreams: metrics.gauge(
         'logboom_index_waiting_streams',

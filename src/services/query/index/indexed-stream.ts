@@ -47,6 +47,9 @@ export class IndexedStream implements ShardName {
   /** The stream's end at the last survey, and the time at which that was found to have moved. */
   seenSeq = 0;
   grownAtMs = -Infinity;
+  /** Whether a search has come since the last survey, and the time of the last survey that found so. */
+  wasSearched = false;
+  searchedAtMs = -Infinity;
   /** The time since which the stream has been left to the sealer, and the end of its sealed records then. */
   wait: { readonly sinceMs: number; readonly sealedSeq: number } | undefined;
   /** The slices do not overlap. */
@@ -83,6 +86,7 @@ export class IndexedStream implements ShardName {
 
   /** See `SearchIndex.segmentsOf`. */
   segmentsIn(scope: SearchScope): readonly ListedSegment[] {
+    this.wasSearched = true;
     return combined(this, scope, this.#slices.toSorted((a, b) => a.fromSeq - b.fromSeq).map(segmentOf));
   }
 

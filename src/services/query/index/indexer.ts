@@ -71,6 +71,7 @@ export class Indexer implements SearchIndex {
   #failures = 0;
   #retryAtMs = 0;
   #mergeAtMs = 0;
+  #unwatchedAtMs = 0;
   /** The indexer keeps the error of its last estimate, so that it does not load too few records for a file in every pass. */
   #overestimate = 0;
   /** Large gaps are served round-robin by this count. */
@@ -208,14 +209,17 @@ export class Indexer implements SearchIndex {
       });
       hasMore ||= hasRewritten;
       this.#report(survey, hasMore || this.#failures > 0);
-      if (hasMore || survey.waitsForSealer) continue;
+      if (hasMore || survey.hasWaiting) continue;
       if (takesSmall && this.#failures === 0) this.#settled = state;
       this.#metrics.rounds.add(1);
     }
   }
 
   async #survey(replicas: readonly IndexedReplica[]): Promise<Survey> {
-    const survey = new Survey(this.#rule);
+    const { clock, intervalMs } = this.#rule;
+    const takesUnwatched = this.#unwatchedAtMs <= clock.monotonicMs();
+    if (takesUnwatched) this.#unwatchedAtMs = clock.monotonicMs() + intervals.sealer * intervalMs;
+    const survey = new Survey(this.#rule, takesUnwatched);
     for (const own of replicas) await survey.add(own).catch(unlessUnavailable);
     return survey;
   }

@@ -31,6 +31,8 @@ const storedBytesOf = (gap: Gap): number => {
   return (storedBytes * recordsIn(gap)) / Math.max(1, nextSeq - firstSeq);
 };
 
+const sealedSeqOf = ({ sealed }: IndexedStream): number => sealed.runs.at(-1)?.toSeq ?? 0;
+
 /** Returns a generous estimate that needs no read. */
 export const weightMaxOf = (gap: Gap): number =>
   compressionMax * storedBytesOf(gap) + recordsIn(gap) * weightOf({ uncompressedBytes: 0, recordCount: 1 });
@@ -48,15 +50,20 @@ export class Survey {
   /** Small gaps share a file, and large ones get their own. */
   readonly small: Gap[] = [];
   readonly large: Gap[] = [];
-  waitsForSealer = false;
+  /** Whether some gaps are left for later, to the sealer or to another pass. */
+  hasWaiting = false;
   sealedBlocks = 0;
   unindexedRecords = 0;
   readonly #parts: SurveyParts;
   readonly #nowMs: number;
+  readonly #takesUnwatched: boolean;
   #streams = 0;
+  #unwatchedWeight = 0;
 
-  constructor(parts: SurveyParts) {
+  /** @param takesUnwatched whether the small gaps of streams that nobody searches are due */
+  constructor(parts: SurveyParts, takesUnwatched: boolean) {
     this.#parts = parts;
+    this.#takesUnwatched = takesUnwatched;
     this.#nowMs = parts.clock.monotonicMs();
   }
 
@@ -74,16 +81,19 @@ export class Survey {
       this.sealedBlocks += owner.sealed.blockCount;
       if (own.isSurveyed && owner.view.nextSeq > owner.seenSeq) owner.grownAtMs = this.#nowMs;
       owner.seenSeq = owner.view.nextSeq;
+      if (owner.wasSearched) owner.searchedAtMs = this.#nowMs;
+      owner.wasSearched = false;
       if (isIndexed) this.#addGaps(owner, perhapsLarge);
     }
     if (tracked !== own.streams.size) for (const id of own.streams.keys()) own.find(id);
     own.isSurveyed = true;
     const withLarge = new Set<IndexedStream>();
     for (const gap of perhapsLarge) {
-      const isLarge = (await sampledWeightOf(gap)) > blocks.large * this.#parts.blockBytes;
-      if (isLarge) withLarge.add(gap.owner);
-      if (isLarge && this.#isLeftToSealer(gap)) this.waitsForSealer = true;
-      else (isLarge ? this.large : this.small).push(gap);
+      const weight = await sampledWeightOf(gap);
+      if (weight > blocks.large * this.#parts.blockBytes) {
+        withLarge.add(gap.owner);
+        this.#addLarge(gap, weight);
+      } else this.#addSmall(gap, weight);
     }
     for (const owner of own.streams.values())
       if (owner.wait !== undefined && !withLarge.has(owner)) owner.wait = undefined;
@@ -98,19 +108,43 @@ export class Survey {
     const left = [...owner.skipped, ...sealed.absent, ...markedRanges(owner.replica, view)];
     for (const { fromSeq, toSeq } of left.length === 0 ? gaps : gaps.flatMap((gap) => gapsOf(gap, left))) {
       const gap = { owner, fromSeq, toSeq };
-      (weightMaxOf(gap) > blocks.large * this.#parts.blockBytes ? perhapsLarge : this.small).push(gap);
+      const weightMax = weightMaxOf(gap);
+      if (weightMax > blocks.large * this.#parts.blockBytes) perhapsLarge.push(gap);
+      else this.#addSmall(gap, weightMax);
     }
+  }
+
+  #addSmall(gap: Gap, weight: number): void {
+    if (!this.#takesUnwatched && this.#mayWaitUnwatched(gap, weight)) this.hasWaiting = true;
+    else this.small.push(gap);
+  }
+
+  #addLarge(gap: Gap, weight: number): void {
+    if (this.#isLeftToSealer(gap) || this.#mayWaitUnwatched(gap, weight)) this.hasWaiting = true;
+    else this.large.push(gap);
+  }
+
+  /** A gap that may wait takes its weight from what the node allows. */
+  #mayWaitUnwatched({ owner, toSeq }: Gap, weight: number): boolean {
+    const { isSealing, intervalMs, blockBytes } = this.#parts;
+    const isWatched = this.#nowMs - owner.searchedAtMs < intervals.watched * intervalMs;
+    if (isWatched || toSeq <= sealedSeqOf(owner) || !this.#isGrowing(owner) || !isSealing()) return false;
+    if (this.#unwatchedWeight + weight > blocks.unwatchedMax * blockBytes) return false;
+    this.#unwatchedWeight += weight;
+    return true;
+  }
+
+  #isGrowing({ grownAtMs }: IndexedStream): boolean {
+    return this.#nowMs - grownAtMs < intervals.growing * this.#parts.intervalMs;
   }
 
   #isLeftToSealer({ owner, toSeq }: Gap): boolean {
     const { isSealing, intervalMs } = this.#parts;
-    const sealedSeq = owner.sealed.runs.at(-1)?.toSeq ?? 0;
+    const sealedSeq = sealedSeqOf(owner);
     if (!isSealing() || toSeq <= sealedSeq) return false;
     if (owner.wait?.sealedSeq !== sealedSeq) owner.wait = { sinceMs: this.#nowMs, sealedSeq };
     if (this.#nowMs - owner.wait.sinceMs >= intervals.sealer * intervalMs) return false;
-    return (
-      this.#nowMs - owner.grownAtMs < intervals.growing * intervalMs || owner.replica.machine.segments.begun.size > 0
-    );
+    return this.#isGrowing(owner) || owner.replica.machine.segments.begun.size > 0;
   }
 }
 

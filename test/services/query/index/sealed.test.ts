@@ -168,13 +168,43 @@ describe('beside the sealer, the indexer', () => {
     expect(bench.builds).toEqual([[208, 216]]);
   });
 
-  it('keeps up with a slow stream', async () => {
+  it('keeps up with a slow stream that is searched now and then', async () => {
     const bench = await benchWith(0);
     for (let batch = 0; batch < 26; batch += 1) {
       await bench.append(1);
+      if (batch % 10 === 0) await bench.layout();
       await bench.pass();
       expect(bench.gauges.get('unindexed_records')).toBe(0);
     }
+  });
+
+  it('builds nothing twice of a slow stream that nobody searches, and catches up after a search', async () => {
+    const bench = await benchWith(0);
+    await bench.pass();
+    for (let second = 1; second <= 85; second += 1) {
+      await bench.append(1);
+      await bench.pass();
+      if (second === 50) await bench.seal(50);
+    }
+    expect(bench.builds).toEqual([]);
+    await bench.layout();
+    await bench.append(1);
+    await bench.pass();
+    expect(bench.gauges.get('unindexed_records')).toBe(0);
+  });
+
+  it('leaves no more than 128 blocks unindexed for want of searches', async () => {
+    const bench = await benchWith(0);
+    await bench.pass();
+    const unindexed = [];
+    for (let second = 0; second < 200; second += 1) {
+      await bench.append(1);
+      await bench.pass();
+      unindexed.push(bench.gauges.get('unindexed_records')!);
+    }
+    // A block has 1,024 bytes, and a record weighs a little more than its 390.
+    expect(Math.max(...unindexed)).toBeGreaterThan(200);
+    expect(Math.max(...unindexed)).toBeLessThan((128 * 1024) / 390);
   });
 
   it('leaves a backlog to a sealer that is at work, until that seals none of it for 30 intervals', async () => {
@@ -190,13 +220,14 @@ describe('beside the sealer, the indexer', () => {
   });
 
   it.each([true, false])(
-    'waits only once for a fast stream that is never sealed; with sealing on: %s',
+    'waits only once for a fast stream that is searched and never sealed; with sealing on: %s',
     async (isSealing) => {
       const bench = await benchWith(0);
       bench.isSealing = isSealing;
       await bench.pass();
       for (let second = 0; second < 34; second += 1) {
         await bench.append(3);
+        await bench.layout();
         await bench.pass();
         expect(bench.gauges.get('unindexed_records')).toBe(isSealing && second < 30 ? bench.lines.length : 0);
       }
