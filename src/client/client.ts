@@ -82,6 +82,8 @@ export interface ProducerState {
   readonly streamEpoch: number;
   /** The position of the producer's last record, or undefined if it has none. */
   readonly lastSeq: number | undefined;
+  /** The server masks the stream's records, but not a checkpoint, which should therefore not show their text. */
+  readonly masked?: boolean | undefined;
 }
 
 export interface AppenderOptions extends Partial<AppenderLimits> {

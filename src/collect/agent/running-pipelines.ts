@@ -12,7 +12,7 @@ import type { StateFiles } from './common/state-files.js';
 import type { AgentSettings } from './config/settings.js';
 import { loadProcessor, redactorOf } from './processing/load-processor.js';
 import { redactionWarnings } from '../../server/pipelines/redaction-warnings.js';
-import { createStateKey, readStateKey } from './processing/state-cipher.js';
+import { createStateKey, newStateKey, readStateKey } from './processing/state-cipher.js';
 import { centralPolicy, localPolicy } from './read-policy.js';
 import type { ReadPolicy } from './read-policy.js';
 import type { PipelineStatus } from './status/status.js';
@@ -173,12 +173,23 @@ export class RunningPipelines {
     }
   }
 
-  async #processing(pipeline: PipelineSpec): Promise<Pick<PreparedPipeline, 'processor' | 'redactor'>> {
+  async #processing(pipeline: PipelineSpec): Promise<Pick<PreparedPipeline, 'processor' | 'redactor' | 'stateKey'>> {
     const files = this.#stateFiles;
     const redactor = redactorOf(pipeline, this.#counts.get(pipeline.name));
     if (redactor) this.#counts.set(pipeline.name, redactor.counts);
-    const stateKey = files && ((await readStateKey(files)) ?? (redactor && (await createStateKey(files))));
-    return { redactor, processor: await loadProcessor(pipeline, { redactor, stateKey }) };
+    const stateKey = files && (await this.#stateKey(files, redactor !== undefined));
+    return { redactor, stateKey, processor: await loadProcessor(pipeline, { redactor, stateKey }) };
+  }
+
+  /** Every pipeline gets the key, because the server may begin to mask its topic at any time. */
+  async #stateKey(files: StateFiles, isNeeded: boolean): Promise<Buffer> {
+    try {
+      return (await readStateKey(files)) ?? (await createStateKey(files));
+    } catch (error) {
+      if (isNeeded) throw error;
+      // A full disk must not stop collection. If this key is used at all, the ledger reports what is lost with it.
+      return newStateKey();
+    }
   }
 
   /** Logs the changes to local pipelines. `CentralPipelines` logs the central ones, with their versions. */

@@ -95,7 +95,7 @@ export class IngestApi {
         const caller = authenticator.enter('Append', authorization, fail);
         try {
           caller.require(methodTable.Append.requires, request.stream);
-          return await services.appender.append(request, signal, { caller, ownBatch });
+          return await services.appender.append(request, signal, { caller, ownBatch, isLocal: true });
         } finally {
           caller.leave();
         }

@@ -107,7 +107,10 @@ export const methodTable: MethodTable = {
   GetProducer: {
     requires: onStream('append', 'read', 'admin'),
     route: routes.streamLeader({ isIdempotent: true }),
-    handle: ({ streams }, request, context) => streams.getProducer(request, context),
+    handle: async ({ streams, appender }, request, context) => {
+      const producer = await streams.getProducer(request, context);
+      return (await appender.directRules?.isMasked(request.stream)) ? { ...producer, masked: true } : producer;
+    },
   },
   FenceProducer: {
     requires: onStream('append'),

@@ -38,7 +38,7 @@ import { ErrorReporter } from './common/error-reporter.js';
 import { QueryLimits } from './common/query-limits.js';
 import { Router } from './common/routing.js';
 import type { NodeServiceName, ServiceMethods } from './common/service-methods.js';
-import { AuditProofs } from './forwarding/audit-proofs.js';
+import { NodeProofs } from './forwarding/node-proofs.js';
 import { Forwarding } from './forwarding/forwarding.js';
 import type { RemoteCalls } from './forwarding/remote-calls.js';
 import { StaleCalls } from './stale-calls.js';
@@ -107,6 +107,7 @@ interface AuditServices {
   readonly ownTopics: OwnTopics;
   readonly audit: Audit;
   readonly readAudit: ReadAudit | undefined;
+  readonly proofs: NodeProofs;
 }
 
 interface SharedServices extends AuditServices, Pick<ServicesParts, 'methodsOf' | 'archives' | 'drain'> {
@@ -243,10 +244,10 @@ function auditServices(parts: ServicesParts, shared: Pick<SharedServices, 'route
   const { environment, configuration, cluster } = parts;
   const own = { ...cluster, ...shared, environment, clock: environment.clock, limits: streamsLimitsOf(configuration) };
   const ownTopics = new OwnTopics(own);
-  const readAudit = configuration.security.auditReads
-    ? new ReadAudit({ ...own, ownTopics, proofs: new AuditProofs(own) })
-    : undefined;
-  return { ownTopics, audit: new Audit({ ...own, ownTopics }), readAudit };
+  const { auditReads } = configuration.security;
+  const proofs = new NodeProofs(own, auditReads);
+  const readAudit = auditReads ? new ReadAudit({ ...own, ownTopics, proofs }) : undefined;
+  return { ownTopics, audit: new Audit({ ...own, ownTopics }), readAudit, proofs };
 }
 
 function streamServices(parts: ServicesParts, shared: SharedServices): StreamServices {
@@ -270,6 +271,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
     ...writing,
     sealing,
     rateLimits,
+    proofs: shared.proofs,
     verifyInWorker: parts.verifyInWorker,
     requireSpace: cluster.requireSpace,
     countLoad: (partitionId, bytes) => cluster.leadership.load.count(partitionId, bytes),
@@ -294,7 +296,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
     }),
     appender,
     runSession: (channel, context) => {
-      const localAppends = new LocalAppends(appender, sessionError, context.caller);
+      const localAppends = new LocalAppends(appender, sessionError, context);
       const appends = authorizedAppends(context.caller, forwarding.session(localAppends, context), sessionError);
       return runAppendSession(channel, context, appends, sessionOptions);
     },

@@ -34,6 +34,8 @@ export interface MaskSource {
   loadMaskSets(): Promise<readonly MaskSet[]>;
   /** Returns the newest version of the sets, and those before it. */
   maskVersions(): Promise<readonly (readonly MaskSet[])[]>;
+  /** Whether a set without `allWriters` has masks for the topic. */
+  hasOtherMasks(topic: string): boolean;
   count(counts: RuleReport['counts']): void;
   noteDirectAppend: DirectRules['noteStored'];
 }
@@ -47,11 +49,26 @@ export class AllWriters implements DirectRules {
     this.#maskInWorker = maskInWorker;
   }
 
+  mayHaveMasks(stream: string): boolean {
+    const source = this.#source;
+    const topic = topicOfStream(stream);
+    return (source.maskSets?.some((set) => appliesTo(set, topic)) ?? true) || source.hasOtherMasks(topic);
+  }
+
+  async isMasked(stream: string): Promise<boolean> {
+    if (isNeverCovered(stream)) return false;
+    try {
+      return textOf(this.#source.maskSets ?? (await this.#source.loadMaskSets()), stream) !== undefined;
+    } catch (error) {
+      if (isLogboomError(error, 'INGEST_RULES_UNAVAILABLE')) return true;
+      throw error;
+    }
+  }
+
   mask(stream: string, batch: VerifiedBatch, limits: StreamsLimits): Promise<MaskedBatch | undefined> | undefined {
     const known = this.#source.maskSets;
     if (known !== undefined) return known.length === 0 ? undefined : this.#maskWith(known, stream, batch, limits);
-    // No rule covers these, and a node may have to write to them before it can load the rules.
-    if (isSystemStream(stream) || systemTopics.has(topicOfStream(stream))) return undefined;
+    if (isNeverCovered(stream)) return undefined;
     return this.#source.loadMaskSets().then((sets) => this.#maskWith(sets, stream, batch, limits));
   }
 
@@ -91,6 +108,9 @@ export class AllWriters implements DirectRules {
     }
   }
 }
+
+/** A node may have to write to these streams before it can load the rules. */
+const isNeverCovered = (stream: string): boolean => isSystemStream(stream) || systemTopics.has(topicOfStream(stream));
 
 /** Returns undefined if no set covers the stream. */
 function textOf(sets: readonly MaskSet[], stream: string): string | undefined {

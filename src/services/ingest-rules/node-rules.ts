@@ -143,7 +143,7 @@ export class NodeRules implements RuleSource, MaskSource {
   readonly noteDirectAppend: MaskSource['noteDirectAppend'] = (stream, way, records) => {
     if (this.#masking.length === 0) return;
     const topic = topicOfStream(stream);
-    if (this.#hasMasks(topic)) this.#bypasses.note(topic, way, records);
+    if (this.hasOtherMasks(topic)) this.#bypasses.note(topic, way, records);
   };
 
   async claim(set: string, topics: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
@@ -166,7 +166,9 @@ export class NodeRules implements RuleSource, MaskSource {
   /** Returns the topics whose masks were bypassed lately, on any node. */
   async bypassedTopics(signal: AbortSignal): Promise<string[]> {
     if (this.#masking.length === 0) return [];
-    return (await this.#reports(signal)).flatMap(({ bypassed }) => bypassed).filter((topic) => this.#hasMasks(topic));
+    return (await this.#reports(signal))
+      .flatMap(({ bypassed }) => bypassed)
+      .filter((topic) => this.hasOtherMasks(topic));
   }
 
   async stop(): Promise<void> {
@@ -235,7 +237,7 @@ export class NodeRules implements RuleSource, MaskSource {
     return marking;
   }
 
-  #hasMasks(topic: string): boolean {
+  hasOtherMasks(topic: string): boolean {
     return this.#masking.some((set) => appliesTo(set, topic));
   }
 

@@ -74,6 +74,28 @@ test('each kind of writer is masked, and its retry is a repeat whatever becomes 
   ]);
 });
 
+test("an agent's checkpoint does not show an unfinished record, which is stored once after a restart", async () => {
+  const node = await withRules(await startTestNode({ flags: ['--api-enabled'] }));
+  const directory = await temporaryDirectory();
+  const multiline = { start: '^\\d', timeout: '60s' };
+  const pipelines = [{ name: 'app', topic: 'logs', files: `${directory}/a.log`, multiline }];
+  await writeFile(`${directory}/agent.yaml`, JSON.stringify({ stateDir: `${directory}/state`, pipelines }));
+  const runUntil = async (lines: string, count: number): Promise<void> => {
+    await appendFile(`${directory}/a.log`, lines);
+    const stop = new AbortController();
+    const env = { LOGBOOM_ADDRESS: node.node.addresses.grpc };
+    const agent = runHere(['agent', '--config', `${directory}/agent.yaml`], { env, signal: stop.signal });
+    onTestFinished(() => stop.abort());
+    await eventually(async () => expect(await textsOf(node, 'logs')).toHaveLength(count));
+    stop.abort();
+    await agent;
+    expect(await filesWith(node.directory, 'hunter2')).toEqual([]);
+  };
+  await runUntil(`1 first\n2 ${secrets}\n`, 1);
+  await runUntil(' its rest\n3 last\n', 2);
+  expect(await textsOf(node, 'logs')).toEqual(['1 first', `2 ${masked}\n its rest`]);
+});
+
 test('a batch that was stored before the masks came is a repeat, and so is one whose times are read otherwise', async () => {
   const node = await withRules(await startTestNode({ flags: ['--api-enabled'] }), withoutOption);
   const send = () => node.append('logs', [secrets], { producer: { id: 'p', epoch: 1, firstRecordNumber: 0 } });

@@ -1,4 +1,5 @@
 /** Ingest rules on three nodes with tokens, in this process. The cases share one cluster, and run in order. */
+import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -6,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ProtobufWriter } from '../../../src/lib/base/protobuf.js';
 import { freePorts } from '../../integration/support/free-ports.js';
 import { eventually } from '../../support/patience.js';
-import { tokensFileOf } from '../../support/secured-node.js';
+import { authorizationOf, RawClient, tokensFileOf } from '../../support/secured-node.js';
 import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { filesWith } from '../erasure/support.js';
 import { callsOf } from '../groups/support.js';
@@ -149,6 +150,37 @@ test("a producer's retry is a repeat through any node, under another leader, and
   expect((await textsOf(one, 'logs')).filter((text) => text.startsWith('numbered'))).toEqual([
     'numbered password=*** [card]',
   ]);
+});
+
+test('only a node is believed when it says that the rules have seen its records', async () => {
+  const counted = async (): Promise<number> => {
+    const metrics = (await Promise.all(nodes.map((node) => node.metrics()))).join();
+    const counts = [...metrics.matchAll(/rule_records_total\{.*mask\[0\].*\} (\d+)/g)];
+    return counts.reduce((sum, [, count]) => sum + Number(count), 0);
+  };
+  // A record that was masked again at the leader would be counted twice. The long line goes there in a call of its own.
+  const before = await counted();
+  const long = randomBytes(100_000).toString('base64');
+  for (const node of nodes) for (const rest of ['', long]) await post(node, `own password=hunter2 ${rest}`);
+  expect((await counted()) - before).toBe(6);
+
+  const records = new ProtobufWriter().message(1, new ProtobufWriter().string(1, 'claimed password=hunter2')).finish();
+  const append = { stream: 'logs', batch: { records }, fromIngest: true };
+  const headers = authorizationOf('admin');
+  const asNode = authorizationOf('admin');
+  asNode.set('logboom-forwarded-by', '1');
+  asNode.set('logboom-made-by', '1 wrong');
+  for (const { node } of nodes) {
+    const client = new RawClient(node.addresses.grpc);
+    expect(await client.open('Append', append, headers).ended).toBeUndefined();
+    const session = client.open('AppendSession', { requestId: 1, append }, headers);
+    await session.until(1);
+    session.end();
+    // Only the leader takes a call that is marked as forwarded.
+    await client.open('Append', append, asNode).ended;
+  }
+  const claimed = (await textsOf(one, 'logs')).filter((text) => text.startsWith('claimed'));
+  expect(claimed).toEqual(Array.from({ length: 7 }, () => 'claimed password=***'));
 });
 
 test('no file of any node holds the masked text', async () => {

@@ -85,8 +85,9 @@ export interface LineProcessor {
   /**
    * Returns the buffered data and parser state for the checkpoint, if any. The Buffer is the same object until they
    * change.
+   * @param isTopicMasked whether the text must be encrypted even if the pipeline neither drops nor masks
    */
-  state(): Buffer | undefined;
+  state(isTopicMasked?: boolean): Buffer | undefined;
 }
 
 export interface LineProcessorOptions {

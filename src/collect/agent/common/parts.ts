@@ -18,6 +18,8 @@ export interface PreparedPipeline<Source extends PipelineSpec['source'] = Pipeli
   readonly processor: LineProcessorFactory;
   /** `processor` already applies this redactor. Undefined for a pipeline that neither drops nor masks. */
   readonly redactor?: Redactor | undefined;
+  /** The key with which `processor` encrypts its states. */
+  readonly stateKey?: Buffer | undefined;
   /**
    * Whether the pipeline may read this real path. A central pipeline may read only paths that the agent's configuration
    * allows.

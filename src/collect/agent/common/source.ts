@@ -28,6 +28,8 @@ export interface RecordOutput {
   /** Whether the time slice is used up. The few records that the current line completes are still accepted. */
   readonly isFull: boolean;
   readonly topicTime?: TopicTime | undefined;
+  /** The server masks the topic's records, so the checkpoint must not show their text. */
+  readonly isTopicMasked?: boolean | undefined;
   /** Labels are compared by identity first, so reuse the object while they stay the same. */
   write(labels: Labels, value: Buffer, start: number, end: number, timeNanos?: bigint): void;
   /** Adds an attribute to the record that `write` is called for next. The value is UTF-8. */

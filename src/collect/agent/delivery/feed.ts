@@ -161,6 +161,7 @@ export class Feed implements SourceHandle, Schedulable {
     this.#isAwake = false;
     const output = new SliceOutput(pool, this.lane.limits ?? defaultLimits, quotaBytes);
     output.topicTime = this.lane.topicTime;
+    output.isTopicMasked = this.lane.isTopicMasked;
     this.#output = output;
     const outcome = await this.source.read(output);
     return this.#mayRead() ? this.#commit(output, outcome) : 0;

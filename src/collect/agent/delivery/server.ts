@@ -22,8 +22,9 @@ export interface ShardWriter extends LaneWriter {
   readonly life: TopicIncarnation;
   readonly limits: ServerLimits;
   readonly topicTime?: TopicTime | undefined;
-  /** Refreshes `topicTime` in the background. On failure, the previous value stays. */
-  refreshTopicTime?(): void;
+  readonly isTopicMasked?: boolean | undefined;
+  /** Refreshes `topicTime` and `isTopicMasked` in the background. On failure, the previous values stay. */
+  refreshTopic?(): void;
   /** Returns false if a change to the stream or the producer would make `send` fail. */
   isCurrent(): Promise<boolean>;
 }
@@ -64,10 +65,11 @@ export function serverOf(client: LogboomClient): Server {
       let topicTime: TopicTime = { time, timeZone };
       let refreshing: Promise<unknown> | undefined;
       const { stream } = await client.shardOf(topic, { producerId }, { signal });
+      const before = await client.producer(stream, producerId, { signal });
+      let isMasked = before.masked;
       const mine = held.get(stream);
       if (mine !== undefined) {
-        const now = await client.producer(stream, producerId, { signal });
-        if (now.streamEpoch === mine.streamEpoch && now.epoch > mine.epoch)
+        if (before.streamEpoch === mine.streamEpoch && before.epoch > mine.epoch)
           throw new ProducerTakenError(topic, producerId);
         // An attempt that fails may have raised the epoch all the same.
         held.delete(stream);
@@ -88,10 +90,16 @@ export function serverOf(client: LogboomClient): Server {
         get topicTime() {
           return topicTime;
         },
-        refreshTopicTime() {
-          refreshing ??= client.streams
-            .get(topic, { signal })
-            .then((now) => {
+        get isTopicMasked() {
+          return isMasked;
+        },
+        refreshTopic() {
+          refreshing ??= Promise.all([
+            client.streams.get(topic, { signal }),
+            client.producer(stream, producerId, { signal }),
+          ])
+            .then(([now, { masked }]) => {
+              isMasked = masked;
               if (now.time !== topicTime.time || now.timeZone !== topicTime.timeZone)
                 topicTime = { time: now.time, timeZone: now.timeZone };
             })

@@ -31,6 +31,7 @@ const staged = new ByteBuffer(16 * 1024);
 export class SliceOutput implements RecordOutput {
   isFull = false;
   topicTime: TopicTime | undefined;
+  isTopicMasked: boolean | undefined;
   /** Undefined before the first record. */
   records: RecordSetWriter | undefined;
   valueBytes = 0;

@@ -89,6 +89,10 @@ export class TopicLane {
     return this.#lane.writer?.topicTime;
   }
 
+  get isTopicMasked(): boolean | undefined {
+    return this.#lane.writer?.isTopicMasked;
+  }
+
   get limits(): ServerLimits | undefined {
     return this.#lane.writer?.limits;
   }
@@ -177,7 +181,7 @@ export class TopicLane {
   async #check(writer: ShardWriter): Promise<void> {
     const lane = this.#lane;
     this.#idleChecks += 1;
-    if (this.users > 0) writer.refreshTopicTime?.();
+    if (this.users > 0) writer.refreshTopic?.();
     if (this.users > 0 && lane.pendingBytes === 0 && this.#idleChecks > 1) {
       const result = await writer.isCurrent().catch((error: Error) => error);
       if (lane.writer !== writer) return;

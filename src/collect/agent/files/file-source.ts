@@ -335,7 +335,7 @@ export class FileSource implements AgentSource {
     }
     run.writer.write(
       tracker.generations.map(({ record }) => record),
-      processor.state(),
+      processor.state(out.isTopicMasked),
     );
     clearTimeout(this.#timer);
     if (this.#hasEnded) return 'ended';

@@ -75,6 +75,10 @@ export class EntryWriter {
     return this.#pipeline.redactor !== undefined;
   }
 
+  get stateKey(): Buffer | undefined {
+    return this.#pipeline.stateKey;
+  }
+
   /** @param receivedMicros the time at which journald received the entry */
   write(entry: JournalEntry, receivedMicros: number, out: RecordOutput): void {
     const { redactor } = this.#pipeline;

@@ -7,6 +7,7 @@
 import { createHash } from 'node:crypto';
 import type { LineProcessor } from '../common/line-processor.js';
 import type { RecordOutput } from '../common/source.js';
+import { decryptState, encryptState } from '../processing/state-cipher.js';
 import { messageLineOf } from './entry-writer.js';
 import type { EntryOrigin, EntryWriter } from './entry-writer.js';
 import { fieldTextOf } from './export-format.js';
@@ -46,7 +47,9 @@ interface OpenLine {
   waitMs: number;
 }
 
-type SavedOrigin = Omit<EntryOrigin, 'fields'> & { fields: [name: string, value: string, cutBytes: number][] };
+type SavedField = [name: string, value: string, cutBytes: number];
+/** If the server masks the topic, the fields are in `encrypted`. */
+type SavedOrigin = Omit<EntryOrigin, 'fields'> & { fields: SavedField[]; encrypted?: string | undefined };
 type SavedLine = [
   key: string,
   isSelected: boolean,
@@ -87,6 +90,7 @@ export class SplitLines {
   /** The lines that gave way, by the digest of their key, with the journal's time then. Their rests are withheld. */
   readonly #forgotten: Map<string, number>;
   #receivedMicros = 0;
+  #isTopicMasked = false;
   #doubts: Doubt[];
   /** Undefined after a change. */
   #saved: Buffer | undefined;
@@ -100,16 +104,11 @@ export class SplitLines {
     this.#forgotten = new Map(forgotten);
     this.#doubts = doubts;
     for (const [key, isSelected, ordinal, state, origin, unit] of lines) {
-      const fields = (origin?.fields ?? []).map(([name, text, cutBytes]) => ({
-        name,
-        value: Buffer.from(text),
-        cutBytes,
-      }));
       this.#lines.set(key, {
         isSelected,
         unit: unit ?? undefined,
         ordinal: ordinal ?? undefined,
-        origin: origin ? { ...origin, fields } : undefined,
+        origin: origin ? this.#restoredOrigin(origin) : undefined,
         state: Buffer.from(state, 'base64'),
         readAtMs: performance.now(),
         waitMs: restMs,
@@ -194,16 +193,36 @@ export class SplitLines {
     if (this.#lines.size + this.#forgotten.size + this.#doubts.length === 0) return undefined;
     if (this.#saved !== undefined) return this.#saved;
     const lines = [...this.#lines].map(([key, { isSelected, ordinal, state, origin, unit }]): SavedLine => {
-      const fields: SavedOrigin['fields'] = (origin?.fields ?? []).map((field) => [
-        field.name,
-        field.value.toString(),
-        field.cutBytes,
-      ]);
-      const saved = origin ? { ...origin, fields } : null;
+      const saved = origin ? this.#savedOrigin(origin) : null;
       return [key, isSelected, ordinal ?? null, state?.toString('base64') ?? '', saved, unit ?? null];
     });
     const forgotten = this.#forgotten.size > 0 ? [...this.#forgotten] : undefined;
     return (this.#saved = Buffer.from(JSON.stringify({ ...gonePosition, lines, doubts: this.#doubts, forgotten })));
+  }
+
+  #savedOrigin(origin: EntryOrigin): SavedOrigin {
+    const fields = origin.fields.map(({ name, value, cutBytes }): SavedField => [name, value.toString(), cutBytes]);
+    const key = this.#writer.stateKey;
+    if (!this.#isTopicMasked || key === undefined) return { ...origin, fields };
+    const encrypted = encryptState(Buffer.from(JSON.stringify(fields)), Buffer.alloc(0), key);
+    return { ...origin, fields: [], encrypted: encrypted.toString('base64') };
+  }
+
+  #restoredOrigin({ encrypted, ...origin }: SavedOrigin): EntryOrigin {
+    let { fields } = origin;
+    if (encrypted !== undefined) {
+      this.#isTopicMasked = true;
+      try {
+        const text = decryptState(Buffer.from(encrypted, 'base64'), this.#writer.stateKey).toString();
+        fields = JSON.parse(text) as SavedField[];
+      } catch {
+        // The line's text is lost with the same key, and its processor reports that.
+      }
+    }
+    return {
+      ...origin,
+      fields: fields.map(([name, text, cutBytes]) => ({ name, value: Buffer.from(text), cutBytes })),
+    };
   }
 
   #newLine(entry: JournalEntry, { ordinal, unit }: Piece): OpenLine {
@@ -299,7 +318,8 @@ export class SplitLines {
   ): LineProcessor {
     const { processor, joined } = this.#writer.open(line.origin, line.state, out);
     action(processor, joined);
-    line.state = processor.state();
+    this.#isTopicMasked = out.isTopicMasked === true;
+    line.state = processor.state(this.#isTopicMasked);
     this.#saved = undefined;
     return processor;
   }

@@ -35,7 +35,7 @@ export function redactorOf(
 /** @throws FieldError */
 export async function loadProcessor(
   pipeline: Parsing & Partial<Pick<PipelineSpec, 'source'>>,
-  { redactor = redactorOf(pipeline), stateKey }: Partial<Pick<ProcessingPlan, 'redactor' | 'stateKey'>> = {},
+  { redactor = redactorOf(pipeline), stateKey }: { redactor?: Redactor | undefined; stateKey?: Buffer | undefined } = {},
 ): Promise<LineProcessorFactory> {
   const { multiline, parser: given } = pipeline;
   const { rule, ...compiled } = compileParsing(pipeline);
@@ -56,7 +56,7 @@ export async function loadProcessor(
     configuration: createHash('sha256').update(joining).digest().readUInt32LE(),
     parser,
     redactor,
-    stateKey: stateKey ?? (redactor && newStateKey()),
+    stateKey: stateKey ?? newStateKey(),
     time: timePlanOf(pipeline, compiled),
     fragmentBytes: json && jsonFragmentBytes,
     joiner(writer, isContainer) {

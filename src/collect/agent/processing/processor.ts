@@ -30,11 +30,8 @@ export interface ProcessingPlan {
   readonly configuration: number;
   readonly parser: FieldParser | undefined;
   readonly redactor: Redactor | undefined;
-  /**
-   * With a redactor, this key encrypts states that hold unfinished text. Without one, it decrypts the states of earlier
-   * versions of the pipeline.
-   */
-  readonly stateKey: Buffer | undefined;
+  /** This key encrypts the states that may show a secret. */
+  readonly stateKey: Buffer;
   readonly time: TimePlan;
   /** See `LineProcessor.fragmentBytes`. */
   readonly fragmentBytes: number | undefined;
@@ -64,6 +61,7 @@ export class SourceProcessor implements LineProcessor {
   /** The unencrypted form of `#state`. */
   #plainState: Buffer | undefined;
   #hasChanged = false;
+  #isTopicMasked = false;
   /** Until a file begins or a line is pushed, the next line may continue a record that the state does not have. */
   #isResuming = true;
   /** A file has begun while the last line of the one before it lacks its end. */
@@ -203,7 +201,12 @@ export class SourceProcessor implements LineProcessor {
     }
   }
 
-  state(): Buffer | undefined {
+  state(isTopicMasked = false): Buffer | undefined {
+    if (isTopicMasked !== this.#isTopicMasked) {
+      this.#isTopicMasked = isTopicMasked;
+      this.#plainState = undefined;
+      this.#hasChanged = true;
+    }
     if (!this.#hasChanged || this.#writeForeign !== undefined) return this.#state;
     this.#hasChanged = false;
     const { configuration, redactor, stateKey } = this.#plan;
@@ -211,8 +214,8 @@ export class SourceProcessor implements LineProcessor {
     const state = outputs.length === 0 ? undefined : encodeState({ configuration, outputs });
     if (state !== undefined && this.#plainState?.equals(state) === true) return this.#state;
     this.#plainState = this.#state = state;
-    if (state && redactor && stateKey && outputs.some(this.#mayShowSecret)) {
-      const outline = outlineOf({ configuration, outputs }, (line) => redactor.matches(line));
+    if (state && (redactor || isTopicMasked) && outputs.some(this.#mayShowSecret)) {
+      const outline = outlineOf({ configuration, outputs }, this.#mayBeSecret);
       this.#state = encryptState(state, outline, stateKey);
     }
     return this.#state;
@@ -222,7 +225,10 @@ export class SourceProcessor implements LineProcessor {
     partial !== undefined ||
     pieces !== undefined ||
     (joiner?.held.length ?? 0) > 0 ||
-    (joiner?.rememberedLine !== undefined && this.#plan.redactor?.matches(joiner.rememberedLine) === true);
+    (joiner?.rememberedLine !== undefined && this.#mayBeSecret(joiner.rememberedLine));
+
+  /** The agent does not know the server's patterns. */
+  readonly #mayBeSecret = (line: Buffer): boolean => this.#isTopicMasked || this.#plan.redactor?.matches(line) === true;
 
   #pushPlain(line: SourceLine, cut: LineCut | undefined, out: RecordOutput): void {
     const output = this.#outputs[0] as OutputStream;

@@ -1,6 +1,6 @@
 /**
  * Checkpoints are stored on the server, and hold the text of unfinished records. That text cannot be masked yet, since a secret may be
- * incomplete. So a pipeline that drops or masks encrypts it, with a key that stays in the state directory.
+ * incomplete. So it is encrypted if the pipeline drops or masks, or if the server masks the topic. The key stays in the state directory.
  *
  *     outlined  = version(5) length(4 bytes, little-endian) outline encrypted
  *     encrypted = version(3) nonce(12 bytes) tag(16 bytes) state in AES-256-GCM

@@ -13,9 +13,9 @@ import type { QueryLimits } from './query-limits.js';
 /** A call as its adapter sees it. */
 export interface AdapterCall extends Pick<
   CallContext,
-  'authorization' | 'isForwarded' | 'isLocal' | 'deadlineUnixMs' | 'ownBatch' | 'onRead'
+  'authorization' | 'isForwarded' | 'isLocal' | 'deadlineUnixMs' | 'ownBatch' | 'ownAppendProof' | 'onRead'
 > {
-  /** The sender's claim that it has audited the call. See audit-proofs.ts. */
+  /** The sender's claim that it has audited the call. See node-proofs.ts. */
   readonly auditProof?: string | undefined;
   /** Calls back once, when the response has left or the caller is gone, with `deadlinePassed` or `callerGaveUp`. */
   onEnded(callback: (reason: LogboomError) => void): void;
@@ -108,6 +108,7 @@ export class Calls {
         isLocal,
         deadlineUnixMs,
         ownBatch,
+        ownAppendProof: call.ownAppendProof,
         onRead: call.onRead ?? reads?.onRead,
       });
     } catch (error) {

@@ -39,6 +39,8 @@ export interface CallContext {
   /** Code in this node made the call, so the response crosses no network. */
   readonly isLocal?: boolean | undefined;
   readonly ownBatch?: OwnBatch | undefined;
+  /** The sender's claim that it is a node, and has made the call's appends itself. See node-proofs.ts. */
+  readonly ownAppendProof?: string | undefined;
   /** The request has `stale`: the method takes its replicas from this view, and asks no other node. */
   readonly staleView?: StaleView | undefined;
   /** A method that finds its topics itself must call this for each. It is undefined unless reads are audited. */

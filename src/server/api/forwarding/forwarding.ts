@@ -137,10 +137,20 @@ export class Forwarding {
   session(local: SessionAppends, context: CallContext): SessionAppends {
     if (context.isForwarded) return new ArrivedAppends(this.#parts, local);
     const { leaders, remote, admission, clock, partitionOf, publicError } = this.#parts;
-    const { authorization } = context;
+    const { authorization, isLocal: areOwn } = context;
     // The fields are listed one by one, because every append reads them, and V8 is slower on an object that a spread
     // has made.
-    return new RoutedAppends({ local, leaders, remote, admission, clock, partitionOf, publicError, authorization });
+    return new RoutedAppends({
+      local,
+      leaders,
+      remote,
+      admission,
+      clock,
+      partitionOf,
+      publicError,
+      authorization,
+      areOwn,
+    });
   }
 
   #unary(
@@ -242,5 +252,6 @@ function forwardedCall(
     signal,
     deadlineUnixMs,
     authorization,
+    isOwnAppend: name === 'Append' && context.isLocal === true,
   };
 }

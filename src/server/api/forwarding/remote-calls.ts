@@ -24,8 +24,10 @@ import type { MessageSink } from '../common/context.js';
 
 /** Says that another node sent the call, and which one. */
 export const forwardedHeader = 'logboom-forwarded-by';
-/** Has the id and the secret of a node that audits reads. See audit-proofs.ts. */
+/** Has the id and the secret of a node that audits reads. See node-proofs.ts. */
 export const auditProofHeader = 'logboom-audited-by';
+/** Has the same, on the appends that a node has made itself. Those that it forwards for a client lack it. */
+export const ownAppendHeader = 'logboom-made-by';
 
 /** How long a request waits to learn who answers at an address. The time includes connecting. */
 const confirmWithinMs = 5000;
@@ -42,6 +44,7 @@ export interface ForwardedCall {
   /** The deadline is Infinity if there is none. */
   readonly deadlineUnixMs: number;
   readonly authorization: string | undefined;
+  readonly isOwnAppend?: boolean;
   /** How long a stream that begins at once may take to its first message. An attempt to connect has no time limit of its own. */
   readonly beginsWithinMs?: number;
 }
@@ -60,15 +63,17 @@ export interface RemoteCallsParts {
 export class RemoteCalls {
   readonly #parts: RemoteCallsParts;
   readonly #check: ReceiverCheck;
-  #auditProof: string | undefined;
+  #proof: string | undefined;
+  #auditsReads = false;
 
   constructor(parts: RemoteCallsParts) {
     this.#parts = parts;
     this.#check = new ReceiverCheck({ ...parts, headers: (node, authorization) => this.headers(node, authorization) });
   }
 
-  proveAuditWith(secret: string): void {
-    this.#auditProof = `${this.#parts.nodeId} ${secret}`;
+  proveWith(secret: string, auditsReads: boolean): void {
+    this.#proof = `${this.#parts.nodeId} ${secret}`;
+    this.#auditsReads = auditsReads;
   }
 
   #client(node: RemoteNode): Client {
@@ -86,12 +91,13 @@ export class RemoteCalls {
   }
 
   /** @param authorization the original caller's token, which the other node checks again */
-  headers(node: RemoteNode, authorization: string | undefined): Metadata {
+  headers(node: RemoteNode, authorization: string | undefined, isOwnAppend = false): Metadata {
     const metadata = new Metadata();
     nameReceiver(metadata, this.#parts.receiverOf(node.nodeId));
     metadata.set(forwardedHeader, String(this.#parts.nodeId));
     if (authorization !== undefined) metadata.set('authorization', authorization);
-    if (this.#auditProof !== undefined) metadata.set(auditProofHeader, this.#auditProof);
+    if (this.#proof !== undefined && this.#auditsReads) metadata.set(auditProofHeader, this.#proof);
+    if (this.#proof !== undefined && isOwnAppend) metadata.set(ownAppendHeader, this.#proof);
     return metadata;
   }
 
@@ -101,7 +107,7 @@ export class RemoteCalls {
     const ending = this.#ending(node, call);
     try {
       const client: Client | WithClient = call.isLasting ? (make) => this.lasting(node, make) : this.#client(node);
-      return await unaryCall(client, call.path, request, this.headers(node, call.authorization), {
+      return await unaryCall(client, call.path, request, this.headers(node, call.authorization, call.isOwnAppend), {
         deadline: this.#deadline(call.deadlineUnixMs),
         signal: ending.signal,
       });

@@ -28,6 +28,8 @@ export interface RoutedAppendsParts {
   readonly publicError: (error: unknown) => LogboomError;
   /** The session's credentials. */
   readonly authorization: string | undefined;
+  /** Code in this node makes the session's appends. */
+  readonly areOwn?: boolean | undefined;
 }
 
 export class RoutedAppends implements SessionAppends {

@@ -1,6 +1,6 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { encodeAppendSessionError } from '../wire/responses.js';
-import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
+import type { ClientDuplexStream, Metadata, ServiceError } from '@grpc/grpc-js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { SessionAppendRequest } from '../common/session-appends.js';
 import type { RemoteNode } from '../../cluster/leadership/leaders.js';
@@ -8,6 +8,12 @@ import { notReached, type RemoteCalls } from './remote-calls.js';
 import { passThrough } from './unary-call.js';
 
 const path = '/logboom.v1.StreamService/AppendSession';
+
+interface UpstreamParts {
+  readonly remote: RemoteCalls;
+  readonly authorization: string | undefined;
+  readonly areOwn?: boolean | undefined;
+}
 
 interface Pending {
   readonly requestId: Uint8Array;
@@ -31,17 +37,13 @@ export class UpstreamSession {
   #call: ClientDuplexStream<Buffer, Buffer> | undefined;
   #hasEnded = false;
 
-  constructor(
-    { remote, authorization }: { readonly remote: RemoteCalls; readonly authorization: string | undefined },
-    node: RemoteNode,
-    onEnd: () => void,
-  ) {
+  constructor({ remote, authorization, areOwn }: UpstreamParts, node: RemoteNode, onEnd: () => void) {
     this.#remote = remote;
     this.#node = node;
     this.#onEnd = onEnd;
     void remote.confirm(node, authorization).then((noAnswer) => {
       if (noAnswer !== undefined) this.#end((partitionId) => notReached(node, partitionId, noAnswer.failure));
-      else if (!this.#hasEnded) this.#open(authorization);
+      else if (!this.#hasEnded) this.#open(remote.headers(node, authorization, areOwn));
     });
   }
 
@@ -69,8 +71,7 @@ export class UpstreamSession {
     this.#call?.cancel();
   }
 
-  #open(authorization: string | undefined): void {
-    const headers = this.#remote.headers(this.#node, authorization);
+  #open(headers: Metadata): void {
     const call = this.#remote.lasting(this.#node, (client) =>
       client.makeBidiStreamRequest(path, passThrough, passThrough, headers, {}),
     );

@@ -1,6 +1,6 @@
 /** The path of an append on this node: parse in place, check, verify, mask, route, propose. */
 import { LogboomError, isLogboomError } from '../../../lib/base/errors.js';
-import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
+import { fifthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
@@ -25,7 +25,7 @@ import {
   verifyCheckpointChange,
 } from '../../../core/streams/index.js';
 import { decodeAppendRequest, type AppendRequest } from '../wire/requests.js';
-import { directWayOf, type BatchContent, type DirectRules } from './direct-appends.js';
+import { directWayOf, type BatchContent, type DirectRules, type DirectWay } from './direct-appends.js';
 import { fromNewestState } from './newest-state.js';
 import { ProducerLimit } from './producer-limit.js';
 import { encodeAppendResponse, encodeAppendSessionError, encodeAppendSessionOk } from '../wire/responses.js';
@@ -61,6 +61,7 @@ export interface AppendHandlerParts {
   readonly sealing?: Pick<Sealing, 'admitAppend'>;
   readonly verifyInWorker?: VerifyInWorker | undefined;
   readonly rateLimits?: RateLimits;
+  readonly proofs?: { isValid(proof: string): Promise<boolean> };
   readonly requireSpace?: (partitionId: PartitionId) => void;
   /** Is told the uncompressed size of each batch that was stored. */
   readonly countLoad?: (partitionId: PartitionId, bytes: number) => void;
@@ -72,8 +73,8 @@ export interface AppendHandlerParts {
 }
 
 /** Where an append comes from. */
-export interface AppendOrigin {
-  readonly caller?: RateLimitedSender;
+export interface AppendOrigin extends Pick<CallContext, 'isLocal' | 'ownAppendProof'> {
+  readonly caller?: RateLimitedSender | undefined;
   readonly queuePosition?: AppendQueuePosition;
   readonly ownBatch?: OwnBatch | undefined;
 }
@@ -102,6 +103,7 @@ export class AppendHandler {
   readonly #sealing: AppendHandlerParts['sealing'];
   readonly #verifyInWorker: VerifyInWorker | undefined;
   readonly #rateLimits: RateLimits | undefined;
+  readonly #proofs: AppendHandlerParts['proofs'];
   readonly #requireSpace: AppendHandlerParts['requireSpace'];
   readonly #countLoad: AppendHandlerParts['countLoad'];
   readonly #limits: StreamsLimits;
@@ -121,6 +123,7 @@ export class AppendHandler {
     this.#sealing = parts.sealing;
     this.#verifyInWorker = parts.verifyInWorker;
     this.#rateLimits = parts.rateLimits;
+    this.#proofs = parts.proofs;
     this.#requireSpace = parts.requireSpace;
     this.#countLoad = parts.countLoad;
     this.#limits = parts.limits;
@@ -182,8 +185,10 @@ export class AppendHandler {
    * Serves the unary Append. An append continues after its caller is gone, and releases its share of the budget when it
    * ends.
    */
-  async appendUnary(bytes: Uint8Array, { signal, caller, ownBatch }: CallContext): Promise<Buffer> {
-    return encodeAppendResponse(await orAborted(this.append(bytes, signal, { caller, ownBatch }), signal));
+  async appendUnary(bytes: Uint8Array, context: CallContext): Promise<Buffer> {
+    const { signal, caller, ownBatch, isLocal, ownAppendProof } = context;
+    const origin = { caller, ownBatch, isLocal, ownAppendProof };
+    return encodeAppendResponse(await orAborted(this.append(bytes, signal, origin), signal));
   }
 
   async fenceProducer(
@@ -234,13 +239,15 @@ export class AppendHandler {
     request: AppendOptions,
     parsed: RecordBatch | undefined,
     signal: AbortSignal,
-    { queuePosition, ownBatch }: AppendOrigin,
+    { queuePosition, ownBatch, isLocal, ownAppendProof }: AppendOrigin,
   ): Promise<{ recordCount: number; payloadBytes: number; result: AppendedResult }> {
     const { crc32 } = this.#environment;
     const limits = request.fromKafka ? this.#kafkaLimits : this.#limits;
     const sent = parsed && (await this.#verify(parsed, limits, ownBatch));
     const payloadBytes = sent?.payload.length ?? 0;
-    const way = directWayOf(request);
+    let way = directWayOf(request);
+    if (way === undefined && !isLocal && this.directRules?.mayHaveMasks(request.stream))
+      way = await this.#wayOfClaim(ownAppendProof);
     const rules = way && this.directRules;
     const masking = sent && rules?.mask(request.stream, sent, limits);
     const masked = masking && (await masking);
@@ -258,13 +265,20 @@ export class AppendHandler {
     }
     if (way && batch && result.type === 'appended' && !result.repeated) {
       masked?.onStored();
-      rules?.noteStored(request.stream, way, batch.recordCount);
+      // A node of 0.4.0 sends no proof, and must not cause a warning.
+      const mayBeOfNode = directWayOf(request) === undefined && this.#featureLevel() < fifthFeatureLevel;
+      if (!mayBeOfNode) rules?.noteStored(request.stream, way, batch.recordCount);
     }
     return {
       recordCount: batch?.recordCount ?? 0,
       payloadBytes,
       result: batch ? expectResult(result, 'appended') : withoutRecords(result),
     };
+  }
+
+  /** Only a node is believed when it says that the rules have seen its records. */
+  async #wayOfClaim(proof: string | undefined): Promise<DirectWay | undefined> {
+    return proof !== undefined && (await this.#proofs?.isValid(proof)) ? undefined : 'grpc';
   }
 
   /**
@@ -406,12 +420,12 @@ function withoutRecords(result: StreamsResult): AppendedResult {
 export class LocalAppends implements SessionAppends {
   readonly #appender: AppendHandler;
   readonly #publicError: (error: unknown) => LogboomError;
-  readonly #caller: RateLimitedSender;
+  readonly #origin: AppendOrigin;
 
   /** @param publicError the error as the client may see it */
-  constructor(appender: AppendHandler, publicError: (error: unknown) => LogboomError, caller: RateLimitedSender) {
+  constructor(appender: AppendHandler, publicError: (error: unknown) => LogboomError, origin: AppendOrigin) {
     this.#appender = appender;
-    this.#caller = caller;
+    this.#origin = origin;
     this.#publicError = publicError;
   }
 
@@ -420,10 +434,11 @@ export class LocalAppends implements SessionAppends {
     signal: AbortSignal,
     queuePosition: AppendQueuePosition,
   ): Promise<Buffer> {
+    const { caller, isLocal, ownAppendProof } = this.#origin;
     try {
       return encodeAppendSessionOk(
         requestId,
-        await this.#appender.append(append, signal, { caller: this.#caller, queuePosition }),
+        await this.#appender.append(append, signal, { caller, isLocal, ownAppendProof, queuePosition }),
       );
     } catch (error) {
       return encodeAppendSessionError(requestId, this.#publicError(error));

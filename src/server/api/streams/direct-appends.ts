@@ -13,6 +13,10 @@ export interface MaskedBatch {
 }
 
 export interface DirectRules {
+  /** Whether any set has masks for the stream, as far as this node can tell without waiting. */
+  mayHaveMasks(stream: string): boolean;
+  /** Whether `mask` applies to the stream. It is also true if the node cannot find out. */
+  isMasked(stream: string): Promise<boolean>;
   /**
    * The result is undefined if no mask covers the stream. Such an append usually awaits nothing.
    *
@@ -24,7 +28,7 @@ export interface DirectRules {
   readonly noteStored: (stream: string, way: DirectWay, records: number) => void;
 }
 
-/** Returns undefined for records that the rules have seen. */
+/** Returns undefined if the request claims that the rules have seen its records. */
 export function directWayOf({
   fromKafka,
   producer,

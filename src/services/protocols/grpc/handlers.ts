@@ -8,7 +8,7 @@ import type {
 } from '@grpc/grpc-js';
 import { callerGaveUp, deadlinePassed, type AdapterCall } from '../../../server/api/common/calls.js';
 import type { EncodedApi } from '../../../server/api/encoded-api.js';
-import { auditProofHeader, forwardedHeader } from '../../../server/api/forwarding/remote-calls.js';
+import { auditProofHeader, forwardedHeader, ownAppendHeader } from '../../../server/api/forwarding/remote-calls.js';
 import type { SessionChannel } from '../../../server/api/streams/append-session.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import { fromSystemMs, type Clock } from '../../../lib/base/ports/clock.js';
@@ -126,6 +126,7 @@ function incoming(call: AnyCall, clock: Clock): AdapterCall {
     authorization: call.metadata.get('authorization')[0]?.toString(),
     isForwarded,
     auditProof: isForwarded ? call.metadata.get(auditProofHeader)[0]?.toString() : undefined,
+    ownAppendProof: isForwarded ? call.metadata.get(ownAppendHeader)[0]?.toString() : undefined,
     deadlineUnixMs,
     // grpc-js emits 'cancelled' at the end of every call, whether it was cancelled, answered or cut off.
     onEnded: (callback) =>

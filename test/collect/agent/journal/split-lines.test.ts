@@ -5,6 +5,7 @@ import { entrySelector } from '../../../../src/collect/agent/journal/selection.j
 import { SplitLines } from '../../../../src/collect/agent/journal/split-lines.js';
 import { loadProcessor, redactorOf } from '../../../../src/collect/agent/processing/load-processor.js';
 import type { JournaldSource, PipelineSpec } from '../../../../src/server/pipelines/pipeline.js';
+import { newStateKey } from '../../../../src/collect/agent/processing/state-cipher.js';
 import { parsePipeline } from '../../../../src/server/pipelines/schema.js';
 import { Collected, limits } from '../processing/support.js';
 import { exported } from './test-journal.js';
@@ -27,8 +28,9 @@ async function journalOf(settings: object) {
   };
   const newWriter = async (): Promise<EntryWriter> => {
     const redactor = redactorOf(pipeline);
-    const processor = await loadProcessor(pipeline, { redactor });
-    return new EntryWriter({ ...pipeline, redactor, processor, mayRead: () => true }, {}, limits);
+    const stateKey = newStateKey();
+    const processor = await loadProcessor(pipeline, { redactor, stateKey });
+    return new EntryWriter({ ...pipeline, redactor, stateKey, processor, mayRead: () => true }, {}, limits);
   };
   const selects = entrySelector(pipeline.source);
   const out = new Collected();
@@ -54,6 +56,17 @@ async function journalOf(settings: object) {
     },
   };
 }
+
+test('if the server masks the topic, the checkpoint shows neither the text nor the fields of an open line', async () => {
+  const { out, take, lines } = await journalOf({});
+  Object.assign(out, { isTopicMasked: true });
+  take('password=hunter2', { ...lineMax, _CMDLINE: 'app --token=hunter2' });
+  const saved = String(lines().save());
+  const decoded = saved.split('"').map((text) => Buffer.from(text, 'base64').toString());
+  expect([saved, ...decoded].join()).not.toContain('hunter2');
+  take(' ok', service);
+  expect(out.records).toMatchObject([{ text: 'password=hunter2 ok', fields: { _CMDLINE: 'app --token=hunter2' } }]);
+});
 
 test.each<[string, Fields, Fields, Fields]>([
   ['journald', lineMax, service, { ...service, _STREAM_ID: 'other' }],

@@ -370,6 +370,11 @@ export interface GetProducerResponse {
   readonly known: boolean;
   /** Position of its last record; only when next_record_number is above 0. */
   readonly lastSeq: number;
+  /**
+   * Set if the leader masks the stream's records, for a rule set with allWriters, or cannot tell. It does not mask checkpoints, so a
+   * producer must then keep the text of records out of them, or encrypt it.
+   */
+  readonly masked?: boolean | undefined;
 }
 
 export interface FenceProducerRequest {
@@ -475,8 +480,8 @@ export interface AppendRequest {
     | boolean
     | undefined;
   /**
-   * The listeners that apply ingest rules, and recoveries, set this. Other clients must not: the leader takes it on trust, and neither
-   * applies the masks of `allWriters` nor warns, unless the append has a producer and no checkpoint.
+   * The listeners that apply ingest rules, and recoveries, set this. The leader then neither applies the masks of `allWriters` nor
+   * warns, unless the append has a producer and no checkpoint. It ignores the field unless a node of the cluster has made the append.
    */
   readonly fromIngest?: boolean | undefined;
 }
@@ -2787,7 +2792,7 @@ export const GetProducerRequest: MessageFns<GetProducerRequest> = {
 };
 
 function createBaseGetProducerResponse(): GetProducerResponse {
-  return { epoch: 0, nextRecordNumber: 0, streamEpoch: 0, known: false, lastSeq: 0 };
+  return { epoch: 0, nextRecordNumber: 0, streamEpoch: 0, known: false, lastSeq: 0, masked: undefined };
 }
 
 export const GetProducerResponse: MessageFns<GetProducerResponse> = {
@@ -2806,6 +2811,9 @@ export const GetProducerResponse: MessageFns<GetProducerResponse> = {
     }
     if (message.lastSeq !== 0) {
       writer.uint32(40).uint64(message.lastSeq);
+    }
+    if (message.masked !== undefined) {
+      writer.uint32(48).bool(message.masked);
     }
     return writer;
   },
@@ -2863,6 +2871,14 @@ export const GetProducerResponse: MessageFns<GetProducerResponse> = {
             message.lastSeq = longToNumber(reader.uint64());
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.masked = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2885,6 +2901,7 @@ export const GetProducerResponse: MessageFns<GetProducerResponse> = {
     message.streamEpoch = object.streamEpoch ?? 0;
     message.known = object.known ?? false;
     message.lastSeq = object.lastSeq ?? 0;
+    message.masked = object.masked ?? undefined;
     return message;
   },
 };

@@ -1,6 +1,6 @@
 /**
- * Any client can claim that its call is forwarded. So a node that audits reads adds a secret to the calls that it sends, and the
- * receiver asks it for the secret's digest over the peer connections. A read without a valid proof is recorded where it arrives.
+ * Any client can claim that its call comes from a node. So a node adds a secret to the reads that it has audited and to the appends
+ * that it has made itself, and the receiver asks it for the secret's digest over the peer connections.
  */
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import type { NodeId } from '../../../lib/base/ids.js';
@@ -9,25 +9,26 @@ import { digestOf, newToken } from '../../auth/token-table.js';
 import type { PeerCalls } from '../../cluster/peers/cluster-links.js';
 import type { RemoteCalls } from './remote-calls.js';
 
-export interface AuditProofParts {
+export interface NodeProofParts {
   readonly clock: Clock;
   readonly peers: PeerCalls;
   readonly remote: RemoteCalls;
   readonly nodes: { readonly known: readonly { readonly id: NodeId }[] };
 }
 
+/** Release 0.4.0 knows the method by this name. */
 const method = 'audit-proof';
 const timeoutMs = 2000;
 
-export class AuditProofs {
-  readonly #parts: AuditProofParts;
+export class NodeProofs {
+  readonly #parts: NodeProofParts;
   readonly #digests = new Map<NodeId, Uint8Array>();
   readonly #fetching = new Map<NodeId, Promise<unknown>>();
 
-  constructor(parts: AuditProofParts) {
+  constructor(parts: NodeProofParts, auditsReads: boolean) {
     this.#parts = parts;
     const secret = newToken();
-    parts.remote.proveAuditWith(secret);
+    parts.remote.proveWith(secret, auditsReads);
     const handle = (): Promise<Uint8Array> => Promise.resolve(digestOf(secret));
     parts.peers.handle(method, { kind: 'unary', access: 'members', requestBytesMax: 16, handle });
   }
