@@ -74,13 +74,21 @@ const rows: readonly Row[] = [
     'POST',
     loki('push'),
     ['append'],
-    { headers: tenant, body: { streams: [{ stream: { a: 'b' }, values: [[`${Date.now()}000000`, 'line']] }] } },
+    {
+      headers: tenant,
+      body: { streams: [{ stream: { a: 'b' }, values: [[`${Date.now()}000000`, 'line']] }] },
+      refusal: 429,
+    },
   ],
   [
     'POST',
     ['/v1/logs', '/otlp/v1/logs'],
     ['append'],
-    { headers: tenant, body: { resourceLogs: [{ scopeLogs: [{ logRecords: [{ body: { stringValue: 'line' } }] }] }] } },
+    {
+      headers: tenant,
+      body: { resourceLogs: [{ scopeLogs: [{ logRecords: [{ body: { stringValue: 'line' } }] }] }] },
+      refusal: 429,
+    },
   ],
   [
     'POST PUT',

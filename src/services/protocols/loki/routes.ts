@@ -2,6 +2,7 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { IngestResult } from '../../ingest/sink.js';
 import type { ListenerParts } from '../common/listener.js';
+import { withRetryableErrors } from '../http/server/not-there-yet.js';
 import type { ResponseBody } from '../http/server/errors.js';
 import type { Exchange, HttpRoute } from '../http/server/exchange.js';
 import { lokiJson } from './json-format.js';
@@ -33,7 +34,7 @@ export function lokiRoutes(parts: ListenerParts): HttpRoute[] {
   const ready = (exchange: Exchange): void =>
     isReady() ? exchange.send(200, textBody('ready')) : exchange.send(503, textBody('not ready'));
   return [
-    { method: 'POST', path: '/loki/api/v1/push', protocol, handle: push, errorBody },
+    { method: 'POST', path: '/loki/api/v1/push', protocol, handle: withRetryableErrors(push), errorBody },
     { method: 'GET', path: '/ready', isPublic: true, handle: ready, errorBody },
     ...[...lokiSearchRoutes(parts), ...rulerRoutes(parts), ...deleteRoutes(parts)].map((route) => ({
       ...route,

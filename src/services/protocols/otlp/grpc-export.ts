@@ -3,15 +3,16 @@ import type { ServerHttp2Stream } from 'node:http2';
 import { Metadata, type sendUnaryData, type ServerReadableStream } from '@grpc/grpc-js';
 import { callerGaveUp } from '../../../server/api/common/calls.js';
 import { ErrorReporter } from '../../../server/api/common/error-reporter.js';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { GrpcStatus, LogboomError } from '../../../lib/base/errors.js';
 import { bodyTooLarge, isTransient } from '../../ingest/errors.js';
 import { boundedText, encodeStatus, statusTrailer } from '../../../lib/proto/status.js';
 import { asBearer } from '../common/basic-authentication.js';
 import type { ListenerParts } from '../common/listener.js';
+import { isNotThereYet } from '../http/server/not-there-yet.js';
 import type { GrpcHandler } from '../grpc/handlers.js';
 import { BodyReader } from '../http/server/body.js';
 import { otlpProtobuf } from './protobuf-format.js';
-import { protobufResponse, protocol, statusCodeOf } from './responses.js';
+import { protobufResponse, protocol } from './responses.js';
 import { transportOf } from '../grpc/private-parts.js';
 
 type Call = ServerReadableStream<Buffer, Buffer>;
@@ -121,14 +122,16 @@ class Exports {
 }
 
 function statusOf(error: LogboomError): { code: number; details: string; metadata: Metadata } {
-  const code = statusCodeOf(error);
+  const { status } = error;
+  const isRetryable = isTransient(error) || isNotThereYet(error);
+  const code = isRetryable ? GrpcStatus.unavailable : status;
   // The hint is at least a second, because exporters take the hint in place of their backoff, and give up after a few
   // attempts.
   const hint = { facts: error.facts, retryAfterMs: Math.max(retryAfterMs, error.retryAfterMs ?? 0) };
   const metadata = new Metadata();
   metadata.set(
     statusTrailer,
-    encodeStatus(isTransient(error) ? new LogboomError(error.reason, error.message, hint) : error, code),
+    encodeStatus(isRetryable ? new LogboomError(error.reason, error.message, hint) : error, code),
   );
   return { code, details: boundedText(error.message), metadata };
 }

@@ -2,6 +2,7 @@
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Sink } from '../../ingest/sink.js';
 import { boundedText, encodeStatus } from '../../../lib/proto/status.js';
+import { withRetryableErrors } from '../http/server/not-there-yet.js';
 import { HttpError, jsonBody, type ResponseBody } from '../http/server/errors.js';
 import type { Exchange, HttpRoute } from '../http/server/exchange.js';
 import { otlpJson } from './json-format.js';
@@ -13,7 +14,7 @@ const isProtobuf = ({ mediaType }: Exchange): boolean =>
   mediaType === protobufType || mediaType === 'application/protobuf';
 
 export function otlpRoutes(sink: Sink): HttpRoute[] {
-  const handle = async (exchange: Exchange): Promise<void> => {
+  const store = async (exchange: Exchange): Promise<void> => {
     const { topic, context, encodings } = exchange;
     sink.authorize(topic, context);
     if (!isProtobuf(exchange) && exchange.mediaType !== 'application/json') {
@@ -29,6 +30,7 @@ export function otlpRoutes(sink: Sink): HttpRoute[] {
     if (isProtobuf(exchange)) exchange.send(200, { type: protobufType, content: protobufResponse(result) });
     else exchange.json(200, jsonResponse(result));
   };
+  const handle = withRetryableErrors(store);
   // Senders that were set up for Loki use the second path.
   return ['/v1/logs', '/otlp/v1/logs'].map((path) => ({ method: 'POST', path, protocol, handle, errorBody }));
 }

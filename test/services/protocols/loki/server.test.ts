@@ -43,8 +43,8 @@ test('pushes are stored and answered as Loki senders expect', async () => {
     null,
   ]);
   expect(await push(inProtobuf('denied'), { 'x-scope-orgid': 'other' })).toEqual([
-    403,
-    expect.stringMatching(/^PERMISSION_DENIED/),
+    429,
+    expect.stringMatching(/^PERMISSION_DENIED.*send again when the topic and its grant exist/),
     null,
   ]);
 
@@ -96,7 +96,7 @@ test('concurrent pushes share appends, and each keeps its rights, its answer and
     await push(inJson(entry(`${pod} d`)).padEnd(20_000)),
   ];
   const pods = Array.from({ length: 20 }, (_, pod) => pod);
-  expect(await Promise.all(pods.map(send))).toEqual(pods.map(() => [204, 400, 403, 204, 204]));
+  expect(await Promise.all(pods.map(send))).toEqual(pods.map(() => [204, 400, 429, 204, 204]));
 
   const client = new LogboomClient({ address: node.addresses.grpc, token: reader });
   const lines = (await readStream(client, 'logs').finally(() => client.close())).values.map(String);

@@ -135,16 +135,34 @@ test('a call is refused by its token, its size or its pace, and told to retry wh
   const token = 'token-of-a-sender-0123456789';
   const limits = ['--ingest-body-bytes=64KiB', '--ingest-in-flight-bytes=64KiB'];
   const secured = await startSecuredNode(
-    { sender: { token, grants: [{ streams: 'logs', rights: ['admin', 'append', 'read'] }] } },
+    {
+      sender: {
+        token,
+        grants: [
+          { streams: 'logs', rights: ['admin', 'append', 'read'] },
+          { streams: 'uncreated', rights: ['append'] },
+        ],
+      },
+    },
     [...flags, ...limits],
   );
   const { grpc, post, stored } = sendersOf(secured);
   const authorization = `Bearer ${token}`;
   const request = requestOfLines('a');
   expect(await grpc(request)).toMatchObject({ code: status.UNAUTHENTICATED });
-  expect(await grpc(request, { authorization, 'x-logboom-topic': 'other' })).toMatchObject({
-    code: status.PERMISSION_DENIED,
-  });
+  for (const [topic, reason] of [
+    ['other', 'PERMISSION_DENIED'],
+    ['uncreated', 'STREAM_NOT_FOUND'],
+  ] as const) {
+    const headers = { authorization, 'x-logboom-topic': topic };
+    const error = await grpc(request, headers);
+    expect([error, detailsOf(error)]).toMatchObject([
+      { code: status.UNAVAILABLE },
+      { errorInfo: { reason }, hasRetryInfo: true },
+    ]);
+    const answer = await post(asProtobuf(request), { ...protobuf, ...headers });
+    expect([answer.status, answer.bytes.includes(reason)]).toEqual([429, true]);
+  }
   expect(await post(asProtobuf(request), protobuf)).toMatchObject({ status: 401, type: 'application/x-protobuf' });
   for (const algorithm of [compressionAlgorithms.identity, compressionAlgorithms.gzip]) {
     const error = await grpc(

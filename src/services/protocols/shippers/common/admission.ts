@@ -3,7 +3,8 @@
  * after 429 or 5xx, and many never retry single items. So a request waits as a whole, or else loses the items at fault.
  */
 import { isLogboomError, type LogboomError } from '../../../../lib/base/errors.js';
-import { HttpError, httpStatusOf } from '../../http/server/errors.js';
+import { asRetryable, isNotThereYet } from '../../http/server/not-there-yet.js';
+import { httpStatusOf } from '../../http/server/errors.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange } from '../../http/server/exchange.js';
 
@@ -74,6 +75,7 @@ export class TopicAdmission {
     // The write of a single topic finds out by itself that it is missing, and has stored nothing by then.
     if (topics.length > 1 || this.#senders.get(key)?.waitingSinceMs.size) await Promise.all(topics.map(prepare));
     const present = topics.filter((topic) => !missing.has(topic));
+    // A refusal for good would lose all of the request, so it waits without a limit. The error names the command that ends the wait.
     if (present[0] === undefined) throw missing.get(topics[0] as string) as LogboomError;
     const sender = this.#noteSender(key, present[0]);
     for (const topic of present) sender.waitingSinceMs.delete(topic);
@@ -116,14 +118,4 @@ export class TopicAdmission {
 export const isOfItems = (error: unknown): error is LogboomError =>
   isLogboomError(error) && [400, 409].includes(httpStatusOf(error));
 
-const isNotThereYet = (error: unknown): error is LogboomError =>
-  isLogboomError(error, 'PERMISSION_DENIED') || isLogboomError(error, 'STREAM_NOT_FOUND');
-
 const keyOf = ({ request, context }: Exchange): string => `${request.socket.remoteAddress} ${context.authorization}`;
-
-/** Gives the error of a missing topic or grant the status after which senders keep their lines. */
-export function asRetryable(error: unknown): unknown {
-  if (!isNotThereYet(error)) return error;
-  const message = `${error.message.replace(/\.$/, '')}; send again when the topic and its grant exist`;
-  return new HttpError(429, error.reason, message, error.facts);
-}
