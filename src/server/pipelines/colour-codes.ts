@@ -1,16 +1,22 @@
-/** Lets masks see a text as a terminal shows it, without colour codes and other escape sequences (ECMA-48). */
+/**
+ * Lets masks see a text as a terminal shows it, without colour codes and other escape sequences (ECMA-48). Masks must see through
+ * more than src/lib/parsers/common/colors.ts removes, which is fixed by the search index: sequences that are spelled out or cut short,
+ * and titles.
+ */
 import { firstIndexWhere } from '../../lib/base/search/binary-search.js';
+import { escapeByte } from '../../lib/parsers/common/colors.js';
 import type { Replacement } from './replacements.js';
 
-const escapeByte = 0x1b;
 const backslash = 0x5c;
 /** JSON and web servers spell ESC out, and each further level of JSON doubles the backslash. */
 const escape = String.raw`(?:\x1b|\\{1,4}(?:u00|x)1[bB])`;
+/** The address of a link and a title have at most this many bytes. */
+export const sequenceTextBytesMax = 2048;
 /** The end of a text may cut a sequence short. */
 const unfinished = String.raw`(?:\[[ -?]*|[ -/]*)$`;
 /** The alternatives are colours and movements, character sets such as the `(B` of `tput sgr0`, and links or titles. */
 const sequences = new RegExp(
-  String.raw`${escape}(?:\[[ -?]*[@-~]|[(-+][0-~]|\][^\x07\x1b]{0,2048}(?:\x07|\x1b\\)|${unfinished})`,
+  String.raw`${escape}(?:\[[ -?]*[@-~]|[(-+][0-~]|\][^\x07\x1b]{0,${sequenceTextBytesMax}}(?:\x07|\x1b\\)|${unfinished})`,
   'g',
 );
 const unfinishedSequence = new RegExp(escape + unfinished);

@@ -1,8 +1,10 @@
 /** Compiles rule sets in the worker that runs them. */
+import { scratchAllocator } from '../../lib/base/byte-buffer.js';
+import { withoutColors } from '../../lib/parsers/common/colors.js';
 import { decodeEscapes } from '../../lib/parsers/common/escapes.js';
 import { indexOfByte } from '../../lib/parsers/common/fields.js';
 import { UserRegexp } from '../../lib/parsers/pattern.js';
-import { withoutColours } from '../../server/pipelines/colour-codes.js';
+import { sequenceTextBytesMax, withoutColours } from '../../server/pipelines/colour-codes.js';
 import { Redactor, type FieldInText } from '../../server/pipelines/redactor.js';
 import { someItem, somePair, type PairTest } from './json-pairs.js';
 import { escapeDepth, Prefilter } from './prefilter.js';
@@ -23,6 +25,7 @@ export interface Selection extends RuleId {
 const searchMsMax = 2000;
 
 const escapeCharacter = new UserRegexp('\\x1b').program;
+const allocatePlain = scratchAllocator();
 
 export class SlowMask extends Error {}
 
@@ -103,12 +106,20 @@ export class CompiledRules {
   mayMatchValue(bytes: Buffer, start: number, end: number): boolean {
     const prefilter = this.#prefilter;
     if (prefilter === undefined || !this.#mayMatchText(prefilter, bytes, start, end)) return false;
-    const plain = this.hasMasks ? withoutColours(bytes.subarray(start, end))?.bytes : undefined;
-    if (plain === undefined) return true;
     return (
-      this.#mayMatchText(prefilter, plain, 0, plain.length) ||
+      !this.hasMasks ||
+      this.#mayMatchWithoutColours(prefilter, bytes, start, end) ||
       this.#mayMatchText(this.#literalPrefilter, bytes, start, end)
     );
+  }
+
+  /** The text is known to pass the prefilter as it is written. */
+  #mayMatchWithoutColours(prefilter: Prefilter, bytes: Buffer, start: number, end: number): boolean {
+    // The search's way to remove colours is much faster. If it leaves no ESC, which the prefilter would pass, the masks see the same text.
+    const quick = end - start > sequenceTextBytesMax ? undefined : withoutColors({ bytes, start, end }, allocatePlain);
+    if (quick !== undefined && !this.#mayMatchText(prefilter, quick.bytes, 0, quick.end)) return false;
+    const plain = withoutColours(bytes.subarray(start, end))?.bytes;
+    return plain === undefined || this.#mayMatchText(prefilter, plain, 0, plain.length);
   }
 
   readonly mayMatchField: PairTest = (bytes, nameStart, nameEnd, start, end) => {
