@@ -15,7 +15,6 @@ import { countEvents } from '../services/protocols/lumberjack/frames.js';
 import { splitTask } from '../services/protocols/shippers/common/split-task.js';
 import { bulkFormat } from '../services/protocols/shippers/elasticsearch/format.js';
 import { fluentFormat } from '../services/protocols/shippers/fluent/format.js';
-import { fluentJsonFormat } from '../services/protocols/shippers/fluent/json-messages.js';
 import { hecFormat } from '../services/protocols/shippers/hec/format.js';
 import { syslogFormat } from '../services/protocols/syslog/format.js';
 import { ownLogFormat } from './log-topic-format.js';
@@ -35,7 +34,6 @@ const formats: readonly Format<never>[] = [
   bulkFormat,
   hecFormat,
   fluentFormat,
-  fluentJsonFormat,
   ownLogFormat,
 ];
 

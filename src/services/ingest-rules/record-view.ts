@@ -1,8 +1,9 @@
 /** Reads the encoded record that the rules are looking at. */
-import { asBuffer } from '../../lib/base/byte-buffer.js';
+import { asBuffer, type ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { KnownKeys, fieldKey, ParsedFields, type FieldKey } from '../../lib/parsers/common/fields.js';
 import { jsonFields } from '../../lib/parsers/json-fields.js';
-import { readAttributes, visitAttributes, type AttributeVisitor } from '../../lib/records/reader.js';
+import { readAttributes, RecordReader, visitAttributes, type AttributeVisitor } from '../../lib/records/reader.js';
+import { RecordSetWriter } from '../../lib/records/writer.js';
 import { jsonNestingMax } from '../../server/pipelines/check-parsing.js';
 import type { EncodedLabelSet, LabelPair } from '../ingest/label-sets.js';
 import type { OpenRecord } from '../ingest/rules.js';
@@ -15,6 +16,17 @@ const labelValues = new WeakMap<EncodedLabelSet, ReadonlyMap<string, LabelPair>>
 
 export const pairsOf = (encoded: Uint8Array): LabelPair[] =>
   readAttributes(asBuffer(encoded), 0, encoded.length).map(({ key, value }) => [key, value]);
+
+/** Returns a copy of the value of an encoded record. */
+export function valueOf(fields: ByteBuffer): Buffer {
+  const set = new RecordSetWriter(fields.length);
+  set.begin(0, fields.length);
+  set.out.append(fields);
+  const reader = new RecordReader().open(set.payload, true);
+  reader.next();
+  reader.enter();
+  return set.payload.subarray(reader.valueStart, reader.valueEnd);
+}
 
 function valuesOf(labels: EncodedLabelSet): ReadonlyMap<string, LabelPair> {
   let values = labelValues.get(labels);

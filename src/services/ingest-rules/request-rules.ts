@@ -5,10 +5,19 @@
 import { isLogboomError } from '../../lib/base/errors.js';
 import { validateStreamName } from '../../lib/base/stream-name.js';
 import type { EncodedLabelSet, LabelSets } from '../ingest/label-sets.js';
-import type { OpenRecord, OpenRules, RequestRules, RulePlan, RuleReport, Target, Verdict } from '../ingest/rules.js';
+import type {
+  OpenRecord,
+  OpenRules,
+  PreviewedRecord,
+  RequestRules,
+  RulePlan,
+  RuleReport,
+  Target,
+  Verdict,
+} from '../ingest/rules.js';
 import { compiledFor, type CompiledRules, type RuleId, type Selection } from './compiled.js';
 import { maskedText, maskedValue, RecordMasks } from './record-masks.js';
-import { RecordView } from './record-view.js';
+import { pairsOf, RecordView, valueOf } from './record-view.js';
 import { isAmong, systemPrefix } from './rule-set.js';
 import { SearchedFields } from './searched-fields.js';
 
@@ -28,6 +37,7 @@ export const openRules: OpenRules = (plan, labelSets, recordBytesMax) => new Rul
 
 class RuleRun implements RequestRules {
   readonly #plan: RulePlan;
+  readonly #openAgain: () => RuleRun;
   readonly #view = new RecordView();
   readonly #fields = new SearchedFields(this.#view);
   readonly #masks: RecordMasks;
@@ -41,6 +51,7 @@ class RuleRun implements RequestRules {
 
   constructor(plan: RulePlan, labelSets: LabelSets, recordBytesMax: number) {
     this.#plan = plan;
+    this.#openAgain = () => new RuleRun(plan, labelSets, recordBytesMax);
     this.#masks = new RecordMasks(this.#view, labelSets, recordBytesMax);
     this.#last = this.#home = { rules: compiledFor(plan.text, [plan.topic]), topic: plan.topic };
   }
@@ -76,6 +87,22 @@ class RuleRun implements RequestRules {
     return {
       counts: [...this.#counts].map(([{ set, rule }, records]) => ({ set, rule, records })),
       missing: this.#missing,
+    };
+  }
+
+  preview(onRecord: (record: PreviewedRecord) => void): RequestRules {
+    const run = this.#openAgain();
+    return {
+      judge(record) {
+        const verdict = run.judge(record);
+        if (verdict === undefined) return undefined;
+        const labels = verdict.labels ? pairsOf(verdict.labels.encoded) : [];
+        onRecord({ value: valueOf(record.fields), fields: [...labels, ...pairsOf(record.fields.written)] });
+        return undefined;
+      },
+      maskText: (text) => run.maskText(text),
+      report: () => run.report(),
+      preview: (other) => run.preview(other),
     };
   }
 

@@ -1,9 +1,8 @@
 /** Runs rules on sample lines with the code that nodes run, and stores nothing. */
 import { ByteBuffer } from '../../lib/base/byte-buffer.js';
-import { RecordReader } from '../../lib/records/reader.js';
-import { beginValue, RecordSetWriter } from '../../lib/records/writer.js';
+import { beginValue } from '../../lib/records/writer.js';
 import { LabelSets, type LabelPair } from '../ingest/label-sets.js';
-import { pairsOf } from './record-view.js';
+import { pairsOf, valueOf } from './record-view.js';
 import { openRules } from './request-rules.js';
 import { byName, type RuleSet } from './rule-set.js';
 
@@ -40,20 +39,10 @@ export function trialOf(
     if (verdict === undefined) return { rules };
     const stored = {
       topic: [...missing.keys()][0] ?? topic,
-      value: valueOf(fields),
+      value: valueOf(fields).toString(),
       labels: Object.fromEntries(verdict.labels ? pairsOf(verdict.labels.encoded) : []),
       marks: verdict.marks.map(({ cause }) => cause),
     };
     return { rules, stored };
   };
-}
-
-function valueOf(fields: ByteBuffer): string {
-  const set = new RecordSetWriter(fields.length);
-  set.begin(0, fields.length);
-  set.out.append(fields);
-  const reader = new RecordReader().open(set.payload, true);
-  reader.next();
-  reader.enter();
-  return set.payload.toString('utf8', reader.valueStart, reader.valueEnd);
 }

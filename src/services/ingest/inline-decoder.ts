@@ -74,7 +74,7 @@ function isBounded({ body, encodings, timing, options, plan }: Write): boolean {
   if (plan !== undefined) return false;
   if (body.bytes.length > bodyBytesMax || charactersOf(options) > optionCharactersMax) return false;
   // The search for times in lines runs many regular expressions, and each zone that a sender names is slow to load.
-  if ((timing.mode ?? 'none') !== 'none' || timing.zone !== undefined) return false;
+  if ((timing.mode ?? 'none') !== 'none' || timing.zone !== undefined || timing.given !== undefined) return false;
   return encodings === undefined || encodings.every((name) => boundedEncodings.has(name));
 }
 

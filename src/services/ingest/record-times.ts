@@ -10,6 +10,8 @@ export interface TimeSetting {
   readonly defaultMode?: TimeMode | undefined;
   /** The name of the time zone for times that state none. */
   readonly zone?: string | undefined;
+  /** The time of the records that come without one, as the sender has written it. */
+  readonly given?: string | undefined;
 }
 
 export interface Timing extends TimeSetting {
@@ -42,6 +44,7 @@ export class RecordTimes {
   readonly isAuto: boolean;
   /** Neither the request nor the topic says whether to look for times. */
   readonly isUnset: boolean;
+  readonly given: Buffer | undefined;
   /** The time that `read` has found, as the two words of a count of nanoseconds. */
   low = 0;
   high = 0;
@@ -54,9 +57,10 @@ export class RecordTimes {
   readonly #parser: TimeParser | undefined;
   readonly #usualHighMax: number;
 
-  constructor({ nowMs, mode: given, zone }: Timing) {
-    const mode = given === 'none' ? undefined : given;
-    this.isUnset = given === undefined;
+  constructor({ nowMs, mode: asked, zone, given }: Timing) {
+    const mode = asked === 'none' ? undefined : asked;
+    this.isUnset = asked === undefined;
+    this.given = given === undefined ? undefined : Buffer.from(given);
     this.finder = new EventTimeFinder({ nowMs, mode, zone: zone === undefined ? undefined : zoneNamed(zone) });
     this.isAuto = mode !== undefined;
     this.#zone = zone;

@@ -22,7 +22,7 @@ import { itemsMax, type IngestLimits } from './limits.js';
 import { RecordTimes, type Timing } from './record-times.js';
 import { batchBytesOf, ShardBatches } from './shard-batches.js';
 import type { Reason } from '../../lib/base/errors.js';
-import type { RequestRules } from './rules.js';
+import type { PreviewedRecord, RequestRules } from './rules.js';
 import type { BatchMaker } from './batch-maker.js';
 import { shardOfLabels, type LabelPair, type EncodedLabelSet, type LabelSets } from './label-sets.js';
 
@@ -153,6 +153,17 @@ export class RecordWriter {
     const labels = this.labelSets.of(pairs);
     this.#count(labels.encoded.length);
     return labels;
+  }
+
+  /**
+   * Returns a writer that stores nothing, and passes on what the rules would store. It shares this writer's open record.
+   * The result is undefined if no rules apply.
+   */
+  preview(onRecord: (record: PreviewedRecord) => void): RecordWriter | undefined {
+    const rules = this.#rules?.preview(onRecord);
+    if (rules === undefined) return undefined;
+    const workspace = { maker: this.#maker, labelSets: this.labelSets, fields: this.#fields };
+    return new RecordWriter(this.limits, this.#routing, { nowMs: this.times.finder.nowMs }, workspace, rules);
   }
 
   begin(): void {
@@ -311,6 +322,7 @@ export class RecordWriter {
    * smaller form.
    */
   tryEnd(labelSet?: EncodedLabelSet, key?: string | Uint8Array): RecordProblem | undefined {
+    if (this.times.given !== undefined && !this.#isTimeSettled) this.#writeGivenTime(this.times.given);
     if (this.times.isAuto && !this.#isTimeSettled) this.findTime(labelSet);
     const source = labelSet?.count === 0 ? undefined : labelSet;
     const labels = this.#routing.hasLabelCodec ? source : undefined;
@@ -319,6 +331,12 @@ export class RecordWriter {
     this.#encodingMark = undefined;
     if (this.#rules !== undefined) return this.#endByRules(this.#rules, labels, key);
     return this.#add(labels, this.#shardOf(source, key, this.#routing.shardCount));
+  }
+
+  #writeGivenTime(text: Buffer): void {
+    const { times } = this;
+    if (!times.read(text, 0, text.length)) this.mark('time', `the request's time: ${times.problem}`);
+    else if (this.#hasCapacity(0)) this.timestampWords(times.low, times.high);
   }
 
   /** A dropped record counts as accepted, because its sender must not send it again. */

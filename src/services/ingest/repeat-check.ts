@@ -20,6 +20,8 @@ export interface RepeatCheckParts extends RetryParts {
   /** A sender may lack the right to read, so the node reads with its own pass. */
   readonly pass?: Pick<PassSharing, 'authorization' | 'share'> | undefined;
   readonly rules?: Pick<RuleSource, 'allWriters'> | undefined;
+  /** Returns the time since which this node has known that no node of an earlier release is left, or else Infinity. */
+  readonly upgradedMs: () => number;
   readonly workers: Workers;
   readonly limits: IngestLimits;
 }
@@ -27,6 +29,10 @@ export interface RepeatCheckParts extends RetryParts {
 export interface RepeatedRequest extends Pick<CompareJob, 'takenTimes'> {
   readonly stream: string;
   readonly signal: AbortSignal;
+}
+
+interface ReadBatch extends StoredBatch {
+  readonly appendTimeUnixMs: number;
 }
 
 export interface Repeat {
@@ -59,7 +65,7 @@ export class RepeatCheck {
   async recognize(refusal: unknown, sent: EncodedBatch, producer: IngestProducer): Promise<Repeat> {
     if (!isLogboomError(refusal, 'PRODUCER_CONFLICT') && !isLogboomError(refusal, 'PRODUCER_OVERLAP')) throw refusal;
     const { workers, limits, pass, rules } = this.#parts;
-    const { stream, takenTimes, signal } = this.#request;
+    const { stream, signal } = this.#request;
     const { firstRecordNumber } = producer;
     const storedCount = Math.min(sent.recordCount, Number(refusal.facts['next_record_number']) - firstRecordNumber);
     const knownSeq = refusal.facts['first_seq'] ?? this.#lastSeq;
@@ -74,6 +80,10 @@ export class RepeatCheck {
     const masked = (
       await rules?.allWriters.mask(stream, { ...sizes, codec: Codec.zstdLabels, payload }, limits.records)
     )?.batch;
+    let { takenTimes } = this.#request;
+    // Only an earlier release can have read the times in an overruled zone.
+    if (takenTimes && stored.some(({ appendTimeUnixMs }) => appendTimeUnixMs >= this.#parts.upgradedMs()))
+      takenTimes = {};
     const job = { sent, firstRecordNumber, storedCount, stored, masked, takenTimes, limits: limits.records };
     const { isRepeat, rest } = await workers.run<CompareJob, Comparison>({ name: 'compare' }, job);
     if (!isRepeat) throw refusal;
@@ -100,19 +110,20 @@ export class RepeatCheck {
   }
 
   /** Returns the stored batches that hold `count` records of the producer, from its position on. */
-  async #read(producer: IngestProducer, count: number, seq: number, context: RequestContext): Promise<StoredBatch[]> {
+  async #read(producer: IngestProducer, count: number, seq: number, context: RequestContext): Promise<ReadBatch[]> {
     const { stream } = this.#request;
-    const stored: StoredBatch[] = [];
+    const stored: ReadBatch[] = [];
     for (let fromSeq = seq; ;) {
       const { batches } = await this.#parts.api.call('Read', { ...wholeBatches, stream, fromSeq }, context);
       if (batches.length === 0) return stored;
-      for (const { firstSeq, batch, windowOffset, windowCount, producer: position } of batches) {
+      for (const { firstSeq, appendTimeUnixMs, batch, windowOffset, windowCount, producer: position } of batches) {
         fromSeq = firstSeq + windowOffset + windowCount;
         if (batch?.compressed === undefined || position?.id !== producer.id) continue;
         const { codec, uncompressedBytes } = batch;
         const { firstRecordNumber } = position;
         // The copy keeps the rest of the page from being sent to the worker.
-        stored.push({ codec, uncompressedBytes, payload: new Uint8Array(batch.compressed), firstRecordNumber });
+        const payload = new Uint8Array(batch.compressed);
+        stored.push({ codec, uncompressedBytes, payload, firstRecordNumber, appendTimeUnixMs });
         if (firstRecordNumber + batch.recordCount < producer.firstRecordNumber + count) continue;
         this.#lastSeq = firstSeq;
         return stored;

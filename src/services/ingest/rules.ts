@@ -2,7 +2,7 @@
 import type { ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { shardName } from '../../lib/base/shards.js';
 import type { DirectRules } from '../../server/api/streams/direct-appends.js';
-import type { EncodedLabelSet, LabelSets } from './label-sets.js';
+import type { EncodedLabelSet, LabelPair, LabelSets } from './label-sets.js';
 
 /** One version of all rule sets. */
 export interface RuleBook {
@@ -71,12 +71,21 @@ export interface Verdict {
   readonly marks: { readonly kind: 'syntax' | 'size' | 'route'; readonly cause: string }[];
 }
 
+/** A record as the rules have left it. */
+export interface PreviewedRecord {
+  readonly value: Buffer;
+  /** Its labels, and then its attributes. */
+  readonly fields: readonly LabelPair[];
+}
+
 export interface RequestRules {
   /** Returns undefined for a record that is dropped. */
   judge(record: OpenRecord): Verdict | undefined;
   /** Applies the masks of the record that was judged last. */
   maskText(text: string): string;
   report(): RuleReport;
+  /** Returns the same rules, except that they count nothing here, and drop each record after passing it on. */
+  preview(onRecord: (record: PreviewedRecord) => void): RequestRules;
 }
 
 export type OpenRules = (plan: RulePlan, labelSets: LabelSets, recordBytesMax: number) => RequestRules;

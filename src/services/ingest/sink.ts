@@ -6,7 +6,7 @@ import { setMaxListeners } from 'node:events';
 import { shuttingDown } from '../../server/api/common/admission.js';
 import { abortWatchers, withAnySignal } from '../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
-import { secondFeatureLevel } from '../../lib/base/feature-level.js';
+import { fifthFeatureLevel, secondFeatureLevel } from '../../lib/base/feature-level.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { freeBytes, hasOwnMemory } from '../../lib/platform/free-bytes.js';
@@ -113,6 +113,7 @@ export class Sink {
   readonly #throttles: Throttles;
   readonly #stop = new AbortController();
   readonly #onIdle: (() => void)[] = [];
+  #upgradedMs = Infinity;
   #writeCount = 0;
   #isClosed = false;
 
@@ -125,7 +126,13 @@ export class Sink {
     // The queue needs no limit, because the listeners' limits on connections bound the number of waiters.
     this.#budget = new Semaphore(parts.inFlightBytes);
     this.#retry = { environment: parts.environment, waitMs: parts.waitMs, stop: this.#stop.signal };
-    this.#queues = new WriteQueues({ ...parts, ...this.#retry, isMemoryAwaited: () => this.isMemoryAwaited });
+    this.#queues = new WriteQueues({
+      ...parts,
+      ...this.#retry,
+      isMemoryAwaited: () => this.isMemoryAwaited,
+      upgradedMs: () => this.#upgradedMs,
+    });
+    this.#noteUpgrade();
     this.#throttles = new Throttles(parts.environment.clock);
     setMaxListeners(0, this.#stop.signal);
   }
@@ -286,6 +293,7 @@ export class Sink {
     const { protocol, topic, producer } = request;
     const { clock } = this.#parts.environment;
     const startedMs = clock.monotonicMs();
+    this.#noteUpgrade();
     const known = producer === undefined ? this.#topics.known(topic) : undefined;
     const destination = known ?? (await this.#lookUp(topic, producer, context));
     const flow = { topic, token: sender.name, topicLimit: destination.rateLimit, tokenLimit: sender.rateLimit };
@@ -314,6 +322,12 @@ export class Sink {
       marks: remarks?.marks ?? [],
       report: decoded.report as Report,
     };
+  }
+
+  #noteUpgrade(): void {
+    const { featureLevel, environment } = this.#parts;
+    if (this.#upgradedMs === Infinity && featureLevel() >= fifthFeatureLevel)
+      this.#upgradedMs = Math.floor(environment.clock.wallMs());
   }
 
   #lookUp(topic: string, producer: IngestProducer | undefined, context: RequestContext): Promise<Destination> {
@@ -368,6 +382,7 @@ export class Sink {
         timing: {
           mode: given?.mode ?? time.mode ?? given?.defaultMode,
           zone: given?.zone ?? time.zone,
+          given: given?.given,
           nowMs: environment.clock.wallMs(),
         },
         context,

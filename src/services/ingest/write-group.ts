@@ -326,8 +326,18 @@ function mayBlameOne(error: unknown): boolean {
 }
 
 function jobOf({ format, options, body, encodings, timing }: Write, defaultShard: number): RequestJob {
-  const { mode, zone, nowMs } = timing;
-  return { format: format.name, options, bodyBytes: body.bytes.length, encodings, defaultShard, mode, zone, nowMs };
+  const { mode, zone, given, nowMs } = timing;
+  return {
+    format: format.name,
+    options,
+    bodyBytes: body.bytes.length,
+    encodings,
+    defaultShard,
+    mode,
+    zone,
+    given,
+    nowMs,
+  };
 }
 
 /** The writes keep their bodies, which they need again if the worker fails. */

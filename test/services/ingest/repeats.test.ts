@@ -1,6 +1,7 @@
 /** A producer sends a request again after the node has come to make other records of it. */
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomClient } from '../../../src/client/index.js';
+import { ClusterView } from '../../../src/server/cluster/common/cluster-view.js';
 import { startSecuredNode } from '../../support/secured-node.js';
 
 const tokens = { admin: 'token-of-an-admin-0123456789', sender: 'token-of-a-sender-0123456789' };
@@ -58,16 +59,24 @@ test('records whose times are now read otherwise are a repeat, and other records
 });
 
 test('a time field that stays in the record may be read otherwise, and one that names UTC as an earlier release did', async () => {
+  // While the level is below 5, a node of an earlier release may store records.
+  const level = vi.spyOn(ClusterView.prototype, 'featureLevel', 'get').mockReturnValue(4);
+  onTestFinished(() => level.mockRestore());
   const { post } = await startNode();
   const whole = 'producer_id=whole&record_number=0&time_field=t&time_zone=';
   expect(await post(`${whole}UTC`, ['{"t":"2024-03-01 10:00:00"}'])).toBe(0);
   expect(await post(`${whole}Asia/Kathmandu`, ['{"t":"2024-03-01 10:00:00"}'])).toBe(1);
 
-  const send = (field: string, time: string): Promise<unknown> =>
-    post(`producer_id=p&record_number=0&message_field=m&time_field=${field}&time_zone=Asia/Tokyo`, [
+  const send = (field: string, time: string, producer = 'p'): Promise<unknown> =>
+    post(`producer_id=${producer}&record_number=0&message_field=m&time_field=${field}&time_zone=Asia/Tokyo`, [
       JSON.stringify({ m: 'up', [field]: `2024-03-01 ${time}` }),
     ]);
   expect([await send('t', '10:00:00'), await send('UtcTime', '10:00:00')]).toEqual([0, 1]);
+  level.mockRestore();
+  expect(await send('UtcTime', '10:00:00')).toBe(1);
+  // This record was stored after the upgrade, so one that is the zone's offset later is another.
+  const later = [await send('UtcTime', '01:00:00', 'new'), await send('UtcTime', '10:00:00', 'new')];
+  expect(later).toEqual([0, 'PRODUCER_CONFLICT']);
   for (const time of ['11:00:00', '10:00:00Z']) expect(await send('UtcTime', time)).toBe('PRODUCER_CONFLICT');
 });
 

@@ -13,6 +13,7 @@ import { splitBytes } from '../../../support/split-bytes.js';
 import { portOf, Sender } from '../../../support/tcp-listeners.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { startTestNode } from '../../../support/test-node.js';
+import { filesWith } from '../../erasure/support.js';
 import { fieldsOf, pack, unpackAll } from './support.js';
 
 const seconds = 1_700_000_000;
@@ -102,7 +103,7 @@ async function startNode(directory?: string) {
     for await (const record of client.read('logs')) records.push([record.text, fieldsOf(record)['unfinished']]);
     return records;
   };
-  return { ...started, send, stored, files: () => readdir(`${started.directory}/fluent-parts`) };
+  return { ...started, client, send, stored, files: () => readdir(`${started.directory}/fluent-parts`) };
 }
 
 test('masks see the joined line, and an acknowledged part is stored after a silence, a stop and a crash', async () => {
@@ -114,6 +115,10 @@ test('masks see the joined line, and an acknowledged part is stored after a sile
   await first.send(beginning);
   const crashed = await temporaryDirectory();
   await cp(`${first.directory}/fluent-parts`, crashed, { recursive: true });
+  expect([await filesWith(crashed, 'late card='), await filesWith(crashed, '41111')]).toEqual([
+    [expect.anything()],
+    [],
+  ]);
   await expect.poll(first.stored, { timeout: 30_000 }).toContainEqual(['late card=***', 'true']);
   await first.send(rest);
   await first.send(partsOf('stopped', ['stop', ''])[0]);
@@ -126,6 +131,48 @@ test('masks see the joined line, and an acknowledged part is stored after a sile
     .poll(async () => (await second.stored()).map(([text]) => text))
     .toEqual(['card=*** ok', 'late card=***', '*** ok', 'stop', 'late card=***']);
   await expect.poll(second.files).toEqual([]);
+});
+
+test("a waiting part's file has the masks of its route's target, and gives the record that its parts would", async () => {
+  const first = await startNode();
+  await first.client.ingestRules.apply([
+    { name: 'teams', topics: ['logs'], drop: ['^noise'], route: [{ to: 'team-{team}' }] },
+    { name: 'tokens', topics: ['team-*'], mask: ['token=(?<value>\\w+)'] },
+  ]);
+  const fields = { team: 'shop', token: 'hunter2', nested: { list: [1, 'a'] } };
+  await first.send({ ...partsOf('routed', ['a token=hunter2 b', ''])[0], ...fields });
+  await first.send(partsOf('dropped', ['noise token=hunter2', ''])[0]);
+  const crashed = await temporaryDirectory();
+  await cp(`${first.directory}/fluent-parts`, crashed, { recursive: true });
+  expect([await readdir(crashed), await filesWith(first.directory, 'hunter2')]).toMatchObject([{ length: 2 }, []]);
+  await first.stop();
+
+  await cp(crashed, `${first.directory}/fluent-parts`, { recursive: true });
+  const second = await startNode(first.directory);
+  await expect.poll(second.files).toEqual([]);
+  const records = [];
+  for await (const record of second.client.readTopic('team-shop'))
+    records.push([record.text, record.timestampNanos, record.labels, fieldsOf(record)]);
+  expect(records[0]).toMatchObject(['a token=*** b', BigInt(seconds) * 10n ** 9n, { tag: 'app' }, { token: '***' }]);
+  expect([records, await second.stored()]).toEqual([[records[0], records[0]], []]);
+});
+
+test('parts that come as JSON are joined and masked too', async () => {
+  const { node, directory, client, stored } = await startNode();
+  const fields = { id: 2 ** 53 + 2, nested: { list: [1.5, 'é"', null, true] } };
+  const events = [...partsOf('app', ['é card=41111', '11111111111 "ok"']), { container_name: '/app', log: 'whole' }];
+  for (const event of events) {
+    const sender = await Sender.connect(portOf(node.addresses.fluent));
+    await sender.send(Buffer.from(JSON.stringify(['app', seconds + 0.5, { ...event, ...fields }, { chunk: 'c' }])));
+    await expect.poll(() => String(sender.received)).toBe('{"ack":"c"}');
+    expect(await filesWith(directory, 'card=41111')).toEqual([]);
+  }
+  expect((await stored()).map(([text]) => text)).toEqual(['é card=*** "ok"', 'whole']);
+  const [joined, whole] = [...(await client.readPage('logs', { fromSeq: 0 }))].map((record) => [
+    record.timestampNanos,
+    fieldsOf(record),
+  ]);
+  expect(joined).toEqual(whole);
 });
 
 test('a part that a stop leaves in its file is not counted as dropped', async () => {

@@ -8,7 +8,6 @@ import { topicOfIndex } from '../../../../src/services/protocols/shippers/common
 import { splitBody, type ItemFormat } from '../../../../src/services/protocols/shippers/common/split.js';
 import { bulkFormat } from '../../../../src/services/protocols/shippers/elasticsearch/format.js';
 import { fluentFormat } from '../../../../src/services/protocols/shippers/fluent/format.js';
-import { fluentJsonFormat } from '../../../../src/services/protocols/shippers/fluent/json-messages.js';
 import { MessageReader } from '../../../../src/services/protocols/shippers/fluent/message-reader.js';
 import { hecFields, hecFormat } from '../../../../src/services/protocols/shippers/hec/format.js';
 import { byMark, decodeRecords } from '../../../support/ingest.js';
@@ -19,6 +18,8 @@ import { ndjson, pack, unpackAll } from './support.js';
 
 const runs = { numRuns: rounds(100, 1000) };
 const seconds = 1_700_000_000;
+const forwardJson = (body: Buffer | string, ends: number[]) =>
+  decodeRecords(fluentFormat, body, { lineBytesMax: 2 ** 20, isFinal: true, json: { start: 0, ends } });
 const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 
 function decodeItems(format: ItemFormat, text: string | Buffer) {
@@ -288,12 +289,12 @@ describe('Fluent Forward', () => {
       const { messages, refusal } = await readAll(splitBytes(Buffer.from(ndjson(...sent)), cuts));
       let end = 0;
       const ends = messages.map(({ length }) => (end += length));
-      const { records, report } = decodeRecords(fluentJsonFormat, Buffer.concat(messages), ends);
+      const { records, report } = forwardJson(Buffer.concat(messages), ends);
       expect([records, refusal]).toEqual([forward(pack(...sent)).records, undefined]);
       expect(Buffer.from(report.acks, 'latin1').toString()).toBe('{"ack":"é"}');
     });
     await fc.assert(property, runs);
-    expect(byMark(decodeRecords(fluentJsonFormat, '["t",oops][1]["t",0,{"log":"a"}]', [10, 13, 32]))).toEqual([
+    expect(byMark(forwardJson('["t",oops][1]["t",0,{"log":"a"}]', [10, 13, 32]))).toEqual([
       ['a'],
       ['["t",oops]', '[1]'],
     ]);

@@ -83,6 +83,9 @@ test('Elasticsearch: probes, a status for each item, and whole-request errors fo
   ]);
   expect((await call('POST', '/shop-c/_doc', 'text'))[0]).toBe(400);
 
+  const advice = expect.stringContaining('run `logboom topic create uncreated`; send again') as unknown;
+  expect(await call('POST', '/_bulk', item('uncreated', 'e'))).toEqual([429, advice]);
+
   const writes = spyOnWrites();
   const both = item('shop-b', 'e') + item('shop', 'e');
   writes.mockRejectedValueOnce(new LogboomError('DEADLINE_EXCEEDED', 'no leader'));
@@ -212,6 +215,17 @@ test('HEC: events, raw lines, acknowledgements and the codes of errors', async (
   expect(fieldsOf((await recordsOf('shop-raw'))[0])).toEqual({ host: 'web' });
   for (const index of ['secret', 'uncreated'])
     expect(await post(`/raw?index=${index}`, 'x')).toMatchObject({ status: 429, code: 9 });
+
+  const given = 'index=shop-given&time=1600000000.5';
+  await post(`/event?${given}`, ndjson({ event: 'a' }, { event: 'b', time: 1_700_000_000 }));
+  await post(`/raw?${given}`, '2024-05-06 07:08:09 c');
+  await post('/raw?index=shop-given&time=soon', 'd');
+  expect((await recordsOf('shop-given')).map((record) => [record.timestampNanos, fieldsOf(record)])).toEqual([
+    [1_600_000_000_500_000_000n, {}],
+    [1_700_000_000_000_000_000n, {}],
+    [1_600_000_000_500_000_000n, {}],
+    [undefined, { parse_error: expect.stringContaining("the request's time") as unknown }],
+  ]);
 
   const dated = '2024-05-06 07:08:09 failed';
   const extracting = 'index=shop-timed-202405&auto_extract_timestamp=true';

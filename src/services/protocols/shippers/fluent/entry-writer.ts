@@ -1,13 +1,15 @@
 /** Turns the entries of Fluent Forward, each a time and a map, into records. */
+import { JsonScanner, skippedNestingMax } from '../../../../lib/parsers/common/json-scanner.js';
 import { TimeParser } from '../../../../lib/parsers/time/time.js';
 import { countMalformed } from '../../common/malformed.js';
 import { JsonRecordMapper, type Envelope } from '../../http/records/json-records.js';
 import { jsonProblemOf, usualFields } from '../common/documents.js';
 import { JsonWriter } from './json-writer.js';
+import { partIdKey, type JoinedLine, type LineParts } from './line-parts.js';
 import { Kind, PackReader } from './message-pack.js';
+import { packedJson, packedNumber } from './packing.js';
 import type { LabelPair } from '../../../ingest/label-sets.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
-import type { JoinedLine, LineParts } from './line-parts.js';
 
 const tagBytesMax = 1024;
 const notAnEntry = 'expected a time and a map in MessagePack, within ingest.nesting and limits.recordBytes';
@@ -63,7 +65,14 @@ export class EntryWriter implements Envelope {
     if (isOther) this.#setSource(ownTag, group);
   }
 
+  /** @param record valid JSON */
   writeJson(seconds: number, record: Buffer): void {
+    if (this.parts !== undefined && record.includes(partIdKey)) {
+      const scanner = new JsonScanner(skippedNestingMax);
+      scanner.reset(record);
+      const pair = Buffer.concat([packedNumber(seconds), ...packedJson(scanner)]);
+      if (this.parts.take(new PackReader(pair), this.#tag as Buffer)) return;
+    }
     this.#setTime(seconds);
     this.start = 0;
     this.end = record.length;

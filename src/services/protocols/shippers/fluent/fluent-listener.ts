@@ -11,15 +11,12 @@ import { GrowingMemory } from '../../common/growing-memory.js';
 import { persist } from '../../common/persist.js';
 import { StallWatch } from '../../common/stall-watch.js';
 import { TcpServer, type TcpConnection } from '../../common/tcp-server.js';
-import { fluentFormat, type ForwardReport } from './format.js';
+import { fluentFormat, type ForwardOptions, type ForwardReport } from './format.js';
 import { HeldLines } from './held-lines.js';
-import { fluentJsonFormat } from './json-messages.js';
 import { MessageReader, type Messages } from './message-reader.js';
 import { PartFiles } from './part-files.js';
 import { SharedKey } from './shared-key.js';
 import type { Socket } from 'node:net';
-import type { Format } from '../../../ingest/format.js';
-import type { RecordWriter } from '../../../ingest/record-writer.js';
 import type { ConfiguredIdentity } from '../../common/configured-identity.js';
 import type { Listener, ListenerParts } from '../../common/listener.js';
 import type { ReceiverParts } from '../../common/receiver.js';
@@ -123,11 +120,16 @@ export class FluentListener implements Listener {
   }
 
   /** Returns false if a message was refused. */
-  async #store({ bytes, ends, isJson }: Messages, socket: Socket): Promise<boolean> {
+  async #store(sent: Messages, socket: Socket): Promise<boolean> {
+    const { bytes, ends, isJson } = sent;
     const { sink } = this.#parts;
-    const taken = isJson ? [] : this.#held.takeFor(bytes, socket, sink.bodyBytes - bytes.length);
+    const taken = this.#held.takeFor(sent, socket, sink.bodyBytes - bytes.length);
     const body = taken.length === 0 ? bytes : Buffer.concat([...taken.map(({ messages }) => messages), bytes]);
-    const outcome = await (isJson ? this.#write(fluentJsonFormat, ends, body) : this.#writePacked(body, false));
+    const outcome = await this.#write(body, {
+      isFinal: false,
+      hasFiles: taken.some(({ file }) => file !== undefined),
+      json: isJson ? { start: body.length - bytes.length, ends } : undefined,
+    });
     const { acks, openLines } = isLogboomError(outcome) ? { acks: '', openLines: taken } : outcome;
     if (taken.length + openLines.length > 0) await this.#held.replace(taken, openLines, socket, acks !== '');
     if (!isLogboomError(outcome)) {
@@ -149,26 +151,19 @@ export class FluentListener implements Listener {
   }
 
   async #storeUnfinished(messages: Uint8Array, hasFile: boolean): Promise<boolean> {
-    const outcome = await this.#writePacked(messages, true);
+    const outcome = await this.#write(messages, { isFinal: true });
     if (!isLogboomError(outcome)) return true;
     const hasStopped = outcome.reason === 'SHUTTING_DOWN';
     if (!hasStopped || !hasFile) this.#parts.sink.dropped(1, messages.length, outcome);
     return !hasStopped;
   }
 
-  #writePacked(body: Uint8Array, isFinal: boolean): Promise<ForwardReport | LogboomError> {
-    // A held line must fit into one body together with its next part.
-    const { records, bodyBytes } = this.#sink.limits;
-    return this.#write(fluentFormat, { lineBytesMax: Math.min(records.recordBytesMax, bodyBytes / 2), isFinal }, body);
-  }
-
   /** Retries until the body is stored, and returns the error if it never will be. */
-  async #write<Options>(
-    format: Format<Options, RecordWriter, ForwardReport>,
-    options: Options,
-    body: Uint8Array,
-  ): Promise<ForwardReport | LogboomError> {
-    const request = { protocol, topic: this.#identity.topic, format, options, body, isPaced: true };
+  async #write(body: Uint8Array, given: Omit<ForwardOptions, 'lineBytesMax'>): Promise<ForwardReport | LogboomError> {
+    const { records, bodyBytes } = this.#sink.limits;
+    // A held line must fit into one body together with its next part.
+    const options = { ...given, lineBytesMax: Math.min(records.recordBytesMax, bodyBytes / 2) };
+    const request = { protocol, topic: this.#identity.topic, format: fluentFormat, options, body, isPaced: true };
     let report: ForwardReport | undefined;
     const fault = await persist(this.#parts.clock, this.#stopping.signal, async () => {
       ({ report } = await this.#sink.write(request, this.#identity.context));

@@ -9,7 +9,9 @@ import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import { decompressBody } from '../../../ingest/content-encoding.js';
 import { bodyTooLarge } from '../../../ingest/errors.js';
 import { EntryWriter } from './entry-writer.js';
+import { writeJsonMessages } from './json-messages.js';
 import { LineParts, partIdKey, type OpenLine } from './line-parts.js';
+import { maskedCopyOf } from './masked-copy.js';
 import { Kind, PackReader } from './message-pack.js';
 import type { Format } from '../../../ingest/format.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
@@ -19,6 +21,10 @@ export interface ForwardOptions {
   readonly lineBytesMax: number;
   /** No further parts will come, so unfinished lines are stored. */
   readonly isFinal: boolean;
+  /** Parts in the body have been acknowledged before, so their lines need a file even if no message asks for a response. */
+  readonly hasFiles?: boolean;
+  /** From `start` on the messages are JSON, and end at these offsets from there. */
+  readonly json?: { readonly start: number; readonly ends: readonly number[] } | undefined;
 }
 
 export interface ForwardReport {
@@ -33,7 +39,7 @@ const ackHead = '\x81\xa3ack';
 
 export const fluentFormat: Format<ForwardOptions, RecordWriter, ForwardReport> = {
   name: 'fluent',
-  decode(body, out, { lineBytesMax, isFinal }) {
+  decode(body, out, { lineBytesMax, isFinal, hasFiles, json }) {
     const entries = new EntryWriter(out);
     const parts = new LineParts(lineBytesMax, (line) => entries.writeLine(line));
     // One search of the bytes costs less than a look at each entry, and few bodies have parts.
@@ -41,9 +47,11 @@ export const fluentFormat: Format<ForwardOptions, RecordWriter, ForwardReport> =
       void (entries.parts ??= bytes.includes(partIdKey) ? parts : undefined);
     watchForParts(body);
     const messages = new MessageWriter(out, entries, watchForParts);
-    for (const reader = new PackReader(body); !reader.isAtEnd;) messages.write(reader);
+    for (const reader = new PackReader(body.subarray(0, json?.start)); !reader.isAtEnd;) messages.write(reader);
+    const acks = json ? writeJsonMessages(body.subarray(json.start), json.ends, entries) : messages.acks;
     if (isFinal) parts.flush();
-    return { acks: messages.acks, openLines: parts.openLines() };
+    const needsFiles = hasFiles === true || acks !== '';
+    return { acks, openLines: parts.openLines(needsFiles ? (line) => maskedCopyOf(line, out) : undefined) };
   },
 };
 

@@ -2,8 +2,9 @@
  * Keeps the first parts of Docker's long lines between writes, because masks must see the whole line, and Docker sends a part
  * only when the one before is acknowledged. A line whose rest does not come is stored as it is.
  */
-import { partIdsOf, type OpenLine } from './line-parts.js';
+import { partIdsOf, partIdsOfJson, type OpenLine } from './line-parts.js';
 import type { Clock, Timer } from '../../../../lib/base/ports/clock.js';
+import type { Messages } from './message-reader.js';
 import type { PartFiles } from './part-files.js';
 
 export interface HeldLine extends OpenLine {
@@ -45,9 +46,9 @@ export class HeldLines {
    * Removes and returns the lines that the body may continue, up to `bytesMax`. The ids in a compressed body are not known, so it
    * gets the lines of its connection.
    */
-  takeFor(body: Buffer, source: object, bytesMax: number): HeldLine[] {
+  takeFor({ bytes: body, isJson }: Messages, source: object, bytesMax: number): HeldLine[] {
     if (this.#lines.size === 0) return [];
-    const ids = new Set(partIdsOf(body));
+    const ids = new Set(isJson ? partIdsOfJson(body) : partIdsOf(body));
     if (body.includes(compressedKey)) for (const [id, { line }] of this.#lines) if (line.source === source) ids.add(id);
     let bytes = 0;
     return [...ids].flatMap((id) => {
@@ -68,14 +69,14 @@ export class HeldLines {
   ): Promise<void> {
     const { clock, files } = this.#parts;
     const earlier = new Map(taken.map((line) => [line.id, line]));
-    const hold = async ({ id, messages }: OpenLine): Promise<void> => {
+    const hold = async ({ id, messages, maskedCopy }: OpenLine): Promise<void> => {
       const before = earlier.get(id);
       const needsFile = needsFiles || before?.file !== undefined;
       if (before?.messages.length === messages.length && needsFile === (before.file !== undefined)) {
         earlier.delete(id);
         return this.#add(before);
       }
-      const file = needsFile ? await files.save(messages) : undefined;
+      const file = needsFile ? await files.save(maskedCopy ?? messages) : undefined;
       if (needsFile && file === undefined) this.#store({ messages, file });
       else this.#add({ id, messages, source, file, untilMs: clock.monotonicMs() + holdMs });
     };

@@ -1,10 +1,7 @@
 /** Fluentd also takes its messages as JSON: `[tag, time, record]` and `[tag, [[time, record], ...]]`, with optional options. */
 import { JsonScanner, skippedNestingMax } from '../../../../lib/parsers/common/json-scanner.js';
 import { jsonProblemOf } from '../common/documents.js';
-import { EntryWriter } from './entry-writer.js';
-import type { ForwardReport } from './format.js';
-import type { Format } from '../../../ingest/format.js';
-import type { RecordWriter } from '../../../ingest/record-writer.js';
+import type { EntryWriter } from './entry-writer.js';
 
 interface JsonMessage {
   readonly tag: string;
@@ -15,35 +12,31 @@ interface JsonMessage {
 
 const notAMessage = 'expected a message of Fluent Forward: a tag and its events';
 
-/** The options are the ends of the messages. */
-export const fluentJsonFormat: Format<readonly number[], RecordWriter, ForwardReport> = {
-  name: 'fluent-json',
-  decode(body, out, ends) {
-    const entries = new EntryWriter(out);
-    const scanner = new JsonScanner(skippedNestingMax);
-    let acks = '';
-    for (const [place, end] of ends.entries()) {
-      const start = ends[place - 1] ?? 0;
-      let message: JsonMessage | string;
-      try {
-        scanner.reset(body, start, end);
-        message = readMessage(scanner) ?? notAMessage;
-      } catch (error) {
-        message = jsonProblemOf(error, start);
-      }
-      entries.setTag(typeof message === 'string' ? undefined : Buffer.from(message.tag));
-      if (typeof message === 'string') {
-        entries.keepText(body.subarray(start, end), message);
-        continue;
-      }
-      const { events, chunk } = message;
-      for (let at = 0; at < events.length; at += 3)
-        entries.writeJson(events[at] as number, body.subarray(events[at + 1], events[at + 2]));
-      if (chunk !== undefined) acks += Buffer.from(JSON.stringify({ ack: chunk })).toString('latin1');
+/** Returns the responses that the messages ask for, in Latin-1. */
+export function writeJsonMessages(body: Buffer, ends: readonly number[], entries: EntryWriter): string {
+  const scanner = new JsonScanner(skippedNestingMax);
+  let acks = '';
+  for (const [place, end] of ends.entries()) {
+    const start = ends[place - 1] ?? 0;
+    let message: JsonMessage | string;
+    try {
+      scanner.reset(body, start, end);
+      message = readMessage(scanner) ?? notAMessage;
+    } catch (error) {
+      message = jsonProblemOf(error, start);
     }
-    return { acks, openLines: [] };
-  },
-};
+    entries.setTag(typeof message === 'string' ? undefined : Buffer.from(message.tag));
+    if (typeof message === 'string') {
+      entries.keepText(body.subarray(start, end), message);
+      continue;
+    }
+    const { events, chunk } = message;
+    for (let at = 0; at < events.length; at += 3)
+      entries.writeJson(events[at] as number, body.subarray(events[at + 1], events[at + 2]));
+    if (chunk !== undefined) acks += Buffer.from(JSON.stringify({ ack: chunk })).toString('latin1');
+  }
+  return acks;
+}
 
 /** @throws JsonError */
 function readMessage(scanner: JsonScanner): JsonMessage | undefined {

@@ -3,12 +3,15 @@
  * `partial_message`, `partial_id`, `partial_ordinal` (from 1) and `partial_last` beside `log`.
  */
 import { Kind, PackReader } from './message-pack.js';
+import { mapHead, packed, packedMessage } from './packing.js';
 
 /** The first parts of a line whose end has not arrived. */
 export interface OpenLine {
   readonly id: string;
   /** The parts as messages of Fluent Forward, to be decoded again before the following ones. */
   readonly messages: Uint8Array;
+  /** If rules apply, this takes the place of `messages` on a disk. */
+  readonly maskedCopy?: Uint8Array | undefined;
 }
 
 interface Part {
@@ -41,9 +44,10 @@ type OnLine = (line: JoinedLine) => void;
 
 const idName = 'partial_id';
 export const partIdKey = Buffer.from(idName);
+const jsonId = /"partial_id"\s*:\s*(?:"([^"]+)"|(\d+))/g;
 const idBytesMax = 256;
 const openLinesMax = 1024;
-/** A held part is `[tag, [[time, record]]]`, because only an entry may have metadata. Its arrays and tag have heads of this size. */
+/** The arrays and the tag of a held part's message have heads of this size. */
 const messageHeadBytes = 8;
 
 export class LineParts {
@@ -83,18 +87,23 @@ export class LineParts {
     for (const id of this.#open.keys()) this.#end(id);
   }
 
-  openLines(): OpenLine[] {
+  openLines(copyOf?: (line: JoinedLine) => Uint8Array | undefined): OpenLine[] {
     return [...this.#open].map(([id, { tag, parts }]) => {
-      const messages = parts.flatMap(({ pair }) => [Buffer.of(0x92), ...packed(tag), Buffer.of(0x91, 0x92), pair]);
+      const messages = parts.flatMap(({ pair }) => packedMessage(tag, [pair]));
       // A Buffer would keep a whole slab of Node's pool alive.
-      return { id, messages: new Uint8Array(Buffer.concat(messages)) };
+      return { id, messages: new Uint8Array(Buffer.concat(messages)), maskedCopy: copyOf?.(this.#joined(id)) };
     });
   }
 
-  /** A piece that is not a whole line keeps its id and its ordinal, by which a reader finds the other pieces. */
   #end(id: string): undefined {
-    const { tag, parts } = this.#open.get(id) as Line;
+    const line = this.#joined(id);
     this.#open.delete(id);
+    this.#onLine(line);
+  }
+
+  /** A piece that is not a whole line keeps its id and its ordinal, by which a reader finds the other pieces. */
+  #joined(id: string): JoinedLine {
+    const { tag, parts } = this.#open.get(id) as Line;
     const { time, fields, ordinal } = parts[0] as Part;
     const { isLast } = parts.at(-1) as Part;
     const added = [
@@ -103,8 +112,8 @@ export class LineParts {
       ...(isLast && ordinal === 1 ? [] : [idName, Buffer.from(id, 'latin1'), 'partial_ordinal', String(ordinal)]),
       ...(isLast ? [] : ['unfinished', 'true']),
     ];
-    const record = [headOf(0xdf, fields.length + added.length / 2), ...fields, ...added.flatMap(packed)];
-    this.#onLine({ tag, pair: Buffer.concat([time, ...record]), hasBeginning: ordinal === 1, hasEnd: isLast });
+    const record = [mapHead(fields.length + added.length / 2), ...fields, ...added.flatMap(packed)];
+    return { tag, pair: Buffer.concat([time, ...record]), hasBeginning: ordinal === 1, hasEnd: isLast };
   }
 }
 
@@ -150,13 +159,8 @@ export function* partIdsOf(messages: Buffer): Generator<string> {
   }
 }
 
-function headOf(first: number, length: number): Buffer {
-  const head = Buffer.alloc(5, first);
-  head.writeUInt32BE(length, 1);
-  return head;
-}
-
-function packed(text: string | Buffer): Buffer[] {
-  const bytes = typeof text === 'string' ? Buffer.from(text) : text;
-  return [headOf(0xdb, bytes.length), bytes];
-}
+/** Returns the ids of the parts in messages that are written as JSON. */
+export const partIdsOfJson = (messages: Buffer): string[] =>
+  messages.includes(partIdKey)
+    ? Array.from(messages.toString('latin1').matchAll(jsonId), ([, quoted, bare]) => (quoted ?? bare) as string)
+    : [];

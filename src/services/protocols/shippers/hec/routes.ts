@@ -13,6 +13,8 @@ import type { Exchange, HttpRoute } from '../../http/server/exchange.js';
 
 const protocol = hecFormat.name;
 const ackQueryBytesMax = 256 * 1024;
+/** The parameter is read for each record. */
+const timeCharactersMax = 100;
 
 export function hecRoutes(parts: ListenerParts): HttpRoute[] {
   const { isReady, environment } = parts;
@@ -77,8 +79,11 @@ const tokenOf = (authorization: string): string | undefined => /^Splunk +(\S+) *
 
 const indexOf = ({ query }: Exchange): string | undefined => query.get('index') ?? undefined;
 
-const timeOf = ({ query }: Exchange): TimeSetting | undefined =>
-  /^(?:true|t|yes|y|1)$/i.test(query.get('auto_extract_timestamp') ?? '') ? { defaultMode: 'auto' } : undefined;
+function timeOf({ query }: Exchange): TimeSetting | undefined {
+  const given = query.get('time');
+  if (given) return { mode: 'none', given: given.slice(0, timeCharactersMax) };
+  return /^(?:true|t|yes|y|1)$/i.test(query.get('auto_extract_timestamp') ?? '') ? { defaultMode: 'auto' } : undefined;
+}
 
 const labelsOf = ({ query }: Exchange): LabelPair[] =>
   hecFields.labelFields.flatMap((name): LabelPair[] => (query.get(name) ? [[name, query.get(name) as string]] : []));
