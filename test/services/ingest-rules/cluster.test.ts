@@ -8,7 +8,7 @@ import { ProtobufWriter } from '../../../src/lib/base/protobuf.js';
 import { freePorts } from '../../integration/support/free-ports.js';
 import { eventually } from '../../support/patience.js';
 import { authorizationOf, RawClient, tokensFileOf } from '../../support/secured-node.js';
-import { startTestNode, type TestNode } from '../../support/test-node.js';
+import { batchOf, startTestNode, type TestNode } from '../../support/test-node.js';
 import { filesWith } from '../erasure/support.js';
 import { callsOf } from '../groups/support.js';
 import { command, manualFile, post, textsOf } from './support.js';
@@ -164,8 +164,7 @@ test('only a node is believed when it says that the rules have seen its records'
   for (const node of nodes) for (const rest of ['', long]) await post(node, `own password=hunter2 ${rest}`);
   expect((await counted()) - before).toBe(6);
 
-  const records = new ProtobufWriter().message(1, new ProtobufWriter().string(1, 'claimed password=hunter2')).finish();
-  const append = { stream: 'logs', batch: { records }, fromIngest: true };
+  const append = { stream: 'logs', batch: batchOf(['claimed password=hunter2']), fromIngest: true };
   const headers = authorizationOf('admin');
   const asNode = authorizationOf('admin');
   asNode.set('logboom-forwarded-by', '1');

@@ -35,7 +35,10 @@ export function redactorOf(
 /** @throws FieldError */
 export async function loadProcessor(
   pipeline: Parsing & Partial<Pick<PipelineSpec, 'source'>>,
-  { redactor = redactorOf(pipeline), stateKey }: { redactor?: Redactor | undefined; stateKey?: Buffer | undefined } = {},
+  {
+    redactor = redactorOf(pipeline),
+    stateKey,
+  }: { redactor?: Redactor | undefined; stateKey?: Buffer | undefined } = {},
 ): Promise<LineProcessorFactory> {
   const { multiline, parser: given } = pipeline;
   const { rule, ...compiled } = compileParsing(pipeline);

@@ -153,7 +153,8 @@ test("a waiting part's file has the masks of its route's target, and gives the r
   const records = [];
   for await (const record of second.client.readTopic('team-shop'))
     records.push([record.text, record.timestampNanos, record.labels, fieldsOf(record)]);
-  expect(records[0]).toMatchObject(['a token=*** b', BigInt(seconds) * 10n ** 9n, { tag: 'app' }, { token: '***' }]);
+  const labels = [{ key: 'container_name' }, { key: 'tag', value: 'app' }];
+  expect(records[0]).toMatchObject(['a token=*** b', BigInt(seconds) * 10n ** 9n, labels, { token: '***' }]);
   expect([records, await second.stored()]).toEqual([[records[0], records[0]], []]);
 });
 
