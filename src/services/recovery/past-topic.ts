@@ -52,6 +52,11 @@ export class PastTopic {
     return shards.slice(0, Math.max(count, shards[0]?.stream.sharding?.shardCount ?? 1));
   }
 
+  /** Returns the first shard as the last of its snapshots has it. */
+  async lastOfFirstShard([first]: PastShards): Promise<StreamOutline | undefined> {
+    return first && (await (await this.timelineOf(0)).lastWhere(first, () => true)).stream;
+  }
+
   /** Looks for the last time before a deletion or a shortened retention, which had left `shards` at `timeMs`. */
   async timeBeforeLoss(timeMs: number, shards: PastShards): Promise<EarlierTime | undefined> {
     const known = shards.find((shard) => shard !== undefined)?.stream;

@@ -12,6 +12,7 @@ import { readProgress } from './copy.js';
 import { PastTopic, type PastShards, type PastTopicParts } from './past-topic.js';
 import { countOf } from './seq-ranges.js';
 import { damagedSnapshot, ShardPlan } from './shard-plan.js';
+import { erasuresDuringDeletion } from './snapshot-shard.js';
 
 export interface PlanParts extends PastTopicParts {
   readonly api: Api;
@@ -70,6 +71,11 @@ export async function planRecovery(
   const copiedRecords = plans.reduce((sum, plan) => sum + plan.copiedRecords, 0);
   if (ranges.length + copiedRecords === 0 && !gaps.some(({ damaged }) => damaged))
     throw nothingFound(request, `the snapshots have no record that ${into} lacks of ${topic}`, earlier?.unixMs);
+  const last = ranges.length === 0 ? undefined : await past.lastOfFirstShard(shards);
+  const laterErasures = [
+    ...plans.flatMap((plan) => [...plan.laterErasures]),
+    ...(last === undefined ? [] : erasuresDuringDeletion(last, erasures)),
+  ];
   // A copy under another name must be easy to delete.
   const settings = into === topic ? known.stream.config : { ...known.stream.config, protected: undefined };
   // A limit that is not named would get the server's default.
@@ -85,10 +91,13 @@ export async function planRecovery(
     copiedRecords,
     gaps,
     erasures: erasures.map(({ id }) => id),
-    laterErasures: [...new Set(plans.flatMap((plan) => [...plan.laterErasures]))],
+    laterErasures: [...new Set(laterErasures)],
     refusal: ranges.length === 0 ? '' : refusalOf({ into, target, config, nowMs }, plans),
     suggestedUnixMs: earlier?.unixMs,
-    warnings: ranges.length === 0 ? [] : warningsOf({ into, target, config, nowMs }, shards, parts),
+    warnings: [
+      ...lostCopiesWarnings(target, plans),
+      ...(ranges.length === 0 ? [] : warningsOf({ into, target, config, nowMs }, shards, parts)),
+    ],
   };
 }
 
@@ -133,6 +142,18 @@ function refusalOf({ into, target, config, nowMs }: Destination, plans: readonly
   const neededBytes = Math.max(...sizes);
   if (neededBytes <= (retentionBytes || Infinity)) return '';
   return `${into} would keep only ${formatBytes(retentionBytes)} of a shard's ${formatBytes(neededBytes)}. First run \`${command} --retention-bytes SIZE\` with room to spare.`;
+}
+
+/** The progress of a recovery outlives its copies, so a further run would otherwise pass for a success. */
+function lostCopiesWarnings(target: Topic | undefined, plans: readonly ShardPlan[]): string[] {
+  const hasLost = ({ shard, copiedRecords }: ShardPlan): boolean => {
+    const { firstSeq = 0, nextSeq = 0 } = target?.shards[shard] ?? {};
+    return firstSeq > 0 && nextSeq - firstSeq < copiedRecords;
+  };
+  if (target === undefined || !plans.some(hasLost)) return [];
+  return [
+    `${target.name} has fewer records than earlier runs have copied; \`--into\` a new topic copies them all again`,
+  ];
 }
 
 function warningsOf({ into, target, config }: Destination, shards: PastShards, { diskPercent }: PlanParts): string[] {

@@ -11,11 +11,12 @@ import {
   narrowToStream,
   outlineStreams,
   readBatches,
-  requireStream,
+  requireStreamById,
   seqAtTime,
   StreamsStateMachine,
   type HistoryReader,
   type StoredRecords,
+  type StreamOutline,
   type StreamView,
 } from '../../core/streams/index.js';
 import { LogboomError } from '../../lib/base/errors.js';
@@ -50,6 +51,19 @@ export function readManifest({ archive, signal }: SnapshotSource, name: string):
   });
 }
 
+const hasMatchesIn = ({ topics }: StoredErasure, name: string): boolean =>
+  topics.some(({ topic, records }) => topic === name && records > 0);
+
+/**
+ * Returns the ids of the erasures that may have come during an interrupted deletion. They pass over the whole topic, although later
+ * snapshots still have its shards. The deletion began after the last append to the first shard, which takes none since.
+ */
+export function erasuresDuringDeletion(first: StreamOutline, erasures: readonly StoredErasure[]): string[] {
+  if (first.sharding?.isDeleting !== true) return [];
+  const sinceMs = Math.max(first.createdMs, first.lastAppendMs) - clockToleranceMs;
+  return erasures.filter((each) => each.askedUnixMs >= sinceMs && !hasMatchesIn(each, first.name)).map(({ id }) => id);
+}
+
 export class SnapshotShard {
   readonly stream: StreamView;
   readonly #opened: OpenedShard;
@@ -66,11 +80,12 @@ export class SnapshotShard {
     await machine.load(reader);
     const segments = { reads: segmentReader(source, manifest), batchTools: archive.tools };
     const history = historyReader({ machine, reader, segments }, { signal });
-    return new SnapshotShard(name, { ...source, manifestName, manifest, machine, history });
+    return new SnapshotShard(outline.id, { ...source, manifestName, manifest, machine, history });
   }
 
-  private constructor(name: string, opened: OpenedShard) {
-    this.stream = requireStream(opened.machine, name);
+  private constructor(streamId: number, opened: OpenedShard) {
+    // A lookup by name would refuse the first shard of a topic whose deletion had begun.
+    this.stream = requireStreamById(opened.machine, streamId);
     this.#opened = opened;
   }
 
@@ -82,11 +97,9 @@ export class SnapshotShard {
     const { history, manifest } = this.#opened;
     const presentMs = Math.min(manifest.createdUnixMs, Math.max(lastChangeMsOf(history), this.stream.lastAppendMs));
     const name = topicOfStream(this.stream.name);
-    const isLater = ({ askedUnixMs, topics }: StoredErasure): boolean => {
-      // The two times may be of different clocks, so a near erasure counts unless it has found records of the topic.
-      const hasMatches = topics.some(({ topic, records }) => topic === name && records > 0);
-      return askedUnixMs >= presentMs - (hasMatches ? 0 : clockToleranceMs);
-    };
+    // The two times may be of different clocks, so a near erasure counts unless it has found records of the topic.
+    const isLater = (erasure: StoredErasure): boolean =>
+      erasure.askedUnixMs >= presentMs - (hasMatchesIn(erasure, name) ? 0 : clockToleranceMs);
     return erasures.filter(isLater).map(({ id }) => id);
   }
 

@@ -6,7 +6,10 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomClient, type LogRecord } from '../../../src/client/index.js';
 import { PartitionArchive } from '../../../src/core/snapshot/index.js';
 import { ByteBuffer } from '../../../src/lib/base/byte-buffer.js';
+import { LogboomError } from '../../../src/lib/base/errors.js';
 import { RecordSetWriter, writeAttributes } from '../../../src/lib/records/writer.js';
+import { ShardSync } from '../../../src/server/api/topics/shard-sync.js';
+import { SnapshotShard } from '../../../src/services/recovery/snapshot-shard.js';
 import { runHere } from '../../cli/command-runner.js';
 import { startLocalNode, type LocalNode } from '../../integration/support/local-node.js';
 import type { Settings } from '../../integration/support/server-process.js';
@@ -188,6 +191,9 @@ test('a shortened topic gets back what it lacks, once its retention would keep t
   expect(await texts()).toBe('fabde');
   await recover(0, beforeMs, '--into', 'old');
   expect(await texts('old')).toBe('ab');
+  expect(await recover(0, beforeMs, '--into', 'old')).not.toContain('warning');
+  await node.api.call('UpdateStream', { name: 'old', deleteBeforeSeq: 2 }, {});
+  expect(await recover(0, beforeMs, '--into', 'old')).toContain('old has fewer records than earlier runs have copied');
 });
 
 test('damage costs its own records, until the objects are put back', async () => {
@@ -249,6 +255,30 @@ test('erased records stay erased, a later erasure stops a recovery, and a purge 
   await client.erasures.purge(['web']);
   await erasuresEnd(client);
   expect(await recover(1, beforeMs, '--into', 'purged', '--despite-erasures')).toContain('no snapshot has topic web');
+});
+
+test('a topic returns from an interrupted deletion, and names the erasure that has passed it over', async () => {
+  const { client, snapshot, recover, texts } = await start();
+  await client.topics.update('web', { shards: 2 });
+  await write(client, 'a');
+  await write(client, 'X', 'web#1');
+  const beforeMs = await snapshot();
+  const sync = vi.spyOn(ShardSync.prototype, 'sync').mockRejectedValue(new LogboomError('INVALID_ARGUMENT', 'cut'));
+  onTestFinished(() => sync.mockRestore());
+  await expect(client.topics.delete('web')).rejects.toThrow('is not finished');
+  sync.mockRestore();
+  await expect(client.erasures.purge(['web'])).rejects.toThrow('`logboom topic delete web` first');
+  await client.topics.create('other');
+  const { id, records } = await client.erasures.erase('{} |= "X"');
+  expect(records).toBe(0);
+  await erasuresEnd(client);
+  await snapshot();
+  // This stands for a snapshot that is minutes newer than the erasure.
+  const byTime = vi.spyOn(SnapshotShard.prototype, 'laterErasures').mockReturnValue([]);
+  onTestFinished(() => byTime.mockRestore());
+  expect(await recover(1, beforeMs)).toContain(`erasure ${id} may not have searched`);
+  await recover(0, beforeMs, '--despite-erasures');
+  expect([await texts(), await texts('web#1')]).toEqual(['a', 'X']);
 });
 
 test('it takes read and admin on the topic and append on the target, and is audited', async () => {

@@ -9,6 +9,7 @@ import type { QueryResponse } from '../../../lib/proto/generated/logboom/v1/quer
 import { methods } from '../../../lib/proto/methods.js';
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { PassSharing } from '../../../server/api/common/pass-sharing.js';
+import { callLeaderOf } from '../../../server/api/topics/shard-calls.js';
 import { anyone, type Caller } from '../../../server/auth/authenticator.js';
 import { inErasureMode } from '../../query/common/erasure-mode.js';
 import { inLokiMode, isLokiMode } from '../../query/common/loki-mode.js';
@@ -46,6 +47,10 @@ export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch 
       const search: Search = (text, hits) => readPages(parts, pass, { ...request, query: text }, context, hits);
       const ends = decodeTailToken(await search(inErasureMode(request.query), found));
       const topics = { named: request.topics, searched: [...new Set(ends.map(({ stream }) => topicOfStream(stream)))] };
+      if (request.purgeOnly) {
+        for (const name of topics.named.filter((each) => !topics.searched.includes(each)))
+          await refuseUnfinishedDeletion(parts, name, searchingWith(pass, context));
+      }
       const missingTopics = query?.type === 'log' ? await missingTopicsOf(parts, query, topics, context.signal) : [];
       const matches = { ...found.within(ends), missingTopics };
       const wider = query?.type === 'log' ? textSearchOf(query) : undefined;
@@ -84,15 +89,34 @@ async function readPages(
   let pageToken = '';
   let tailToken: string | undefined;
   do {
-    // The search uses the node's pass, because the caller's token may lack the permission to read.
     await pass.share(context.signal);
-    const searching = { ...context, authorization: pass.authorization, caller: readerFor(context.caller) };
-    const last = await readPage(parts, { ...request, pageToken }, searching, hits);
+    const last = await readPage(parts, { ...request, pageToken }, searchingWith(pass, context), hits);
     tailToken ??= last.tailToken;
     pageToken = last.nextPageToken ?? '';
   } while (pageToken !== '' && hits.isFull !== true);
   return tailToken ?? '';
 }
+
+/** No search shows a topic whose deletion was interrupted, but its shards keep their bytes until that is finished. */
+async function refuseUnfinishedDeletion({ services }: QueryParts, name: string, context: CallContext): Promise<void> {
+  const request = { name, bound: undefined };
+  const call = { method: 'GetStream', request, context } as const;
+  try {
+    await callLeaderOf(services.forwarding, call, () => services.streams.getStream(request, context));
+  } catch (error) {
+    if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+    if (!('deleting_epoch' in error.facts)) return;
+    const message = `Nothing was purged, because the deletion of topic ${JSON.stringify(name)} is not finished. Run \`logboom topic delete ${name}\` first.`;
+    throw new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'topics' } });
+  }
+}
+
+/** A search uses the node's pass, because the caller's token may lack the permission to read. */
+const searchingWith = ({ authorization }: PassSharing, context: CallContext): CallContext => ({
+  ...context,
+  authorization,
+  caller: readerFor(context.caller),
+});
 
 /** The rights on named topics were checked before. */
 const readerFor = (caller: Caller): Caller => ({
