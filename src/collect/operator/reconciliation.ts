@@ -155,6 +155,8 @@ function failureOf(error: unknown): SpecFailure {
   const message = messageOf(error);
   if (isLogboomError(error, 'CONFIGURATION_INVALID'))
     return { reason: 'Invalid', message: message.replace(/^pipelines\[0\]/, 'spec') };
+  if (isLogboomError(error, 'TOPIC_PROTECTED'))
+    return { reason: 'TopicConflict', message: `spec.retention: ${message}` };
   const isLimit = isLogboomError(error) && error.reason.endsWith('LIMIT_REACHED');
   return { reason: isLimit ? 'LimitReached' : 'ServerError', message };
 }

@@ -151,6 +151,11 @@ test('a topic follows what its resources say of it, and nothing else', async () 
   await expect.poll(topic).toMatchObject({ shardCount: 3, retentionAgeMs: 30 * dayMs, retentionBytes: 2 ** 30 });
   api.apply('shop/web', { shards: 1, retention: { age: 0 } });
   await expect.poll(topic).toMatchObject({ shardCount: 3, retentionAgeMs: 0 });
+  await client.topics.update('k8s.shop.web', { protected: true });
+  api.apply('shop/web', { retention: { age: '3s' } });
+  await expect.poll(verdictOf('shop/web')).toMatch(/^False TopicConflict: spec\.retention: .* is protected/);
+  expect(await topic()).toMatchObject({ retentionAgeMs: 0, protected: true });
+  api.apply('shop/web', { shards: 1, retention: { age: 0 } });
 
   const beat = (id: string, report: object) =>
     asAgent.agents.heartbeat({
