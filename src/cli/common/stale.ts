@@ -26,7 +26,7 @@ export async function withQueryClient(
   options: StaleCommandOptions,
   action: (client: LogboomClient, resetStaleness: () => void) => Promise<void>,
 ): Promise<void> {
-  const report = new StalenessReport(io, options);
+  const report = new StalenessReport((staleness) => printStaleness(io, options, staleness));
   const onStaleness = (staleness: Staleness): void => report.add(staleness);
   const settings = {
     queryDefaults: { stale: options.stale, onStaleness },
@@ -45,9 +45,12 @@ export async function withQueryClient(
   }
 }
 
+export const isLeaderless = (reason: string): boolean =>
+  ['NOT_LEADER', 'LEADERSHIP_LOST', 'NODE_UNREACHABLE'].includes(reason);
+
 export function staleHintOf({ reason }: LogboomError, { stale }: StaleCommandOptions): string | undefined {
   if (stale && reason === 'PARTITION_NOT_FOUND') return 'Ask another node with --address.';
-  if (!['NOT_LEADER', 'LEADERSHIP_LOST', 'NODE_UNREACHABLE'].includes(reason)) return undefined;
+  if (!isLeaderless(reason)) return undefined;
   if (stale)
     return 'A node of release 0.4.0 or earlier ignores --stale here. Ask another, or use `logboom read --stale`.';
   return `${staleOffer} \`logboom status\` shows which nodes are down.`;
@@ -57,14 +60,12 @@ export function staleHintOf({ reason }: LogboomError, { stale }: StaleCommandOpt
 const delayMsMax = 1000;
 
 /** Prints the first staleness before any output, and a later one only if it is worse. */
-class StalenessReport {
-  readonly #io: CommandIo;
-  readonly #isJson: boolean;
+export class StalenessReport {
+  readonly #print: (staleness: Staleness) => void;
   #printed: (Staleness & { readonly completeAtMs: number })[] = [];
 
-  constructor(io: CommandIo, { output }: CommonOptions) {
-    this.#io = io;
-    this.#isJson = output === 'json';
+  constructor(print: (staleness: Staleness) => void) {
+    this.#print = print;
   }
 
   add(staleness: Staleness): void {
@@ -77,10 +78,7 @@ class StalenessReport {
     );
     if (isCovered) return;
     this.#printed.push({ ...staleness, completeAtMs });
-    const { stderr } = this.#io;
-    // A progress bar may be on the line.
-    if (stderr.isTTY === true) stderr.write('\r\u001b[K');
-    stderr.write(this.#isJson ? toJsonLine({ staleness }) : stalenessText(staleness));
+    this.#print(staleness);
   }
 
   reset(): void {
@@ -88,7 +86,13 @@ class StalenessReport {
   }
 }
 
-function stalenessText({ nodeId, maxAgeMs, missingPartitions, unappliedEntries }: Staleness): string {
+function printStaleness({ stderr }: CommandIo, { output }: CommonOptions, staleness: Staleness): void {
+  // A progress bar may be on the line.
+  if (stderr.isTTY === true) stderr.write('\r\u001b[K');
+  stderr.write(output === 'json' ? toJsonLine({ staleness }) : stalenessText(staleness));
+}
+
+export function stalenessText({ nodeId, maxAgeMs, missingPartitions, unappliedEntries }: Staleness): string {
   const age = maxAgeMs === undefined ? 'whose age is unknown' : `which are at most ${ageText(maxAgeMs)} behind`;
   let text = `stale: from the replicas of node ${nodeId}, ${age}\n`;
   if (unappliedEntries > 0)

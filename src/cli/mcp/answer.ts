@@ -1,8 +1,9 @@
 /** The text of a tool's result. An assistant pays for every character, and must learn of whatever is left out. */
-import type { Gap, Hit } from '../../client/index.js';
+import type { Gap, Hit, Staleness } from '../../client/index.js';
 import { gapText } from '../../lib/base/shards.js';
 import { withoutColorCodes } from '../../lib/parsers/common/colors.js';
 import { escapeControls, formatTime } from '../common/format.js';
+import { isLeaderless, StalenessReport, stalenessText } from '../common/stale.js';
 import { fieldText } from '../output/record-output.js';
 import { timeMsOf } from '../search/hit-output.js';
 
@@ -10,6 +11,8 @@ export const answerCharactersMax = 24_000;
 const noteCharactersMax = 2000;
 const fieldCharactersMax = 500;
 const gapsMax = 5;
+
+export const staleOffer = 'With stale=true, one node answers from its own replicas, which may lack the newest records.';
 
 /** Line breaks are escaped, so that a record cannot pass for another row or for a note. */
 export function clipped(text: string, max: number): string {
@@ -30,8 +33,17 @@ export class Answer {
   readonly #sources = new Map<string, string>();
   #characters = 0;
   #isFull = false;
+  #lacksLeader = false;
+  readonly #staleness = new StalenessReport((staleness) => {
+    for (const line of stalenessText(staleness).trimEnd().split('\n')) this.note(line);
+  });
 
-  readonly onGap = (gap: Gap): void => void this.#gaps.add(gapText(gap));
+  readonly onGap = (gap: Gap): void => {
+    this.#gaps.add(gapText(gap));
+    this.#lacksLeader ||= isLeaderless(gap.reason);
+  };
+
+  readonly onStaleness = (staleness: Staleness): void => this.#staleness.add(staleness);
 
   /** Returns false if the row does not fit. No later row is taken then. */
   add(row: string): boolean {
@@ -70,6 +82,7 @@ export class Answer {
       ...this.#notes,
       ...gaps.slice(0, gapsMax).map((gap) => `Incomplete: ${gap}`),
       ...(gaps.length > gapsMax ? [`Incomplete in ${gaps.length - gapsMax} more places.`] : []),
+      ...(this.#lacksLeader ? [staleOffer] : []),
     ];
     return [...this.#rows, ...notes.map((note) => `# ${clipped(note, noteCharactersMax)}`)].join('\n');
   }

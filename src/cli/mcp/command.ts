@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import {
   describeDefaultDeadline,
   givenDeadline,
+  quickRetry,
   withClient,
   withCommonOptions,
   type CommonOptions,
@@ -27,7 +28,8 @@ export function addMcpCommand(program: Command, io: CommandIo): void {
     .action(async (options: CommonOptions) => {
       const { serveTools } = await import('./serve.js');
       if (io.stdin.isTTY === true) io.stderr.write('waiting for an MCP client on standard input; Ctrl-D ends\n');
-      await withClient(options, (client) => serveTools(io, client, { deadlineMs: givenDeadline(command) }));
+      const retry = { ...quickRetry(options), awaitsMajority: false };
+      await withClient(options, (client) => serveTools(io, client, { deadlineMs: givenDeadline(command) }), { retry });
     });
   describeDefaultDeadline(withCommonOptions(command, io, ['text']), 'none');
 }

@@ -14,7 +14,7 @@ export interface ToolCall {
   readonly client: LogboomClient;
   readonly answer: Answer;
   readonly search: LongSearch;
-  readonly options: Pick<QueryOptions, 'signal' | 'deadlineMs' | 'onGap'>;
+  readonly options: Pick<QueryOptions, 'signal' | 'deadlineMs' | 'stale' | 'onGap' | 'onStaleness'>;
 }
 
 export const scopeInput = {

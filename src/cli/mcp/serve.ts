@@ -2,10 +2,12 @@
 import { McpServer } from '@modelcontextprotocol/server';
 import { serveStdio } from '@modelcontextprotocol/server/stdio';
 import type { LogboomClient } from '../../client/index.js';
+import { isLogboomError } from '../../lib/base/errors.js';
 import { packageVersion } from '../../lib/platform/package-files.js';
-import { failureText } from '../common/failure.js';
+import { failureText, setHint } from '../common/failure.js';
 import type { CommandIo } from '../common/io.js';
-import { Answer } from './answer.js';
+import { isLeaderless } from '../common/stale.js';
+import { Answer, staleOffer } from './answer.js';
 import { LongSearch, UnfinishedSearches } from './long-search.js';
 import { tools } from './tools.js';
 import { DrainingTransport } from './transport.js';
@@ -40,8 +42,10 @@ function serverOf(
       const resumed = resume === true ? kept.take(key) : undefined;
       const search = resumed ?? new LongSearch(client.search);
       search.beginCall(Math.min(callMs, (deadlineMs ?? Infinity) / 2));
+      const stale = asked['stale'] === true;
+      const { onGap, onStaleness } = answer;
       try {
-        await run(input, { client, answer, search, options: { signal, deadlineMs, onGap: answer.onGap } });
+        await run(input, { client, answer, search, options: { signal, deadlineMs, stale, onGap, onStaleness } });
         if (search.unfinished !== undefined) {
           kept.keep(key, search);
           answer.note(
@@ -51,6 +55,7 @@ function serverOf(
         return { content: [{ type: 'text', text: answer.text() }] };
       } catch (error) {
         if (resumed !== undefined) kept.keep(key, resumed);
+        if (!stale && isLogboomError(error) && isLeaderless(error.reason)) setHint(error, staleOffer);
         return { content: [{ type: 'text', text: failureText(error) }], isError: true };
       }
     });

@@ -18,13 +18,15 @@ export interface Tool {
   readonly run: (input: unknown, call: ToolCall) => Promise<void>;
 }
 
+const stale = z.boolean().optional().describe('Reads one node’s own replicas, if most nodes are down.');
+
 /** The schema is strict, because a misspelt argument would silently widen a search. */
 function tool<Shape extends z.ZodRawShape>(
   description: string,
   shape: Shape,
   run: (input: z.output<z.ZodObject<Shape>>, call: ToolCall) => Promise<void>,
 ): Tool {
-  return { description, inputSchema: z.strictObject(shape), run: run as Tool['run'] };
+  return { description, inputSchema: z.strictObject({ ...shape, stale }), run: run as Tool['run'] };
 }
 
 const limitInput = (usual: number): z.ZodDefault<z.ZodInt> => z.int().min(1).max(500).default(usual);

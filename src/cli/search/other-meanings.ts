@@ -10,9 +10,9 @@ const deadlineMs = 1000;
 export async function meaningsToName(
   client: LogboomClient,
   meanings: readonly OtherMeaning[],
-  { startNanos, endNanos, allowPartial, signal }: QueryOptions,
+  { startNanos, endNanos, allowPartial, stale, signal }: QueryOptions,
 ): Promise<OtherMeaning[]> {
-  const options = { startNanos, endNanos, allowPartial, signal, deadlineMs, limit: 1, reverse: true };
+  const options = { startNanos, endNanos, allowPartial, stale, signal, deadlineMs, limit: 1, reverse: true };
   const mayFindMore = ({ missedQuery }: OtherMeaning): Promise<boolean> =>
     missedQuery === ''
       ? Promise.resolve(true)

@@ -291,6 +291,18 @@ async function startCluster(
   return { cluster, client: cluster.client(), address: cluster.hosts.map(({ address }) => address).join(',') };
 }
 
+async function searchByMcp(address: string, input: object): Promise<string> {
+  const clientInfo = { name: 'test', version: '1' };
+  const stdin = [
+    { id: 1, method: 'initialize', params: { protocolVersion: '2025-06-18', capabilities: {}, clientInfo } },
+    { method: 'notifications/initialized' },
+    { id: 2, method: 'tools/call', params: { name: 'search', arguments: input } },
+  ]
+    .map((message) => `${JSON.stringify({ jsonrpc: '2.0', ...message })}\n`)
+    .join('');
+  return (await runHere(['mcp', '--address', address], { stdin })).text;
+}
+
 wayOut(['reaches no majority'], async (row) => {
   const cluster = await ClusterHosts.make(settingsWith(newRepository()));
   await cluster.start();
@@ -310,6 +322,8 @@ wayOut(['reaches no majority'], async (row) => {
   const { errors } = await runHere(search);
   expect(errors).toMatch(/reaches no majority.*\nGive --stale/);
   expect(errors).not.toContain('partial');
+  expect(await searchByMcp(address, { query: 'ccc' })).toContain('With stale=true');
+  expect(await searchByMcp(address, { query: 'ccc', stale: true })).toMatch(/c{600}.*# stale: .* at most .* behind/);
 
   await survivor.process.stop();
   await survivor.start();
