@@ -9,6 +9,8 @@ export declare function columnOfKey(kind: i32, key: i32, start: i32, end: i32, d
 export declare function seedOfKey(kind: i32, key: i32, start: i32, end: i32): u32;
 /** Notes that a line has an array or an empty object under the key. */
 export declare function noteCompound(kind: i32, key: i32, start: i32, end: i32): void;
+/** Notes that a line has an array or several values under the key's name. */
+export declare function noteOdd(kind: i32, key: i32, start: i32, end: i32): void;
 /** Gives the column up if its entries compress badly. */
 export declare function judgeColumn(column: i32): void;
 export declare function levelOfLine(start: i32, end: i32, hint: i32): i32;

@@ -3,15 +3,18 @@ import { Ascii, byteAt } from '../base/bytes';
 import { Dictionary } from '../base/dictionary';
 import * as host from '../base/host';
 import { create, Lifetime } from '../base/memory';
+import { derivedVersion } from '../base/version';
 import { blockNumber, hasWordsAndValues, indexCompound, indexOddName, Trait, values } from '../index/block-index';
 import { addValueKeys } from '../index/value-keys';
 import { type Field, fieldAt, fieldCount, ValueKind } from '../text/fields';
+import { endBeforePunctuation } from '../text/logfmt';
 import type { Column } from './column';
 import { outlineValue } from './outline';
 
 /** Keys beyond these limits are not remembered. */
 const keysMax = 1024;
 const keyBytesMax = 256;
+const logfmtKind = 2;
 
 @unmanaged
 class Key {
@@ -24,8 +27,8 @@ class Key {
   next: Key | null;
   /** This is the last row that has had the key, or -1. */
   row: i32;
-  /** This is the last row in which the key has had a value, or -1. */
-  valueRow: i32;
+  /** This is the last block in which the key has had an array or a second value, or 0. */
+  oddBlock: i32;
   seed: u32;
   /** This is the last block whose index has had the key. */
   block: i32;
@@ -78,19 +81,18 @@ export class KeyedColumns {
       key.row = row;
       const column = key.column;
       let isNew = true;
-      let collides = false;
+      let isOdd = isArray(field);
       if (column === this.others) this.others.setUnknown(row);
       else if (column !== null && hasText(field)) {
-        if (column.has(row)) collides = key.valueRow !== row;
+        if (column.has(row)) isOdd = true;
         else {
           const entry = column.set(row, field.start, field.end);
           if (isOutlined) outlineValue(column, field, entry);
           isNew = column.isNewInBlock(entry, blockNumber);
         }
-        key.valueRow = row;
       }
       if (hasWordsAndValues && (isNew || key.block !== blockNumber)) this.indexValue(key, field);
-      if (collides) indexOddName(key.seed);
+      if (isOdd && key.oddBlock !== blockNumber) this.noteOdd(key, field);
       if (field.kind === ValueKind.Compound && key.compoundRevision !== this.revision) this.noteCompound(key, field);
     }
     return traits;
@@ -100,7 +102,9 @@ export class KeyedColumns {
   indexParsed(): void {
     for (let index = 0; hasWordsAndValues && index < fieldCount; index++) {
       const field = fieldAt(index);
-      this.indexValue(this.keyOf(field.keyStart, field.keyEnd), field);
+      const key = this.keyOf(field.keyStart, field.keyEnd);
+      this.indexValue(key, field);
+      if (isArray(field)) indexOddName(key.seed);
     }
   }
 
@@ -108,11 +112,19 @@ export class KeyedColumns {
   private indexValue(key: Key, field: Field): void {
     if (key.block !== blockNumber) key.seed = host.seedOfKey(this.kind, key.number, field.keyStart, field.keyEnd);
     key.block = blockNumber;
-    if (hasText(field)) addValueKeys(values, key.seed, field.start, field.end);
-    else if (field.kind === ValueKind.Compound) {
-      indexCompound(key.seed);
-      if (byteAt(field.start) === Ascii.OpenBracket) indexOddName(key.seed);
-    }
+    if (hasText(field)) {
+      addValueKeys(values, key.seed, field.start, field.end);
+      if (this.kind !== logfmtKind || derivedVersion < 3) return;
+      const bareEnd = endBeforePunctuation(field.start, field.end);
+      if (bareEnd < field.end) addValueKeys(values, key.seed, field.start, bareEnd);
+    } else if (field.kind === ValueKind.Compound) indexCompound(key.seed);
+  }
+
+  private noteOdd(key: Key, field: Field): void {
+    key.oddBlock = blockNumber;
+    if (derivedVersion < 3) return;
+    if (hasWordsAndValues) indexOddName(key.seed);
+    host.noteOdd(this.kind, key.number, field.keyStart, field.keyEnd);
   }
 
   private place(key: Key, start: i32, end: i32, depth: i32): void {
@@ -150,9 +162,14 @@ export class KeyedColumns {
 
 function asNew(key: Key, number: i32): Key {
   key.number = number;
-  key.depth = key.row = key.valueRow = -1;
-  key.block = key.compoundRevision = 0;
+  key.depth = key.row = -1;
+  key.block = key.oddBlock = key.compoundRevision = 0;
   return key;
+}
+
+/** @inline */
+function isArray(field: Field): boolean {
+  return field.kind === ValueKind.Compound && byteAt(field.start) === Ascii.OpenBracket;
 }
 
 /** @inline */

@@ -102,6 +102,11 @@ export function indexOddName(seed: u32): void {
   addKeyOfOddName(values, seed);
 }
 
+/** Gives the filter of values a field under another name than that of its column. */
+export function indexValueUnder(seed: u32, start: i32, end: i32): void {
+  if (hasWordsAndValues) addValueKeys(values, seed, start, end);
+}
+
 /** Lines must be scanned, and come in their order. */
 export function indexLine(start: i32, end: i32): void {
   indexGrams(start, end, true);
@@ -121,6 +126,7 @@ export function indexField(nameStart: i32, nameEnd: i32, valueStart: i32, valueE
   addFieldKeys(grams, start, equals, end);
   indexText(start, end, start, end, false);
   if (hasWordsAndValues) addValueKeys(values, seedOf(nameStart, nameEnd), valueStart, valueEnd);
+  if (derivedVersion >= 3 && findByte(Ascii.Escape, equals, end) < end) indexPlain(start, end, false);
   if (findByte(Ascii.Backslash, valueStart, valueEnd) === valueEnd) return;
   indexDecoded(start, end, decodedOnce, false);
   // `line_format` can hand a field to a parser.

@@ -2,14 +2,15 @@
  * The labels or the attributes of a record, under their LogQL names. The twins are src/services/query/records/fields.ts,
  * and `levelOfFields` in src/lib/parsers/level.ts.
  */
-import { Ascii, byteAt, Bytes, findByte, isAlphanumeric, isAscii, isDigit, newResult } from '../base/bytes';
+import { Ascii, byteAt, Bytes, isAlphanumeric, isAscii, isDigit, newResult } from '../base/bytes';
 import { Dictionary } from '../base/dictionary';
 import * as host from '../base/host';
 import { create, Lifetime } from '../base/memory';
 import { derivedVersion } from '../base/version';
 import type { Column } from '../columns/column';
-import { indexField, indexOddName } from '../index/block-index';
+import { indexField, indexOddName, indexValueUnder } from '../index/block-index';
 import { seedOf } from '../index/value-keys';
+import { decodeBase64 } from '../text/base64';
 import { KeyRole, noLevel, termAt } from '../text/level-tables';
 import { endsLevelKey, startOfLastWord, type StatedLevel, undecided } from '../text/stated-level';
 import { isUtf8 } from '../text/utf8';
@@ -27,13 +28,15 @@ class Value {
   column: Column | null;
 }
 
-/** A field that is an array, or whose name another field has. */
+/** The index needs more of such a field than its column gets. */
 @unmanaged
 class OddField {
   /** This is the entry of its name. */
   name: i32;
   /** The name has this length without its suffixes. */
   plainLength: i32;
+  /** The field is an array, or no search finds it by its column. */
+  hasOddName: boolean;
   start: i32;
   end: i32;
 }
@@ -50,6 +53,7 @@ export class StoredFields {
   private oddFields: Bytes;
   private name: Bytes;
   private rewritten: Bytes;
+  private decoded: Bytes;
 
   static create(): StoredFields {
     const fields = create<StoredFields>(Lifetime.Segment);
@@ -58,6 +62,7 @@ export class StoredFields {
     fields.oddFields = Bytes.create();
     fields.name = Bytes.create();
     fields.rewritten = Bytes.create();
+    fields.decoded = Bytes.create();
     return fields;
   }
 
@@ -88,8 +93,21 @@ export class StoredFields {
     for (let at = this.oddFields.start; at < this.oddFields.end; at += oddFieldBytes) {
       const field = changetype<OddField>(at);
       const nameStart = this.names.start(field.name);
-      indexOddName(seedOf(nameStart, nameStart + field.plainLength));
-      indexField(nameStart, this.names.end(field.name), field.start, field.end);
+      const nameEnd = this.names.end(field.name);
+      const seed = seedOf(nameStart, nameStart + field.plainLength);
+      indexValueUnder(seed, field.start, field.end);
+      if (field.hasOddName) {
+        indexOddName(seed);
+        indexField(nameStart, nameEnd, field.start, field.end);
+      }
+      if (namesLine(nameStart, nameEnd)) {
+        const name = writeName(this.name.clear(), field.start, field.end);
+        indexOddName(seedOf(name.start, name.end));
+      } else if (isInBase64(nameStart, nameEnd)) {
+        const start = this.decoded.reserve(field.end - field.start);
+        const end = decodeBase64(field.start, field.end, start);
+        if (end > start) indexField(nameStart, nameEnd, start, end);
+      }
     }
   }
 
@@ -128,19 +146,18 @@ export class StoredFields {
   /** @inline */
   private addNamed(name: Bytes, start: i32, end: i32, taken: Dictionary): void {
     const plainLength = name.length;
-    let isOdd = false;
-    while (taken.find(name.start, name.end) >= 0) {
-      // Only a name with `_` can stem from another key than the label that has taken it.
-      isOdd = findByte(Ascii.Underscore, name.start, name.end) < name.end;
-      name.ascii('_extracted');
-    }
+    let suffixes = 0;
+    for (; taken.find(name.start, name.end) >= 0; suffixes++) name.ascii('_extracted');
     const count = this.names.size;
     const entry = this.add(name.start, name.end, start, end);
     const isArray = byteAt(start) === Ascii.OpenBracket && byteAt(end - 1) === Ascii.CloseBracket;
-    if (derivedVersion < 3 || !(isOdd || isArray || entry < count)) return;
+    const hasOddName = isArray || entry < count || suffixes > 1;
+    const isOdd = hasOddName || suffixes > 0 || namesLine(name.start, name.end) || isInBase64(name.start, name.end);
+    if (derivedVersion < 3 || !isOdd) return;
     const field = changetype<OddField>(this.oddFields.extend(oddFieldBytes));
     field.name = entry;
     field.plainLength = plainLength;
+    field.hasOddName = hasOddName;
     field.start = start;
     field.end = end;
   }
@@ -170,6 +187,26 @@ export class StoredFields {
     }
     return out;
   }
+}
+
+/** The value of this attribute is the name of the field that became the line. @inline */
+function namesLine(start: i32, end: i32): boolean {
+  return byteAt(start) === Ascii.Underscore && startsWith(start, end, '_message_field');
+}
+
+/** @inline */
+function isInBase64(start: i32, end: i32): boolean {
+  return (
+    byteAt(start) === Ascii.LowerK &&
+    (startsWith(start, end, 'kafka_key_base64') || startsWith(start, end, 'kafka_header_base64_'))
+  );
+}
+
+function startsWith(start: i32, end: i32, prefix: string): boolean {
+  if (end - start < prefix.length) return false;
+  for (let index = 0; index < prefix.length; index++)
+    if (byteAt(start + index) !== prefix.charCodeAt(index)) return false;
+  return true;
 }
 
 /** Each character that a name cannot have becomes `_`. */

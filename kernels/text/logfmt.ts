@@ -43,6 +43,18 @@ export function readLogfmt(start: i32, end: i32): void {
   }
 }
 
+/** The twin is `withoutEndPunctuation` in src/lib/parsers/common/logfmt.ts. */
+export function endBeforePunctuation(start: i32, end: i32): i32 {
+  while (end > start + 1 && isEndPunctuation(byteAt(end - 1))) end--;
+  return end;
+}
+
+/** @inline */
+function isEndPunctuation(byte: i32): boolean {
+  const closes = byte === Ascii.CloseParenthesis || byte === Ascii.CloseBracket || byte === Ascii.CloseBrace;
+  return closes || byte === Ascii.Comma || byte === Ascii.Semicolon || byte === Ascii.Colon || byte === Ascii.Dot;
+}
+
 function endOfWord(at: i32, end: i32): i32 {
   while ((at = next(pairStops, at, end)) < end && byteAt(at) > Ascii.Space) at++;
   return at;

@@ -1,10 +1,12 @@
 /** What the kernels write into a segment is what the plain TypeScript of queries makes of the same records. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { messageFieldKey } from '../../src/lib/base/marks.js';
 import { Codec } from '../../src/lib/base/ports/compressor.js';
+import { withoutEndPunctuation } from '../../src/lib/parsers/common/logfmt.js';
 import { RecordReader } from '../../src/lib/records/reader.js';
 import { labelName } from '../../src/services/query/common/records.js';
-import { holdsWhenPlain, someDecoded, type Text } from '../../src/services/query/common/searched-text.js';
+import { holdsWhenPlain, sentBytesOf, someDecoded, type Text } from '../../src/services/query/common/searched-text.js';
 import { stripeCounts, stripeOf, type FilterKind, type FilterShape } from '../../src/services/query/filter/bloom.js';
 import { Probe } from '../../src/services/query/filter/byte-probe.js';
 import { addGramKeysBetweenIds, addIdKeys } from '../../src/services/query/filter/id-keys.js';
@@ -168,12 +170,11 @@ function expectFilter({ file, directory, block }: Built, kind: FilterKind, keys:
 
 /** Returns each line and each `name=value`, their decoded forms, and those of each without colour codes. */
 const searchedTexts = ({ records, stored }: Built): Buffer[] =>
-  [...records, ...stored.map((pair) => lineOf(pair.join('=')))].flatMap((text, at) => {
+  [...records, ...stored.map((pair) => lineOf(pair.join('=')))].flatMap((text) => {
     const forms: Buffer[] = [];
     const add = ({ bytes, start, end }: Text): boolean => forms.push(Buffer.from(bytes.subarray(start, end))) < 0;
     add(text);
-    // Only lines are searched without colours, so the kernel spares a field that has no escapes.
-    if (at < records.length) holdsWhenPlain(text, add);
+    holdsWhenPlain(text, add);
     someDecoded(text, (form) => add(form) || holdsWhenPlain(form, add));
     return forms;
   });
@@ -216,19 +217,20 @@ function oddNamesOf(record: Built['records'][number]): string[] {
     const hidden = (fields.odd ?? []).filter(({ isHidden }) => isHidden);
     for (const { key, value } of fields.sent ?? []) {
       const name = labelName(key);
-      const mayDiffer = taken.has(name) && (name.includes('_') || taken.has(`${name}_extracted`));
-      if (value !== '' && (mayDiffer || /^\[.*\]$/s.test(value))) names.push(name);
+      const isDisplacedTwice = taken.has(name) && taken.has(`${name}_extracted`);
+      if (value !== '' && (isDisplacedTwice || /^\[.*\]$/s.test(value))) names.push(name);
+      if (value !== '' && name === messageFieldKey) names.push(labelName(value));
     }
     names.push(...hidden.map(({ key }) => labelName(key)));
   }
   for (const parser of Object.values(parsers)) {
     const isValid = parser.read(record) === undefined;
-    const firstKeys = new Map<string, string>();
-    for (const [index, { key, name, value }] of fieldsOf(parser).entries()) {
+    const seen = new Set<string>();
+    for (const [index, { name, value }] of fieldsOf(parser).entries()) {
       if ('isArray' in parser && parser.isArray(index)) names.push(name);
       if (!isValid || value.length === 0 || name === '__error__' || name.length > 256) continue;
-      if ((firstKeys.get(name) ?? key) !== key) names.push(name);
-      else firstKeys.set(name, key);
+      if (seen.has(name)) names.push(name);
+      seen.add(name);
     }
   }
   return names;
@@ -238,14 +240,25 @@ function expectValueKeys(built: Built): void {
   const parsed = built.records.flatMap((record) =>
     Object.values(parsers).flatMap((parser) => (parser.read(record), fieldsOf(parser))),
   );
-  const stored = built.stored.map(([name, value]) => ({
+  const bare = built.records.flatMap((record) => {
+    parsers.logfmt.read(record);
+    return fieldsOf(parsers.logfmt).map((each) => ({
+      ...each,
+      value: Buffer.from(withoutEndPunctuation(each.value.toString('latin1')), 'latin1'),
+    }));
+  });
+  // A field that has got a suffix is in the filter without it too.
+  const asSent = built.records
+    .flatMap((record) => [...(record.labels.sent ?? []), ...(record.attributes().sent ?? [])])
+    .map(({ key, value }) => [labelName(key), value] as const);
+  const stored = [...built.stored, ...asSent].map(([name, value]) => ({
     key: name,
     name,
     value: Buffer.from(value),
     isCompound: false,
   }));
   const keys = new Set(built.records.flatMap(oddNamesOf).map(keyOfOddName));
-  for (const { key, name, value, isCompound } of [...parsed, ...stored]) {
+  for (const { key, name, value, isCompound } of [...parsed, ...bare, ...stored]) {
     const seed = seedOf(name);
     if (key.includes('.')) for (const parent of seedsBeforeUnderscores(name)) keys.add(keyOfOtherValues(parent));
     if (key.startsWith('.')) keys.add(keyOfOtherValues(seedOf('_')));
@@ -260,6 +273,17 @@ function expectValueKeys(built: Built): void {
 }
 
 it('has the keys of all values', () => forAnyLines(expectValueKeys));
+
+it('marks the name of the field that became the line', () =>
+  expectValueKeys(build([{ value: 'up', attributes: { _message_field: '5.tëxt' } }])));
+
+it.each(['a', 'an', 'any text?>~', 'all \u00ff bytes'])('has the grams of %j, which a field has in Base64', (text) => {
+  const name = 'kafka_header_base64_id';
+  const built = build([{ value: 'up', attributes: { [name]: Buffer.from(text).toString('base64') } }]);
+  const { bytes } = sentBytesOf(...built.stored.at(-1)!)!;
+  expect(bytes.toString()).toBe(text);
+  expectGrams({ ...built, stored: [...built.stored, [name, text]] });
+});
 
 // Each value has a filter of its own, in which no other key can set its bits.
 it.each(valuesAtThresholds)('has the keys of the value %j, which is at a threshold', (value) =>

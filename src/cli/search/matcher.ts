@@ -7,6 +7,7 @@ import {
   holdsWhenPlain,
   isSearched,
   namesField,
+  sentBytesOf,
   someDecoded,
   textOfField,
 } from '../../services/query/common/searched-text.js';
@@ -67,17 +68,23 @@ export async function loadMatcher(patterns: Patterns): Promise<PatternMatcher | 
   };
   const { scope, texts, isPlain = false, isInverted = false } = patterns;
   const isInForm = ({ bytes, start, end }: Text): boolean => regexp.test(bytes.toString('utf8', start, end));
-  const isIn = (text: string): boolean =>
-    regexp.test(text) || (scope !== undefined && someDecoded(textOfField(text), isInForm));
-  const isInPlain = (form: Text): boolean => holdsWhenPlain(form, isInForm);
+  const isInAnyForm = (text: Text): boolean => {
+    const isIn = (form: Text): boolean => isInForm(form) || (isPlain && holdsWhenPlain(form, isInForm));
+    return isIn(text) || someDecoded(text, isIn);
+  };
   const isInLine = (text: string): boolean =>
-    isIn(text) || (isPlain && (isInPlain(textOfField(text)) || someDecoded(textOfField(text), isInPlain)));
+    regexp.test(text) || (scope !== undefined && isInAnyForm(textOfField(text)));
+  const isInSentBytes = (name: string, value: string): boolean => {
+    const sentBytes = sentBytesOf(name, value);
+    return isPlain && sentBytes !== undefined && isInAnyForm(sentBytes);
+  };
   const hasNames = texts.some(namesField);
   const kinds: SearchedFieldKind[] = scope === 'anywhere' ? ['labels', 'attributes'] : [];
   const matching = (fields?: Pick<Hit, SearchedFieldKind>): [string, string][] =>
     kinds.flatMap((kind) =>
       Object.entries(fields?.[kind] ?? {}).filter(
-        ([name, value]) => isSearched(kind, name) && isIn(hasNames ? `${name}=${value}` : value),
+        ([name, value]) =>
+          isSearched(kind, name) && (isInLine(hasNames ? `${name}=${value}` : value) || isInSentBytes(name, value)),
       ),
     );
   return {

@@ -2,9 +2,10 @@
  * Finds the values of a field as a search does, in a record that is not stored yet. It is the twin of `SentValues` in
  * src/services/query, which decodes every attribute and would slow ingest down. test/services/ingest-rules/where.test.ts compares the two.
  */
+import { messageFieldKey, usualLineNames, wrapperNames } from '../../lib/base/marks.js';
 import { fieldKey, indexOfByte, KnownKeys, type FieldKey } from '../../lib/parsers/common/fields.js';
 import { JsonError, JsonScanner } from '../../lib/parsers/common/json-scanner.js';
-import { LogfmtPairs } from '../../lib/parsers/common/logfmt.js';
+import { LogfmtPairs, withoutEndPunctuation } from '../../lib/parsers/common/logfmt.js';
 import { JsonFields } from '../../lib/parsers/json-fields.js';
 import { jsonNestingMax } from '../../server/pipelines/check-parsing.js';
 import type { EncodedLabelSet } from '../ingest/label-sets.js';
@@ -16,10 +17,6 @@ interface FieldName extends FieldKey {
   readonly hasOtherSpellings: boolean;
 }
 
-/** Shippers put each line under one of these names, and the record does not keep the name. */
-const wrapperNames: readonly string[] = ['message', 'log'];
-/** These become the line too, but programs also use them for fields that only some of their lines have. */
-const otherLineNames: readonly string[] = ['msg', 'event', 'line'];
 const namesMax = 10_000;
 const noValues: readonly string[] = [];
 
@@ -32,7 +29,7 @@ const labelFields = new WeakMap<EncodedLabelSet, readonly (readonly [FieldKey, s
 
 export class SearchedFields {
   readonly #view: RecordView;
-  /** The keys of the record's JSON, once it is parsed. */
+  /** The record's JSON has these keys, once it is parsed. */
   readonly #jsonKeys: FieldKey[] = [];
   #jsonOfRecord = -1;
   #logfmtOfRecord = -1;
@@ -42,22 +39,24 @@ export class SearchedFields {
     this.#view = view;
   }
 
-  /** Whether one of the field's values is among the choices. In a record without the field, a name such as `message` means the line. */
+  /** Returns whether one of the field's values is among the choices. In a record without the field, a name such as `message` means the line. */
   has(name: string, choices: readonly string[]): boolean {
     const values = this.valuesOf(name);
     for (const value of values) if (isAmong(choices, value)) return true;
     if (values.length > 0) return false;
     const isWrapper = wrapperNames.includes(name);
-    if (!isWrapper && !otherLineNames.includes(name)) return false;
-    const { fields, valueStart, valueEnd } = this.#view.record;
-    const line = fields.bytes.toString('utf8', valueStart, valueEnd);
+    if (!usualLineNames.includes(name)) return false;
+    const line = this.#line();
     const isObject = /^\s*\{\s*"/.test(line);
     return choices.some((choice) =>
       choice === '*' ? isWrapper && !isObject : (isWrapper || !isObject) && isAmong([choice], line),
     );
   }
 
-  /** Returns the values of the first origin that has the name: labels, attributes, JSON, logfmt. No value is empty. */
+  /**
+   * Returns the values of the first origin that has the name: labels, attributes, JSON, logfmt. No value is empty. A search also
+   * looks at the other origins, but what a line says must not drop or route a record against its label.
+   */
   valuesOf(text: string): readonly string[] {
     const name = nameOf(text);
     this.#values = undefined;
@@ -77,16 +76,25 @@ export class SearchedFields {
     for (let index = 0; index < view.attributeCount; index += 1) {
       const key = view.keyAt(index);
       if (leadsTo(key, name, isExact)) this.#add(key, view.textAt(index), name, isExact);
+      else if (key.text === messageFieldKey) this.#findAsLine(fieldKey(view.textAt(index)), name, isExact);
     }
     if (this.#values === undefined) this.#findInJson(name, isExact);
     if (this.#values === undefined) this.#findInLogfmt(name, isExact);
     return this.#values !== undefined;
   }
 
-  /** Of a key that the line repeats, the first scalar counts, and every array. */
+  /** @param key that of the field which became the line */
+  #findAsLine(key: FieldKey, name: FieldName, isExact: boolean): void {
+    if (leadsTo(key, name, isExact)) this.#add(key, this.#line(), name, isExact);
+  }
+
+  #line(): string {
+    const { fields, valueStart, valueEnd } = this.#view.record;
+    return fields.bytes.toString('utf8', valueStart, valueEnd);
+  }
+
   #findInJson(name: FieldName, isExact: boolean): void {
     if (this.#jsonOfRecord !== this.#view.recordCount) this.#readJson();
-    let hasScalar = false;
     for (let index = 0; index < json.count; index += 1) {
       const key = this.#jsonKeys[index] as FieldKey;
       if (!leadsTo(key, name, isExact) || json.isNull(index)) continue;
@@ -95,8 +103,7 @@ export class SearchedFields {
       const isString = bytes !== json.scanner.input || bytes[start - 1] === 0x22;
       const text = json.valueText(index);
       if (!isString && text.startsWith('[')) this.#add(key, text, name, isExact);
-      else if (!hasScalar && isKey(key, name, isExact) && (isString || !text.startsWith('{')))
-        hasScalar = this.#push(key, text);
+      else if (isKey(key, name, isExact) && (isString || !text.startsWith('{'))) this.#push(key, text);
     }
   }
 
@@ -131,7 +138,11 @@ export class SearchedFields {
     for (let index = 0; index < logfmt.count; index += 1) {
       if (isExact && logfmt.keyEnd(index) - logfmt.keyStart(index) !== name.bytes) continue;
       const key = keys.of(bytes, logfmt.keyStart(index), logfmt.keyEnd(index));
-      if (isKey(key, name, isExact) && this.#push(key, logfmt.value(index))) return;
+      if (!isKey(key, name, isExact)) continue;
+      const value = logfmt.value(index);
+      const bare = withoutEndPunctuation(value);
+      this.#push(key, value);
+      if (bare !== value) this.#push(key, bare);
     }
   }
 
@@ -151,11 +162,10 @@ export class SearchedFields {
       for (const item of itemsOf(text, isOwn ? undefined : pathBelow(key.text, name.text))) this.#push(key, item);
   }
 
-  #push(key: FieldKey, value: string): boolean {
-    if (value === '') return false;
+  #push(key: FieldKey, value: string): void {
+    if (value === '') return;
     if (this.#values === undefined) this.#view.foundName = key.text;
     (this.#values ??= []).push(value);
-    return true;
   }
 }
 
@@ -180,7 +190,7 @@ function fieldsOf(labels: EncodedLabelSet): readonly (readonly [FieldKey, string
 const isKey = (key: FieldKey, name: FieldName, isExact: boolean): boolean =>
   isExact ? key.text === name.text : key.queryName === name.queryName;
 
-/** Whether the key is that of the field, or of a parent, which may be an array of objects. */
+/** Returns whether the key is that of the field, or of a parent, which may be an array of objects. */
 const leadsTo = (key: FieldKey, name: FieldName, isExact: boolean): boolean =>
   isKey(key, name, isExact) || (isExact && key.bytes < name.bytes && pathBelow(key.text, name.text) !== undefined);
 

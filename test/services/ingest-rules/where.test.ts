@@ -1,14 +1,13 @@
 /** The fields that conditions and placeholders see. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Hit } from '../../../src/lib/proto/generated/logboom/v1/query.js';
 import { planApply, type Entries, type Entry } from '../../../src/services/ingest-rules/table.js';
 import { trialOf } from '../../../src/services/ingest-rules/trial.js';
 import { compileText } from '../../../src/services/query/language/compile.js';
 import { filterBatches } from '../../../src/services/query/scan/batch-scan.js';
 import { rounds } from '../../support/rounds.js';
 import { limits } from '../query/metrics/support.js';
-import { batchOf } from '../query/segment/support.js';
+import { batchOf, type Line } from '../query/segment/support.js';
 import { line, run, setsOf, type Write } from './decoder.js';
 
 const isDropped = async (where: object, write: Write): Promise<boolean> =>
@@ -31,11 +30,16 @@ test.each<[object, boolean, Parameters<typeof line>]>([
   [{ msg: 'ping' }, true, ['ping']],
   [{ message: 'ping' }, false, ['ping', { message: 'pong' }]],
   [{ event: '*' }, false, ['ping']],
+  [{ text: 'ping*' }, true, ['ping 1', { _message_field: 'text' }]],
+  [{ text: 'ping*' }, false, ['ping 1', { _message_field: 'body' }]],
+  [{ kind: 'b' }, true, ['{"kind":"a","kind":"b"}']],
+  [{ status: 504 }, true, ['status=200 status=504, took=9ms']],
 ])('where %j is %s for %j', async (where, expected, given) => {
   expect(await isDropped(where, line(...given))).toBe(expected);
 });
 
-test('a condition selects the records that the same search finds', async () => {
+// A search also finds a field that a label or an attribute of its name hides.
+test('a condition selects no record that the same search misses, and all that have the field in one place', async () => {
   const name = fc.constantFrom('用户', '状态', 'имя', 'a.b', 'a_b', 'a/b', 'a', 'message', 'msg');
   const scalar = fc.constantFrom<unknown>('ping', '失败', 'two words', 'a=ping', '["ping"]', '', 7, null);
   const item = fc.oneof(scalar, fc.record({ b: scalar }), fc.array(scalar, { maxLength: 2 }));
@@ -59,11 +63,25 @@ test('a condition selects the records that the same search finds', async () => {
   const property = fc.asyncProperty(records, name, choice, async (all, key, wanted) => {
     const { query } = compileText(`${key}:${wanted.includes(' ') ? `"${wanted}"` : wanted}`);
     const search = { topic: 'web', shard: 0, limits, budgetMs: Infinity, query, bytesMax: Infinity };
-    const { hits } = filterBatches({ ...search, range: { fromSeq: 0, toSeq: all.length }, batches: [batchOf(0, all)] });
+    const seqsOf = (lines: Line[], text = query): number[] =>
+      filterBatches({
+        ...search,
+        query: text,
+        range: { fromSeq: 0, toSeq: lines.length },
+        batches: [batchOf(0, lines)],
+      }).hits.map(({ seq }) => seq);
+    const hits = seqsOf(all);
+    const places: Line[][] = [
+      all.map(({ labels }) => ({ value: '', labels })),
+      all.map(({ attributes }) => ({ value: '', attributes })),
+      all.map((each) => ({ value: each.value })),
+    ];
+    const having = places.map((lines) => seqsOf(lines, `{} | field("${key}") != ""`));
+    const isInSeveral = (seq: number): boolean => having.filter((seqs) => seqs.includes(seq)).length > 1;
     const writes = all.map((each, seq) => line(each.value, { ...each.attributes, seq: `${seq}` }, each.labels));
     const kept = (await run([{ drop: { where: { [key]: wanted } } }], writes)).records;
-    const dropped = all.filter((_, seq) => !kept.some(({ attributes }) => attributes['seq'] === `${seq}`));
-    expect(dropped, query).toEqual(hits.map(({ bytes }) => all[Hit.decode(bytes).seq]));
+    const dropped = [...all.keys()].filter((seq) => !kept.some(({ attributes }) => attributes['seq'] === `${seq}`));
+    expect(dropped, query).toEqual(hits.filter((seq) => !isInSeveral(seq) || dropped.includes(seq)));
     selected += dropped.length;
   });
   await fc.assert(property, { numRuns: rounds(100, 3000), endOnFailure: true });

@@ -138,3 +138,13 @@ export function unescapeLogfmt(text: string): string {
   );
   return plain.replaceAll(/\p{Surrogate}/gu, '\ufffd');
 }
+
+/** In `(status=504, took=900ms)`, logfmt takes these characters for a part of each value. */
+export const endPunctuation = ',;:.)]}';
+
+/** Leaves at least one character. The search index is built from the result, so any change needs a new index version. */
+export function withoutEndPunctuation(value: string): string {
+  let end = value.length;
+  while (end > 1 && endPunctuation.includes(value.charAt(end - 1))) end -= 1;
+  return value.slice(0, end);
+}

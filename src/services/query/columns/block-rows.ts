@@ -4,6 +4,7 @@ import { probeBuffer } from '../filter/byte-probe.js';
 import type { StageParser } from '../pipeline/parser.js';
 import { errorLabel } from '../pipeline/stage.js';
 import type { Block, GroupPart } from '../segment/directory.js';
+import type { FieldPlace } from '../segment/block-filters.js';
 import type { FieldKind } from '../segment/field-list.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { RowView } from '../segment/row-view.js';
@@ -37,10 +38,10 @@ export class BlockRows {
    * not pay to read other parts in order to avoid the text.
    */
   readonly mayMeet: ((condition: IndexCondition) => boolean) | undefined;
-  /** The same for a condition of a label filter, on which the columns depend. So this pays in more cases. */
+  /** This does the same for a condition of a label filter. The columns depend on that, so it pays in more cases. */
   readonly mayMeetInFilter: BlockRows['mayMeet'];
-  /** See `BlockFilters.mayLackValues`. */
-  readonly mayLackValues: (names: readonly string[]) => boolean;
+  /** This is `BlockFilters.mayLackValues` for the block. */
+  readonly mayLackValues: (place: FieldPlace, names: readonly string[]) => boolean;
   readonly #file: SegmentFile;
   readonly #isAllWanted: boolean;
   readonly #firstRow: number;
@@ -129,8 +130,8 @@ export class BlockRows {
     return this.group.fieldNames(kind)?.filter((name) => name !== errorLabel);
   }
 
-  /** Whether `mayLackValues` also knows of the keys of logfmt that give one name. */
-  get knowsLogfmtCollisions(): boolean {
+  /** From derived version 3 on, `mayLackValues` also knows of repeated keys, and of the keys of logfmt that give one name. */
+  get knowsAllLineValues(): boolean {
     return this.#file.directory.derivedVersion >= 3;
   }
 
@@ -242,16 +243,6 @@ export class BlockRows {
 
   labelsAt(run: Run, row: number): Labels {
     return this.#ownRun(run, row).labels;
-  }
-
-  /** Whether each source of the run has a label with exactly this key. Those of a joined run may spell a name differently. */
-  hasLabelKey(run: Run, key: string): boolean {
-    for (let row = run.from; row < run.to;) {
-      const { labels, to } = this.#ownRun(run, row);
-      if (labels.sent?.some((field) => field.key === key && field.value !== '') !== true) return false;
-      row = to;
-    }
-    return true;
   }
 
   shardSeqAt(row: number): number {

@@ -1,22 +1,13 @@
 /** Label filters on columns. A comparison is made once for each entry of a dictionary, by the code that makes it for a record. */
-import type { FieldCondition, LabelFilter, LineCondition } from '../common/syntax.js';
-import { compileValueTest } from '../pipeline/field-filter.js';
-import { comparisons, compileLabelFilter, opposites } from '../pipeline/label-filter.js';
-import { hasBytes, type LineBytes } from '../pipeline/needle.js';
-import type { MutableLine } from '../pipeline/parser.js';
-import { wholeTestOfBytes } from '../pipeline/regexp/regexp.js';
+import type { LabelFilter, LineCondition } from '../common/syntax.js';
+import { compileLabelFilter } from '../pipeline/label-filter.js';
 import type { StagePosition } from '../pipeline/stage.js';
 import type { Run } from '../segment/group-reader.js';
-import { unknownCode, type ColumnValues } from '../segment/values.js';
+import { unknownCode } from '../segment/values.js';
 import { passed, rejected, unsure, type BlockRows } from './block-rows.js';
-import { columnOfField } from './field-column.js';
+import { compileMove, quickTestOf, type ColumnStep, type Comparison } from './comparison.js';
+import { compileFieldTest } from './field-test.js';
 import type { ColumnResolver } from './names.js';
-import { changeByCode, findState } from '../segment/scanner/scanner.js';
-
-/** Changes the states of a run's rows. */
-export type ColumnStep = (rows: BlockRows, run: Run) => void;
-
-type Comparison = Exclude<LabelFilter, { readonly type: 'and' | 'or' | 'line' | 'field' }>;
 
 /** A value that cannot be converted gives its record an error, which only the stages themselves can carry on. */
 const verdicts = { open: 0, holds: 1, fails: 2, unsure: 3 } as const;
@@ -31,7 +22,7 @@ export function compileCondition(
   /** The step moves rows that fail the filter from state `open` to state `failed`. It may use the states from `spare` on. */
   const compile = (part: LabelFilter, open: number, failed: number, spare: number): ColumnStep => {
     if (part.type === 'line') return compileLine(part.stage, open, failed);
-    if (part.type === 'field') return compileField(part, place, open, failed);
+    if (part.type === 'field') return compileFieldTest(part, place, { open, failed, spare });
     if (!('left' in part)) return compileComparison(part, compileVerdict(part, place), resolver, open, failed);
     const leftFailed = part.type === 'and' ? failed : spare;
     const left = compile(part.left, open, leftFailed, spare + 1);
@@ -43,18 +34,6 @@ export function compileCondition(
     };
   };
   return compile(filter, passed, rejected, unsure + 1);
-}
-
-function compileField(field: FieldCondition, place: StagePosition, open: number, failed: number): ColumnStep {
-  const { test, isNegated } = field;
-  const passes = compileValueTest(test, place);
-  // The shortcuts for equal bytes and plain numbers go by the operator.
-  const opposite: Comparison =
-    test.type === 'text'
-      ? { ...test, operator: test.operator === '=' ? '!=' : '!~' }
-      : { ...test, operator: opposites[test.operator] };
-  const verdictOf = (text: string): Verdict => (passes(text) === isNegated ? verdicts.fails : verdicts.holds);
-  return compileComparison(isNegated ? opposite : test, verdictOf, columnOfField(field), open, failed);
 }
 
 /** Marks the rows whose value the column does not know as `unsure`. */
@@ -85,18 +64,6 @@ export function compileVerdict(filter: Comparison, place: StagePosition): (text:
 
 export const fails = (verdict: Verdict): boolean => verdict === verdicts.fails;
 
-const shown: MutableLine = { bytes: Buffer.alloc(0), start: 0, end: 0 };
-
-/** Bytes can stand for a text unless it has U+FFFD, which any invalid bytes are decoded to. */
-function equalBytesOf(filter: Comparison): { readonly bytes: Buffer; readonly holds: boolean } | undefined {
-  if (filter.type !== 'text' || (filter.operator !== '=' && filter.operator !== '!=')) return undefined;
-  const bytes = Buffer.from(filter.value);
-  return bytes.includes('\ufffd') ? undefined : { bytes, holds: filter.operator === '=' };
-}
-
-/** An expression is compiled again for bytes once a column has more values than this. */
-const fewValuesMax = 256;
-
 export function compileComparison(
   filter: Comparison,
   verdictOf: (text: string) => Verdict,
@@ -104,38 +71,18 @@ export function compileComparison(
   open = passed,
   failed = rejected,
 ): ColumnStep {
-  const known = new WeakMap<ColumnValues, Uint16Array>();
-  const wanted = equalBytesOf(filter);
-  const expression =
-    filter.type === 'text' && (filter.operator === '=~' || filter.operator === '!~') ? filter : undefined;
-  let testBytes: ((value: LineBytes) => boolean | undefined) | undefined;
-  const decide = (values: ColumnValues, code: number): Verdict => {
-    if (code === unknownCode) return verdicts.unsure;
-    if (wanted !== undefined && values.show?.(code, shown))
-      return hasBytes(shown, wanted.bytes) === wanted.holds ? verdicts.holds : verdicts.fails;
-    if (expression !== undefined && values.size > fewValuesMax && values.show?.(code, shown)) {
-      const matches = (testBytes ??= wholeTestOfBytes(expression.value))(shown);
-      if (matches !== undefined) return matches === (expression.operator === '=~') ? verdicts.holds : verdicts.fails;
-    }
-    const number = filter.type === 'number' ? values.plainNumber(code) : NaN;
-    // Two numbers that round to the same float may still differ.
-    if (filter.type !== 'number' || Number.isNaN(number) || number === filter.value)
-      return verdictOf(values.text(code));
-    return comparisons[filter.operator](number, filter.value) ? verdicts.holds : verdicts.fails;
+  const quickTest = quickTestOf(filter);
+  const stateOfText = (text: string): number => {
+    const verdict = verdictOf(text);
+    return verdict === verdicts.holds ? open : fails(verdict) ? failed : unsure;
   };
-  return (rows, run) => {
-    if (findState(run.from, run.to, open) === run.to) return;
-    const column = resolver(rows, run, filter.name);
-    if (typeof column !== 'object') {
-      const verdict = column === undefined ? verdicts.unsure : verdictOf(column);
-      if (verdict !== verdicts.holds) rows.change(run, open, fails(verdict) ? failed : unsure);
-      return;
-    }
-    let outcomes = known.get(column);
-    if (outcomes === undefined) known.set(column, (outcomes = new Uint16Array(column.size)));
-    changeByCode(run, open, column.codes, outcomes, (code) => {
-      const verdict = decide(column, code);
-      return verdict === verdicts.holds ? open : fails(verdict) ? failed : unsure;
-    });
-  };
+  return compileMove(
+    (rows, run) => resolver(rows, run, filter.name),
+    open,
+    stateOfText,
+    (values, code) => {
+      const holds = quickTest(values, code);
+      return holds === undefined ? stateOfText(values.text(code)) : holds ? open : failed;
+    },
+  );
 }

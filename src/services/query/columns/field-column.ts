@@ -1,49 +1,89 @@
 /**
- * The column of `field("name")`. A stored column has the first value under a LogQL name, whatever its key was. That is the
- * field's only value in most rows, and the others are left to their records.
+ * `field("name")` has a column for each origin. A stored column has the first value under a LogQL name, whatever its key
+ * was. That is the origin's only value in most blocks, and the others are left to their records.
  */
-import { isBeyondAscii } from '../common/records.js';
-import type { FieldCondition } from '../common/syntax.js';
+import { endPunctuation } from '../../../lib/parsers/common/logfmt.js';
+import { extractedSuffix, isBeyondAscii } from '../common/records.js';
+import type { FieldName } from '../common/syntax.js';
 import { isReservedName } from '../pipeline/field-filter.js';
+import type { LineBytes } from '../pipeline/needle.js';
+import { mayBeArray, namesOnPath, valuesAmong, valuesOfPair } from '../pipeline/sent-values.js';
 import { errorLabel } from '../pipeline/stage.js';
-import { namesOnPath } from '../pipeline/sent-values.js';
-import { otherFields } from '../segment/field-list.js';
 import { firstCode, noCode, unknownCode, type Column, type ColumnValues } from '../segment/values.js';
 import { computed, perBlock, unknownColumn, type ColumnOf } from './derived.js';
 import { eitherOf, firstOf } from './names.js';
 
-export function columnOfField({ key, name }: FieldCondition): ColumnOf {
-  if (isReservedName(name)) return unknownColumn;
+export interface FieldOrigin {
+  readonly column: ColumnOf;
+  /** A text of the column may be that of another field with the same LogQL name. */
+  readonly isDoubtful: boolean;
+  /** Returns the values that a text of the column stands for. */
+  readonly valuesOf: (text: string) => readonly string[];
+  /** Returns true only if these bytes, which are not empty, stand for no value but themselves. */
+  readonly isSingle: (text: LineBytes) => boolean;
+}
+
+type OriginName = 'label' | 'attribute' | 'displaced' | 'json' | 'logfmt';
+
+const closingBracket = 0x5d;
+const punctuationBytes = Buffer.from(endPunctuation);
+
+/** Returns undefined if no column has the field. */
+export function originsOf(field: FieldName): Readonly<Record<OriginName, FieldOrigin>> | undefined {
+  const { key, name } = field;
+  if (isReservedName(name)) return undefined;
   const names = namesOnPath(key);
-  const factsOf = perBlock((rows) => ({ mayLackValues: rows.mayLackValues(names) }));
-  const label: ColumnOf = (_, { labels }) => labels.get(name) ?? '';
-  const attribute: ColumnOf = (rows) => rows.column('attributes', name);
-  const origins = [label, attribute, parsedColumn('json', name), logfmtColumn(name)];
-  // A name without `_` has only one spelling.
-  const column = name.includes('_')
-    ? labelFirst(label, key, onlyOf(origins, key))
-    : origins.reduceRight((rest, first) => eitherOf(first, rest));
-  return (rows, run) => (factsOf(rows).mayLackValues ? undefined : column(rows, run));
+  const factsOf = perBlock((rows) => ({
+    inFields: rows.mayLackValues('fields', names),
+    inLines: rows.mayLackValues('lines', names),
+  }));
+  const unless = (doubt: 'inFields' | 'inLines', column: ColumnOf): ColumnOf => {
+    return (rows, run) => (factsOf(rows)[doubt] ? undefined : column(rows, run));
+  };
+  const isDoubtful = isBeyondAscii(key);
+  const stored = (column: ColumnOf): FieldOrigin => ({
+    column: unless('inFields', column),
+    isDoubtful,
+    valuesOf: (value) => (mayBeArray(value) ? valuesAmong([{ key, value }], field) : [value]),
+    isSingle: ({ bytes, end }) => bytes[end - 1] !== closingBracket,
+  });
+  return {
+    label: stored((_, { labels }) => labels.get(name) ?? ''),
+    attribute: stored((rows) => rows.column('attributes', name)),
+    // An attribute has this name if a label has taken its own.
+    displaced: { ...stored((rows) => rows.column('attributes', name + extractedSuffix)), isDoubtful: true },
+    json: {
+      column: unless('inLines', parsedColumn('json', name)),
+      isDoubtful,
+      valuesOf: (value) => [value],
+      isSingle: () => true,
+    },
+    logfmt: {
+      column: logfmtColumn(name),
+      isDoubtful,
+      valuesOf: valuesOfPair,
+      isSingle: ({ bytes, end }) => !punctuationBytes.includes(bytes[end - 1] as number),
+    },
+  };
+}
+
+/** Returns the column of the field's first value, for `label_format`. */
+export function firstValueOf(field: FieldName): ColumnOf {
+  const origins = originsOf(field);
+  if (origins === undefined) return unknownColumn;
+  const columns = Object.values(origins).map(({ column, isDoubtful, valuesOf }) =>
+    computed([column], ([text = '']) => (text === '' ? '' : isDoubtful ? undefined : (valuesOf(text)[0] ?? ''))),
+  );
+  return columns.reduceRight((rest, first) => eitherOf(first, rest));
 }
 
 /** The column is unknown for the lines that the segment's writer has not read to their end. */
 function parsedColumn(kind: 'json' | 'logfmt', name: string): ColumnOf {
   return (rows) => {
     const { group } = rows;
-    // The index says nothing of collisions among the fields without a column.
-    const mayCollide = name.includes('_') && group.column(kind, otherFields) !== '';
-    const values = mayCollide ? group.column(kind, name) : rows.column(kind, name);
+    // The writer does not notice that a line has several fields under a name without a column.
+    const values = group.hasColumn(kind, name) ? rows.column(kind, name) : group.column(kind, name);
     return firstOf(onlyUnknown(group.column(kind, errorLabel)), values);
-  };
-}
-
-/** A label with the very key hides the other origins. Its spelling is decoded only if they leave a doubt. */
-function labelFirst(label: ColumnOf, key: string, ofAll: ColumnOf): ColumnOf {
-  return (rows, run) => {
-    const column = ofAll(rows, run);
-    if (typeof column === 'string') return column;
-    const value = label(rows, run);
-    return value !== '' && rows.hasLabelKey(run, key) ? value : column;
   };
 }
 
@@ -52,7 +92,7 @@ function logfmtColumn(name: string): ColumnOf {
   const column = parsedColumn('logfmt', name);
   if (!name.includes('_')) return column;
   const ifEmpty = computed([column], ([value]) => (value === '' ? '' : undefined));
-  return (rows, run) => (rows.knowsLogfmtCollisions ? column : ifEmpty)(rows, run);
+  return (rows, run) => (rows.knowsAllLineValues ? column : ifEmpty)(rows, run);
 }
 
 const unknownRows = new WeakMap<ColumnValues, ColumnValues>();
@@ -70,18 +110,4 @@ function onlyUnknown(column: Column): Column {
   };
   unknownRows.set(column, values);
   return values;
-}
-
-/** Where two origins of a row differ, their spellings decide. Those of a key beyond ASCII always do. */
-function onlyOf(origins: readonly ColumnOf[], key: string): ColumnOf {
-  const valuesMax = isBeyondAscii(key) ? 0 : 1;
-  const byRow = computed(origins, (values) => {
-    const [first = '', ...others] = values.filter((value) => value !== '');
-    return (first !== '' && valuesMax === 0) || others.some((other) => other !== first) ? undefined : first;
-  });
-  return (rows, run) => {
-    const columns = origins.map((origin) => origin(rows, run)).filter((column) => column !== '');
-    if (columns.length === 0) return '';
-    return columns.length > valuesMax ? byRow(rows, run) : columns[0];
-  };
 }

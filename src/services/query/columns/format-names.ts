@@ -5,6 +5,7 @@ import { errorLabel, type StagePosition } from '../pipeline/stage.js';
 import { compileTemplate } from '../pipeline/templates/template.js';
 import { Budget } from '../pipeline/templates/values.js';
 import { computed, emptyColumn, knownOf, oncePerRun, unknownColumn, type ColumnOf } from './derived.js';
+import { firstValueOf } from './field-column.js';
 import { eitherOf, ColumnValuesView, namesAfter, type Names } from './names.js';
 
 /**
@@ -59,7 +60,8 @@ export function namesAfterAssignments(
     if ('from' in assignment) {
       const value = oncePerRun(eitherOf(names.column(assignment.from), names.column(name)));
       changes.set(assignment.from, emptyColumn).set(name, value);
-    } else {
+    } else if ('field' in assignment) changes.set(name, firstValueOf(assignment.field));
+    else {
       const result = compile(assignment.template, (seenByTemplates ??= names));
       results.push(result);
       changes.set(name, result);

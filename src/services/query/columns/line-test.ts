@@ -13,7 +13,7 @@ import type { CompiledStage, StagePosition } from '../pipeline/stage.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { RowView } from '../segment/row-view.js';
 import { passed, rejected, unsure, type BlockRows } from './block-rows.js';
-import type { ColumnStep } from './conditions.js';
+import type { ColumnStep } from './comparison.js';
 import { perBlock } from './derived.js';
 import { areOutlined, outlineHas, rowsContaining, type FlaggedRows } from './outline-search.js';
 import { changeByCode, countState, findState } from '../segment/scanner/scanner.js';

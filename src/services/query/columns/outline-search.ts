@@ -31,7 +31,7 @@ export function areOutlined({ group, runs }: BlockRows): boolean {
   return true;
 }
 
-/** Whether an outlined line may have the byte. */
+/** Returns whether an outlined line may have the byte. */
 export const outlineHas = ({ outline }: GroupReader, byte: number): boolean =>
   outline !== undefined &&
   (outline.gaps.includes(byte) || [...outline.columns.values()].some(({ alphabet }) => alphabet.includes(byte)));

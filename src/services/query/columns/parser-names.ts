@@ -10,7 +10,8 @@ import { errorLabel, extractedSuffix, isErrorLabel, type StagePosition } from '.
 import { spellingOf } from '../segment/field-list.js';
 import type { Run } from '../segment/group-reader.js';
 import type { BlockRows } from './block-rows.js';
-import { leaveUnknown, type ColumnStep } from './conditions.js';
+import type { ColumnStep } from './comparison.js';
+import { leaveUnknown } from './conditions.js';
 import { computed, emptyColumn, unknownColumn, type ColumnOf } from './derived.js';
 import type { Lines } from './lines.js';
 import { firstOf, isWhole, namesAfter, type Names } from './names.js';

@@ -6,7 +6,7 @@ import type { Run } from '../segment/group-reader.js';
 import { noCode, unknownCode, type ColumnValues } from '../segment/values.js';
 import { passed, rejected, unsure, type BlockRows } from './block-rows.js';
 import type { ColumnPipeline } from './column-pipeline.js';
-import type { ColumnStep } from './conditions.js';
+import type { ColumnStep } from './comparison.js';
 
 /** The unwrapped number of each row. */
 const numbers = new Float64Array(groupRowsMax);

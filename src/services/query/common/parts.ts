@@ -8,6 +8,6 @@ export interface QueryParts extends NodeServiceParts {
   readonly workers: Workers;
 }
 
-/** Whether a node of release 0.4.0 or earlier may have to answer a query. */
+/** Returns whether a node of release 0.4.0 or earlier may have to answer a query. */
 export const hasOlderNodes = ({ cluster }: Pick<QueryParts, 'cluster'>): boolean =>
   cluster.nodes.known.some(({ id }) => cluster.levelOfNode(id) < fifthFeatureLevel);

@@ -1,13 +1,13 @@
 /** Records as queries see them. */
 import type { Codec } from '../../../lib/base/ports/compressor.js';
 
-/** A label, an attribute or a parsed field, under the name that its sender gave it. */
+/** A label, an attribute or a parsed field has the name here that its sender gave it. */
 export interface SentField {
   readonly key: string;
   readonly value: string;
 }
 
-/** A field that its LogQL name does not identify: another field has that name too, or the key is not ASCII. */
+/** A field is odd if its LogQL name does not identify it: another field has that name too, or the key is not ASCII. */
 export interface OddField extends SentField {
   readonly name: string;
   /** An earlier field has the name, so LogQL does not see this one. */
@@ -16,7 +16,7 @@ export interface OddField extends SentField {
 
 /** Names are those of LogQL (`labelName`). No value is empty: an empty one is the same as none. */
 export interface Labels extends ReadonlyMap<string, string> {
-  /** The fields as they were sent, also the empty ones. Without this list, the names are the senders' own. */
+  /** This list has the fields as they were sent, also the empty ones. Without it, the names are the senders' own. */
   readonly sent?: readonly SentField[] | undefined;
   readonly odd?: readonly OddField[] | undefined;
 }
@@ -96,7 +96,7 @@ export interface PipelineEntry {
 export type FieldOrigin = 'labels' | 'attributes' | 'parsed';
 
 export interface EntryFields extends Readonly<Record<FieldOrigin, Labels>> {
-  /** The odd fields that no stage has overwritten or removed. */
+  /** No stage has overwritten or removed these odd fields. */
   readonly odd?: readonly (OddField & { readonly origin: FieldOrigin })[] | undefined;
 }
 
@@ -127,7 +127,7 @@ export interface Literal {
    * `name=value`.
    */
   readonly reach?: 'decoded' | 'values' | 'pairs';
-  /** Colour codes may stand within the literal, in the value or a decoded form of it. */
+  /** Colour codes may stand within the literal, and it may be in a field that is stored in Base64. */
   readonly isPlain?: true | undefined;
   /**
    * Texts that occur with the literal, in any case. A needle that ignores the case of letters beyond ASCII has these,
@@ -150,7 +150,7 @@ export type IndexCondition =
   | { readonly type: 'value'; readonly names: readonly string[]; readonly value: string; readonly literal: Literal }
   /** One of those has this decimal in any spelling, or a value that is no number. */
   | { readonly type: 'number'; readonly names: readonly string[]; readonly value: string }
-  /** A record has an array or a hidden field under one of the names, and the block meets `part`. */
+  /** A record has a value that the filter of values lacks under one of the names, and the block meets `part`. */
   | { readonly type: 'odd'; readonly names: readonly string[]; readonly part: IndexCondition }
   /** `blockTraits` describes these. */
   | { readonly type: 'trait'; readonly trait: 'oddEscapes' | 'invalidJson' };
@@ -181,8 +181,13 @@ export interface QueryPipeline {
    * without an error.
    *
    * @param mayHaveAttribute whether one of the records may have an attribute of this name
+   * @param mayHaveInLine whether one of their lines may have a key with the name of a label. Any may, by default.
    */
-  judge(labels: Labels, mayHaveAttribute: (name: string) => boolean): 'none' | 'some' | 'all';
+  judge(
+    labels: Labels,
+    mayHaveAttribute: (name: string) => boolean,
+    mayHaveInLine?: (name: string) => boolean,
+  ): 'none' | 'some' | 'all';
   run(record: RecordView): PipelineEntry | undefined;
 }
 

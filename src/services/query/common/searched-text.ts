@@ -2,7 +2,7 @@
  * The texts of a record that `decoded` and `anywhere` search. Filters, the index and the command line must agree on
  * them.
  */
-import { parseErrorKey } from '../../../lib/base/marks.js';
+import { messageFieldKey, parseErrorKey } from '../../../lib/base/marks.js';
 import { withoutColors } from '../../../lib/parsers/common/colors.js';
 import { decodeEscapes, type UnescapedText } from '../../../lib/parsers/common/escapes.js';
 import type { RecordView } from './records.js';
@@ -19,6 +19,7 @@ const unsearched = {
   attributes: new Set([
     'detected_level',
     parseErrorKey,
+    messageFieldKey,
     'cut_bytes',
     'truncated_bytes',
     'possible_repeat',
@@ -49,7 +50,7 @@ const decodingBuffers = Array.from({ length: decodingsMax }, makeScratch);
 const fieldBuffer = makeScratch();
 const plainBuffer = makeScratch();
 
-/** Whether `test` holds for a decoded form of the text. A form is valid only during the call of `test`. */
+/** Returns whether `test` holds for a decoded form of the text. A form is valid only during the call of `test`. */
 export function someDecoded(text: Text, test: (form: UnescapedText) => boolean): boolean {
   let form: UnescapedText | undefined;
   for (const bufferFor of decodingBuffers) {
@@ -61,10 +62,21 @@ export function someDecoded(text: Text, test: (form: UnescapedText) => boolean):
   return false;
 }
 
-/** Whether `test` holds for the text without its colour codes, if it has any. That form is valid only during the call. */
+/** Returns whether `test` holds for the text without its colour codes, if it has any. That form is valid only during the call. */
 export function holdsWhenPlain(text: Text, test: (form: Text) => boolean): boolean {
   const form = withoutColors(text, plainBuffer);
   return form !== undefined && test(form);
+}
+
+/** Kafka's keys and headers that are not UTF-8 are stored in Base64, under these LogQL names. */
+export const isInBase64 = (name: string): boolean =>
+  name.startsWith('kafka_key_base64') || name.startsWith('kafka_header_base64_');
+
+/** Returns the bytes that the sender of such a field has sent, or undefined for any other field. */
+export function sentBytesOf(name: string, value: string): Text | undefined {
+  if (!isInBase64(name) || !/^[A-Za-z\d+/]+={0,2}$/.test(value)) return undefined;
+  const bytes = Buffer.from(value, 'base64');
+  return { bytes, start: 0, end: bytes.length };
 }
 
 /** Returns the value, or `name=value` if a name is given. The bytes are valid until the next call. */

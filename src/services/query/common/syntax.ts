@@ -29,15 +29,19 @@ export interface LineCondition {
   readonly stage: Stage & { readonly type: 'line-filter' };
 }
 
+export interface FieldName {
+  /** The sender gave the field this name. */
+  readonly key: string;
+  /** LogQL has this name for the key. */
+  readonly name: string;
+}
+
 /**
  * `field("a.b") = "x"` tests the values that the record's sender gave this name, and holds if one of them passes. `!=`, `!~`
  * and `not field(…)` negate that as a whole.
  */
-export interface FieldCondition {
+export interface FieldCondition extends FieldName {
   readonly type: 'field';
-  readonly key: string;
-  /** LogQL's name for the key. */
-  readonly name: string;
   readonly isNegated: boolean;
   /** The operator is none of `!=` and `!~`. */
   readonly test: ({ readonly type: 'text' } & Matcher) | QuantityFilter;
@@ -59,7 +63,10 @@ export interface Extraction {
 }
 
 export type LabelAssignment =
-  { readonly name: string; readonly from: string } | { readonly name: string; readonly template: string };
+  | { readonly name: string; readonly from: string }
+  | { readonly name: string; readonly template: string }
+  /** `name=field("a.b")` takes the field's first value. */
+  | { readonly name: string; readonly field: FieldName };
 
 /** Widens a line filter to the line without its escapes, or to that and the record's labels and attributes. */
 export type FilterScope = 'decoded' | 'anywhere';

@@ -17,6 +17,10 @@ export const colorLiterals: readonly Literal[] = colorStarts.map((start) => ({
   ignoresCase: false,
 }));
 
+/** A record with a field in Base64 has this in the field's name. */
+const base64Name: Literal = { bytes: Buffer.from('base64'), ignoresCase: false };
+const mayBeInBase64 = ({ isPlain, reach }: Literal): boolean => isPlain === true && reach !== 'decoded';
+
 interface Needle {
   readonly probe: Probe;
   /**
@@ -44,7 +48,7 @@ export class LiteralFinder {
   constructor(literals: readonly Literal[]) {
     const searched = literals.map((literal) => (literal.reach === 'pairs' ? withoutName(literal) : literal));
     const own = searched.map(needleOf);
-    this.#own = own;
+    this.#own = literals.some(mayBeInBase64) ? [...own, needleOf(base64Name)] : own;
     this.#escapes = escapesOf(literals.filter(({ reach }) => reach !== undefined)).map(needleOf);
     this.#colors = literals.some(({ isPlain }) => isPlain) ? colorLiterals.map(needleOf) : [];
     this.isExact = literals.every(({ bytes, reach }) => reach === undefined && bytes.length <= probeBytesMax);

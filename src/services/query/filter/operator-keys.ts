@@ -1,5 +1,5 @@
 /**
- * The keys, in the filter of grams, of a `:`, `>` or `=` between a name and a value. A search for `status:502` also looks for that
+ * The filter of grams has keys for a `:`, `>` or `=` between a name and a value. A search for `status:502` also looks for that
  * text, whose words are in most blocks. These keys show that the text is not, so the columns can answer alone.
  *
  * The rules are part of the file format (docs/formats/segments.md). kernels/index/operators.ts makes the same keys of a block.

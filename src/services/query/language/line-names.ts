@@ -1,16 +1,12 @@
 /**
- * A shipper's `message` becomes the line of its record, which does not say so. In a record without a field of such a name, the
- * name therefore stands for the line.
+ * A shipper's `message` becomes the line of its record, which says so only if the name is unusual. In a record without a field of
+ * a usual name, that name therefore stands for the line.
  */
+import { usualLineNames, wrapperNames } from '../../../lib/base/marks.js';
 import { lineName } from '../common/syntax.js';
 import { joined, literalPattern, not, type FieldTest, type SearchTree } from './terms.js';
 
-/** Shippers put each line that they read under one of these names, whatever it holds. */
-const wrappers: readonly string[] = ['message', 'log'];
-/** Programs also use these for fields that only some of their lines have. `event:*` must go on finding just those. */
-const others: readonly string[] = ['msg', 'event', 'line'];
-
-export const isLineName = (name: string): boolean => wrappers.includes(name) || others.includes(name);
+export const isLineName = (name: string): boolean => usualLineNames.includes(name);
 
 /** A test of this name looks for its regular expression within the line. */
 const inLine = (value: string): FieldTest => ({ type: 'field', name: lineName, operator: '=~', value });
@@ -26,7 +22,7 @@ export function withLineTests(tree: SearchTree): SearchTree {
   const isWholeLine = inLine(`(?s)^(?:${pattern})$`);
   if (tree.name === lineName) return isWholeLine;
   if (!isLineName(tree.name)) return tree;
-  const isWrapper = wrappers.includes(tree.name);
+  const isWrapper = wrapperNames.includes(tree.name);
   // A line that is an object of JSON shows by its own keys whether it has the field.
   if (tree.value === '') return isWrapper ? joined('and', [tree, isObject]) : tree;
   const isMissing: FieldTest = { ...tree, operator: '=', value: '' };

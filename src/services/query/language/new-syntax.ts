@@ -11,6 +11,8 @@ export function fifthLevelSyntaxIn(query: LogQuery | MetricQuery): string | unde
       : leavesOf(query).flatMap(({ log, unwrap }) => [...log.stages, ...(unwrap?.filters ?? [])]);
   if (stages.some((stage) => stage.type === 'label-filter' && hasField(stage.filter)))
     return 'field() in a label filter';
+  if (stages.some((stage) => stage.type === 'label-format' && stage.assignments.some((each) => 'field' in each)))
+    return 'field() in label_format';
   return stages.flatMap(lineFiltersIn).some(({ isPlain }) => isPlain) ? 'plain in a line filter' : undefined;
 }
 

@@ -17,7 +17,7 @@ import type { Span } from './tokens.js';
 
 interface SearchInput {
   readonly search: string;
-  /** See `toLogql`. */
+  /** A node of 0.4.0 may have to answer, as `toLogql` describes. */
   readonly hasOlderNodes: boolean;
 }
 

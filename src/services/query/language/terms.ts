@@ -28,7 +28,7 @@ export const textOf = (value: string): SearchTree => ({ type: 'text', value });
 export const wordOf = (value: string): SearchTree =>
   value.includes('*') && /[\p{L}\p{N}]/u.test(value) ? { type: 'text', value, hasWildcards: true } : textOf(value);
 
-/** Whether every line that contains the text is certain to match. */
+/** Returns whether every line that contains the text is certain to match. */
 export function findsText(tree: SearchTree, text: string): boolean {
   const finds = (part: SearchTree): boolean => findsText(part, text);
   if (tree.type === 'and') return tree.parts.every(finds);

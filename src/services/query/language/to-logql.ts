@@ -28,7 +28,7 @@ const convertible: Readonly<Record<Unit, string>> = {
   bytes: String.raw`(?i)(\d[\d,]*\.?\d*|\.\d+) *([kmgtpe]i?)?b?`,
 };
 
-/** Whether a name is tested as a label of LogQL, and not with `field()`. */
+/** Returns whether a name is tested as a label of LogQL, and not with `field()`. */
 const isLabel = (name: string, hasOlderNodes: boolean): boolean =>
   isAlwaysSet(name) || name.endsWith(extractedSuffix) || hasOlderNodes;
 
@@ -46,7 +46,7 @@ export function toLogql(search: SearchTree, hasOlderNodes = false): Translation 
       selector.push(conditionOf(part, hasOlderNodes));
     else if ('unit' in part && isLabel(part.name, hasOlderNodes))
       labelFilters.push(`| ${comparisonOf(part, part.operator)}`);
-    // As a stage of its own, the text of `-status=200` would be planned before the field, which rejects most rows by its column.
+    // The text of `-status=200` shares a stage with the field, so that the field's column rejects most rows first.
     else if (inner.type === 'pair' && labelFilters.length > 0)
       labelFilters.push(`| (${labelFilters.pop()?.slice('| '.length)}) and ${conditionOf(part, hasOlderNodes)}`);
     else labelFilters.push(`| ${conditionOf(part, hasOlderNodes)}`);

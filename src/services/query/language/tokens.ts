@@ -73,9 +73,9 @@ class Scanner {
   readonly #grouping = new Set<number>();
   /** The offsets of the parentheses that would group if they had a partner. */
   readonly #unpaired: number[] = [];
-  /** The ends of the phrases that have quotes of their own, by their starts. */
+  /** Each phrase that has quotes of its own has its end here, under its start. */
   readonly #nestedEnds = new Map<number, number>();
-  /** The end of the latest phrase or value in quotes. */
+  /** The latest phrase or value in quotes ends here. */
   #quotedEnd = 0;
   /** Each open group has an entry, which within `name:(a OR b)` is that name and operator. */
   readonly #lists: (Pick<WrittenField, 'name' | 'operator'> | undefined)[] = [];
@@ -182,7 +182,7 @@ class Scanner {
     return { kind: 'term', start, end, field, tree: joined('or', [tree, asText]) };
   }
 
-  /** Whether a term begins here that is no syntax of its own. */
+  /** Returns whether a term begins here that is no syntax of its own. */
   #isTextAt(at: number): boolean {
     const starts = ['stage', 'keyword', 'minus', 'listHead', 'spacedColon'] as const;
     if (this.#endsWord(at) || this.#grouping.has(at) || starts.some((each) => this.#match(each, at))) return false;

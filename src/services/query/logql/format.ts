@@ -4,6 +4,7 @@ import type {
   BinaryOperation,
   Extraction,
   Grouping,
+  LabelAssignment,
   LabelFilter,
   LogQuery,
   Matcher,
@@ -154,10 +155,15 @@ function stageText(stage: StageKind): string {
     case 'line-format':
       return `| line_format ${quoted(stage.template)}`;
     case 'label-format': {
-      const assignments = stage.assignments.map((it) => `${it.name}=${'from' in it ? it.from : quoted(it.template)}`);
+      const assignments = stage.assignments.map((it) => `${it.name}=${assignedText(it)}`);
       return `| label_format ${assignments.join(', ')}`;
     }
   }
+}
+
+function assignedText(assignment: LabelAssignment): string {
+  if ('field' in assignment) return `field(${quoted(assignment.field.key)})`;
+  return 'from' in assignment ? assignment.from : quoted(assignment.template);
 }
 
 function logLayout({ selector, stages }: LogQuery, more: readonly string[]): Layout {

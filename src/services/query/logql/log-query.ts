@@ -148,6 +148,8 @@ function assignments(query: string, node: GrammarNode): LabelAssignment[] {
     }
     names.add(name);
     const value = childAt(each, 2);
+    const key = value.token.kind === 'word' ? value.token.field?.key : undefined;
+    if (key !== undefined) return { name, field: { key, name: labelName(key) } };
     return value.name === 'String' ? { name, template: stringOf(value) } : { name, from: value.token.text };
   });
 }
@@ -180,10 +182,14 @@ export function checkFieldPlaces(query: string, root: GrammarNode): void {
     all(filter, 'Matcher', 'NumberFilter', 'DurationFilter', 'BytesFilter'),
   );
   const allowed = new Set(comparisons.filter((node) => 'operator' in comparison(node)).map(({ token }) => token));
+  for (const assignment of all(root, 'LabelFormatMatcher')) {
+    const { token } = childAt(assignment, 2);
+    if (token.kind === 'word' && token.field?.isNegated === false) allowed.add(token);
+  }
   for (const { token } of all(root, 'Identifier')) {
     if (token.kind !== 'word' || token.field === undefined || allowed.has(token)) continue;
     const problem =
-      'field() belongs in a label filter before any unwrap, such as | field("a.b") = "c", and takes no ip().';
+      'field() belongs in a label filter before any unwrap, such as | field("a.b") = "c", and takes no ip(). To group by it, write | label_format name=field("a.b").';
     throw invalidQuery(query, token.position, `${problem} Write ${labelName(token.field.key)} here.`);
   }
 }

@@ -7,7 +7,7 @@ import type { FilterScope } from '../common/syntax.js';
 /** These limits bound the depth of the tree. Not far above them, Lezer gives up on long chains of operators. */
 const limits = { characters: 128 * 1024, operators: 300, parentheses: 128 };
 
-/** The words between a line filter's operator and its string. */
+/** These words stand between a line filter's operator and its string. */
 export interface Widening {
   readonly scope?: FilterScope;
   readonly isPlain?: true;

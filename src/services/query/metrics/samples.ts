@@ -224,7 +224,9 @@ function readsError(stage: Stage): boolean {
   if (stage.type === 'label-filter') return namesError(stage.filter);
   if (stage.type === 'line-format') return inTemplate(stage.template);
   if (stage.type !== 'label-format') return false;
-  return stage.assignments.some((each) => ('from' in each ? each.from === errorLabel : inTemplate(each.template)));
+  return stage.assignments.some((each) =>
+    'from' in each ? each.from === errorLabel : 'template' in each && inTemplate(each.template),
+  );
 }
 
 function namesError(filter: LabelFilter): boolean {

@@ -127,10 +127,11 @@ function among(names: readonly string[]): (part: string) => boolean {
 
 function effectsOfAssignments(assignments: readonly LabelAssignment[]): Effects {
   const renamed = assignments.flatMap((each) => ('from' in each ? [each.from] : []));
+  const fields = assignments.flatMap((each) => ('field' in each ? [each.field.name] : []));
   const templates = effectsOfTemplates(assignments.flatMap((each) => ('template' in each ? [each.template] : [])));
   return {
     ...templates,
-    reads: withErrorPair([...renamed, ...templates.reads]),
+    reads: withErrorPair([...renamed, ...fields, ...templates.reads]),
     writes: among([...assignments.map(({ name }) => name), ...renamed, allLabels]),
   };
 }

@@ -1,19 +1,17 @@
 /** Implements `field("name") = "value"`, which reads the stored record, whatever the stages before it have done. */
+import { withoutEndPunctuation } from '../../../lib/parsers/common/logfmt.js';
 import { isErasureMode } from '../common/erasure-mode.js';
 import { detectedLevelLabel, topicLabel } from '../common/records.js';
 import type { FieldCondition } from '../common/syntax.js';
-import { storedValues, type SentValues } from './sent-values.js';
+import { namesOnPath, storedValues, type SentValues } from './sent-values.js';
 import { comparisons } from './label-filter.js';
 import { compileMatcher } from './matcher.js';
 import { compileOrder } from './quantity-order.js';
 import { extractedSuffix, isErrorLabel, type CompiledStage, type StagePosition, type View } from './stage.js';
 
-/** Whether Logboom gives records values of its own under the name, so that a column of that name is not the sender's field. */
+/** Logboom gives records values of its own under these names, so their columns are not the sender's fields. */
 export const isReservedName = (name: string): boolean =>
   name === topicLabel || name === detectedLevelLabel || isErrorLabel(name) || name.endsWith(extractedSuffix);
-
-/** In `(status=504, took=900ms)`, logfmt takes the punctuation for a part of each value. */
-const punctuation = /[,;:.)\]}]{1,4}$/;
 
 /** Returns the test of one value, which is '' for a record without any. A value that cannot be converted fails. */
 export function compileValueTest(test: FieldCondition['test'], place: StagePosition): (value: string) => boolean {
@@ -23,8 +21,12 @@ export function compileValueTest(test: FieldCondition['test'], place: StagePosit
   }
   const orderOf = compileOrder(test);
   const compare = comparisons[test.operator];
-  return (value) => compare(orderOf(value) ?? orderOf(value.replace(punctuation, '')) ?? NaN, 0);
+  return (value) => compare(orderOf(value) ?? orderOf(withoutEndPunctuation(value)) ?? NaN, 0);
 }
+
+/** No value is empty, so only a record without the field passes such a test. */
+export const asksForAbsence = ({ test }: FieldCondition): boolean =>
+  test.type === 'text' && test.operator === '=' && test.value === '';
 
 export function compileFieldFilter(
   field: FieldCondition,
@@ -34,17 +36,23 @@ export function compileFieldFilter(
 ): CompiledStage {
   const passes = compileValueTest(field.test, place);
   const isErasure = isErasureMode(place.text);
+  const wantsAbsence = asksForAbsence(field);
+  const passesAbsence = passes('');
+  const names = namesOnPath(field.key);
   return {
     enter() {
       const record = input.record();
-      const values = sent.of(record, field);
-      if (values.length > 0) return values.some(passes) !== field.isNegated;
-      return passes('') !== field.isNegated && !(isErasure && sent.isJsonBroken(record));
+      if (!wantsAbsence && sent.find(record, field, passes) !== undefined) return !field.isNegated;
+      if (!passesAbsence && !isErasure) return field.isNegated;
+      if (sent.find(record, field) !== undefined) return field.isNegated;
+      return passesAbsence !== field.isNegated && !(isErasure && sent.isJsonBroken(record));
     },
     judge(_, source) {
-      const values = source?.has(field.name) === true ? storedValues(source, field, true) : [];
-      if (values.length === 0) return 'some';
-      return values.some(passes) === field.isNegated ? 'none' : 'all';
+      if (source?.labels.has(field.name) !== true) return 'some';
+      const values = storedValues(source.labels, field);
+      if (values.some(passes)) return field.isNegated ? 'none' : 'all';
+      if (values.length === 0 || (!wantsAbsence && names.some(source.mayHaveBesideLabels))) return 'some';
+      return field.isNegated ? 'all' : 'none';
     },
   };
 }

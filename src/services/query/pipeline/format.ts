@@ -10,6 +10,7 @@ import { invalidQuery } from '../common/errors.js';
 import type { LabelAssignment } from '../common/syntax.js';
 import type { LineBytes } from './needle.js';
 import { lineOf } from './needle.js';
+import type { SentValues } from './sent-values.js';
 import type { CompiledStage, StageFailure, StageFields, Known, StagePosition, View } from './stage.js';
 import {
   addFailure,
@@ -128,6 +129,7 @@ export function compileLabelFormat(
   assignments: readonly LabelAssignment[],
   place: StagePosition,
   input: View,
+  sent: SentValues,
 ): CompiledStage {
   const output = new FormatLayer(input);
   const forbidden = assignments.find(({ name }) => isErrorLabel(name))?.name;
@@ -162,6 +164,13 @@ export function compileLabelFormat(
       for (const [index, assignment] of assignments.entries()) {
         if ('from' in assignment) {
           rename(assignment.from, assignment.name);
+          continue;
+        }
+        if ('field' in assignment) {
+          const value = sent.find(input.record(), assignment.field);
+          if (isErasure && value === undefined && sent.isJsonBroken(input.record()))
+            output.doubted.add(assignment.name);
+          output.changes.set(assignment.name, value ?? '');
           continue;
         }
         const result = (results ??= templates.map((template) => template?.()))[index];

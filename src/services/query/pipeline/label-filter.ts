@@ -1,7 +1,6 @@
 /** Implements label filters, such as `| status >= 500 and method = "GET"`. */
 import { assert } from '../../../lib/base/assert.js';
 import { isErasureMode } from '../common/erasure-mode.js';
-import type { Labels } from '../common/records.js';
 import { textOfField } from '../common/searched-text.js';
 import type {
   Comparison,
@@ -15,7 +14,16 @@ import { compileIp } from './ip.js';
 import { partlyRead } from './json.js';
 import { bothVerdicts, compileMatcher } from './matcher.js';
 import { compileOrder } from './quantity-order.js';
-import type { CompiledStage, StageFailure, StageFields, Known, StagePosition, MatchVerdict, View } from './stage.js';
+import type {
+  CompiledStage,
+  JudgedRecords,
+  StageFailure,
+  StageFields,
+  Known,
+  StagePosition,
+  MatchVerdict,
+  View,
+} from './stage.js';
 import { addFailure, compilationOf, errorDetailsLabel, failureLabel, isErrorLabel, Layer } from './stage.js';
 
 const expected = { number: 'a number', duration: 'a duration such as 1.5s', bytes: 'a size such as 20KB' };
@@ -41,7 +49,7 @@ interface Subject {
 
 interface Condition {
   holds(subject: Subject): boolean;
-  judge(known: Known, source?: Labels): MatchVerdict;
+  judge(known: Known, source?: JudgedRecords): MatchVerdict;
   readonly canFail: boolean;
 }
 

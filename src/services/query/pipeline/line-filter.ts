@@ -3,7 +3,14 @@ import { isErasureMode } from '../common/erasure-mode.js';
 import type { Labels, Literal } from '../common/records.js';
 import { rememberingLast } from '../common/records.js';
 import type { SearchedFieldKind } from '../common/searched-text.js';
-import { holdsWhenPlain, isSearched, namesField, someDecoded, textOfField } from '../common/searched-text.js';
+import {
+  holdsWhenPlain,
+  isSearched,
+  namesField,
+  sentBytesOf,
+  someDecoded,
+  textOfField,
+} from '../common/searched-text.js';
 import type { Stage } from '../common/syntax.js';
 import { compileIp } from './ip.js';
 import type { LineBytes } from './needle.js';
@@ -63,25 +70,26 @@ function compileWideFilter(
     for (const test of tests) if (test.testLine(text)) return true;
     return false;
   };
-  const isIn = (text: LineBytes): boolean => isInBytes(text) || someDecoded(text, isInBytes);
   const isInForm = isPlain
     ? (form: LineBytes): boolean => isInBytes(form) || holdsWhenPlain(form, isInBytes)
     : isInBytes;
-  const isInLine = (line: LineBytes): boolean => isInForm(line) || someDecoded(line, isInForm);
+  const isIn = (text: LineBytes): boolean => isInForm(text) || someDecoded(text, isInForm);
+  const isInField = (kind: SearchedFieldKind, name: string, value: string): boolean => {
+    if (!isSearched(kind, name)) return false;
+    if (isIn(textOfField(value, reach === 'pairs' ? name : undefined))) return true;
+    const sentBytes = isPlain && sentBytesOf(name, value);
+    return sentBytes !== undefined && isIn(sentBytes);
+  };
   const testOf = (kind: SearchedFieldKind): ((fields: Labels) => boolean) =>
     rememberingLast((fields) => {
-      for (const [name, value] of fields)
-        if (isSearched(kind, name) && isIn(textOfField(value, reach === 'pairs' ? name : undefined))) return true;
-      for (const { name, value, isHidden } of fields.odd ?? [])
-        if (isHidden && isSearched(kind, name) && isIn(textOfField(value, reach === 'pairs' ? name : undefined)))
-          return true;
-      return false;
+      for (const [name, value] of fields) if (isInField(kind, name, value)) return true;
+      return fields.odd?.some(({ name, value, isHidden }) => isHidden && isInField(kind, name, value)) ?? false;
     });
   const isInLabels = testOf('labels');
   const isInAttributes = testOf('attributes');
   return {
     enter() {
-      if (isInLine(input.line())) return !isNegated;
+      if (isIn(input.line())) return !isNegated;
       const record = input.record();
       return (scope === 'anywhere' && (isInLabels(record.labels) || isInAttributes(record.attributes()))) !== isNegated;
     },

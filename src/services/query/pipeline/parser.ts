@@ -174,7 +174,7 @@ class ParserLayer extends Layer {
   }
 
   /**
-   * Of a key that the line repeats, the first value counts.
+   * The first value counts if the line repeats a key.
    *
    * @param names those that this parser has set
    */

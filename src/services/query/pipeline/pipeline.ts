@@ -1,4 +1,5 @@
 /** Compiles the selector and the stages of a log query. */
+import { messageFieldKey } from '../../../lib/base/marks.js';
 import type { PipelineEntry, Labels, QueryPipeline, RecordView, Requirements } from '../common/records.js';
 import type { LogQuery, Stage } from '../common/syntax.js';
 import { SentValues } from './sent-values.js';
@@ -23,7 +24,7 @@ import { regexpParser } from './regexp-parser.js';
 import { requirementsOf } from './requirements.js';
 import { compileSelector } from './selector.js';
 import type { Compilation, CompiledStage, Known, StagePosition, MatchVerdict, View } from './stage.js';
-import { compilationOf, errorDetailsLabel, errorLabel, isErrorLabel } from './stage.js';
+import { compilationOf, errorDetailsLabel, errorLabel, extractedSuffix, isErrorLabel } from './stage.js';
 
 export { compileLabelFilter } from './label-filter.js';
 
@@ -74,7 +75,7 @@ class CompiledPipeline implements QueryPipeline {
           ? compileLabelFilterStage(stage.filter, place, view, (operand) =>
               operand.type === 'line' ? compile(operand.stage) : compileFieldFilter(operand, place, view, this.#sent),
             )
-          : compileStage(stage, place, view, this.#implied);
+          : compileStage(stage, place, view, this.#implied, this.#sent);
       literals.set(stage, compiled.literals);
       return compiled;
     };
@@ -94,7 +95,14 @@ class CompiledPipeline implements QueryPipeline {
     );
   }
 
-  judge(labels: Labels, mayHaveAttribute: (name: string) => boolean): MatchVerdict {
+  judge(
+    labels: Labels,
+    mayHaveAttribute: (name: string) => boolean,
+    mayHaveInLine: (name: string) => boolean = () => true,
+  ): MatchVerdict {
+    const mayHaveBesideLabels = (name: string): boolean =>
+      mayHaveInLine(name) ||
+      [name, name + extractedSuffix, name + extractedSuffix.repeat(2), messageFieldKey].some(mayHaveAttribute);
     let known: Known = (name) => {
       if (isErrorLabel(name)) return '';
       const stored = labels.get(name);
@@ -106,7 +114,7 @@ class CompiledPipeline implements QueryPipeline {
     // A stored error label is hidden. That changes the record, so the verdict cannot be `all`.
     let verdict: MatchVerdict = labels.has(errorLabel) || labels.has(errorDetailsLabel) ? 'some' : 'all';
     for (const stage of this.#stages) {
-      verdict = bothVerdicts(verdict, stage.judge(known, labels));
+      verdict = bothVerdicts(verdict, stage.judge(known, { labels, mayHaveBesideLabels }));
       if (verdict === 'none') break;
       known = stage.knownAfter?.(known) ?? known;
     }
@@ -133,6 +141,7 @@ function compileStage(
   place: StagePosition,
   input: View,
   implied: ImpliedNames | undefined,
+  sent: SentValues,
 ): CompiledStage {
   switch (stage.type) {
     case 'line-filter':
@@ -145,7 +154,7 @@ function compileStage(
     case 'line-format':
       return compileLineFormat(stage.template, place, input);
     case 'label-format':
-      return compileLabelFormat(stage.assignments, place, input);
+      return compileLabelFormat(stage.assignments, place, input, sent);
     default:
       return parserStage(parserOf(stage, place), input, implied);
   }

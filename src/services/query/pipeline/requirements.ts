@@ -157,6 +157,10 @@ function requiredBy(
   return origin === undefined ? nothing : { condition: equalToNumber(filter as QuantityFilter, origin), values: [] };
 }
 
+/** Returns what a block must have if one of the field's values passes its test, whether or not that is negated. */
+export const conditionOfField = (field: FieldCondition, query: Compilation): IndexCondition =>
+  requiredByField({ ...field, isNegated: false }, query).condition;
+
 /** The filter of values has no items of arrays, and may lack hidden fields. Those are looked up as text. */
 function requiredByField({ key, name, isNegated, test }: FieldCondition, query: Compilation): Required {
   if (isNegated || test.type !== 'text' || isReservedName(name)) return nothing;

@@ -1,20 +1,17 @@
 /**
  * Finds the values that a record's sender gave a name, for `field("name")`.
  *
- * They are those of the first origin that has the name: labels, attributes, JSON, logfmt. If none has it, another spelling
- * counts, so `http_status` finds `http.status`. An array gives its text and its items.
+ * They are those of its labels, its attributes and its line, which is read as JSON or else as logfmt. Where one of these lacks
+ * the name, another spelling counts, so `http_status` finds `http.status`. An array gives its text and its items.
  */
+import { messageFieldKey } from '../../../lib/base/marks.js';
 import { JsonError, JsonScanner } from '../../../lib/parsers/common/json-scanner.js';
-import { isBeyondAscii, labelName, type Labels, type RecordView } from '../common/records.js';
+import { withoutEndPunctuation } from '../../../lib/parsers/common/logfmt.js';
+import { isBeyondAscii, labelName, type Labels, type RecordView, type SentField } from '../common/records.js';
+import type { FieldName } from '../common/syntax.js';
 import { jsonParser, nestingMax, notAnObject, type JsonParser } from './json.js';
 import { logfmtPairsParser } from './logfmt.js';
 import type { BytesParser } from './parser.js';
-
-interface FieldName {
-  readonly key: string;
-  /** LogQL's name for the key. */
-  readonly name: string;
-}
 
 /** Returns the LogQL names of the field and of its parents, each of which may be an array of objects. */
 export const namesOnPath = (key: string): string[] => [
@@ -35,24 +32,28 @@ export class SentValues {
     this.#hasReadJson = this.#hasReadLogfmt = false;
   }
 
-  of(record: RecordView, field: FieldName): string[] {
-    const values = this.#find(record, field, true);
-    // Two words of another script have nothing in common but their length.
-    const hasOtherSpellings = values.length === 0 && field.name.includes('_') && !isBeyondAscii(field.key);
-    return hasOtherSpellings ? this.#find(record, field, false) : values;
+  /** Returns the first value that passes the test. The line is parsed only if no label or attribute has one. */
+  find(record: RecordView, field: FieldName, passes: (value: string) => boolean = () => true): string | undefined {
+    return (
+      storedValues(record.labels, field).find(passes) ??
+      valuesAmong(attributesOf(record, field), field).find(passes) ??
+      this.#inLine(record, field).find(passes)
+    );
   }
 
-  /** Whether the line begins as JSON and is not valid to its end, so that any field may stand behind the mistake. */
+  /** Returns whether the line begins as JSON and is not valid to its end, so that any field may stand behind the mistake. */
   isJsonBroken(record: RecordView): boolean {
     this.#jsonOf(record);
     return this.#isJsonBroken;
   }
 
-  #find(record: RecordView, field: FieldName, isExact: boolean): string[] {
-    let values = storedValues(record.labels, field, isExact);
-    if (values.length === 0) values = storedValues(record.attributes(), field, isExact);
-    if (values.length === 0) values = valuesInJson(this.#jsonOf(record), field, isExact);
-    return values.length === 0 ? firstParsed(this.#logfmtOf(record), field, isExact) : values;
+  /** A pair within a string of JSON is text where the JSON has the field itself. */
+  #inLine(record: RecordView, field: FieldName): string[] {
+    const json = this.#jsonOf(record);
+    const values = inAnySpelling(field, (isExact) => valuesInJson(json, field, isExact));
+    if (values.length > 0) return values;
+    const logfmt = this.#logfmtOf(record);
+    return inAnySpelling(field, (isExact) => parsedValues(logfmt, field, isExact)).flatMap(valuesOfPair);
   }
 
   #jsonOf(record: RecordView): JsonParser {
@@ -70,32 +71,61 @@ export class SentValues {
   }
 }
 
-/** @param isExact whether the key must be the same, or only its LogQL name */
-export function storedValues(fields: Labels, field: FieldName, isExact: boolean): string[] {
-  const values: string[] = [];
-  for (const { key, value } of fields.sent ?? Array.from(fields, ([name, text]) => ({ key: name, value: text }))) {
-    if (value.startsWith('[') && value.endsWith(']')) addArray(values, key, () => value, field, isExact);
-    else if (value !== '' && isKey(key, field, isExact)) values.push(value);
-  }
-  return values;
+/** @param find takes whether the key must be the same, or only its LogQL name */
+function inAnySpelling(field: FieldName, find: (isExact: boolean) => string[]): string[] {
+  const values = find(true);
+  // Two words of another script have nothing in common but their length.
+  return values.length === 0 && field.name.includes('_') && !isBeyondAscii(field.key) ? find(false) : values;
+}
+
+const sentFieldsOf = (fields: Labels): readonly SentField[] =>
+  fields.sent ?? Array.from(fields, ([key, value]) => ({ key, value }));
+
+/** The field that became the line counts among the attributes. */
+function attributesOf(record: RecordView, field: FieldName): readonly SentField[] {
+  const attributes = record.attributes();
+  const key = attributes.get(messageFieldKey);
+  if (key === undefined || !namesOnPath(field.key).includes(labelName(key))) return sentFieldsOf(attributes);
+  return [...sentFieldsOf(attributes), { key, value: record.bytes.toString('utf8', record.start, record.end) }];
+}
+
+export const storedValues = (fields: Labels, field: FieldName): string[] => valuesAmong(sentFieldsOf(fields), field);
+
+export const mayBeArray = (value: string): boolean => value.startsWith('[') && value.endsWith(']');
+
+export function valuesAmong(fields: readonly SentField[], field: FieldName): string[] {
+  return inAnySpelling(field, (isExact) => {
+    const values: string[] = [];
+    for (const { key, value } of fields) {
+      if (mayBeArray(value)) addArray(values, key, () => value, field, isExact);
+      else if (value !== '' && isKey(key, field, isExact)) values.push(value);
+    }
+    return values;
+  });
+}
+
+/** Returns a value of logfmt, also without the punctuation of the sentence around it. */
+export function valuesOfPair(value: string): string[] {
+  const bare = withoutEndPunctuation(value);
+  return bare === value ? [value] : [value, bare];
 }
 
 const isKey = (key: string, field: FieldName, isExact: boolean): boolean =>
   isExact ? key === field.key : key.length >= field.name.length - 1 && labelName(key) === field.name;
 
-/** Of a key that a line repeats, the first value counts, as in `| json` and `| logfmt`. */
-function firstParsed(parser: BytesParser, { key, name }: FieldName, isExact: boolean): string[] {
+function parsedValues(parser: BytesParser, { key, name }: FieldName, isExact: boolean): string[] {
   const comparesKeys = isExact && name.includes('_');
+  const values: string[] = [];
   for (let index = 0, count = parser.count(); index < count; index += 1) {
     if (!parser.hasName(index, name) || (comparesKeys && parser.key(index) !== key)) continue;
     const value = parser.value(index);
-    if (value !== '') return [value];
+    if (value !== '') values.push(value);
   }
-  return [];
+  return values;
 }
 
 function valuesInJson(parser: JsonParser, field: FieldName, isExact: boolean): string[] {
-  const values = firstParsed(parser, field, isExact);
+  const values = parsedValues(parser, field, isExact);
   for (let index = 0, count = parser.count(); index < count; index += 1)
     if (parser.isArray(index)) addArray(values, parser.key(index), () => parser.array(index), field, isExact);
   return values;

@@ -35,7 +35,7 @@ export interface View {
   /** Returns '' if the label is missing. */
   label(name: string): string;
   /**
-   * Whether a parser may replace the label's value: it is only implied (implied.ts), or is that of an attribute with the
+   * Returns whether a parser may replace the label's value: it is only implied (implied.ts), or is that of an attribute with the
    * suffix `_extracted`. The label must have a value.
    */
   yields(name: string): boolean;
@@ -123,6 +123,13 @@ export type MatchVerdict = 'none' | 'some' | 'all';
  */
 export type Known = (name: string) => string | undefined;
 
+/** A pipeline judges the stored records of one source by these facts. */
+export interface JudgedRecords {
+  readonly labels: Labels;
+  /** Returns false only if no attribute and no line has a field with this name, which is that of a label or of its parent. */
+  readonly mayHaveBesideLabels: (name: string) => boolean;
+}
+
 export interface CompiledStage {
   /** The view that the next stage reads. If it is absent, the next stage reads this stage's input. */
   readonly output?: View;
@@ -131,8 +138,8 @@ export interface CompiledStage {
    * record that reaches the stage.
    */
   enter(): boolean;
-  /** Judges a group of records for this stage alone; see `Pipeline.judge`. `source` has their stored labels. */
-  judge(known: Known, source?: Labels): MatchVerdict;
+  /** Judges a group of records for this stage alone; see `Pipeline.judge`. */
+  judge(known: Known, source?: JudgedRecords): MatchVerdict;
   /** Returns the label values that are known after the stage. A stage that changes no label omits this method. */
   knownAfter?(known: Known): Known;
   /** A line that passes the stage contains one literal of each group. */

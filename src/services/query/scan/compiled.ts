@@ -38,11 +38,11 @@ export const leafJudgesOf: (text: string) => readonly QueryPipeline['judge'][] =
     const names = [...new Set([...reads, ...tested])].filter((name) => !isErrorLabel(name));
     const selector = names.map((name) => ({ name, operator: '!=', value: '', position: 0 }) as const);
     let ofLabelled: QueryPipeline | undefined;
-    return (labels, mayHaveAttribute) => {
+    return (labels, mayHaveAttribute, mayHaveInLine) => {
       if (log.stages.length === 0 || !names.every((name) => labels.has(name)))
-        return pipeline.judge(labels, mayHaveAttribute);
+        return pipeline.judge(labels, mayHaveAttribute, mayHaveInLine);
       ofLabelled ??= compilePipeline(text, log, compilationOf(text), planOf({ ...log, selector }, reads));
-      return ofLabelled.judge(labels, mayHaveAttribute);
+      return ofLabelled.judge(labels, mayHaveAttribute, mayHaveInLine);
     };
   }),
 );

@@ -49,6 +49,10 @@ export class SegmentBlocks {
     this.wanted = wanted;
   }
 
+  get derivedVersion(): number {
+    return this.#file.directory.derivedVersion;
+  }
+
   at(number: number): Block {
     const block = this.all[number];
     if (block === undefined) throw unreadable('it has changed since the search began');
@@ -103,7 +107,7 @@ export class SegmentBlocks {
     return new BlockRows(this.#file, this.#readerOf(number), block, this.wanted, {
       mayMeet: asksIndex && !this.#file.hasOthers ? mayMeet : undefined,
       mayMeetInFilter: this.#prefersText || this.#hasOthers(block) ? undefined : mayMeet,
-      mayLackValues: (names) => this.#filters.mayLackValues(number, names),
+      mayLackValues: (place, names) => this.#filters.mayLackValues(number, place, names),
     });
   }
 

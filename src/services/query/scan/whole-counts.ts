@@ -59,11 +59,11 @@ export class SummarySamples {
     return counted.length;
   }
 
-  #judgedOf({ totals, mayHaveAttribute }: Summary, source: number): Judged {
+  #judgedOf({ totals, mayHaveAttribute, mayHaveInLine }: Summary, source: number): Judged {
     let judged = this.#judged.get(source);
     if (judged !== undefined) return judged;
     const labels = totals.labelSets.at(source);
-    const verdict = this.#judge(labels, mayHaveAttribute);
+    const verdict = this.#judge(labels, mayHaveAttribute, mayHaveInLine);
     const isDecided = verdict !== 'all' || this.#samples.canCount(labels, mayHaveAttribute);
     this.#judged.set(source, (judged = { verdict: isDecided ? verdict : 'some', series: undefined }));
     return judged;

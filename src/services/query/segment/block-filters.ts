@@ -16,6 +16,9 @@ const escapedColors: readonly Literal[] = ['\\u001b', '\\x1b'].map((text) => ({
   ignoresCase: true,
 }));
 
+/** A record has its fields in its labels and attributes, and in its line. */
+export type FieldPlace = 'fields' | 'lines';
+
 export class BlockFilters {
   readonly #file: SegmentFile;
   readonly #blocks: readonly Block[];
@@ -51,13 +54,11 @@ export class BlockFilters {
         const { literal } = condition;
         if (this.#mayHaveGrams(block, literal) && this.#mayHaveWords(block, literal)) return true;
         const looksAtFields = literal.reach === 'values' || literal.reach === 'pairs';
-        return looksAtFields && !this.#hasIds && this.#oddNamesOf(block).mayHideFields;
+        return looksAtFields && !this.#hasIds && this.#oddNamesOf(block).mayHideText(literal.isPlain === true);
       }
       case 'odd': {
         if (!this.#mayListOdd(block, condition.names)) return false;
-        const group = this.#oddNamesOf(block);
-        const mayBeOdd = condition.names.some((name) => group.mayHave(name)) || group.mayHaveBrokenJson;
-        return mayBeOdd && this.mayMeet(block, condition.part);
+        return this.#oddNamesOf(block).mayHaveUnkeyed(condition.names) && this.mayMeet(block, condition.part);
       }
       case 'stored':
         return this.#filtersOf('grams').mayHoldAll(block, keysOfStored(condition));
@@ -81,15 +82,14 @@ export class BlockFilters {
   }
 
   /**
-   * Whether the block's columns may lack a value of a field: one that is hidden, or in an array.
+   * Returns whether the block's columns may lack a value of a field: one that is hidden, or in an array.
    *
    * @param names the field's LogQL name, and then those of its parents
    */
-  mayLackValues(block: number, names: readonly string[]): boolean {
+  mayLackValues(block: number, place: FieldPlace, names: readonly string[]): boolean {
     if (!this.#mayListOdd(block, names)) return false;
     const group = this.#oddNamesOf(block);
-    // In an older segment, the column of the field takes care of collisions in logfmt.
-    return names.some((name) => group.mayHave(name)) || (this.#hasIds && group.mayCollideInLogfmt(names[0] ?? ''));
+    return place === 'fields' ? group.mayBeOddInFields(names) : group.mayBeOddInLines(names);
   }
 
   #oddNamesOf(block: number): GroupOddNames {

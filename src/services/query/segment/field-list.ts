@@ -18,6 +18,12 @@ export type FieldKind = (typeof fieldKinds)[number];
 /** No field has this name. Its column is that of all fields which have none of their own. */
 export const otherFields = '';
 
+/**
+ * From derived version 3 on, `compoundKeys` has this prefix before each name under which a line of JSON or logfmt has an array or
+ * several values. The prefix alone stands for any name.
+ */
+export const oddPrefix = '#';
+
 export const spellingOf = (key: string, depth: number): string => `${depth} ${key}`;
 
 /** A column that is the same in all rows needs no part. */

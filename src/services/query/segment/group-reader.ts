@@ -146,6 +146,10 @@ export class GroupReader {
     return outline && this.#file.decoded(outline, 8, readOutline);
   }
 
+  hasColumn(kind: FieldKind, name: string): boolean {
+    return this.#fieldList[kind].has(name);
+  }
+
   mayHaveAttribute(name: string): boolean {
     return listsAttribute(this.#fieldList, name);
   }

@@ -35,7 +35,7 @@ const definitions: readonly Definition[] = [
         const sent = new SentValues();
         return (record) => {
           sent.forget();
-          return sent.of(record, { key, name })[0] ?? null;
+          return sent.find(record, { key, name }) ?? null;
         };
       }
       const pipeline = pipelineOf(fieldQueryOf(name));

@@ -179,7 +179,8 @@ test('beside a node of 0.4.0, a name is a label, or text if it is beyond ASCII',
   expect(() => older('_exists_:错误')).toThrow('needs feature level 5');
 });
 
-test('field() belongs only in a label filter', () => {
+test('field() belongs only in a label filter, and after = in label_format', () => {
+  expect(formatQuery(parseQuery('{} | label_format a=field(`é`),b=a'))).toBe('{} | label_format a=field("é"), b=a');
   const query = '{} | field("a.b")!="c" or not field("d") > 1s and field("é")=~"f"';
   expect(formatQuery(parseQuery(query))).toBe(query);
   expect(formatQuery(parseQuery('{} | not field(`a`)!="b" field("c") != 1 field="d" not="e"'))).toBe(
@@ -187,7 +188,7 @@ test('field() belongs only in a label filter', () => {
   );
   for (const wrong of [
     ...['{field("a")="b"}', '{} | drop field("a")', '{} | json field("a")="b"', '{} | field("a")=ip("::1")'],
-    ...['{} | label_format a=field("b")', 'sum by (field("a")) (rate({} [1m]))'],
+    ...['{} | label_format field("a")=b', '{} | label_format a=not field("b")', 'sum by (field("a")) (rate({} [1m]))'],
     ...['sum_over_time({} | unwrap field("a") [1m])', 'sum_over_time({} | unwrap a | field("b")="c" [1m])'],
   ])
     expect(() => parseQuery(wrong), wrong).toThrow('belongs in a label filter');

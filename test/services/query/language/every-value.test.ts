@@ -45,17 +45,20 @@ async function countInSegment(log: string, segment: SearchSegment): Promise<{ co
   return { count: (await seriesOf(query, [output.partial], steps))[0]?.values[0] ?? 0, work: output.work };
 }
 
+type Check = (query: string, seqs: number[], oldestVersion?: number) => Promise<void>;
+
 /** Returns a function that checks a query's hits in a batch, and in a segment of each derived version. */
-function checkerOf(given: readonly Line[], blockBytes = 64): (query: string, seqs: number[]) => Promise<void> {
+function checkerOf(given: readonly Line[], blockBytes = 64): Check {
   const lines = given.map((line) => ({ ...line, timeNanos: 1n }));
   const segments = [1, 2, 3].map(
     (derivedVersion) => writeLines(folder + `/${derivedVersion}`, lines, { blockBytes, derivedVersion }).segment,
   );
   const seqsOf = (hits: Hit[]): number[] => hits.map(({ seq }) => seq);
-  return async (query, seqs) => {
+  return async (query, seqs, oldestVersion = 1) => {
     const hits = hitsInBatch(query, lines);
     expect(seqsOf(hits), query).toEqual(seqs);
     for (const [at, segment] of segments.entries()) {
+      if (at + 1 < oldestVersion) continue;
       const place = `${query} in derived version ${at + 1}`;
       expect(hitsInSegment(query, segment), place).toEqual(hits);
       if (!query.includes('\n#')) expect((await countInSegment(query, segment)).count, place).toBe(seqs.length);
@@ -85,7 +88,10 @@ interface Document {
   readonly labels: Fields;
   readonly attributes: Fields;
   readonly inLine: Fields;
-  readonly format: 'json' | 'cut json' | 'logfmt';
+  /** The line has these fields after the others, whose keys they may repeat. */
+  readonly later: Fields;
+  /** A `sentence` is logfmt with punctuation, and a `message` is the value of the first field. */
+  readonly format: 'json' | 'cut json' | 'logfmt' | 'sentence' | 'message';
 }
 
 const keys = ['用户', '状态', 'имя', 'код', 'città', 'cittá', 'a.b', 'a_b', 'a/b', 'a-b', 'a', 'user', 'n'];
@@ -100,25 +106,46 @@ const documents = fc.record<Document>({
   labels: fc.oneof(fc.constant({}), fieldsOf(3)),
   attributes: fc.oneof(fc.constant({}), fieldsOf(4)),
   inLine: fieldsOf(4),
-  format: fc.constantFrom('json', 'json', 'cut json', 'logfmt'),
+  later: fc.constant({}),
+  format: fc.constantFrom('json', 'json', 'cut json', 'logfmt', 'sentence', 'message'),
+});
+
+const withRepeats = fc.tuple(documents, fc.array(values, { maxLength: 2 })).map(([document, repeats]): Document => {
+  const repeated = Object.keys(document.inLine).slice(0, repeats.length);
+  return { ...document, later: Object.fromEntries(repeated.map((key, at) => [key, repeats[at]!])) };
 });
 
 const textOf = (value: Value): string => (typeof value === 'string' ? value : JSON.stringify(value));
 const asTexts = (fields: Fields): Record<string, string> =>
   Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, textOf(value)]));
 
-/** logfmt has no arrays. */
-const ofLine = ({ inLine, format }: Document): Fields =>
-  format === 'logfmt'
-    ? Object.fromEntries(Object.entries(inLine).filter(([, value]) => !Array.isArray(value)))
-    : inLine;
+type Pairs = [key: string, value: Value][];
+
+function pairsInLine({ inLine, later, format }: Document): Pairs {
+  const pairs = [...Object.entries(inLine), ...Object.entries(later)];
+  if (format === 'message') return pairs.slice(0, 1);
+  // logfmt has no arrays.
+  return format === 'logfmt' || format === 'sentence' ? pairs.filter(([, value]) => !Array.isArray(value)) : pairs;
+}
 
 function lineOf(document: Document): Line {
-  const { labels, attributes, format } = document;
-  const pairs = Object.entries(ofLine(document)).map(([key, value]) => `${key}=${JSON.stringify(value)}`);
-  const json = JSON.stringify({ ...document.inLine, end: 'ing' });
-  const value = format === 'logfmt' ? `said ${pairs.join(' ')}` : format === 'json' ? json : json.slice(0, -3);
-  return { value, labels: asTexts(labels), attributes: asTexts(attributes) };
+  const { format } = document;
+  const stored = { labels: asTexts(document.labels), attributes: asTexts(document.attributes) };
+  const pairs = pairsInLine(document);
+  if (format === 'message') {
+    const [key, value] = pairs[0] ?? ['', 'text'];
+    return { ...stored, value: textOf(value), attributes: { ...stored.attributes, _message_field: key } };
+  }
+  if (format === 'logfmt' || format === 'sentence') {
+    const words = pairs.map(([key, value], at) =>
+      format === 'logfmt' || /[ "]/.test(textOf(value))
+        ? `${key}=${JSON.stringify(value)}`
+        : `${key}=${textOf(value)}${[',', ');', '.'][at % 3]}`,
+    );
+    return { ...stored, value: `said ${words.join(' ')}` };
+  }
+  const json = `{${[...pairs, ['end', 'ing']].map((pair) => pair.map((part) => JSON.stringify(part)).join(':')).join()}}`;
+  return { ...stored, value: format === 'json' ? json : json.slice(0, -3) };
 }
 
 /** Returns each value with the path that leads to it. An array that has items is a value too. */
@@ -132,21 +159,28 @@ function leavesOf(path: string, value: Value, isItem = false): [string, string][
   return Object.entries(value).flatMap(([key, each]) => leavesOf(`${path}.${key}`, each, true));
 }
 
-const originsOf = (document: Document): Fields[] => [document.labels, document.attributes, ofLine(document)];
+const originsOf = (document: Document): Pairs[] => [
+  Object.entries(document.labels),
+  Object.entries(document.attributes),
+  pairsInLine(document),
+];
 
-/** Returns undefined where only another spelling of the name may have a value. */
-function valuesOf(document: Document, name: string): string[] | undefined {
-  for (const fields of originsOf(document)) {
-    const leaves = Object.entries(fields).flatMap(([key, value]) => leavesOf(key, value));
-    const found = leaves.filter(([path]) => path === name).map(([, value]) => value);
-    if (found.length > 0) return found;
-  }
+const leavesIn = (pairs: Pairs): [string, string][] => pairs.flatMap(([key, value]) => leavesOf(key, value));
+
+/** Returns undefined where the answer depends on another spelling of the name. */
+function hasValue(document: Document, name: string, holds: (value: string) => boolean): boolean | undefined {
+  const all = originsOf(document).flat();
+  if (leavesIn(all).some(([path, value]) => path === name && holds(value))) return true;
   const isSpelling = (key: string): boolean => /^a.b$/.test(key);
-  return isSpelling(name) && originsOf(document).flatMap(Object.keys).some(isSpelling) ? undefined : [];
+  const mayAnswer = (pairs: Pairs): boolean =>
+    pairs.some(([key]) => isSpelling(key) && key !== name) && !leavesIn(pairs).some(([path]) => path === name);
+  return isSpelling(name) && originsOf(document).some(mayAnswer) ? undefined : false;
 }
 
+const equalTo = (value: string) => [`==${JSON.stringify(value)}`, (each: string) => each === value] as const;
+
 const tests = fc.oneof(
-  scalars.map(textOf).map((value) => [`==${JSON.stringify(value)}`, (each: string) => each === value] as const),
+  scalars.map(textOf).map(equalTo),
   fc.constantFrom<readonly [string, (value: string) => boolean]>(
     ['!=*', () => true],
     ['=~"cust-.*"', (value) => value.startsWith('cust-')],
@@ -160,34 +194,88 @@ describe('in ragged documents', { timeout: 120_000 }, () => {
   const lists = fc.array(documents, { minLength: 1, maxLength: 12, size: 'max' });
   const blockSizes = fc.constantFrom(16, 2 ** 20);
 
-  test("a value is found by its sender's name, and the negation finds the other records", async () => {
+  // Segments of 0.4.0 do not tell of repeated keys, so only an erasure looks for them there.
+  test.each([
+    ['once', documents, 1],
+    ['again', withRepeats, 3],
+  ])("a value is found and erased by its sender's name, which a line has %s", async (_, each, oldestVersion) => {
     const terms = fc.array(fc.tuple(fc.constantFrom(...keys), tests), { minLength: 6, maxLength: 6 });
-    const property = fc.asyncProperty(lists, blockSizes, terms, async (all, blockBytes, asked) => {
+    const given = fc.array(each, { minLength: 1, maxLength: 12, size: 'max' });
+    const property = fc.asyncProperty(given, blockSizes, terms, async (all, blockBytes, asked) => {
       const lines = all.map(lineOf);
       const check = checkerOf(lines, blockBytes);
-      for (const [name, [written, holds]] of asked) {
+      // Random terms seldom have a hit, so the last value of some lines is asked for too.
+      const present = all.slice(0, 4).flatMap((document) => leavesIn(pairsInLine(document)).slice(-1));
+      for (const [name, [written, holds]] of [
+        ...asked,
+        ...present.map(([key, value]) => [key, equalTo(value)] as const),
+      ]) {
         const term = written === '!=*' ? `-${name}!=*` : name + written;
         const { query } = compileText(term);
         const found = hitsInBatch(query, lines).map(({ seq }) => seq);
-        const wanted = all.map((document, seq) => valuesOf(document, name)?.some(holds) ?? found.includes(seq));
+        const wanted = all.map((document, seq) => hasValue(document, name, holds) ?? found.includes(seq));
         const where = (is: boolean): number[] => [...wanted.keys()].filter((seq) => wanted[seq] === is);
-        await check(query, where(true));
-        await check(compileText(`NOT (${term})`).query, where(false));
+        await check(query, where(true), oldestVersion);
+        await check(compileText(`NOT (${term})`).query, where(false), oldestVersion);
+        await check(inErasureMode(query), where(true));
       }
     });
-    await fc.assert(property, { numRuns: rounds(12, 300) });
+    await fc.assert(property, { numRuns: rounds(5, 300) });
+  });
+
+  test("records are counted by the first value of a sender's name", async () => {
+    const property = fc.asyncProperty(lists, blockSizes, fc.constantFrom(...keys), async (all, blockBytes, name) => {
+      const lines = all.map(lineOf);
+      const query = `{} | label_format first=field(${JSON.stringify(name)})`;
+      const firsts = hitsInBatch(query, lines).map(({ parsed }) => parsed.find(({ key }) => key === 'first')?.value);
+      for (const [seq, first] of firsts.entries())
+        expect(hasValue(all[seq]!, name, (value) => first === undefined || value === first)).not.toBe(
+          first === undefined,
+        );
+      const check = checkerOf(lines, blockBytes);
+      for (const value of new Set(firsts)) {
+        const seqs = [...firsts.keys()].filter((seq) => firsts[seq] === value);
+        await check(`${query} | first=${JSON.stringify(value ?? '')}`, seqs);
+      }
+    });
+    await fc.assert(property, { numRuns: rounds(10, 300) });
   });
 
   test('a value is found and erased as text', async () => {
     const property = fc.asyncProperty(lists, blockSizes, fc.constantFrom(...texts), async (all, blockBytes, text) => {
       const has = (document: Document): boolean =>
-        originsOf(document).some((fields) => leavesOf('', fields).some(([, value]) => value === text));
+        leavesIn(originsOf(document).flat()).some(([, value]) => value === text);
       const wanted = all.flatMap((document, seq) => (has(document) ? [seq] : []));
       const check = checkerOf(all.map(lineOf), blockBytes);
       await check(`{} |= anywhere ${JSON.stringify(text)}`, wanted);
       await check(inErasureMode(`{} |= anywhere ${JSON.stringify(text)}`), wanted);
     });
     await fc.assert(property, { numRuns: rounds(30, 500) });
+  });
+
+  test("a value is found and erased among colour codes, and in Kafka's binary keys and headers", async () => {
+    const disguises: readonly ((text: string) => Partial<Line>)[] = [
+      (text) => ({ labels: { app: `\u001b[1m${text[0]}\u001b[0m${text.slice(1)}` } }),
+      (text) => ({ attributes: { note: `${text[0]}\u001b[31m${text.slice(1)}` } }),
+      ...['kafka.key.base64', 'kafka.header.base64.trace-id'].map((key) => (text: string) => ({
+        attributes: { [key]: Buffer.concat([Buffer.of(0, 0xff, 7), Buffer.from(text)]).toString('base64') },
+      })),
+    ];
+    const sent = fc.array(fc.tuple(fc.constantFrom(...texts), fc.constantFrom(...disguises)), {
+      minLength: 1,
+      size: 'medium',
+    });
+    const property = fc.asyncProperty(sent, blockSizes, fc.constantFrom(...texts), async (all, blockBytes, text) => {
+      const lines = all.map(([each, disguise]) => ({ value: 'a line of some bytes', ...disguise(each) }));
+      const check = checkerOf(lines, blockBytes);
+      const where = (is: boolean): number[] => [...all.keys()].filter((seq) => (all[seq]![0] === text) === is);
+      await check(compileText(`“${text}”`).query, where(true));
+      await check(compileText(`-“${text}”`).query, where(false));
+      await check(inErasureMode(`{} |= plain anywhere ${JSON.stringify(text)}`), where(true));
+      // A saved query keeps its meaning.
+      await check(`{} |= anywhere ${JSON.stringify(text)}`, []);
+    });
+    await fc.assert(property, { numRuns: rounds(8, 300) });
   });
 
   test("a value is in the hit and in the row, and in Loki's answer under a name of Loki", () => {
@@ -211,13 +299,14 @@ describe('in ragged documents', { timeout: 120_000 }, () => {
       };
       expectAll(document.labels, pairsOf(hit!.labels));
       expectAll(document.attributes, pairsOf(hit!.attributes));
-      expectAll(ofLine({ ...document, format: 'logfmt' }), pairsOf(hit!.parsed));
+      if (document.format !== 'sentence' && document.format !== 'message')
+        expectAll(Object.fromEntries(pairsInLine({ ...document, format: 'logfmt' })), pairsOf(hit!.parsed));
       for (const sent of [document.labels, document.attributes]) expectAll(sent, Object.entries(row!));
 
       const inLoki = pairsOf([...ofLoki!.labels, ...ofLoki!.attributes, ...ofLoki!.parsed]);
       expect(inLoki.filter(([name]) => !/^[a-zA-Z_]\w*$/.test(name))).toEqual([]);
       expect(new Map(inLoki).size).toBe(inLoki.length);
-      const sent = [line.labels!, line.attributes!].flatMap((fields) => Object.values(fields));
+      const sent = [line.labels!, line.attributes!].flatMap((fields) => Object.values(fields).filter(Boolean));
       expect(inLoki.map(([, value]) => value)).toEqual(expect.arrayContaining(sent));
     });
     fc.assert(property, { numRuns: rounds(200, 5000) });
@@ -231,7 +320,29 @@ test.each<[string, Partial<Line>[], Partial<Line>[]]>([
     [{ value: 'http.status=502 http_status=200' }],
   ],
   ['app.kubernetes.io/name=="shop"', [{ labels: { app_kubernetes_io_name: 'shop' } }], [{ labels: { app: 'shop' } }]],
-  ['app:shop', [{ labels: { app: 'shop' }, value: 'app=web' }], [{ labels: { app: 'web' }, value: 'app=shop' }]],
+  [
+    'app:shop',
+    [
+      { labels: { app: 'shop' }, value: 'app=web' },
+      { labels: { app: 'web' }, value: 'app=shop' },
+      { labels: { app: 'web' }, attributes: { app: 'shop' } },
+      { labels: { app: 'web', app_extracted: 'cart' }, attributes: { app: 'shop' } },
+    ],
+    [
+      { labels: { app: 'web' }, attributes: { app_extracted: 'shop' } },
+      { value: '{"app":"web","msg":"for app=shop now"}' },
+    ],
+  ],
+  [
+    'status:504',
+    [{ value: 'done (code=1 status=504, took=9ms)' }],
+    [{ value: 'status=504,5' }, { value: '{"status":"504,"}' }],
+  ],
+  [
+    'text:*timeout*',
+    [{ value: 'a timeout', attributes: { _message_field: 'text' } }],
+    [{ value: 'a timeout', attributes: { _message_field: 'body' } }, { value: 'a timeout' }],
+  ],
   [
     'app_extracted:shop',
     [{ labels: { app: 'web' }, attributes: { app: 'x' }, value: 'app=shop' }],
@@ -337,7 +448,8 @@ test.each([2, 3])('an array slows only searches for its own name, in derived ver
   expect(await workOf('user:u4711')).toEqual([1, 0, 1]);
   expect(await workOf('http.status>=500')).toEqual([1, 0, 1]);
   expect((await workOf('trace.id==1')).slice(0, 2)).toEqual([133, 0]);
-  expect(await workOf('zones:south')).toEqual([1, 1, 1]);
+  expect(await workOf('zones:south')).toEqual([1, 0, 1]);
+  expect((await workOf('-zones:south')).slice(0, 2)).toEqual([399, 0]);
 });
 
 test.each<[string, Partial<Line>, Record<string, string>]>([
@@ -398,4 +510,32 @@ test('in a segment of 0.4.0, a label decides without text, whatever the keys of 
   const { count, work } = await countInSegment(compileText('service_name==shop').query, segment);
   expect([count, work.blocksScanned]).toEqual([200, 0]);
   expect((await countInSegment(compileText('service.name==line').query, segment)).count).toBe(400);
+});
+
+test('the summary counts by a label, unless a line or an attribute has its name', async () => {
+  const countOf = async (other: Partial<Line>): Promise<number[]> => {
+    const lines = Array.from({ length: 400 }, (_, n) => ({
+      value: `n=${n}`,
+      labels: { app: n % 2 === 0 ? 'shop' : 'cart' },
+      timeNanos: 1n,
+      ...(n === 7 && other),
+    }));
+    const { segment } = writeLines(await temporaryDirectory(), lines, { blockBytes: 256 });
+    const { count, work } = await countInSegment(compileText('app:shop').query, segment);
+    // The summary counts all blocks at once, and otherwise the index skips some.
+    return [count, Math.sign(work.blocksSkipped)];
+  };
+  expect(await countOf({})).toEqual([200, 0]);
+  for (const other of [{ value: 'app=shop' }, { value: '{"app":["shop"],"cut' }, { attributes: { app: 'shop' } }])
+    expect(await countOf(other)).toEqual([201, 1]);
+});
+
+test('a comparison of a name with _ reads no text beside arrays and repeated keys', async () => {
+  const lines = Array.from({ length: 6000 }, (_, n) => ({
+    value: n % 50 === 0 ? `{"tags":["a"],"duration_ms":${n}}` : `id=${n} id=${n + 1e4} duration_ms=${n}`,
+    timeNanos: 1n,
+  }));
+  const { segment } = writeLines(folder, lines, { blockBytes: 2048 });
+  const { count, work } = await countInSegment(compileText('duration_ms>800').query, segment);
+  expect([count, work.blocksScanned]).toEqual([5199, 0]);
 });

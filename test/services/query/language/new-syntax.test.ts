@@ -21,6 +21,7 @@ const accept = (): Promise<never> => Promise.reject(accepted);
 test('new syntax is found in a metric query too', () => {
   const query = parseQuery('1 + count_over_time({} | field("a")="b" [1m])');
   expect(fifthLevelSyntaxIn(query)).toBe('field() in a label filter');
+  expect(fifthLevelSyntaxIn(parseQuery('{} | label_format a=field("b")'))).toBe('field() in label_format');
 });
 
 test.each(filters)('an export with %s needs feature level 5', async (newer) => {

@@ -40,13 +40,15 @@ const samples: fc.Arbitrary<Sample> = fc
   .record({
     text: prose,
     colors: fc.oneof(fc.constant([]), fc.array(fc.tuple(fc.nat(), fc.constantFrom(...codes)), { maxLength: 6 })),
-    form: fc.constantFrom('text', 'text', 'escaped', 'lenient'),
+    form: fc.constantFrom('text', 'text', 'text', 'escaped', 'lenient', 'label', 'attribute'),
     labels: fc.constantFrom<Record<string, string>>({}, { host: 'web-1' }, { ret: 'true', user: 'eve' }),
   })
-  .map(({ text, colors, form, labels }) => {
+  .map(({ text, colors, form, labels }): Sample => {
     const parts = [...text];
     for (const [at, code] of colors) parts[at % parts.length] += code;
     const colored = parts.join('');
+    if (form === 'label') return { value: 'x', shown: text, labels: { ...labels, note: colored }, timeNanos: 1n };
+    if (form === 'attribute') return { value: 'x', shown: text, labels, attributes: { note: colored }, timeNanos: 1n };
     const json = JSON.stringify({ ret: false, msg: colored });
     // Some loggers leave ESC in a string of JSON as it is.
     const value = form === 'text' ? colored : form === 'escaped' ? json : json.replaceAll(String.raw`\u001b`, '\u001b');

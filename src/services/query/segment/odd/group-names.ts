@@ -2,22 +2,29 @@
  * Finds the names under which a record of a group has an array or several fields, in the group's own parts and once for each
  * worker. Before derived version 3 the index does not have these names, and from then on its filter can give false positives.
  */
+import { messageFieldKey } from '../../../../lib/base/marks.js';
+import { escapeByte } from '../../../../lib/parsers/common/colors.js';
+import { indexOfByte } from '../../../../lib/parsers/common/fields.js';
 import { shapeFieldsStart } from '../../../../lib/records/parts.js';
 import { visitAttributes } from '../../../../lib/records/reader.js';
 import { labelName } from '../../common/records.js';
+import { isInBase64 } from '../../common/searched-text.js';
 import { errorLabel, extractedSuffix } from '../../pipeline/stage.js';
 import { afterTopic } from '../../records/fields.js';
 import { Dictionary } from '../dictionary.js';
 import { groupRowsMax, type RowGroup } from '../directory.js';
-import { fieldListOf, listsAttribute, otherFields, type FieldKind, type FieldList } from '../field-list.js';
+import { fieldListOf, listsAttribute, oddPrefix, otherFields, type FieldKind, type FieldList } from '../field-list.js';
 import type { Part } from '../part.js';
 import type { SegmentFile } from '../segment-file.js';
 import { firstCode, readValues } from '../values.js';
 
 interface StoredNames {
-  /** This is undefined if there are too many names to keep. */
-  readonly odd: ReadonlySet<string> | undefined;
+  /** No column has a value of these names: they are hidden, or the line. A set is undefined if it has too many to keep. */
+  readonly hidden: ReadonlySet<string> | undefined;
+  readonly arrays: ReadonlySet<string> | undefined;
   readonly hasHidden: boolean;
+  /** A value has a colour code, or is in Base64. */
+  readonly hasDisguised: boolean;
 }
 
 const namesMax = 32;
@@ -37,38 +44,62 @@ export class GroupOddNames {
     this.#group = group;
   }
 
-  /** Whether a record may have a label or an attribute whose name an earlier one has. */
-  get mayHideFields(): boolean {
+  /** Before derived version 3, the index lacks the text of hidden fields, and what only `plain` sees in a field. */
+  mayHideText(isPlain: boolean): boolean {
+    const hides = ({ hasHidden, hasDisguised }: StoredNames): boolean => hasHidden || (isPlain && hasDisguised);
     // Each list has the level and the other fields.
     const { attributes } = this.#list;
     const hasAttributes = attributes.size > 2 || attributes.get(otherFields) !== '';
-    return this.#ofLabels.hasHidden || (hasAttributes && this.#ofAttributes.hasHidden);
+    return hides(this.#ofLabels) || (hasAttributes && hides(this.#ofAttributes));
   }
 
-  /** Whether a line begins as JSON and is not valid to its end. The list of fields says nothing of its arrays. */
-  get mayHaveBrokenJson(): boolean {
+  /**
+   * Returns whether the filter of values may lack a value of the field.
+   *
+   * @param names the field's LogQL name, and then those of its parents, as in the methods below
+   */
+  mayHaveUnkeyed(names: readonly string[]): boolean {
+    const [name = ''] = names;
+    const list = this.#list;
+    // An older filter has no value without its punctuation, and a displaced attribute only under its new name.
+    if (!this.#listsOddKeys && (lists(list, 'logfmt', name) || listsAttribute(list, name + extractedSuffix)))
+      return true;
+    return this.mayBeOddInLines(names) || this.#mayBeOddInFields(names, names) || this.#mayHaveBrokenJson;
+  }
+
+  /** Returns whether a label or an attribute may have a value that its column does not give. The column has the text of an array. */
+  mayBeOddInFields(names: readonly string[]): boolean {
+    return this.#mayBeOddInFields(names, names.slice(1));
+  }
+
+  /** Returns whether a valid line may have an array or a hidden field under one of the names. */
+  mayBeOddInLines(names: readonly string[]): boolean {
+    const list = this.#list;
+    if (this.#listsOddKeys) return [otherFields, ...names].some((name) => list.compoundKeys.has(oddPrefix + name));
+    return names.some((name) => lists(list, 'json', name) && columnIn(list, 'compoundKeys', name) === undefined);
+  }
+
+  #mayBeOddInFields(names: readonly string[], namesOfArrays: readonly string[]): boolean {
+    const list = this.#list;
+    const isOddIn = ({ hidden, arrays }: StoredNames): boolean =>
+      names.some((name) => hidden?.has(name) ?? true) || namesOfArrays.some((name) => arrays?.has(name) ?? true);
+    // A label may have the name with the suffix too, and the attribute then gets two.
+    const twice = `${names[0]}${extractedSuffix}${extractedSuffix}`;
+    if (isOddIn(this.#ofLabels) || [...list.attributes.keys()].some((name) => name.startsWith(twice))) return true;
+    const attributeNames = [...names, ...names.map((name) => name + extractedSuffix), messageFieldKey];
+    return attributeNames.some((name) => listsAttribute(list, name)) && isOddIn(this.#ofAttributes);
+  }
+
+  get #listsOddKeys(): boolean {
+    return this.#file.directory.derivedVersion >= 3;
+  }
+
+  /** A line may begin as JSON and not be valid to its end. The list of fields says nothing of its arrays. */
+  get #mayHaveBrokenJson(): boolean {
     const errors = this.#list.json.get(errorLabel);
     if (typeof errors !== 'object') return errors === undefined;
     if (!brokenByPart.has(errors)) brokenByPart.set(errors, this.#readColumn(errors).hasUnknown);
     return brokenByPart.get(errors) === true;
-  }
-
-  /** Whether a label, an attribute or a valid line of JSON may have an array or a hidden field under the name. */
-  mayHave(name: string): boolean {
-    const list = this.#list;
-    const isIn = ({ odd }: StoredNames): boolean => odd?.has(name) ?? true;
-    const isDisplaced = listsAttribute(list, name + extractedSuffix);
-    return (
-      (lists(list, 'json', name) && columnIn(list, 'compoundKeys', name) === undefined) ||
-      (isDisplaced && name.includes('_')) ||
-      isIn(this.#ofLabels) ||
-      ((isDisplaced || listsAttribute(list, name)) && isIn(this.#ofAttributes))
-    );
-  }
-
-  /** The list does not say how logfmt's keys were spelled, and several may give a name with `_`. */
-  mayCollideInLogfmt(name: string): boolean {
-    return name.includes('_') && lists(this.#list, 'logfmt', name);
   }
 
   get #list(): FieldList {
@@ -120,8 +151,9 @@ function namesIn(part: Part, fill: (finder: OddNameFinder) => void): StoredNames
   if (names === undefined) {
     const finder = new OddNameFinder();
     fill(finder);
-    const { odd, hasHidden } = finder;
-    namesByPart.set(part, (names = { odd: odd.size > namesMax ? undefined : odd, hasHidden }));
+    const { hasHidden, hasDisguised } = finder;
+    const [hidden, arrays] = [finder.hidden, finder.arrays].map((set) => (set.size > namesMax ? undefined : set));
+    namesByPart.set(part, (names = { hidden, arrays, hasHidden, hasDisguised }));
   }
   return names;
 }
@@ -132,8 +164,10 @@ interface SeenName {
 }
 
 class OddNameFinder {
-  readonly odd = new Set<string>();
+  readonly hidden = new Set<string>();
+  readonly arrays = new Set<string>();
   hasHidden = false;
+  hasDisguised = false;
   readonly #keys = new Dictionary();
   readonly #nameOfKey: SeenName[] = [];
   readonly #names = new Map<string, SeenName>();
@@ -152,7 +186,10 @@ class OddNameFinder {
     const isHidden = name.lastRecord === this.#record;
     name.lastRecord = this.#record;
     this.hasHidden ||= isHidden;
-    if (isHidden || (bytes[valueStart] === 0x5b && bytes[valueEnd - 1] === 0x5d)) this.odd.add(name.text);
+    this.hasDisguised ||= isInBase64(name.text) || indexOfByte(bytes, escapeByte, valueStart, valueEnd) >= 0;
+    if (isHidden) this.hidden.add(name.text);
+    if (name.text === messageFieldKey) this.hidden.add(labelName(bytes.toString('utf8', valueStart, valueEnd)));
+    if (bytes[valueStart] === 0x5b && bytes[valueEnd - 1] === 0x5d) this.arrays.add(name.text);
   }
 
   /** A label may displace `a` to `a_extracted`, so the two count as one name. */

@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: 3a9c9ab671263a8ebb21590c1095e015
+// `npm run generate` compiles this from kernels/. Digest of the sources: 606131892d6411e34e12fe9ce29e976f
 
 export interface KernelFunctions {
   readonly findState: (row: number, to: number, state: number) => number;

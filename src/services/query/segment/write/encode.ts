@@ -13,6 +13,7 @@ import { SegmentFileWriter } from './file-writer.js';
 import { writeGroup, type SegmentWriteState } from './group-writer.js';
 import { groupRows } from './grouping.js';
 import { noPart, type Part, type PartWriter } from '../part.js';
+import { namesOfLines } from '../summary.js';
 import { withKernels, type Kernels } from './kernels.js';
 import { addBatches } from './records.js';
 
@@ -83,6 +84,7 @@ function writeFile(
     derivedVersion,
     filters: [],
     attributeNames: new Set<string>(),
+    namesInLines: new Set<string>(),
   };
   call.beginGroups(...kernels.pass(Buffer.from(topic)), derivedVersion);
   const groups =
@@ -114,7 +116,7 @@ function writeFile(
     headers: file.store((out) => writeHeaders(out, headers)),
     spans: file.store((out) => writeSpans(out, headers)),
     erased: rowCount === recordCount ? noPart : file.storeBytes(kernels.bytes(call.writeErased(recordCount))),
-    summary: file.store((out) => writeSummary(out, draft, rowCount)),
+    summary: file.store((out) => writeSummary(out, draft, rowCount, topic)),
     stripes: {
       ids: storeStripes(draft, 'ids'),
       grams: storeStripes(draft, 'grams'),
@@ -152,12 +154,18 @@ function storeStripes({ file, filters: all }: SegmentWriteState, kind: FilterKin
 }
 
 /** Writes nothing if there is too much to list. */
-function writeSummary(out: PartWriter, { kernels, attributeNames }: SegmentWriteState, rowCount: number): void {
+function writeSummary(out: PartWriter, draft: SegmentWriteState, rowCount: number, topic: string): void {
+  const { kernels, attributeNames } = draft;
   if (attributeNames.has(otherFields) || attributeNames.size > summaryNamesMax) return;
   if (kernels.call.sourceCount() > summarySourcesMax(rowCount)) return;
-  out.number(attributeNames.size);
-  for (const name of attributeNames) out.sized(Buffer.from(name));
-  out.raw(kernels.bytes(kernels.call.writeSourceTotals()));
+  const totals = kernels.bytes(kernels.call.writeSourceTotals());
+  const names = [
+    ...attributeNames,
+    ...(draft.derivedVersion >= 3 ? namesOfLines(totals, topic, draft.namesInLines) : []),
+  ];
+  out.number(names.length);
+  for (const name of names) out.sized(Buffer.from(name));
+  out.raw(totals);
 }
 
 const storeWords = ({ kernels, file, filters }: SegmentWriteState): WordListParts => ({

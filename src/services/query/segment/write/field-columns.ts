@@ -2,7 +2,14 @@
 import { detectedLevelLabel, labelName } from '../../common/records.js';
 import { seedOf, seedsBeforeUnderscores } from '../../filter/value-keys.js';
 import { errorLabel, isErrorLabel } from '../../pipeline/stage.js';
-import { fieldKinds, otherFields, type FieldKind, type FieldList, type ListedColumn } from '../field-list.js';
+import {
+  fieldKinds,
+  oddPrefix,
+  otherFields,
+  type FieldKind,
+  type FieldList,
+  type ListedColumn,
+} from '../field-list.js';
 import type { Part } from '../part.js';
 import { ColumnBuilder, type ColumnStore } from './column-builder.js';
 import type { SegmentFileWriter } from './file-writer.js';
@@ -12,6 +19,7 @@ import { KeySpellings } from './key-spellings.js';
 /** These limits apply per kind and group, and bound the memory and time that thousands of distinct keys take. */
 const columnsMax = 256;
 const nameLengthMax = 256;
+const indexedNamesMax = 2 ** 16;
 
 export class FieldColumns {
   readonly #attributes: Columns;
@@ -27,13 +35,22 @@ export class FieldColumns {
 
   /** @param file gets the outline, which needs no staging */
   finish(store: ColumnStore, file: SegmentFileWriter): FieldList {
+    const oddNames = [...this.#json.oddNames, ...this.#logfmt.oddNames];
     return {
       attributes: this.#attributes.finish(store),
       json: this.#json.finish(store),
       logfmt: this.#logfmt.finish(store),
-      compoundKeys: this.#json.compoundKeys,
+      compoundKeys: new Map([
+        ...this.#json.compoundKeys,
+        ...oddNames.map((name) => [oddPrefix + name, undefined] as const),
+      ]),
       outline: this.#json.storeOutline(file),
     };
+  }
+
+  /** Lines have fields of these names, in the blocks with a filter of values. `otherFields` stands for any, if there are too many. */
+  get namesInLines(): string[] {
+    return [...this.#json.indexedNames, ...this.#logfmt.indexedNames];
   }
 }
 
@@ -49,6 +66,9 @@ interface FieldKey {
 class Columns implements ColumnHost {
   /** The comment on `fieldKinds` explains these keys. */
   readonly compoundKeys = new Map<string, ListedColumn>([[otherFields, '']]);
+  /** The comment on `oddPrefix` explains these names. */
+  readonly oddNames = new Set<string>();
+  readonly indexedNames = new Set<string>();
   readonly #kernels: Kernels;
   readonly #rowCount: number;
   readonly #isVersion2: boolean;
@@ -76,6 +96,7 @@ class Columns implements ColumnHost {
 
   seedOfKey(number: number, start: number, end: number): number {
     const { text, name } = this.#keyOf(number, start, end);
+    this.indexedNames.add(this.indexedNames.size < indexedNamesMax ? name : otherFields);
     const { indexCompound } = this.#kernels.call;
     // A dot has become `_`, and so may other characters have, which only adds keys. An empty key has the name `_`.
     if (text.includes('.')) for (const parent of seedsBeforeUnderscores(name)) indexCompound(parent);
@@ -87,6 +108,11 @@ class Columns implements ColumnHost {
     const { name } = this.#keyOf(number, start, end);
     this.#listCompound(name);
     this.#spellings?.exclude(name);
+  }
+
+  noteOdd(number: number, start: number, end: number): void {
+    const { name } = this.#keyOf(number, start, end);
+    this.oddNames.add(this.oddNames.size < columnsMax && name.length <= nameLengthMax ? name : otherFields);
   }
 
   judgeColumn(address: number): void {

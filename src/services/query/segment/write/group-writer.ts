@@ -26,6 +26,8 @@ export interface SegmentWriteState {
   readonly filters: Readonly<Record<FilterKind, BloomFilter>>[];
   /** The attribute names of the groups written so far. The set includes `otherFields` if a group has too many to list. */
   readonly attributeNames: Set<string>;
+  /** Their lines have fields of these names. The set includes `otherFields` if some are unknown. */
+  readonly namesInLines: Set<string>;
 }
 
 /** The compression ratio that is assumed for labels and attributes when sizing a filter. */
@@ -52,6 +54,8 @@ export function writeGroup(draft: SegmentWriteState, places: readonly RowRange[]
   const fields = columns.finish({ file: staged, spareBytes }, file);
   for (const [name, column] of fields.attributes)
     if (name !== otherFields || column !== '') draft.attributeNames.add(name);
+  for (const name of columns.namesInLines) draft.namesInLines.add(name);
+  if (blocks.some(({ traits }) => (traits & blockTraits.unkeyedValues) !== 0)) draft.namesInLines.add(otherFields);
   const byBlock = (write: (from: number, to: number) => number, target = file): Part =>
     target.store((out) => places.forEach((place) => out.sized(kernels.bytes(write(place.from, place.to)))));
   const parts = {

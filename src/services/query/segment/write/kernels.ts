@@ -20,6 +20,7 @@ export interface ColumnHost {
   columnOfKey(key: number, start: number, end: number, depth: number): number;
   seedOfKey(key: number, start: number, end: number): number;
   noteCompound(key: number, start: number, end: number): void;
+  noteOdd(key: number, start: number, end: number): void;
   judgeColumn(column: number): void;
 }
 
@@ -162,6 +163,7 @@ export class Kernels {
       columnOfKey: (kind, key, start, end, depth) => hostOf(kind).columnOfKey(key, start, end, depth),
       seedOfKey: (kind, key, start, end) => hostOf(kind).seedOfKey(key, start, end),
       noteCompound: (kind, key, start, end) => hostOf(kind).noteCompound(key, start, end),
+      noteOdd: (kind, key, start, end) => hostOf(kind).noteOdd(key, start, end),
       judgeColumn: (column) => this.columnHosts.forEach((host) => host.judgeColumn(column)),
       levelOfLine: (start, end, hint) =>
         numberedLevels.indexOf(levelOfLine(this.heap, start, end, numberedLevels[hint])),
