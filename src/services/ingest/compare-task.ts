@@ -1,5 +1,5 @@
 /** Compares a producer's batch with its stored records, apart from what the node has done to them: times, marks and masks. */
-import { parseErrorKey } from '../../lib/base/marks.js';
+import { messageFieldKey, parseErrorKey } from '../../lib/base/marks.js';
 import { Codec } from '../../lib/base/ports/compressor.js';
 import { readAttributes, RecordReader } from '../../lib/records/reader.js';
 import { compressZstd, decompressRecordSet } from '../../lib/zstd/sync.js';
@@ -19,10 +19,10 @@ export interface StoredBatch {
 export interface CompareJob {
   readonly sent: EncodedBatch;
   readonly firstRecordNumber: number;
-  /** The number of the sent records whose numbers are taken. */
+  /** The numbers of this many sent records are taken. */
   readonly storedCount: number;
   readonly stored: readonly StoredBatch[];
-  /** The sent batch as the leader would store it, if masks cover it. */
+  /** The leader would store the sent batch like this, if masks cover it. */
   readonly masked: Omit<StoredBatch, 'firstRecordNumber'> | undefined;
   readonly takenTimes: TakenTimes | undefined;
   readonly limits: StreamsLimits;
@@ -30,7 +30,7 @@ export interface CompareJob {
 
 export interface Comparison {
   readonly isRepeat: boolean;
-  /** The sent records after `storedCount`, if there are any. */
+  /** This batch has the sent records after `storedCount`, if there are any. */
   readonly rest?: EncodedBatch | undefined;
 }
 
@@ -88,7 +88,7 @@ function* recordsOf(payload: Buffer, firstIndex: number): Generator<ComparedReco
 
 function pairsOf(bytes: Buffer, start: number, end: number): LabelPair[] {
   return readAttributes(bytes, start, end).flatMap(({ key, value }): LabelPair[] =>
-    key === parseErrorKey ? [] : [[key, value]],
+    key === parseErrorKey || key === messageFieldKey ? [] : [[key, value]],
   );
 }
 

@@ -137,6 +137,11 @@ export class Sink {
     setMaxListeners(0, this.#stop.signal);
   }
 
+  /** A node of 0.4.0 would not recognize a producer's repeat of a record that has the attribute `_message_field`. */
+  get marksMessageField(): boolean {
+    return this.#parts.featureLevel() >= fifthFeatureLevel;
+  }
+
   /**
    * Checks that the sender may append to the topic. A listener calls this before it reads the body, and `write` checks
    * again.

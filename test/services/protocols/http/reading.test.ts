@@ -61,7 +61,12 @@ it('gives every part of a record without loss', async () => {
       attributes,
       producer: { id: 'p', epoch: 0, record_number: 0 },
     },
-    expect.objectContaining({ seq: 1, value: 'é', labels: { host: 'web-1' }, attributes: { n: ['1', '2'] } }),
+    expect.objectContaining({
+      seq: 1,
+      value: 'é',
+      labels: { host: 'web-1' },
+      attributes: { n: ['1', '2'], _message_field: 'm' },
+    }),
   ]);
   const lines = await fetch(urlOf('whole/records?format=lines&limit=1'));
   expect(Buffer.from(await lines.arrayBuffer())).toEqual(Buffer.of(0xff, 0, 10));

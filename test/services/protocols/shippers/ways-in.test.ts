@@ -24,7 +24,7 @@ const values = fc.oneof(
 const documents = fc
   .tuple(
     fc.dictionary(fc.constantFrom(...names), values, { maxKeys: 4, size: 'max' }),
-    fc.record({ message: fc.constantFrom(...texts) }, { requiredKeys: [] }),
+    fc.record({ message: fc.constantFrom(...texts), текст: fc.constantFrom('a line', ['a line', 1]) }, { requiredKeys: [] }),
   )
   .map(([fields, line]): Fields => ({ ...fields, ...line, ...('card' in fields && { card: 4_111_111_111 }) }));
 
@@ -72,8 +72,13 @@ const logRecordOf = ({ message, ...rest }: Fields): object =>
 /** The path and the body of each way over HTTP. Its topic is `way-` and its name. */
 const requests: Record<string, (list: Fields[]) => [path: string, body: string]> = {
   json: (list) => ['/v1/topics/way-json/records', ndjson(...list)],
+  named: (list) => ['/v1/topics/way-named/records?message_field=текст', ndjson(...list)],
   bulk: (list) => [
     '/elasticsearch/way-bulk-2026.01.31/_bulk',
+    ndjson(...list.flatMap((each) => [{ index: {} }, each])),
+  ],
+  'named-bulk': (list) => [
+    '/elasticsearch/way-named-bulk/_bulk?message_field=текст',
     ndjson(...list.flatMap((each) => [{ index: {} }, each])),
   ],
   hec: (list) => ['/services/collector?index=way-hec-000007', ndjson(...list.map((event) => ({ event })))],
@@ -125,7 +130,7 @@ test('one document, sent by each protocol, is found by the same searches and mee
     fc.array(fc.nat(), { minLength: 8, maxLength: 8 }),
     async (list, choices) => {
       round += 'r';
-      const sent = [...list, ...ruled].map((each, place): Fields => ({
+      const sent = [...list, ...ruled, { текст: 'a line' }].map((each, place): Fields => ({
         ...each,
         round,
         id: `doc${'n'.repeat(place + 1)}x`,
@@ -145,6 +150,7 @@ test('one document, sent by each protocol, is found by the same searches and mee
       await check('4111111111', () => false);
       await check('card=="***"', (each) => 'card' in each);
       const leaves = list.flatMap((each) => leavesOf(each)).filter(([name]) => name !== 'card');
+      await check('текст=="a line"', (each) => 'текст' in each);
       for (const choice of choices) {
         const [name, text] = leaves[choice % leaves.length] ?? ['message', 'alice'];
         const term = `${name}==${JSON.stringify(text)}`;

@@ -51,7 +51,7 @@ export function appendRoutes(parts: ListenerParts): HttpRoute[] {
   const handle = async (exchange: Exchange): Promise<void> => {
     const { sink, configuration } = parts;
     sink.authorize(exchange.topic, exchange.context);
-    const request = requestOf(exchange);
+    const request = requestOf(exchange, sink.marksMessageField);
     const { producer, options } = request;
     // A body that cannot be sent again waits for a rate limit, and is not refused.
     const isPaced = producer === undefined && (exchange.request.method === 'PUT' || isPipe(exchange));
@@ -70,10 +70,10 @@ export function appendRoutes(parts: ListenerParts): HttpRoute[] {
   return (['POST', 'PUT'] as const).map((method) => ({ method, path: '/v1/topics/:topic/records', protocol, handle }));
 }
 
-function requestOf(exchange: Exchange): HttpAppendRequest {
+function requestOf(exchange: Exchange, marksMessageField: boolean): HttpAppendRequest {
   const query = new UrlParameters(exchange.query, appendParameters);
   const format = isJson(query, exchange.mediaType) ? jsonFormat : linesFormat;
-  const options = optionsOf(query, exchange);
+  const options = { ...optionsOf(query, exchange), marksMessageField };
   if (options.isBinary && format === jsonFormat) throw badParameter('binary', 'needs format=lines');
   return { protocol, topic: exchange.topic, format, options, time: timeOf(query), producer: producerOf(query) };
 }

@@ -1,4 +1,5 @@
 /** Turns one JSON object into one record, by the names of its fields. */
+import { messageFieldKey, usualLineNames } from '../../../../lib/base/marks.js';
 import { namesUtc } from '../../../../lib/parsers/common/log-clock.js';
 import type { LabelPair, EncodedLabelSet } from '../../../ingest/label-sets.js';
 import type { RecordProblem, RecordWriter } from '../../../ingest/record-writer.js';
@@ -13,6 +14,8 @@ import { encodingMarkOf, TimeHint, type TextOptions } from './text-body.js';
 export interface JsonOptions extends TextOptions {
   /** If a list has several names, the first one that a record has is used. */
   readonly messageFields: readonly string[];
+  /** A record gets an attribute with the name of its message field, unless that is a usual one. */
+  readonly marksMessageField?: boolean;
   readonly timeFields: readonly string[];
   readonly keyFields: readonly string[];
   readonly labelFields: readonly string[];
@@ -64,6 +67,8 @@ export class JsonRecordMapper {
   readonly #found: Int32Array;
   /** A cache of label sets, indexed by a hash of their values. */
   readonly #knownLabels = new Map<number, KnownLabels>();
+  /** Each message field has the attribute that names it here, if it needs one. */
+  readonly #messageMarks: readonly (EncodedLabelSet | undefined)[];
   readonly #fixedKey: Buffer | undefined;
   readonly #hasUtcField: boolean;
   #fixedPairs: readonly LabelPair[];
@@ -88,6 +93,9 @@ export class JsonRecordMapper {
     this.#firstLabelSlot = this.#firstKeySlot + keyFields.length;
     for (const [slot, { length }] of this.#names.entries()) (this.#slotsByLength[length] ??= []).push(slot);
     this.#found = new Int32Array(this.#names.length);
+    this.#messageMarks = (options.marksMessageField ? messageFields : []).map((name) =>
+      usualLineNames.includes(name) ? undefined : out.labels([[messageFieldKey, name]]),
+    );
     this.#hasUtcField = timeFields.some(namesUtc);
     if (messageFields.length > 0 && timeFields.length > 0) out.times.takeFields(timeFields.every(namesUtc));
     this.#fixedPairs = labels;
@@ -177,6 +185,7 @@ export class JsonRecordMapper {
     const fields = this.#fields;
     const value = this.#valueOf(message);
     let bytes = labels.encoded.length + this.#fixedAttributeBytes - value.length;
+    bytes += this.#markOf(message)?.encoded.length ?? 0;
     for (let index = 0; index < fields.count; index += 1)
       bytes += fields.keyEnd(index) - fields.keyStart(index) + this.#valueOf(index).length + fieldOverheadBytes;
     if (!fieldsFit(this.#out, fields.count, bytes)) return false;
@@ -219,6 +228,14 @@ export class JsonRecordMapper {
         fields.valueEnd(index),
       );
     }
+    const mark = this.#markOf(message);
+    if (mark !== undefined) out.attributes(mark);
+  }
+
+  #markOf(message: number): EncodedLabelSet | undefined {
+    for (let slot = 0; message >= 0 && slot < this.#messageMarks.length; slot += 1)
+      if (this.#found[slot] === message) return this.#messageMarks[slot];
+    return undefined;
   }
 
   #writeFixedAttributes(): void {

@@ -180,6 +180,7 @@ function fieldsOf({ query }: Exchange): JsonOptions {
   return {
     ...usualFields,
     messageFields: named('message_field') ?? usualFields.messageFields,
+    marksMessageField: true,
     timeFields: named('time_field') ?? usualFields.timeFields,
     labelFields: named('label_fields') ?? usualFields.labelFields,
   };
