@@ -1,6 +1,6 @@
 /** The requests for dashboards and saved searches. dashboards.proto explains the fields. */
 import { compile } from '../explore/compile.js';
-import { logQueryOf } from '../explore/logql.js';
+import { logQueryOf, nameText } from '../explore/logql.js';
 import type { TimeRange } from '../explore/time-range.js';
 import { viewOf, type View } from '../explore/view.js';
 import { api, asApiError, backOff } from '../lib/api.js';
@@ -66,7 +66,8 @@ export async function panelOf(view: View, title: string, show: string, signal: A
   const [named = ''] = compiled.mode === 'metric' ? [] : selectedTopics(logQueryOf(compiled, filters));
   const topic = view.topic || named;
   const where = filters.map(savedFilter);
-  return { title, show, width: 0, topic, query: text, where, columns, graph, oldest_first: isOldestFirst };
+  const fields = { columns: columns.map(nameText), graph: nameText(graph) };
+  return { title, show, width: 0, topic, query: text, where, ...fields, oldest_first: isOldestFirst };
 }
 
 export function viewOfPanel(panel: Panel, { from, to }: TimeRange): View {

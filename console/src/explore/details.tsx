@@ -24,7 +24,6 @@ import {
   type FieldValue,
   type Hit,
 } from './hits.js';
-import { isLogqlName } from './logql.js';
 import { loadContext, type Context } from './queries.js';
 import { adjust, toggleFilter, type View } from './view.js';
 
@@ -145,7 +144,7 @@ function Values({ title, view, values }: ValuesProps): JSX.Element {
               <Text value={field.value} />
             </dd>
             <dd class="actions">
-              {isLogqlName(field.name) && <FieldTools view={view} name={field.name} values={[field.value]} />}
+              <FieldTools view={view} name={field.name} values={[field.value]} />
               {[false, true].map((isExcluded) => (
                 <Button
                   key={isExcluded}

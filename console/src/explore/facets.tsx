@@ -11,7 +11,7 @@ import { Text, visible } from '../ui/text.js';
 import { valueCountsOf, type ValueCount } from './counts/series.js';
 import { useFacetCounts, type Counts } from './counts/use-counts.js';
 import { FieldTools } from './fields/field-tools.js';
-import { fieldsOf, labelsOf, levelField, sampled, type Sampled } from './hits.js';
+import { levelField, logqlName, sampled, shownFieldsOf, shownLabelsOf, type Sampled } from './hits.js';
 import type { Field } from './logql.js';
 import { loadLabelNames } from './queries.js';
 import { toggleFilter } from './view.js';
@@ -41,14 +41,14 @@ export function Facets({ counts }: FacetsProps): JSX.Element {
   // The errors of stages cannot be counted.
   const fields = useMemo(
     () =>
-      sampled(sample.map(fieldsOf))
+      sampled(sample.map(shownFieldsOf))
         .slice(0, namesMax)
         .filter(({ isInLine }) => isInLine),
     [sample],
   );
-  const ofSample = useMemo(() => sampled(sample.map(labelsOf)).slice(0, namesMax), [sample]);
+  const ofSample = useMemo(() => sampled(sample.map(shownLabelsOf)).slice(0, namesMax), [sample]);
   const names = useLoad((signal) => loadLabelNames(counts.search, signal), []).data ?? [];
-  const rare = names.filter((name) => !ofSample.some((label) => label.name === name));
+  const rare = names.filter((name) => !ofSample.some((label) => logqlName(label.name) === name));
   const labels = [...ofSample, ...rare.slice(0, namesMax).map((name) => ({ name, counts: new Map(), hits: 0 }))].filter(
     ({ name }) => name !== levelField && (name !== 'topic' || view.topic === ''),
   );

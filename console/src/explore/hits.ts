@@ -137,7 +137,7 @@ function withoutAliases(fields: readonly FieldValue[]): FieldValue[] {
 export const shownLabelsOf = (hit: Hit): FieldValue[] =>
   withoutAliases([...labelsOf(hit), ...underSentNames(hit.labels)]);
 
-/** Like `fieldsOf`, but a field has its sender's name if that is not ASCII, or if another field has its name in LogQL. */
+/** Answers what `fieldsOf` does, but a field has its sender's name if that is not ASCII, or if another field has its name in LogQL. */
 export function shownFieldsOf(hit: Hit): FieldValue[] {
   const given = [...underSentNames(hit.attributes), ...underSentNames(hit.parsed)];
   const shown = new Set(given.map(({ name }) => name));
@@ -182,6 +182,9 @@ export function sampled(lists: readonly FieldValue[][]): Sampled[] {
   return [...byName.values()].sort((a, b) => b.hits - a.hits);
 }
 
+const fieldsFor = (hit: Hit, name: string): FieldValue[] =>
+  isLogqlName(name) ? [...labelsOf(hit), ...fieldsOf(hit)] : [...shownLabelsOf(hit), ...shownFieldsOf(hit)];
+
 /** The list asks for the values of its columns each time that it scrolls. */
 const known = new WeakMap<Hit, Map<string, string>>();
 
@@ -189,8 +192,7 @@ const known = new WeakMap<Hit, Map<string, string>>();
 export function valueOf(hit: Hit, name: string): string {
   if (name === levelField) return levelOf(hit);
   const values = known.get(hit) ?? new Map<string, string>();
-  const value =
-    values.get(name) ?? [...labelsOf(hit), ...fieldsOf(hit)].find((each) => each.name === name)?.value ?? '';
+  const value = values.get(name) ?? fieldsFor(hit, name).find((each) => each.name === name)?.value ?? '';
   known.set(hit, values.set(name, value));
   return value;
 }

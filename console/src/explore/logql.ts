@@ -54,8 +54,18 @@ export const isLogqlName = (name: string): boolean => /^[a-zA-Z_]\w*$/.test(name
 /** A sender's name gets a number, as in `a_b#2`, if another field is shown under it. */
 export const sentName = (name: string): string => name.replace(/#\d+$/, '');
 
+/** Answers the label that a count of this field is grouped by. A sender's name is spelled in its code points. */
+export const groupingName = (name: string): string =>
+  isLogqlName(name) ? name : `__field${Array.from(name, (letter) => `_${letter.codePointAt(0)}`).join('')}`;
+
+const operandOf = (name: string): string => (isLogqlName(name) ? name : `field(${quote(sentName(name))})`);
+
+/** Answers the stages that give each field's value to its `groupingName`. */
+export const groupingStagesOf = (names: readonly string[]): string =>
+  names.map((name) => (isLogqlName(name) ? '' : ` | label_format ${groupingName(name)}=${operandOf(name)}`)).join('');
+
 const matcherOf = ({ name, isExcluded, value }: Filter): string =>
-  `${isLogqlName(name) ? name : `field(${quote(sentName(name))})`}${isExcluded ? '!=' : '='}${quote(value)}`;
+  `${operandOf(name)}${isExcluded ? '!=' : '='}${quote(value)}`;
 
 /** A line that a parser cannot read only lacks the field. */
 const parsers = ' | json | logfmt | drop __error__';
@@ -90,8 +100,9 @@ export function countQueryOf(
     filters,
     fields.some(({ isInLine }) => isInLine),
   );
-  const names = [...new Set(fields.map(({ name }) => name))].join(', ');
-  return `sum${names === '' ? '' : ` by (${names}) `}(count_over_time(${log}${tolerant} [${lengthMs}ms]))`;
+  const names = [...new Set(fields.map(({ name }) => name))];
+  const by = names.length === 0 ? '' : ` by (${names.map(groupingName).join(', ')}) `;
+  return `sum${by}(count_over_time(${log}${groupingStagesOf(names)}${tolerant} [${lengthMs}ms]))`;
 }
 
 /** Matches the text also where a line has its characters as escapes. A backslash has one form, so nothing is tried twice. */
@@ -125,17 +136,26 @@ export function markOf({ mode, query: text, words }: Compiled): RegExp | undefin
       );
 }
 
+/** A URL has a sender's name in quotes. */
+export const nameText = (name: string): string => (name === '' || isLogqlName(name) ? name : quote(name));
+
+const quotedName = String.raw`"(?:[^"\\\p{Cc}]|\\["\\bfnrt]|\\u[\da-f]{4})*"`;
+
+/** Answers undefined if the text is not in quotes. */
+export const parseSentName = (text: string): string | undefined =>
+  new RegExp(`^${quotedName}$`, 'u').test(text) ? (JSON.parse(text) as string) : undefined;
+
 /** In a URL: `host=web-1`, `field.status!=200`, `field."città"=Roma`. */
 export function filterText({ isInLine, name, isExcluded, value }: Filter): string {
   return `${isInLine ? 'field.' : ''}${isLogqlName(name) ? name : quote(name)}${isExcluded ? '!=' : '='}${value}`;
 }
 
-const writtenFilter = /^(field\.)?([a-zA-Z_]\w*|(?<=\.)"(?:[^"\\\p{Cc}]|\\["\\bfnrt]|\\u[\da-f]{4})*")(!?)=(.*)$/su;
+const writtenFilter = new RegExp(String.raw`^(field\.)?([a-zA-Z_]\w*|(?<=\.)${quotedName})(!?)=(.*)$`, 'su');
 
 export function parseFilter(text: string): Filter | undefined {
   const [, field, written, not, value = ''] = writtenFilter.exec(text) ?? [];
   if (written === undefined) return undefined;
-  const name = isLogqlName(written) ? written : (JSON.parse(written) as string);
+  const name = parseSentName(written) ?? written;
   return { isInLine: field !== undefined, name, isExcluded: not === '!', value };
 }
 

@@ -1,7 +1,7 @@
 /** All that Explore shows is decided by the URL. docs/read/console.md lists its parameters. */
 import { hrefOf, navigate, useRoute } from '../lib/router.js';
 import { logqlName } from './hits.js';
-import { filterText, parseFilter, toggled, type Filter, type Search } from './logql.js';
+import { filterText, nameText, parseFilter, parseSentName, toggled, type Filter, type Search } from './logql.js';
 import { isValidRange, type TimeRange } from './time-range.js';
 
 export interface View extends Search, TimeRange {
@@ -31,7 +31,14 @@ const defaultRange = { from: '1h', to: '' };
 export const useView = (): View => viewOf(useRoute().params);
 
 export function viewOf(params: URLSearchParams): View {
-  const names = (name: string): string[] => [...new Set(params.getAll(name).filter(Boolean).map(logqlName))];
+  const names = (name: string): string[] => [
+    ...new Set(
+      params
+        .getAll(name)
+        .filter(Boolean)
+        .map((each) => parseSentName(each) ?? logqlName(each)),
+    ),
+  ];
   const text = (name: string): string => params.get(name) ?? '';
   const asked = { from: text('from'), to: text('to') };
   const range = isValidRange(asked) ? asked : defaultRange;
@@ -89,10 +96,10 @@ export function hrefOfView(view: View): string {
     context: view.showsContext ? 1 : undefined,
     sql: view.sql,
     spike: view.tab === 'patterns' ? view.spike : undefined,
-    column: view.columns,
+    column: view.columns.map(nameText),
     wrap: view.wraps ? 1 : undefined,
-    graph: view.graph,
-    top: view.top,
+    graph: nameText(view.graph),
+    top: nameText(view.top),
   });
 }
 

@@ -2,13 +2,14 @@
 import * as z from 'zod';
 import type { Series, SqlValue } from '../../client/index.js';
 import { addSeries } from '../../client/search/series-sum.js';
-import { detectedLevelLabel, labelName } from '../../services/query/common/records.js';
+import { detectedLevelLabel } from '../../services/query/common/records.js';
 import { UsageError } from '../common/failure.js';
 import { formatTime, plural } from '../common/format.js';
 import { timeMsOf } from '../search/hit-output.js';
 import { countQueryOf } from '../search/logql.js';
 import { msToNanos } from '../search/query-run.js';
 import { answerCharactersMax, clipped, pairsText, type Answer } from './answer.js';
+import { groupingOf, type Grouping } from './grouping.js';
 import { lengthMsOf, scopeInput, scopeOf, type Scope, type ToolCall } from './scope.js';
 
 export interface Tool {
@@ -92,7 +93,7 @@ const count = tool(
     if (stepMs !== undefined && (untilMs - sinceMs) / stepMs > stepsMax)
       throw new UsageError(`the time range has more than ${stepsMax} steps; give a longer step or a later since`);
     if (isMetric && input.by.length > 0) throw new UsageError('a metric query has its own grouping; leave by out');
-    const by = input.by.map((name) => (name === 'level' ? detectedLevelLabel : labelName(name)));
+    const by = await groupingOf(input.by, call);
     const series = isMetric
       ? await call.search.series(scope.logql, { ...scope.request, stepMs })
       : await countsOf(call, scope, by, stepMs, untilMs);
@@ -100,12 +101,12 @@ const count = tool(
     if (series.length === 0) return isMetric ? answer.note('No series.') : scope.explainEmpty();
     const sorted = /^\s*sort/i.test(scope.logql) ? series : series.toSorted((a, b) => totalOf(b) - totalOf(a));
     for (const { labels, values, timesMs } of sorted.slice(0, input.limit)) {
-      const name = `{${pairsText(Object.entries(labels).map(([key, value]) => [shownName(key), value]))}}`;
+      const name = `{${pairsText(Object.entries(labels).map(([key, value]) => [by.keys.get(key) ?? shownName(key), value]))}}`;
       const steps = stepMs === undefined ? 1 : Math.ceil((untilMs - sinceMs) / stepMs);
       const cells = Array.from({ length: steps }, (): number | string => (isMetric ? '-' : 0));
       for (const [at, timeMs] of timesMs.entries())
         cells[stepMs === undefined ? 0 : Math.floor((timeMs - sinceMs) / stepMs)] = values[at] ?? 0;
-      answer.add(`${name === '{}' && by.length === 0 ? '' : `${name} `}${cells.join(' ')}`);
+      answer.add(`${name === '{}' && by.names.length === 0 ? '' : `${name} `}${cells.join(' ')}`);
     }
     if (stepMs !== undefined) answer.note(`One value for each ${input.step} from ${formatTime(sinceMs)}.`);
     if (series.length > input.limit) noteLimit(answer, `groups, ${series.length} in all`);
@@ -116,13 +117,13 @@ const count = tool(
 async function countsOf(
   call: ToolCall,
   scope: Scope,
-  by: readonly string[],
+  by: Grouping,
   stepMs: number | undefined,
   endMs: number,
 ): Promise<readonly Series[]> {
   let groups: readonly Series[] = [];
   const add = async (fromMs: number | undefined, toMs: number | undefined, lastMs?: number): Promise<void> => {
-    const first = countQueryOf(scope.withFields, fromMs, toMs, by);
+    const first = countQueryOf(scope.withFields + by.stages, fromMs, toMs, by.names);
     if (first === undefined) return;
     const range = lastMs === undefined ? {} : { stepMs, endNanos: msToNanos(lastMs) };
     const request = { ...scope.request, startNanos: first.endNanos, endNanos: first.endNanos, ...range };

@@ -33,12 +33,13 @@ async function connect(token: string, options?: ClientOptions): Promise<Client> 
 beforeAll(async () => {
   const owner = new LogboomClient({ address: served.node.addresses.grpc, token: 'owner' });
   await appendShop(owner);
-  for (const topic of ['vault', 'demo_long']) await owner.topics.create(topic);
+  for (const topic of ['vault', 'demo_long', 'demo_names']) await owner.topics.create(topic);
   await owner.append('vault', ['pin=1234', '{"tags":["urgent"]}']);
   await owner.append(
     'demo_long',
     Array.from({ length: 60 }, () => `long\n# ${'x'.repeat(2000)}`),
   );
+  await owner.append('demo_names', ['{"状态":"失败","用户":"甲","a_b":1,"a.b":2}', '用户=甲 a.b=2']);
   await owner.close();
   assistant = await connect('reader');
 });
@@ -73,6 +74,10 @@ test('search names a source once, and its ids lead to the context', async () => 
   ]);
   const [id] = rows[1]!.split(' ');
   expect(await call('context', { id, before: 1, after: 1 })).toMatch(new RegExp(`^.+\n> ${id} .*timeout.*\n.+$`));
+});
+
+test("a count groups by the senders' names", async () => {
+  expect(await call('count', { query: 'topic:demo_names', by: ['用户', 'a.b'] })).toBe('{用户=甲 a.b=2} 2');
 });
 
 test('counts are exact, also in a short last interval', async () => {

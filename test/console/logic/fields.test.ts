@@ -1,6 +1,15 @@
 import { expect, test } from 'vitest';
-import { fieldsOf, shownFieldsOf, shownLabelsOf, type Hit } from '../../../console/src/explore/hits.js';
-import { filterText, logQueryOf, parseFilter } from '../../../console/src/explore/logql.js';
+import { fieldsOf, shownFieldsOf, shownLabelsOf, valueOf, type Hit } from '../../../console/src/explore/hits.js';
+import {
+  filterText,
+  groupingName,
+  groupingStagesOf,
+  isLogqlName,
+  nameText,
+  parseSentName,
+  logQueryOf,
+  parseFilter,
+} from '../../../console/src/explore/logql.js';
 import { labelsOf, run } from '../../services/query/pipeline/records.js';
 
 const hitOf = (line: string, more: Partial<Hit> = {}): Hit => ({
@@ -49,6 +58,10 @@ test("a record shows each value once, and a click finds it by its sender's name"
   expect(filters.map((filter) => parseFilter(filterText(filter)))).toEqual(filters);
   const query = logQueryOf({ mode: 'search', query: '{}', words: [], parses_lines: false }, filters);
   expect(run(query, hit.line!, { città: 'Roma' }, { 用户: '访客', 状态: '失败' }), query).toBeDefined();
-  // Counts group by LogQL's names, so the facets must get no others.
+  for (const { name, value } of shown.filter((field) => !isLogqlName(field.name))) {
+    const entry = run(`{}${groupingStagesOf([name])}`, hit.line!, { città: 'Roma' }, { 用户: '访客', 状态: '失败' });
+    expect([entry?.label(groupingName(name)), valueOf(hit, name)]).toEqual([value, value]);
+    expect(parseSentName(nameText(name))).toBe(name);
+  }
   expect(fieldsOf(hit).map(({ name }) => name)).toEqual(['__', 'a_b', '___extracted', 'http_status']);
 });

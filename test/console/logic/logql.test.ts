@@ -48,7 +48,9 @@ test('whatever is searched for or clicked gives valid LogQL, and comes back from
     fc.property(texts, anyFilter, anyFilter, (text, filter, field) => {
       const search = compiled(text);
       expect(parseQuery(logQueryOf(search, [filter]))).toHaveProperty('stages');
-      expect(parseQuery(countQueryOf(search, [filter], [field], 1000))).not.toHaveProperty('stages');
+      expect(parseQuery(countQueryOf(search, [filter], [field, { name: `é${field.value}` }], 1000))).not.toHaveProperty(
+        'stages',
+      );
       expect(parseFilter(filterText(filter))).toEqual({ ...filter });
       expect(text.split(markOf(search) ?? /$^/).join('')).toBe(text);
     }),

@@ -1,5 +1,6 @@
 /** The series of a metric query's answer, and their sums. */
 import { sumOf } from '../../lib/sum.js';
+import { groupingName } from '../logql.js';
 
 export interface Series {
   readonly labels: Readonly<Record<string, string>>;
@@ -35,8 +36,11 @@ export function addSeries(before: readonly Series[], page: readonly Series[]): S
 /** The most frequent value comes first. */
 export function valueCountsOf(series: readonly Series[], name: string): ValueCount[] {
   const counts = new Map<string, number>();
+  // A series that stands for a hit has the field under its own name.
+  const names = [groupingName(name), name];
   for (const { labels, values } of series) {
-    const value = Object.hasOwn(labels, name) ? labels[name] : undefined;
+    const label = names.find((each) => Object.hasOwn(labels, each));
+    const value = label && labels[label];
     if (value) counts.set(value, (counts.get(value) ?? 0) + sumOf(values, Number));
   }
   return [...counts].sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1));

@@ -8,7 +8,7 @@ import { Await, Notice } from '../../ui/states.js';
 import { compile } from '../compile.js';
 import { Gaps } from '../gaps.js';
 import { valueOf } from '../hits.js';
-import { logQueryOf } from '../logql.js';
+import { groupingName, groupingStagesOf, logQueryOf } from '../logql.js';
 import { backgroundJob } from '../progress/jobs.js';
 import { having, loadBuckets, loadHits, loadSpan, type Buckets, type Run } from '../queries.js';
 import type { Span } from '../time-range.js';
@@ -44,7 +44,8 @@ export async function loadGraph(run: Run, signal: AbortSignal): Promise<Graph | 
   const sample = hits.map((hit) => valueOf(hit, name)).filter((value) => /\d/.test(value));
   const unit = unitOf(sample);
   if (span === undefined || unit === undefined) return null;
-  const samples = `${log} | unwrap ${unit === 'number' ? name : `${unit}(${name})`} | __error__=""`;
+  const label = groupingName(name);
+  const samples = `${log}${groupingStagesOf([name])} | unwrap ${unit === 'number' ? label : `${unit}(${label})`} | __error__=""`;
   const load = (call: string): Promise<Buckets> =>
     loadBuckets(view, span, (lengthMs) => `${call}${samples} [${lengthMs}ms]) by ()`, signal);
   const [mean, p95, max] = await Promise.all([
