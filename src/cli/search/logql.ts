@@ -35,7 +35,7 @@ export function regexpOfGlob(glob: string): string {
   });
 }
 
-/** The values that each label may have, by its name in a hit. */
+/** A label, under its name in a hit, may have one of these values. */
 export type LabelChoices = ReadonlyMap<string, readonly string[]>;
 
 export function labelChoices(pairs: readonly (readonly [key: string, value: string])[]): LabelChoices {

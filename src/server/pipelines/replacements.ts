@@ -1,4 +1,4 @@
-/** Ranges of a text that masks replace. */
+/** Masks replace ranges of a text with these functions. */
 
 /** `start` and `end` are byte offsets. */
 export interface Replacement {

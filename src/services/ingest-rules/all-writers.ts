@@ -12,7 +12,7 @@ import { appliesTo, type MaskSet } from './rule-set.js';
 
 export interface MaskJob {
   readonly batch: VerifiedBatch;
-  /** The sets that cover the batch's topic, as JSON. */
+  /** This JSON has the sets that cover the batch's topic. */
   readonly sets: string;
   readonly limits: StreamsLimits;
 }
@@ -26,7 +26,7 @@ export interface MaskOutcome {
 /** The caller gives up the job's payload. */
 export type MaskInWorker = (job: MaskJob) => Promise<MaskOutcome>;
 
-/** A node's copy of the sets with `allWriters`. */
+/** Each node keeps this copy of the sets with `allWriters`. */
 export interface MaskSource {
   /** This is undefined until the node knows them. Nothing may be appended until then. */
   readonly maskSets: readonly MaskSet[] | undefined;

@@ -66,7 +66,7 @@ class BatchMasker {
   readonly #rules: CompiledRules;
   readonly #view = new RecordView();
   readonly #masks: RecordMasks;
-  /** The label sets of the batch as it was sent, by their number. */
+  /** The batch was sent with these label sets, which are listed by their numbers. */
   readonly #labels: (EncodedLabelSet | undefined)[] = [undefined];
 
   constructor(rules: CompiledRules, limits: StreamsLimits) {

@@ -74,7 +74,7 @@ export class NodeRules implements RuleSource, MaskSource {
   #isMaskMarkerAbsent = false;
   #maskSets: readonly MaskSet[] | undefined;
   #loadingMaskSets: Promise<readonly MaskSet[]> | undefined;
-  /** The sets whose masks do not cover all writers. */
+  /** The masks of these sets do not cover all writers. */
   #masking: readonly RuleSet[] = [];
 
   constructor(parts: NodeRulesParts, maskInWorker: MaskInWorker) {
@@ -203,7 +203,7 @@ export class NodeRules implements RuleSource, MaskSource {
     return this.#parts.cluster.featureLevel() < level && !this.#parts.isLevelUnconfirmed();
   }
 
-  /** Whether a majority of the nodes respond, and the fact holds for none of them. */
+  /** Returns whether a majority of the nodes respond, and the fact holds for none of them. */
   async #noNodeReports(fact: 'hasRules' | 'hasMaskSets'): Promise<boolean> {
     const { cluster, drain } = this.#parts;
     const reports = await this.#reports(drain);

@@ -76,12 +76,12 @@ class Slot {
 }
 
 export class RecordView implements AttributeVisitor {
-  /** The number of records that were opened so far. */
+  /** This many records were opened so far. */
   recordCount = 0;
   attributeCount = 0;
   /** This is set when a look-up goes beyond the labels, so that its result holds only for this record. */
   hasReadFields = false;
-  /** The name that a look-up has found last, as the sender spells it. */
+  /** The last look-up has found this name, as the sender spells it. */
   foundName = '';
   record!: OpenRecord;
   readonly #slots: Slot[] = [];

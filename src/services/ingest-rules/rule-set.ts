@@ -25,7 +25,7 @@ export interface RuleSet {
   readonly seesAllFields?: true;
 }
 
-/** The part of a set with `allWriters` that applies to those writers. */
+/** Only this part of a set with `allWriters` applies to those writers. */
 export type MaskSet = Pick<RuleSet, 'name' | 'topics' | 'mask'>;
 
 /** No route leads to a topic with this prefix. */
@@ -41,7 +41,7 @@ export function isAmong(choices: readonly string[], text: string): boolean {
 export const appliesTo = ({ topics }: Pick<RuleSet, 'topics'>, topic: string): boolean =>
   isAmong(topics, topic) && !systemTopics.has(topic);
 
-/** Whether the set has a condition or a placeholder that sees only the fields that release 0.4.0 saw. */
+/** Returns whether the set has a condition or a placeholder that sees only the fields that release 0.4.0 saw. */
 export const seesFewerFields = ({ drop, route, seesAllFields }: RuleSet): boolean =>
   !seesAllFields &&
   (drop.some((rule) => typeof rule !== 'string') || route.some(({ where, to }) => where.length > 0 || to.length > 1));

@@ -8,7 +8,7 @@ export interface StoredSet extends Omit<messages.IngestRuleSet, 'name' | 'seesFe
   readonly set: RuleSet;
 }
 
-/** The earlier versions of the sets with `allWriters`, newest first. A leader needs them to recognize a retry. */
+/** A leader needs the earlier versions of the sets with `allWriters` to recognize a retry. The newest comes first. */
 interface EarlierMasks {
   readonly versions: readonly (readonly MaskSet[])[];
 }

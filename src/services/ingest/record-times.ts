@@ -6,7 +6,7 @@ import { TimeParser } from '../../lib/parsers/time/time.js';
 export interface TimeSetting {
   /** With a mode, a record that comes without a time gets the one in its line. */
   readonly mode?: TimeMode | 'none' | undefined;
-  /** The mode that applies unless the topic has one. */
+  /** This mode applies unless the topic has one. */
   readonly defaultMode?: TimeMode | undefined;
   /** The name of the time zone for times that state none. */
   readonly zone?: string | undefined;
@@ -20,7 +20,7 @@ export interface Timing extends TimeSetting {
 
 /** Describes a request whose records do not keep the text of their times, so that only the times may tell them apart. */
 export interface TakenTimes {
-  /** The request's zone, if the name of the time field has overruled it with UTC. Earlier releases read the times in this zone. */
+  /** The name of the time field has overruled this zone of the request with UTC. Earlier releases read the times in it. */
   readonly overruledZone?: string | undefined;
 }
 

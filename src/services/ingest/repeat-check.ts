@@ -36,9 +36,9 @@ interface ReadBatch extends StoredBatch {
 }
 
 export interface Repeat {
-  /** The number of the batch's first records that are stored. */
+  /** This many of the batch's first records are stored. */
   readonly storedCount: number;
-  /** The other records, which are still to be appended. */
+  /** The other records are still to be appended. */
   readonly rest: EncodedBatch | undefined;
 }
 
@@ -50,7 +50,7 @@ const searchedPagesMax = 256;
 export class RepeatCheck {
   readonly #parts: RepeatCheckParts;
   readonly #request: RepeatedRequest;
-  /** The position of the stored batch that was compared last. The request's next batch may begin within it. */
+  /** The stored batch at this position was compared last. The request's next batch may begin within it. */
   #lastSeq: number | undefined;
 
   constructor(parts: RepeatCheckParts, request: RepeatedRequest) {

@@ -16,7 +16,7 @@ export interface RuleSource {
   readonly book: RuleBook | undefined;
   /** The right with which a sender creates a missing topic. */
   readonly rightToCreate: 'append' | 'admin';
-  /** The masks that a shard's leader applies to the batches of producers. */
+  /** A shard's leader applies these masks to the batches of producers. */
   readonly allWriters: Pick<DirectRules, 'mask'>;
   /** @throws LogboomError INGEST_RULES_UNAVAILABLE */
   load(): Promise<RuleBook>;

@@ -1,4 +1,4 @@
-/** The contract between the path of an append and the ingest rules, for the batches to which no listener has applied them. */
+/** The path of an append asks the ingest rules through these types about the batches to which no listener has applied them. */
 import type { StreamsLimits, VerifiedBatch } from '../../../core/streams/index.js';
 import type { AppendRequest } from '../wire/requests.js';
 

@@ -33,7 +33,7 @@ export interface RuleAnalysis extends RulePlan {
   readonly firesOnSilence?: boolean;
   /** Whether a label filter tests the line, which release 0.3.0 cannot parse. */
   readonly hasLineCondition?: boolean;
-  /** This names the syntax that release 0.4.0 cannot parse, if the query has any. */
+  /** If the query has syntax that release 0.4.0 cannot parse, an error describes it in these words. */
   readonly fifthLevelSyntax?: string | undefined;
 }
 

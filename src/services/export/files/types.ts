@@ -70,7 +70,7 @@ export interface ExportFileWriter {
 
 export interface ExportFileWriters {
   /**
-   * Names the filter's syntax that needs feature level 5, if it has any.
+   * If the filter has syntax that needs feature level 5, an error describes it in these words.
    *
    * @throws LogboomError INVALID_ARGUMENT, QUERY_INVALID, QUERY_NOT_SUPPORTED for a spec that cannot be written
    */

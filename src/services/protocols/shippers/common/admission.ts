@@ -9,9 +9,9 @@ import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange } from '../../http/server/exchange.js';
 
 interface Sender {
-  /** A topic that the sender was allowed to write lately. */
+  /** The sender was allowed to write this topic lately. */
   topic: string;
-  /** The time since which its requests have waited, by the forbidden or missing topic. */
+  /** Its requests have waited for each forbidden or missing topic since this time. */
   readonly waitingSinceMs: Map<string, number>;
 }
 
@@ -114,7 +114,7 @@ export class TopicAdmission {
   }
 }
 
-/** Whether a topic refuses its own items, and would do so again. */
+/** Returns whether a topic refuses its own items, and would do so again. */
 export const isOfItems = (error: unknown): error is LogboomError =>
   isLogboomError(error) && [400, 409].includes(httpStatusOf(error));
 

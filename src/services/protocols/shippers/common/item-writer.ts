@@ -23,7 +23,7 @@ export interface WrittenItems {
 }
 
 export interface ItemDefaults {
-  /** The index of the items that name none. */
+  /** The items that name no index get this one. */
   readonly index: string | undefined;
   readonly fields: JsonOptions;
   readonly time?: TimeSetting | undefined;

@@ -31,7 +31,7 @@ export interface Part {
   readonly ranges: Uint32Array;
   /** The number of each document's item in the request, from 0. */
   readonly items: Uint32Array;
-  /** The index that documents keep, by the place of the first of them in the part. It holds until the next entry. */
+  /** Documents keep an entry's index from its place in the part on, up to the next entry. */
   readonly indexes: readonly (readonly [place: number, index: string | undefined])[];
 }
 

@@ -28,7 +28,7 @@ export interface ForwardOptions {
 }
 
 export interface ForwardReport {
-  /** The responses that the messages have asked for, in Latin-1. */
+  /** The messages have asked for these responses, which are in Latin-1. */
   readonly acks: string;
   /** These parts are not stored. */
   readonly openLines: readonly OpenLine[];

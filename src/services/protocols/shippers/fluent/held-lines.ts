@@ -8,7 +8,7 @@ import type { Messages } from './message-reader.js';
 import type { PartFiles } from './part-files.js';
 
 export interface HeldLine extends OpenLine {
-  /** The connection on which its last part came. */
+  /** Its last part came on this connection. */
   readonly source: object;
   readonly untilMs: number;
   /** A line has a file once a part of it is acknowledged. */

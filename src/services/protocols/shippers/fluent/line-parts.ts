@@ -5,20 +5,20 @@
 import { Kind, PackReader } from './message-pack.js';
 import { mapHead, packed, packedMessage } from './packing.js';
 
-/** The first parts of a line whose end has not arrived. */
+/** The end of such a line has not arrived, so its first parts are held. */
 export interface OpenLine {
   readonly id: string;
-  /** The parts as messages of Fluent Forward, to be decoded again before the following ones. */
+  /** The parts are kept as messages of Fluent Forward, and decoded again before the following ones. */
   readonly messages: Uint8Array;
   /** If rules apply, this takes the place of `messages` on a disk. */
   readonly maskedCopy?: Uint8Array | undefined;
 }
 
 interface Part {
-  /** The event's time and record, as they were sent. */
+  /** These bytes have the event's time and record, as they were sent. */
   readonly pair: Buffer;
   readonly time: Buffer;
-  /** The keys and values other than `log` and Docker's marks, as they were sent. */
+  /** These are the keys and values other than `log` and Docker's marks, as they were sent. */
   readonly fields: readonly Buffer[];
   readonly log: Buffer;
   readonly id: string;

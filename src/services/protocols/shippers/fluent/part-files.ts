@@ -1,4 +1,4 @@
-/** Masked copies of acknowledged parts that wait for the rest of their line, so that a crash loses none of them. */
+/** Keeps masked copies of acknowledged parts that wait for the rest of their line, so that a crash loses none of them. */
 import path from 'node:path';
 import { isDiskError, replaceFile } from '../../../../lib/base/ports/disk.js';
 import { nextIdentity } from '../../../../lib/base/ports/random.js';
