@@ -80,7 +80,10 @@ it('takes records, and administers topics', async () => {
   const records = [...(await client.readPage('a/b'))];
   expect(records.map(({ value }) => String(value))).toEqual(['one', 'two', 'three', 'bad', 'four']);
   expect(records[0]?.attributes).toEqual([{ key: 'host', value: 'a=b' }]);
-  expect(records[2]?.attributes).toEqual([{ key: 'n', value: '2' }, { key: '_message_field', value: 'm' }]);
+  expect(records[2]?.attributes).toEqual([
+    { key: 'n', value: '2' },
+    { key: '_message_field', value: 'm' },
+  ]);
   expect(records[2]?.timestampNanos).toBe(1700000000_000_000_000n);
 
   const web = '{"name":"web","shards":2,"retention_age_ms":60000}';

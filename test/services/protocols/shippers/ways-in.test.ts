@@ -24,7 +24,10 @@ const values = fc.oneof(
 const documents = fc
   .tuple(
     fc.dictionary(fc.constantFrom(...names), values, { maxKeys: 4, size: 'max' }),
-    fc.record({ message: fc.constantFrom(...texts), текст: fc.constantFrom('a line', ['a line', 1]) }, { requiredKeys: [] }),
+    fc.record(
+      { message: fc.constantFrom(...texts), текст: fc.constantFrom('a line', ['a line', 1]) },
+      { requiredKeys: [] },
+    ),
   )
   .map(([fields, line]): Fields => ({ ...fields, ...line, ...('card' in fields && { card: 4_111_111_111 }) }));
 
