@@ -403,6 +403,8 @@ export interface ErasurePlan {
   readonly retentionBytes: number;
   /** Of both; 0 sets no limit. */
   readonly localBytes: number;
+  /** On average. Without it, nobody searches, as in the stored seeds. */
+  readonly searchEveryMs?: number;
 }
 
 export type Harm = 'damaged' | 'cut short' | 'gone missing';

@@ -26,6 +26,8 @@ export const invariants = {
   'confirmed-ingest-rules-hold':
     'A node that has confirmed ingest rules never offers older rules or none, even after a restart.',
   'erased-records-are-hidden': 'No read that begins after an erasure has returned gets any content of its records.',
+  'searches-find-each-record-once':
+    'A search of a shard finds each record of its range once, whichever replicas answer, fail or miss their shares.',
   'erasure-changes-no-other-record':
     'A record that no erasure names is read as it was sent. A repeat of a batch with erased records gets its first answer.',
   'histories-are-decided': 'The linearizability search finishes within its step limit.',

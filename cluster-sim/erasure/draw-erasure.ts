@@ -3,6 +3,7 @@ import { systemStreams } from '../../src/lib/base/shards.js';
 import { RandomStream } from '../engine/random.js';
 import { withTiering } from '../faults/draw-sealing.js';
 import type { Action, ActionKind, Plan, SnapshotPlan } from '../plan.js';
+import { storedSeeds } from '../seeds/seeds.js';
 import { partitionOfStream } from '../stream-places.js';
 
 const aimed = new Set<ActionKind>(['cut', 'transfer-leader', 'replica-moves', 'node-joins', 'node-leaves']);
@@ -13,6 +14,7 @@ export function withErasure(drawn: Plan): Plan {
   const { tiering, snapshots, ...plan } = withFewerFaults({ ...withTiering(drawn), actions: drawn.actions }, random);
   const hasRepository = plan.nodes > 1 || random.chance(0.5);
   const isTiered = hasRepository && random.chance(0.5);
+  const isStored = storedSeeds.some(({ seed, profile }) => seed === plan.seed && profile === plan.profile);
   const isPossible = ({ kind }: Action): boolean =>
     kind !== 'objects-copied' && (hasRepository || !/^objects-|^away$|snapshot$/.test(kind));
   return {
@@ -29,6 +31,7 @@ export function withErasure(drawn: Plan): Plan {
       eraseEveryMs: random.pick([2000, 6000, 12_000]),
       retentionBytes: random.pick([500, 3000]),
       localBytes: isTiered ? random.pick([1, 4096]) : 0,
+      ...(!isStored && { searchEveryMs: 500 }),
     },
   };
 }

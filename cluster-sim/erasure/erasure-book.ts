@@ -1,4 +1,5 @@
 /** What each record of the profile `erasure` holds, and what its writer was promised about it. */
+import type { SeqRange } from '../../src/services/query/common/records.js';
 import type { Verdict } from '../checkers/verdict.js';
 import { pairsText, type ReadRecord } from '../clients/records.js';
 import type { World } from '../engine/world.js';
@@ -81,6 +82,27 @@ export class ErasureBook {
       const expected = pairsText([...Object.entries(known.labels), ...Object.entries(known.attributes)]);
       verdict.require(value === known.value && attributes === expected, 'erasure-changes-no-other-record', what);
     }
+  }
+
+  /** Judges a search that matches every record of the range. An erased one has an empty value. */
+  searched(stream: string, { fromSeq, toSeq }: SeqRange, hits: readonly ReadRecord[], beganAtMs: number): void {
+    const { verdict } = this.#cluster;
+    const isExact = hits.length === toSeq - fromSeq && hits.every(({ seq }, at) => seq === fromSeq + at);
+    const seqs = (): string => hits.map(({ seq }) => seq).join(' ');
+    verdict.require(
+      isExact,
+      'searches-find-each-record-once',
+      () => `${stream} from ${fromSeq} to ${toSeq}: ${seqs()}`,
+    );
+    for (const { seq, value } of hits) {
+      const known = this.streams.get(stream)?.get(seq);
+      if (known === undefined) continue;
+      const what = (): string => `seq ${seq} of ${stream} is found as "${value}"`;
+      const isSound = value === '' ? known.isAsked === true : value === known.value;
+      verdict.require(isSound, 'erasure-changes-no-other-record', what);
+      verdict.require(value === '' || beganAtMs <= (known.hiddenAtMs ?? Infinity), 'erased-records-are-hidden', what);
+    }
+    this.#cluster.count('searches judged');
   }
 
   /** The cluster has said so. */

@@ -1,8 +1,13 @@
-/** Writers that leak secrets, readers, and an operator who erases records and deletes topics. */
+/** Writers that leak secrets, readers, searchers, and an operator who erases records and deletes topics. */
+import type { ServiceError } from '@grpc/grpc-js';
 import { isLogboomError } from '../../src/lib/base/errors.js';
 import { shardName } from '../../src/lib/base/shards.js';
 import type { AppendBatchResult, RecordFields } from '../../src/client/index.js';
+import type { Connection } from '../../src/client/routing/connection.js';
+import { methods } from '../../src/lib/proto/methods.js';
 import type { ActorPlace } from '../clients/actor.js';
+import type { ReadRecord } from '../clients/records.js';
+import { clientAddressOf } from '../network/addresses.js';
 import type { ErasurePlan } from '../plan.js';
 import { ErasureActor } from './erasure-actor.js';
 import type { ErasureBook, KnownRecord } from './erasure-book.js';
@@ -23,6 +28,9 @@ const deadlineMs = 10_000;
 export class ErasureWorkload extends ErasureActor {
   readonly #plan: ErasurePlan;
   readonly #streams = [kept, shardName(kept, 1), expiring];
+  /** Retention leaves these whole. */
+  readonly #searched = [kept, shardName(kept, 1)];
+  #connection: Connection | undefined;
   readonly #batches: SentBatch[] = [];
   #records = 0;
 
@@ -32,7 +40,7 @@ export class ErasureWorkload extends ErasureActor {
   }
 
   async run(): Promise<void> {
-    const { retentionBytes, localBytes } = this.#plan;
+    const { retentionBytes, localBytes, searchEveryMs } = this.#plan;
     const limits = { ifNotExists: true, ...(localBytes > 0 && { localBytes }) };
     await this.#insist(() => this.client.topics.create(kept, { ...limits, shards: 2 }));
     await this.#insist(() => this.client.topics.create(expiring, { ...limits, retentionBytes }));
@@ -42,9 +50,11 @@ export class ErasureWorkload extends ErasureActor {
       this.#every(3 * this.#plan.eraseEveryMs, () => this.#deleteTopic()),
       this.#every(300, () => this.#read(this.#recordToRead())),
       this.#eraseInMerges(),
+      searchEveryMs !== undefined && this.#every(searchEveryMs, () => this.#search(this.random.pick(this.#searched))),
       this.#every(4000, () => this.#repeat()),
       this.#every(200, async () => this.book.openErasures.length > 0 && this.list()),
     ]);
+    this.#connection?.close();
     await this.client.close();
   }
 
@@ -102,6 +112,8 @@ export class ErasureWorkload extends ErasureActor {
     const { id } = await client.erasures.erase(queryOf(streams, erased, book), { deadlineMs });
     book.returned(id, erased, expired);
     this.cluster.count('expired records in erasures', expired.length);
+    // This is when a follower is most likely to lack the erasure.
+    if (this.#plan.searchEveryMs !== undefined) await this.#search(random.pick(this.#searched));
     for (const record of random.shuffled(erased).slice(0, 3)) await this.#read(record);
   }
 
@@ -149,6 +161,41 @@ export class ErasureWorkload extends ErasureActor {
         ? (await client.context(stream, seq, { before: limit, after: 2, sameProducer: random.chance(0.5) })).records
         : client.readPage(stream, { fromSeq: seq, limit, reverse: random.chance(0.3) }),
     );
+  }
+
+  /** Pins a shard as a query does, and has any node search it. */
+  async #search(stream: string): Promise<void> {
+    const { random, cluster } = this;
+    const connection = (this.#connection ??= this.connect(this.startProcess()));
+    const beganAtMs = cluster.world.nowMs;
+    const pinned = await connection.unary(methods.GetStream, { name: stream }, { idempotent: true });
+    const { epoch, nextSeq = 0, erasedLsn } = pinned.stream ?? {};
+    const range = { fromSeq: Math.max(0, nextSeq - random.integer(10, 100)), toSeq: nextSeq };
+    const { request, response } = methods.SearchShard;
+    const asked = request.encode({
+      stream,
+      epoch,
+      erasedLsn,
+      ...range,
+      query: '{}',
+      hits: { limit: 1000, maxBytes: 2 ** 20 },
+    });
+    const address = clientAddressOf(random.pick(cluster.nodes).id);
+    const call = connection.serverStream(methods.SearchShard, asked, { address, partition: undefined }, deadlineMs);
+    const hits: ReadRecord[] = [];
+    let hasGaps = false;
+    try {
+      for await (const bytes of call) {
+        const message = response.decode(bytes as Buffer);
+        hits.push(...message.hits.map(({ seq, hit }) => ({ seq, value: String(hit) })));
+        hasGaps ||= message.gaps.length > 0;
+      }
+    } catch (failure) {
+      const error = connection.errorOfStream(call, failure as ServiceError, address);
+      if (isLogboomError(error, 'PARTITION_NOT_FOUND')) return;
+      throw error;
+    }
+    if (!hasGaps) this.book.searched(stream, range, hits, beganAtMs);
   }
 
   /** Retention makes a stream forget its batches, so those of `expiring` are not sent again. */

@@ -48,4 +48,11 @@ export const mergingMutants = {
       ),
     ],
   },
+  'lost-share-is-forgotten': {
+    description: 'a search does not take back the share of a replica that is lost or late',
+    provenBy: 'searches-find-each-record-once',
+    patches: [
+      replace('src/services/query/shard/share-jobs.ts', 'return this.#pending.frontier.add(parts);', 'return;'),
+    ],
+  },
 } satisfies Record<string, ProvenMutant>;

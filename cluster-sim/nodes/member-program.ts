@@ -19,6 +19,7 @@ import type { ClusterMember } from '../../src/server/cluster/cluster-member.js';
 import type { ManagerOptions } from '../../src/server/cluster/common/partition-options.js';
 import { inProcessSegmentCodec } from './in-process-codec.js';
 import { cutOffMs } from '../access/access-book.js';
+import { startShardSearch } from '../erasure/shard-search.js';
 import { simulatedSearch } from '../erasure/simulated-search.js';
 import { exportsLocation } from '../exports/export-world.js';
 import { clientAddressOf, clientPortOf, linkAddressOf } from '../network/addresses.js';
@@ -158,6 +159,10 @@ export class MemberProgram implements ServerProgram {
       exportPorts: this.#cluster.exports?.portsOf(environment.clock, grpcMachine.endpoint.inProcess),
       alertPorts: this.#cluster.alerts?.portsOf(environment.clock),
       erasureSearch: () => simulatedSearch,
+      ...(plan.erasure?.searchEveryMs !== undefined && {
+        startSearch: (parts) =>
+          startShardSearch(parts, this.#cluster.random(`search ${id}`), (what) => this.#cluster.count(what)),
+      }),
       storeProvider: new NodeStores({ provider: stores, disk, mutant }),
       segmentCodec: this.#segmentCodec(environment),
       connectRepository: (clusterId, pin) =>

@@ -318,7 +318,7 @@ class NodeProcess implements RunningNode {
       alertPorts: alertPortsOf(configuration, this.#queryWorkers, () => this.#listeners?.addresses.api),
       erasureSearch: (parts, pass) => nodeSearch({ ...parts, workers: this.#queryWorkers }, pass),
       startArchives: (parts) => new ArchiveService({ ...parts, workers: this.#queryWorkers }),
-      startSql: (parts, { index }) => new SqlService({ ...parts, workers: this.#queryWorkers }, index),
+      startSql: (parts, { index, peers }) => new SqlService({ ...parts, workers: this.#queryWorkers }, index, peers),
       onApi: () => this.#startListeners(security),
       onReplay: (progress) => this.#replay.report(progress),
       onFatal: (error, what) => this.#onFatal(error, what),

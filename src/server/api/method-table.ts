@@ -327,7 +327,7 @@ export const methodTable: MethodTable = {
   },
   SelectShardRanges: {
     requires: onStream('read'),
-    route: routes.streamLeader({ isIdempotent: true }),
+    route: routes.streamLeaderOrShare,
   },
   LoadShardRange: {
     requires: onStream('read'),

@@ -39,6 +39,10 @@ export const streamLeader =
   ({ forwarding }, name, local) =>
     forwarding.bytes({ name, ...how }, local);
 
+/** Routes like `streamLeader`, except for a share of a scan, which is meant for this node's replica. */
+export const streamLeaderOrShare: Route<{ readonly isShare: boolean }> = (services, name, local, request) =>
+  request.isShare ? local : streamLeader({ isIdempotent: true })(services, name, local, request);
+
 /** Routes like `streamLeader`. `instead` serves the request if the leader's release has no topics. */
 export const topicLeader =
   <Request>(

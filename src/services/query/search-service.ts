@@ -5,6 +5,7 @@ import type { Workers } from '../../lib/platform/worker-pool.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import type { SearchIndex } from './common/segments.js';
 import type { QueryParts } from './common/parts.js';
+import { Peers } from './common/peers.js';
 import { fanOutMethods } from './fan-out/fan-out.js';
 import { filteredTails } from './follow/filtered-tail.js';
 import { sourceContexts } from './follow/source-context.js';
@@ -16,6 +17,7 @@ import { Searcher } from './shard/searcher.js';
 export interface SearchService {
   readonly methods: ServiceMethods<'QueryService'>;
   readonly index: SearchIndex;
+  readonly peers: Peers;
   /** See `Indexer.purge`. */
   purge(lsns: ReadonlyMap<number, number>): PurgeProgress;
   stop(): Promise<void>;
@@ -28,7 +30,8 @@ export function startSearch(parts: QueryParts, indexWorkers: Workers): SearchSer
   const index = new Indexer({ ...parts, workers: indexWorkers, router, isSealing });
   index.run();
   const searcher = new Searcher({ ...parts, index, clock: parts.environment.clock });
-  const { runs, ...fanOut } = fanOutMethods(parts, searcher);
+  const peers = new Peers(parts);
+  const { runs, ...fanOut } = fanOutMethods(parts, searcher, peers);
   return {
     methods: {
       ...fanOut,
@@ -38,6 +41,7 @@ export function startSearch(parts: QueryParts, indexWorkers: Workers): SearchSer
       getSourceContext: sourceContexts(parts),
     },
     index,
+    peers,
     purge: (lsns) => index.purge(lsns),
     stop: () => index.stop(),
   };

@@ -6,6 +6,7 @@ import { LocalCall, pulled } from '../../server/api/local-call.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { assert } from '../../lib/base/assert.js';
 import { SqlFormat, type ExecuteSqlRequest, type SqlValue } from '../../lib/proto/generated/logboom/v1/sql.js';
+import type { Peers } from '../query/common/peers.js';
 import type { SearchIndex } from '../query/common/segments.js';
 import { isInRepository } from '../query/fan-out/open-shard.js';
 import { invalidField } from '../query/fan-out/requests.js';
@@ -38,8 +39,8 @@ export class SqlService implements SqlEngine {
   readonly #parts: TableParts;
   readonly #statements: Statements;
 
-  constructor(parts: TableParts, index: SearchIndex) {
-    const local = new LocalShards(parts, index);
+  constructor(parts: TableParts, index: SearchIndex, peers: Peers) {
+    const local = new LocalShards(parts, index, peers);
     const aggregations = new Semaphore(aggregationsMax);
     this.#parts = parts;
     this.#statements = new Statements(parts, local);
@@ -54,10 +55,11 @@ export class SqlService implements SqlEngine {
           return sink.write(execution.encoding.kind === 'rows' ? event.bytes : { data: event.bytes, done: false });
         });
       },
-      selectShardRanges: async (request, { signal, onFinished }) => {
+      selectShardRanges: async (request, context) => {
+        const { signal, onFinished } = context;
         if (request.aggregation === undefined) return local.select(request, signal);
         const release = await aggregations.acquire(1, signal);
-        return local.aggregate(request, signal).finally(() => onFinished(release));
+        return local.aggregate(request, context).finally(() => onFinished(release));
       },
       loadShardRange: async (request, { signal, onFinished }) => {
         const { readBudget, remoteReadBudget } = parts.services;

@@ -1,7 +1,8 @@
 /** Queries in a cluster of three processes, with nodes that die or hang, and under the heaviest load. */
 import { expect, test } from 'vitest';
 import { shardName } from '../../../src/lib/base/shards.js';
-import type { LogboomClient } from '../../../src/client/index.js';
+import type { LogboomClient, HitPage } from '../../../src/client/index.js';
+import { eventually } from '../../support/patience.js';
 import { isSoak, rounds } from '../../support/rounds.js';
 import { RawClient, authorizationOf, reasonOfError } from '../../support/secured-node.js';
 import { startTestNode } from '../../support/test-node.js';
@@ -119,6 +120,92 @@ test('pages are exact among equal times while appends go on and a leader is kill
     }),
     expect(search.page('{} |= "1234"', { pageToken })).resolves.toMatchObject({ hits, gaps: [] }),
   ]);
+});
+
+test("shared searches and statements equal the leader's own through a merge, an erasure and a kill", async () => {
+  const sealing = { segmentBatches: 2, intervalMs: 50, mergeIntervalMs: 100, segmentBytes: '64KiB' };
+  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1, sealing, query: { blockBytes: '4KiB' } });
+  await cluster.start();
+  const client = cluster.client({ deadlineMs: 30_000 });
+  await eventually(() => client.topics.create('web', { ifNotExists: true }));
+  const sum = async (host: ServerHost, name: string, labels?: string): Promise<number> =>
+    (await host.metrics()).sum(name, labels);
+  const lineOf = (seq: number): string => `${seq % 97 === 0 ? 'rare' : 'usual'} id=${seq} ${seq.toString(2).repeat(9)}`;
+  let [total, kept] = [0, [] as number[]];
+  async function append(batches: number): Promise<void> {
+    for (const end = total + 100 * batches; total < end; total += 100) {
+      const seqs = Array.from({ length: 100 }, (_, at) => total + at);
+      const records = seqs.map((seq) => ({ value: lineOf(seq), timestampNanos }));
+      await client.append('web', records, { producer: { id: 'fill', firstRecordNumber: total } });
+      kept.push(...seqs);
+    }
+  }
+  // These filters are slow, and pass every line. A fast machine needs more of them for a search to be large.
+  let weight = 1;
+  const slow = (): string => Array.from({ length: weight }, (_, at) => `!~ "1[01]{${14 + at}}[^01]"`).join(' ');
+  const slowSql = (): string => `logql_matches(line, attributes, '{} ${slow()}')`;
+  type Check = (host: ServerHost, stale: boolean) => Promise<void>;
+  const rare = (): number[] => kept.filter((seq) => seq % 97 === 0);
+  const checks: Check[] = [
+    async (host, stale) => {
+      const query = `sum(count_over_time({} ${slow()} [1s]))`;
+      const { series } = await host.client().search.metrics(query, { endNanos: timestampNanos, stale });
+      expect(series).toMatchObject([{ values: [kept.length] }]);
+    },
+    async (host, stale) => {
+      const found: number[] = [];
+      for (let pageToken: string | undefined = ''; pageToken !== undefined;) {
+        const options = { limit: 50, pageToken, stale, ...(found.length > 0 && { budgetMs: 150 }) };
+        const page: HitPage = await host.client().search.page(`{} ${slow()} !~ "^[s-z]"`, options);
+        found.push(...page.hits.map(({ seq }) => seq));
+        pageToken = page.nextPageToken;
+      }
+      expect(found).toEqual(rare());
+    },
+    async (host, stale) => {
+      const { rows } = await host.client().sql.query(`SELECT count(*) AS n FROM web WHERE ${slowSql()}`, { stale });
+      expect(rows).toEqual([{ n: kept.length }]);
+    },
+    async (host, stale) => {
+      const statement = `SELECT seq, line FROM web WHERE ${slowSql()} AND line LIKE 'rare%'`;
+      const { rows } = await host.client().sql.query(statement, { stale });
+      expect(rows).toEqual(rare().map((seq) => ({ seq, line: lineOf(seq) })));
+    },
+  ];
+  /** A stale request stays on its node. */
+  async function compare(): Promise<void> {
+    const leader = cluster.node(await leaderOfShard(cluster, client, 0));
+    const sharesDone = (): Promise<number> => sum(leader, 'logboom_query_shares_total', 'outcome="done"');
+    for (const check of checks) {
+      const before = await sharesDone();
+      for (let tries = 0; (await sharesDone()) === before; tries += 1) {
+        expect(tries, `no share of check ${checks.indexOf(check)} was done`).toBeLessThan(20);
+        if (tries > 1) weight = Math.min(4, weight + 1);
+        await check(leader, false);
+      }
+      if (isSoak) await check(leader, true);
+    }
+  }
+
+  for (let round = 0; round < rounds(1, 4); round += 1) {
+    await append(50);
+    const leader = cluster.node(await leaderOfShard(cluster, client, 0));
+    await expect.poll(() => sum(leader, 'logboom_sealing_merges_total')).toBeGreaterThan(0);
+    await compare();
+
+    const follower = cluster.hosts.find((host) => host !== leader)!;
+    const erased = new Set(rare().filter((_, at) => at % 20 === round));
+    // The follower wakes up without the erasure, and is asked for shares at once.
+    follower.process.signal('SIGSTOP');
+    await eventually(() => client.erasures.erase(`{topic="web"} |~ "id=(${[...erased].join('|')}) "`));
+    kept = kept.filter((seq) => !erased.has(seq));
+    follower.process.signal('SIGCONT');
+    await Promise.all(checks.map((check) => check(leader, false)));
+
+    await Promise.all([...checks.map((check) => check(leader, false)), pause(200).then(() => follower.process.kill())]);
+    await checks[0]!(leader, true);
+    if (isSoak) await cluster.start();
+  }
 });
 
 test('a shard whose only node is dead fails the query, or is a gap when partial results are allowed', async () => {

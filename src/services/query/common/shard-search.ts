@@ -4,7 +4,9 @@ import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryStats } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Direction, StreamView } from '../../../core/streams/index.js';
 import type { QueryBatch, EncodedHit, SeqRange, TimeRange } from './records.js';
+import type { RemoteNode } from '../../../server/cluster/leadership/leaders.js';
 import type { JointSeqs } from './joint-seqs.js';
+import type { Peers } from './peers.js';
 import type { JointRange } from './segments.js';
 
 /** A sealed segment that the repository has. The methods are those of `ColdSegments`. */
@@ -208,6 +210,19 @@ export interface ShardResult {
   readonly rest?: ShardRest | undefined;
 }
 
+/** Sealed records of one shard that another replica searches. The seqs are the shard's own. */
+interface SearchShare {
+  readonly member: ShardMember;
+  /** The ranges are ascending. */
+  readonly ranges: readonly SeqRange[];
+  readonly search: ShardSearch;
+}
+
+export interface SearchSharing {
+  readonly peers: Peers;
+  search(node: RemoteNode, share: SearchShare, signal: AbortSignal): Promise<ShardResult>;
+}
+
 export interface ShardSearchOptions {
   readonly signal: AbortSignal;
   /** The query's own handle on the pool, through which queries share the workers fairly. */
@@ -223,6 +238,8 @@ export interface ShardSearchOptions {
   readonly onRemote?: () => void;
   /** A sealed segment that cannot be read for one of these reasons is a gap. Any other reason fails the search. */
   readonly gapReasons?: readonly string[];
+  /** Without this, the search stays on this node however large it is. */
+  readonly sharing?: SearchSharing | undefined;
 }
 
 export interface ShardSearcher {

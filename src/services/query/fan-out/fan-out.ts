@@ -11,6 +11,7 @@ import { encodeColdResponse } from '../../../server/api/wire/cold-responses.js';
 import { methods } from '../../../lib/proto/methods.js';
 import { encodeHits, inMessages } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
+import type { Peers } from '../common/peers.js';
 import type { ShardSearcher } from '../common/shard-search.js';
 import { Admission } from './admission.js';
 import { countPage, isCount } from './count-page.js';
@@ -27,8 +28,9 @@ import { withTimeLimit } from './time-limit.js';
 export function fanOutMethods(
   parts: QueryParts,
   searcher: ShardSearcher,
+  peers: Peers,
 ): Pick<ServiceMethods<'QueryService'>, 'query' | 'listSources' | 'searchShard'> & { readonly runs: QueryRuns } {
-  const local = new LocalSearches(parts, searcher);
+  const local = new LocalSearches(parts, searcher, peers);
   const runs = new QueryRuns(parts, new RoutedSearches(parts, local));
   const metricParts = { ...parts, largeEvaluations: new Semaphore(Math.max(1, parts.configuration.query.threads - 1)) };
   return {

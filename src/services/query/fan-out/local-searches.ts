@@ -8,6 +8,7 @@ import type { SearchShardRequest } from '../../../lib/proto/generated/logboom/v1
 import type { Init } from '../../../lib/proto/codec.js';
 import { methods, type ResponseOf } from '../../../lib/proto/methods.js';
 import type { QueryParts } from '../common/parts.js';
+import type { Peers } from '../common/peers.js';
 import { noSearchStats } from '../common/shard-search.js';
 import type {
   SamplesSearch,
@@ -21,9 +22,10 @@ import { leavesOf } from '../logql/leaves.js';
 import { mergeSamplesTask } from '../shard/pool-tasks.js';
 import { Admission, type QueryPermit } from './admission.js';
 import { Loads } from './loads.js';
-import { holdsShard, openShards } from './open-shard.js';
+import { holdsShard, isInRepository, openShards } from './open-shard.js';
 import { parseInWorker } from './plan.js';
 import { withProgress } from './progress.js';
+import { sharingOf } from './remote-search.js';
 import { invalidField } from './requests.js';
 import { pinnedShardsOf, shardBudgetOf, shardResponsesOf, shardSearchOf } from './shard-messages.js';
 import { shardsAtOnce } from './shard-searches.js';
@@ -34,10 +36,12 @@ import type { TimeRange } from '../common/records.js';
 import { leafAt } from '../metrics/push-down.js';
 import { timeOfLeaf } from '../metrics/windows.js';
 
-export interface AdmittedSearch extends Pick<
-  ShardSearchOptions,
-  'signal' | 'onProgress' | 'gapReasons' | 'untilNanos' | 'budget'
-> {
+export interface AdmittedSearch
+  extends
+    Pick<ShardSearchOptions, 'signal' | 'onProgress' | 'gapReasons' | 'untilNanos' | 'budget'>,
+    Pick<CallContext, 'authorization' | 'deadlineUnixMs'> {
+  /** If set, no other replica gets a share of the search. */
+  readonly staysHere?: boolean;
   readonly permit: QueryPermit;
   /** The search awaits this before it takes much memory. Without it, the search does not wait. */
   readonly awaitSlot?: () => Promise<void>;
@@ -46,16 +50,21 @@ export interface AdmittedSearch extends Pick<
 export class LocalSearches {
   readonly #parts: QueryParts;
   readonly #searcher: ShardSearcher;
-  /** Searches for other nodes have their own permits. A holder never waits for another node, so nodes cannot deadlock. */
+  readonly #peers: Peers;
+  /**
+   * Searches for other nodes have their own permits. A holder waits for another node only until it takes its share back, so
+   * nodes cannot deadlock.
+   */
   readonly #admission: Admission;
   readonly #loads = new Loads();
   readonly #runningGauge: Gauge;
   #running = 0;
 
-  constructor(parts: QueryParts, searcher: ShardSearcher) {
+  constructor(parts: QueryParts, searcher: ShardSearcher, peers: Peers) {
     const { concurrent, waiting, resultBytes } = parts.configuration.query;
     this.#parts = parts;
     this.#searcher = searcher;
+    this.#peers = peers;
     this.#admission = new Admission({
       workers: parts.workers,
       permits: concurrent * shardsAtOnce.large,
@@ -89,6 +98,7 @@ export class LocalSearches {
         onRemote,
         untilNanos,
         budget,
+        sharing: options.staysHere === true ? undefined : sharingOf(this.#parts, this.#peers, options),
       });
     } finally {
       this.#runningGauge.set((this.#running -= shards.length));
@@ -109,6 +119,7 @@ export class LocalSearches {
         outer.onRead?.(stream);
       }
       const search = shardSearchOf(request, configuration.query);
+      if (request.isShare) this.#requireFit(request, search);
       const budget = shardBudgetOf(request, environment.clock.monotonicMs());
       const write = (message: Init<ResponseOf<'SearchShard'>>): Promise<void> =>
         orAborted(sink.write(methods.SearchShard.response.encode(message)), signal);
@@ -135,6 +146,9 @@ export class LocalSearches {
                 gapReasons,
                 permit,
                 budget,
+                authorization: outer.authorization,
+                deadlineUnixMs: outer.deadlineUnixMs,
+                staysHere: request.isShare,
               });
               if (search.type !== 'samples' || request.samples?.packedSums === true) return found;
               const asJson = request.samples?.binary === true ? ('sums' as const) : true;
@@ -155,6 +169,17 @@ export class LocalSearches {
         ? search.type === 'hits' || search.type === 'shapes' || (search.type === 'sources' && query.stages.length === 0)
         : search.type === 'samples' && search.leaf < leavesOf(query).length;
     if (!fits) throw invalidField('query', `does not fit a search for ${search.type}`);
+  }
+
+  /** Refuses a share that this node's own limits would cut, or that it would have to fetch from the repository. */
+  #requireFit({ stream, fromSeq, hits, sources }: SearchShardRequest, search: ShardSearch): void {
+    const isCut =
+      (search.type === 'hits' && (search.limit !== hits?.limit || search.bytesMax !== hits.maxBytes)) ||
+      (search.type === 'sources' && search.limit !== sources?.limit);
+    if (isCut) throw invalidField('is_share', "is set for a search beyond this node's limits");
+    // The oldest records leave a disk first.
+    if (isInRepository(this.#parts, stream, fromSeq))
+      throw new LogboomError('SEGMENT_UNAVAILABLE', 'this replica has the records of the share only in the repository');
   }
 
   /** SearchShard is never forwarded to a leader, and keeps the reason that release 0.2.0 gives. */

@@ -1,26 +1,25 @@
 /**
  * Routes the search of a shard to a replica. The leader is tried first, which spreads a query over the nodes. If that
- * fails, the local replica is used if it has the range, and otherwise the next leader.
+ * fails, the local replica is used if it has the range, and otherwise the next leader. The replica that searches
+ * may give shares to the others (`shard/share-jobs.ts`).
  */
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { StaleView } from '../../../server/api/common/stale-view.js';
 import { isUnknownMethod } from '../../../server/api/topics/released-leader.js';
-import { linkAbort } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { fourthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { leaderWaitMs, type LeaderRoute, type RemoteNode } from '../../../server/cluster/leadership/leaders.js';
-import { methods } from '../../../lib/proto/methods.js';
 import type { QueryParts } from '../common/parts.js';
 import type { ShardResult, ShardSearch, SearchStats } from '../common/shard-search.js';
 import { isUnreadable } from '../../../core/streams/index.js';
 import type { LocalSearches, AdmittedSearch } from './local-searches.js';
-import { budgetMessageOf, shardRequestOf, ShardResponses } from './shard-messages.js';
+import { searchAt } from './remote-search.js';
+import { budgetMessageOf, shardRequestOf } from './shard-messages.js';
 import { isUnreachable, finalErrorOf, type PinnedShard, type ShardGroup } from './shards.js';
 
-export interface RoutedSearch
-  extends AdmittedSearch, Pick<CallContext, 'authorization' | 'deadlineUnixMs' | 'staleView'> {
+export interface RoutedSearch extends AdmittedSearch, Pick<CallContext, 'staleView'> {
   /** Several shards must be a group of `groupsOf`. */
   readonly shards: readonly PinnedShard[];
   readonly search: ShardSearch;
@@ -31,8 +30,6 @@ export interface RoutedSearch
 /** A group is prepared in one turn of the event loop, and its names go into one message. */
 const groupShardsMax = 4096;
 const retryAfterMs = 100;
-/** A node that searches sends a message several times a second. */
-const silenceMsMax = 5000;
 
 export class RoutedSearches {
   readonly #parts: QueryParts;
@@ -131,7 +128,8 @@ export class RoutedSearches {
     const { shards, search, gapReasons = [] } = call;
     const missing = shards.find((shard) => !view.hasReplicaOf(shard.stream) || !this.#local.holds(shard));
     if (missing !== undefined) throw view.shardMissing(missing.stream);
-    return this.#local.search(shards, search, { ...call, gapReasons: [...gapReasons, 'SEGMENT_UNAVAILABLE'] });
+    const reasons = [...gapReasons, 'SEGMENT_UNAVAILABLE'];
+    return this.#local.search(shards, search, { ...call, gapReasons: reasons, staysHere: true });
   }
 
   async #attempt(call: RoutedSearch, partition: PartitionId): Promise<ShardResult> {
@@ -163,51 +161,19 @@ export class RoutedSearches {
   }
 
   async #searchAt(node: RemoteNode, partitionId: PartitionId, call: RoutedSearch): Promise<ShardResult> {
-    const { environment, cluster } = this.#parts;
-    const { path, request, response } = methods.SearchShard;
-    const { authorization, deadlineUnixMs } = call;
     await call.awaitSlot?.();
     const search =
       call.search.type === 'hits' && call.untilNanos ? { ...call.search, untilNanos: call.untilNanos() } : call.search;
-    const controller = new AbortController();
-    const unlink = linkAbort(controller, call.signal);
-    const lost = (): LogboomError =>
-      new LogboomError('NODE_UNREACHABLE', `node ${node.nodeId} (${node.address}) has stopped answering`);
-    const watch = (): { cancel(): void } => environment.clock.setTimer(silenceMsMax, () => controller.abort(lost()));
-    let silence = watch();
-    const responses = new ShardResponses();
-    const write = (message: Buffer): Promise<void> => {
-      silence.cancel();
-      silence = watch();
-      call.permit.hold(message.length);
-      const decoded = response.decode(message);
-      if (decoded.readsRepository) call.permit.onRemote();
-      responses.add(decoded);
-      call.onProgress(responses.work);
-      return Promise.resolve();
-    };
-    // The replica has the range whoever leads, so a change of leaders ends no search.
-    const how = { path, partitionId, isIdempotent: true, outlivesLeadership: true, authorization, deadlineUnixMs };
-    try {
-      const budget = call.budget && budgetMessageOf(call.budget, environment.clock.monotonicMs());
-      const bytes = request.encode({
-        ...shardRequestOf(call.shards, search),
-        budget,
-        gapReasons: call.gapReasons ?? [],
-      });
-      await cluster.remote.stream(node, { ...how, signal: controller.signal }, bytes, { write });
-    } finally {
-      silence.cancel();
-      unlink();
-    }
-    if (responses.result === undefined) throw lost();
+    const budget = call.budget && budgetMessageOf(call.budget, this.#parts.environment.clock.monotonicMs());
+    const request = { ...shardRequestOf(call.shards, search), budget, gapReasons: call.gapReasons ?? [] };
+    const result = await searchAt(this.#parts, node, request, { ...call, partitionId });
     // Leadership may have passed to a node of an earlier release, which has searched only the first shard.
-    if (responses.result.restFromSeqs.length !== call.shards.length)
+    if (result.restFromSeqs.length !== call.shards.length)
       throw new LogboomError('UNIMPLEMENTED', `node ${node.nodeId} searches only one shard at a time`);
     // Such a node also ignores a backlog, and has counted records again that earlier pages had.
-    if (search.type === 'samples' && call.budget?.backlog !== undefined && responses.result.rest === undefined)
+    if (search.type === 'samples' && call.budget?.backlog !== undefined && result.rest === undefined)
       throw new LogboomError('UNIMPLEMENTED', `node ${node.nodeId} cannot continue a count until it is upgraded`);
-    return responses.result;
+    return result;
   }
 }
 

@@ -5,6 +5,7 @@ import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { jointSeqsOf, shardAt, type JointSeqs, type ShardName } from '../common/joint-seqs.js';
 import type { SeqRange } from '../common/records.js';
 import { shifted } from '../common/spans.js';
+import type { StreamView } from '../../../core/streams/index.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 
 /** The shards of one query are limited, because shard lists and tokens are handled on the thread that runs consensus. */
@@ -52,6 +53,14 @@ export const shardOf = (stream: string): ShardName => ({
   topic: topicOfStream(stream),
   index: shardIndexOf(stream),
 });
+
+/**
+ * Pins a range of a stream here for another replica. The erasures are those that this replica has applied, because a page token
+ * may be older than some that this replica would hide.
+ */
+export function pinnedShareOf({ name, epoch, erasures }: StreamView, { fromSeq, toSeq }: SeqRange): PinnedShard {
+  return { ...shardOf(name), epoch, firstSeq: fromSeq, nextSeq: toSeq, erasedLsn: erasures.lastLsn };
+}
 
 const unreachable: ReadonlySet<Reason> = new Set([
   'NOT_LEADER',

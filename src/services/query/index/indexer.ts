@@ -15,7 +15,7 @@ import type { DiskSpace } from '../../../core/disk-space/disk-space.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import type { Configuration } from '../../../server/config/index.js';
-import type { TimeRange } from '../common/records.js';
+import type { SeqRange, TimeRange } from '../common/records.js';
 import type {
   JointRange,
   JointSegments,
@@ -24,6 +24,7 @@ import type {
   SearchScope,
   SearchSegment,
 } from '../common/segments.js';
+import { gapsOf } from '../common/spans.js';
 import { blocks, fileWeightMaxOf, finalWeightOf, intervals, toBeMerged } from './build-choice.js';
 import { Catalog, unlessUnavailable, type IndexedReplica } from './catalog.js';
 import { FileBuilder } from './file-builder.js';
@@ -131,7 +132,7 @@ export class Indexer implements SearchIndex {
 
   async segmentsOf(stream: StreamView, scope: SearchScope): Promise<readonly ListedSegment[]> {
     await this.#open();
-    return find(this.#searched(stream), stream)?.segmentsIn(scope) ?? [];
+    return find(this.#searched(stream, scope.range), stream)?.segmentsIn(scope) ?? [];
   }
 
   async jointSegmentsOf(ranges: readonly JointRange[], time: TimeRange | undefined): Promise<JointSegments> {
@@ -155,10 +156,12 @@ export class Indexer implements SearchIndex {
   }
 
   /** Returns undefined if the replica cannot be read, which the search then runs into itself. */
-  #searched({ name }: StreamView): IndexedReplica | undefined {
+  #searched({ name, id }: StreamView, range?: SeqRange): IndexedReplica | undefined {
     try {
       const own = this.#catalog.track(this.#parts.router.replicaOfStream(name));
-      own.searchedAtMs = this.#rule.clock.monotonicMs();
+      // A follower that only takes shares of sealed records needs no index of the newest ones.
+      const isSealed = range !== undefined && gapsOf(range, own.find(id)?.sealed.ranges ?? []).length === 0;
+      if (!isSealed) own.searchedAtMs = this.#rule.clock.monotonicMs();
       return own;
     } catch (error) {
       return unlessUnavailable(error);

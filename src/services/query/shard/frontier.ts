@@ -52,6 +52,11 @@ export class Frontier {
     return removed;
   }
 
+  /** Returns up to `count` parts, the next one first. */
+  peek(count: number): ShardPart[] {
+    return this.#parts.slice(-count).reverse();
+  }
+
   take(): ShardPart | undefined {
     return this.#parts.pop();
   }

@@ -1,6 +1,6 @@
 /** Collects the hits, partial aggregates, statistics and gaps of a search pass, and tells which parts can still change them. */
 import type { LogboomError } from '../../../lib/base/errors.js';
-import type { SeqRange, TimeRange } from '../common/records.js';
+import type { EncodedHit, SeqRange, TimeRange } from '../common/records.js';
 import {
   lostGap,
   noSearchStats,
@@ -77,6 +77,17 @@ export class ResultBuilder {
     this.#page?.add(unpackHits(hits));
     this.#page?.settle();
     this.#page?.leaveOutRest(restFromSeqs);
+  }
+
+  /** @param restFromSeq is the lowest seq that the other replica has left out, if any */
+  addSharedHits(hits: readonly EncodedHit[], restFromSeq: number | undefined): void {
+    this.#page?.add(hits);
+    this.#page?.settle();
+    if (restFromSeq !== undefined) this.#page?.leaveOut(restFromSeq);
+  }
+
+  addStats(work: SearchStats): void {
+    for (const name of Object.keys(noSearchStats) as (keyof SearchStats)[]) this.stats[name] += work[name];
   }
 
   addLost(part: BatchesPart): void {

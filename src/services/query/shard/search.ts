@@ -11,6 +11,7 @@ import type { PassContext } from './pass-context.js';
 import { PendingParts, type SegmentPolicy } from './pending-parts.js';
 import { ResultBuilder } from './result-builder.js';
 import { SegmentJobs } from './segment-jobs.js';
+import { ShareJobs } from './share-jobs.js';
 
 /** The number of segments that are read from the repository at once. Their jobs mostly wait, and hold no thread then. */
 const remoteJobsMax = 32;
@@ -26,7 +27,9 @@ export class SearchPass {
   readonly #batches: BatchJobs;
   readonly #budget: PassBudget | undefined;
   readonly #wantsHits: boolean;
+  #shares: ShareJobs | undefined;
   #jobs = 0;
+  #shareJobs = 0;
   /** These jobs are not counted in `#jobs`. */
   readonly #remoteJobs = { running: 0, ended: 0 };
   #reportedMs = -Infinity;
@@ -49,6 +52,8 @@ export class SearchPass {
   /** @throws SegmentFailed, and as `ShardSearcher` */
   async run(): Promise<ShardResult> {
     await this.#pending.list();
+    const { sharing } = this.#context.caller;
+    this.#shares = sharing && new ShareJobs(this.#context, sharing, this.#walks, this.#result, this.#pending);
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
       this.#startJobs();
@@ -74,11 +79,24 @@ export class SearchPass {
    */
   #startJobs(): void {
     try {
+      this.#startShares();
       this.#startWhatFits();
     } catch (error) {
       this.#stop.abort(error);
     }
-    if (this.#jobs + this.#remoteJobs.running === 0) this.#onIdle();
+    if (this.#jobs + this.#remoteJobs.running > 0) return;
+    if (this.#shareJobs === 0) this.#onIdle();
+    else this.#shares?.onIdle();
+  }
+
+  /** Other replicas choose first, because a local task takes more segments than it begins. */
+  #startShares(): void {
+    if (this.#shares === undefined || this.#context.signal.aborted) return;
+    this.#budget?.enforce();
+    for (const job of this.#shares.update()) {
+      this.#shareJobs += 1;
+      this.#whenEnded(job, () => (this.#shareJobs -= 1));
+    }
   }
 
   #startWhatFits(): void {
@@ -110,7 +128,7 @@ export class SearchPass {
   #hasCapacity(part: ShardPart, isRemote: boolean): boolean {
     const { running, ended } = this.#remoteJobs;
     // The first remote job waits for the local ones, so a page that local files can fill costs no request.
-    if (isRemote && this.#wantsHits && ended === 0) return this.#jobs + running === 0;
+    if (isRemote && this.#wantsHits && ended === 0) return this.#jobs + this.#shareJobs + running === 0;
     if (isRemote && part.type !== 'batches')
       return running < (this.#wantsHits ? Math.min(remoteJobsMax, 2 * ended) : remoteJobsMax);
     // There is one more job than there are threads, so that one job loads while the others are scanned.

@@ -2,7 +2,6 @@
 import { assert } from '../../../lib/base/assert.js';
 import { isUnreadable } from '../../../core/streams/index.js';
 import type { FetchedFile } from '../../../lib/base/ports/segment-codec.js';
-import { noSearchStats, type SearchStats } from '../common/shard-search.js';
 import { overlap } from '../common/spans.js';
 import type { LeftBlocks, SegmentsOutput } from '../scan/segment-search.js';
 import type { SegmentPart } from './parts.js';
@@ -117,8 +116,7 @@ export class SegmentJobs {
   }
 
   async #addOutput(output: Searched, begun: readonly SegmentPart[], left: readonly SegmentPart[]): Promise<void> {
-    for (const name of Object.keys(noSearchStats) as (keyof SearchStats)[])
-      this.#result.stats[name] += output.work[name];
+    this.#result.addStats(output.work);
     for (const { records } of begun) this.#result.stats.recordsDone += records;
     for (const { records } of left) this.#result.stats.recordsDone -= records;
     this.#result.addHits(output);

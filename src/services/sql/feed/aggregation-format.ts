@@ -1,5 +1,5 @@
 /**
- * The formats in which a node asks another for aggregated rows, and gets them. A request is `WantedColumns` as JSON. A node
+ * The formats in which a node asks another for rows, and gets them. A request is `WantedColumns` as JSON. A node
  * declines one that has a field which it does not know, so a change to either format must add a field to the request.
  */
 import * as z from 'zod';
@@ -18,19 +18,23 @@ const input = z.discriminatedUnion('kind', [
 ]);
 const request = z.strictObject({
   time: z.boolean(),
-  appendTime: z.literal(false),
+  appendTime: z.boolean(),
   line: z.boolean(),
   attributes: z.boolean(),
   attributeNames: z.array(name).max(inputsMax).optional(),
-  reduction: z.strictObject({
-    inputs: z.array(input).max(inputsMax),
-    kept: z.strictObject({ line: z.literal(false), attributes: z.literal(false) }),
-    grouping: z.strictObject({
-      grainMs: z.int().min(0),
-      cutsMs: z.array(z.number()).max(cutsMax),
-      hasExtremes: z.boolean(),
-    }),
-  }),
+  reduction: z
+    .strictObject({
+      inputs: z.array(input).max(inputsMax),
+      kept: z.strictObject({ line: z.boolean(), attributes: z.boolean() }),
+      grouping: z
+        .strictObject({
+          grainMs: z.int().min(0),
+          cutsMs: z.array(z.number()).max(cutsMax),
+          hasExtremes: z.boolean(),
+        })
+        .optional(),
+    })
+    .optional(),
 });
 /** The request is parsed on the thread that runs consensus. */
 const requestLengthMax = 2 ** 16;

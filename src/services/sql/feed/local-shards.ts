@@ -11,9 +11,10 @@ import type {
   SelectShardRangesResponse,
 } from '../../../lib/proto/generated/logboom/v1/sql.js';
 import type { QueryParts } from '../../query/common/parts.js';
+import type { Peers } from '../../query/common/peers.js';
 import type { SeqRange } from '../../query/common/records.js';
 import type { SearchIndex } from '../../query/common/segments.js';
-import { lostGap } from '../../query/common/shard-search.js';
+import { isRemoteAt, lostGap } from '../../query/common/shard-search.js';
 import { openShard } from '../../query/fan-out/open-shard.js';
 import { timeOf } from '../../query/fan-out/requests.js';
 import { pinnedShardOf } from '../../query/fan-out/shard-messages.js';
@@ -24,7 +25,8 @@ import { selectSeqsTask } from '../../query/shard/pool-tasks.js';
 import { loadFirstBatches, partsInOrder, readSegment } from '../../query/shard/shard-walk.js';
 import { encodeBatches } from '../common/batches.js';
 import { encodeRows, wantedColumnsOf } from './aggregation-format.js';
-import { rowBytesOf, SegmentFeed } from './segment-feed.js';
+import { isTooLarge, rowBytesOf, SegmentFeed } from './segment-feed.js';
+import { SharedReads, type SharingContext } from './shared-reads.js';
 
 /** One call examines at most this many segments, so that the first rows arrive soon. */
 const selectedSegmentsMax = 4;
@@ -34,38 +36,54 @@ const aggregatedMax = { bytes: 8 * 2 ** 20, ms: 2000 };
 export class LocalShards {
   readonly #parts: QueryParts;
   readonly #index: SearchIndex;
+  readonly #peers: Peers;
 
-  constructor(parts: QueryParts, index: SearchIndex) {
+  constructor(parts: QueryParts, index: SearchIndex, peers: Peers) {
     this.#parts = parts;
     this.#index = index;
+    this.#peers = peers;
   }
 
-  /** Creates the feed for one statement. */
-  segmentFeed(signal: AbortSignal, usage: ColdUsage): SegmentFeed {
-    return new SegmentFeed(this.#parts, this.#index, signal, usage);
+  /** Creates the feed for one statement. @param staysHere whether no other replica gets a share of it */
+  segmentFeed(context: SharingContext, usage: ColdUsage, staysHere: boolean): SegmentFeed {
+    const shared = staysHere ? undefined : new SharedReads(this.#parts, this.#peers, context);
+    return new SegmentFeed(this.#parts, this.#index, context.signal, usage, shared);
   }
 
-  /** Answers with aggregated rows for as much of the range's beginning as it can, and otherwise with ranges. */
-  async aggregate(request: SelectShardRangesRequest, signal: AbortSignal): Promise<SelectShardRangesResponse> {
+  /** Answers with rows for as much of the range's beginning as it can, and otherwise with ranges. */
+  async aggregate(request: SelectShardRangesRequest, context: SharingContext): Promise<SelectShardRangesResponse> {
+    const { signal } = context;
     const wanted = wantedColumnsOf(request.aggregation ?? '');
     if (wanted === undefined) return this.select(request, signal);
     const { clock } = this.#parts.environment;
-    const untilMs = clock.monotonicMs() + aggregatedMax.ms;
+    // The giver of a share has a time limit of its own.
+    const untilMs = request.isShare ? Infinity : clock.monotonicMs() + aggregatedMax.ms;
     const shard = pinnedShardOf(request);
+    if (request.isShare) {
+      // A follower may have to catch up.
+      const isRemote = isRemoteAt(await openShard(this.#parts, shard, signal), request.fromSeq);
+      if (isRemote) return { ranges: [], nextSeq: request.fromSeq };
+    }
     const filter = { query: request.query, time: timeOf(request) };
     const range = { fromSeq: request.fromSeq, toSeq: request.toSeq };
     const prefetches = new AbortController();
     const answer = async (stop: AbortSignal): Promise<SelectShardRangesResponse> => {
       // Each prefetch adds listeners.
       setMaxListeners(0, stop);
-      const feed = this.segmentFeed(stop, { requests: 0, bytes: 0, cachedBytes: 0 });
+      const feed = this.segmentFeed(
+        { ...context, signal: stop },
+        { requests: 0, bytes: 0, cachedBytes: 0 },
+        request.isShare,
+      );
       let rows: RowColumns[] = [];
       let nextSeq = range.fromSeq;
       try {
         for await (const chunk of feed.chunks(range, { shard, filter, wanted, mayEndEarly: false })) {
           if (chunk.rows === undefined && nextSeq > range.fromSeq) break;
           if (chunk.rows === undefined) return await this.select({ ...request, toSeq: chunk.toSeq }, signal);
-          rows = rows.concat(chunk.rows);
+          const more = rows.concat(withSeqsRaised(chunk.rows, chunk.fromSeq - range.fromSeq));
+          if (rows.length > 0 && isTooLarge(more)) break;
+          rows = more;
           nextSeq = chunk.toSeq;
           if (rowBytesOf(rows).sent > aggregatedMax.bytes || clock.monotonicMs() > untilMs) break;
         }
@@ -125,6 +143,11 @@ export class LocalShards {
       }
     }
   }
+}
+
+/** The seqs of rows count from the start of their chunk, and those of an answer from the start of the request. */
+function withSeqsRaised(rows: readonly RowColumns[], by: number): readonly RowColumns[] {
+  return by === 0 ? rows : rows.map((columns) => ({ ...columns, seqs: columns.seqs.map((seq) => seq + by) }));
 }
 
 /** A statement that allows a partial result makes a gap of this error. */

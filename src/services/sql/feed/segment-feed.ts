@@ -1,4 +1,4 @@
-/** Reads the rows of one statement from the segments of this node's replicas, in the query pool. */
+/** Reads the rows of one statement from the segments of this node's replicas, in the query pool. Other replicas may read shares. */
 import { FairShare } from '../../../lib/async/fair-queue.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
@@ -9,7 +9,7 @@ import { isRemoteAt, type LocalShard } from '../../query/common/shard-search.js'
 import { recordsIn } from '../../query/common/spans.js';
 import { holdsShard, openShard } from '../../query/fan-out/open-shard.js';
 import type { PinnedShard } from '../../query/fan-out/shards.js';
-import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js';
+import type { RowColumns } from '../../query/scan/row-columns.js';
 import type { RowsInput, RowsOutput } from '../../query/scan/segment-rows.js';
 import { batchesPart, type SegmentPart } from '../../query/shard/parts.js';
 import { readRowsTask } from '../../query/shard/pool-tasks.js';
@@ -20,7 +20,7 @@ import {
   type PlannedPart,
   type ShardWalk,
 } from '../../query/shard/shard-walk.js';
-import type { ScanFilter } from '../common/messages.js';
+import type { ChunkShare, FeedRequest, SharedReads, SharedScan } from './shared-reads.js';
 
 export interface FeedChunk extends SeqRange {
   /** All rows that may match the filter, or undefined if batches must be read instead. */
@@ -31,13 +31,7 @@ export interface FeedChunk extends SeqRange {
 interface PartsRead {
   readonly chunk?: FeedChunk;
   readonly rest: readonly (readonly PlannedPart[])[];
-}
-
-interface FeedRequest {
-  readonly shard: PinnedShard;
-  readonly filter: Pick<ScanFilter, 'query' | 'time'>;
-  readonly wanted: WantedColumns;
-  readonly mayEndEarly: boolean;
+  readonly isOfSegments: boolean;
 }
 
 const mib = 2 ** 20;
@@ -71,14 +65,22 @@ export class SegmentFeed {
   readonly #share = new FairShare();
   readonly #scans = new Semaphore(scansMax);
   readonly #usage: ColdUsage;
-  /** The number of chunks that were prefetched and not yet consumed. */
+  readonly #shared: SharedReads | undefined;
+  /** The number of chunks that this node has prefetched and not yet consumed. */
   #ahead = 0;
 
-  constructor(parts: QueryParts, index: SearchIndex, signal: AbortSignal, usage: ColdUsage) {
+  constructor(
+    parts: QueryParts,
+    index: SearchIndex,
+    signal: AbortSignal,
+    usage: ColdUsage,
+    shared: SharedReads | undefined,
+  ) {
     this.#parts = parts;
     this.#index = index;
     this.#signal = signal;
     this.#usage = usage;
+    this.#shared = shared;
   }
 
   /**
@@ -91,37 +93,60 @@ export class SegmentFeed {
     const isGrouped = request.wanted.reduction?.grouping !== undefined;
     const release = isGrouped ? (): void => {} : this.#scans.tryAcquire(1);
     if (release === undefined) return yield range;
-    const ahead: Promise<PartsRead>[] = [];
     try {
       const local = await openShard(this.#parts, request.shard, this.#signal);
       const walk = { shard: local, index: this.#index, signal: this.#signal, usage: this.#usage };
-      const parts = await partsInOrder(walk, range, { time: request.filter.time, needsText: request.wanted.line });
-      const plan = isGrouped
-        ? joinedPartsOf([...parts], local, this.#parts.configuration.query.threads)
-        : chunkPartsOf(parts, request);
-      const begin = (some: readonly PlannedPart[]): Promise<PartsRead> => {
-        const early = this.#read(some, walk, request);
-        // A failed prefetch matters only if its chunk is requested.
-        early.catch(() => {});
-        return early;
-      };
+      yield* this.#walk(range, walk, request, this.#shared?.scanOf(local, range, request));
+    } finally {
+      release();
+    }
+  }
+
+  async *#walk(
+    range: SeqRange,
+    walk: ShardWalk,
+    request: FeedRequest,
+    shared: SharedScan | undefined,
+  ): AsyncGenerator<FeedChunk, void, void> {
+    const { threads } = this.#parts.configuration.query;
+    const isGrouped = request.wanted.reduction?.grouping !== undefined;
+    const parts = await partsInOrder(walk, range, { time: request.filter.time, needsText: request.wanted.line });
+    const plan = isGrouped ? joinedPartsOf([...parts], walk.shard, threads, shared) : chunkPartsOf(parts, request);
+    const ahead: (Promise<PartsRead> | ChunkShare)[] = [];
+    const begin = (some: readonly PlannedPart[]): Promise<PartsRead> => {
+      const early = this.#read(some, walk, request);
+      // A failed prefetch matters only if its chunk is requested.
+      early.catch(() => {});
+      this.#ahead += 1;
+      return early;
+    };
+    try {
       let next = plan.next();
       for (let taken = 0; ahead.length > 0 || next.done !== true; taken += 1) {
         // A LIMIT may need only the first chunks, so the prefetch depth grows with the number consumed.
         for (; next.done !== true && (isGrouped || ahead.length <= taken); next = plan.next()) {
-          if (ahead.length > 0 && this.#ahead > this.#aheadMaxFor(next.value[0] as PlannedPart, local)) break;
-          ahead.push(begin(next.value));
-          this.#ahead += 1;
+          const aheadHere = this.#aheadMaxFor(next.value[0] as PlannedPart, walk.shard);
+          // The first of the parts that are under way is read here, so that this node does not stand idle.
+          const share = ahead.length === 0 ? undefined : shared?.give(next.value, aheadHere);
+          if (share === undefined && ahead.length > 0 && this.#ahead > aheadHere) break;
+          ahead.push(share ?? begin(next.value));
         }
-        this.#ahead -= 1;
-        const { chunk, rest } = await (ahead.shift() as Promise<PartsRead>);
-        ahead.unshift(...rest.map(begin));
-        this.#ahead += rest.length;
-        if (chunk !== undefined) yield chunk;
+        const first = ahead.shift() as (typeof ahead)[number];
+        if (first instanceof Promise) {
+          this.#ahead -= 1;
+          const { chunk, rest } = await (shared?.timed(first) ?? first);
+          ahead.unshift(...rest.map(begin));
+          if (chunk !== undefined) yield chunk;
+        } else {
+          const chunk = await first.take();
+          yield* chunk === undefined ? this.#walk(first.range, walk, request, shared) : [chunk];
+        }
       }
     } finally {
-      this.#ahead -= ahead.length;
-      release();
+      for (const left of ahead) {
+        if (left instanceof Promise) this.#ahead -= 1;
+        else left.drop();
+      }
     }
   }
 
@@ -130,13 +155,15 @@ export class SegmentFeed {
   }
 
   async #read(parts: readonly PlannedPart[], walk: ShardWalk, request: FeedRequest): Promise<PartsRead> {
-    if (parts.length === 1) return { chunk: await this.#readPart(parts[0] as PlannedPart, walk, request), rest: [] };
+    const first = parts[0] as PlannedPart;
+    const isOfSegments = first.type === 'segment';
+    if (parts.length === 1) return { chunk: await this.#readPart(first, walk, request), rest: [], isOfSegments };
     // After a failure the list is halved, until the segment at fault is read alone and has its failure handled.
     const chunk = await this.#readJoined(parts as readonly SegmentPart[], request).catch(() => undefined);
     const left = parts.filter(({ fromSeq }) => fromSeq >= (chunk?.toSeq ?? 0));
     const middle = Math.ceil(left.length / 2);
     const rest = [left.slice(0, middle), left.slice(middle)].filter((half) => half.length > 0);
-    return chunk === undefined ? { rest } : { chunk, rest };
+    return chunk === undefined ? { rest, isOfSegments } : { chunk, rest, isOfSegments };
   }
 
   /** Returns the groups of the first few of the segments, or undefined if one of them cannot be read. */
@@ -224,12 +251,15 @@ function* joinedPartsOf(
   parts: readonly PlannedPart[],
   local: LocalShard,
   threads: number,
+  shared: SharedScan | undefined,
 ): Generator<PlannedPart[], void, void> {
   const lengthMax = Math.min(joinedSegmentsMax, parts.filter(({ type }) => type === 'segment').length / threads);
   const isLocal = (part: PlannedPart | undefined): boolean =>
     part?.type === 'segment' && remoteFileOf(local, part.segment, false) === undefined;
   for (let start = 0, end = 1; start < parts.length; start = end++) {
-    if (isLocal(parts[start])) while (end - start < lengthMax && isLocal(parts[end])) end += 1;
+    const seqMax = (parts[start] as PlannedPart).fromSeq + (shared?.chunkRecordsMax ?? Infinity);
+    const fits = (part: PlannedPart | undefined): boolean => isLocal(part) && (part as PlannedPart).toSeq <= seqMax;
+    if (isLocal(parts[start])) while (end - start < lengthMax && fits(parts[end])) end += 1;
     yield parts.slice(start, end);
   }
 }
@@ -245,7 +275,7 @@ export function groupedCountOf(rows: readonly RowColumns[]): number {
   return count;
 }
 
-function isTooLarge(rows: readonly RowColumns[]): boolean {
+export function isTooLarge(rows: readonly RowColumns[]): boolean {
   const { sent, decoded } = rowBytesOf(rows);
   return sent > chunkBytesMax.sent || decoded > chunkBytesMax.decoded;
 }

@@ -58,7 +58,7 @@ export class Tables {
     this.#parts = parts;
     this.#allowsPartial = allowsPartial || context.staleView !== undefined;
     this.#local = local;
-    this.#segments = local.segmentFeed(context.signal, this.usage);
+    this.#segments = local.segmentFeed(context, this.usage, context.staleView !== undefined);
     this.#context = context;
   }
 
@@ -242,7 +242,15 @@ export class Tables {
     const isAllTime = time.startNanos === allTime.startNanos && time.endNanos === allTime.endNanos;
     if (query === '{}' && isAllTime && aggregation === undefined) return yield whole;
     for (let { fromSeq } = whole; fromSeq < whole.toSeq;) {
-      const request = { ...streamFieldsOf(shard), fromSeq, toSeq: whole.toSeq, query, ...boundsOf(time), aggregation };
+      const request = {
+        ...streamFieldsOf(shard),
+        fromSeq,
+        toSeq: whole.toSeq,
+        query,
+        ...boundsOf(time),
+        aggregation,
+        isShare: false,
+      };
       const { ranges, nextSeq, aggregated } = await this.#onReplica(
         shard,
         () => this.#local.select(request, this.#context.signal, this.usage),

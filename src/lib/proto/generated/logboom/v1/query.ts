@@ -367,7 +367,14 @@ export interface SearchShardRequest {
    */
   readonly furtherShards: readonly FurtherShard[];
   /** Nodes read this from feature level 5 on, and then answer with `rest`. */
-  readonly budget?: ShardTimeBudget | undefined;
+  readonly budget?:
+    | ShardTimeBudget
+    | undefined;
+  /**
+   * Another replica gives a share of its own search, in budget.backlog. The node does not pass it on, and refuses it rather than
+   * lower its limits. Nodes read this from feature level 5 on.
+   */
+  readonly isShare: boolean;
 }
 
 export interface ShardTimeBudget {
@@ -3192,6 +3199,7 @@ function createBaseSearchShardRequest(): SearchShardRequest {
     erasedLsn: undefined,
     furtherShards: [],
     budget: undefined,
+    isShare: false,
   };
 }
 
@@ -3241,6 +3249,9 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
     }
     if (message.budget !== undefined) {
       ShardTimeBudget.encode(message.budget, writer.uint32(122).fork()).join();
+    }
+    if (message.isShare !== false) {
+      writer.uint32(128).bool(message.isShare);
     }
     return writer;
   },
@@ -3378,6 +3389,14 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
             message.budget = ShardTimeBudget.decode(reader, reader.uint32());
             continue;
           }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.isShare = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3420,6 +3439,7 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
     message.budget = (object.budget !== undefined && object.budget !== null)
       ? ShardTimeBudget.fromPartial(object.budget)
       : undefined;
+    message.isShare = object.isShare ?? false;
     return message;
   },
 };

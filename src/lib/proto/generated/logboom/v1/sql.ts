@@ -144,7 +144,14 @@ export interface SelectShardRangesRequest {
     | number
     | undefined;
   /** Asks for aggregated rows in place of ranges, in an internal format. A node that does not understand it answers ranges. */
-  readonly aggregation?: string | undefined;
+  readonly aggregation?:
+    | string
+    | undefined;
+  /**
+   * Another replica gives a share of its own scan. The node reads it although it does not lead, and does not pass it on. The
+   * rows need not be aggregated. Nodes read this from feature level 5 on.
+   */
+  readonly isShare: boolean;
 }
 
 export interface SelectShardRangesResponse {
@@ -965,6 +972,7 @@ function createBaseSelectShardRangesRequest(): SelectShardRangesRequest {
     endUnixNanos: undefined,
     erasedLsn: undefined,
     aggregation: undefined,
+    isShare: false,
   };
 }
 
@@ -996,6 +1004,9 @@ export const SelectShardRangesRequest: MessageFns<SelectShardRangesRequest> = {
     }
     if (message.aggregation !== undefined) {
       writer.uint32(74).string(message.aggregation);
+    }
+    if (message.isShare !== false) {
+      writer.uint32(80).bool(message.isShare);
     }
     return writer;
   },
@@ -1085,6 +1096,14 @@ export const SelectShardRangesRequest: MessageFns<SelectShardRangesRequest> = {
             message.aggregation = reader.string();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.isShare = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1111,6 +1130,7 @@ export const SelectShardRangesRequest: MessageFns<SelectShardRangesRequest> = {
     message.endUnixNanos = object.endUnixNanos ?? undefined;
     message.erasedLsn = object.erasedLsn ?? undefined;
     message.aggregation = object.aggregation ?? undefined;
+    message.isShare = object.isShare ?? false;
     return message;
   },
 };
