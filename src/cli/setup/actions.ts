@@ -30,7 +30,7 @@ import { folderOf, SetupDirectory } from './directory.js';
 import type { Files } from './directory.js';
 import { addressOf, parseEndpoint, parseFounders, parseLoadBalancer, requireFit, requireOwnName } from './hosts.js';
 import type { Machine } from './hosts.js';
-import { chooseRoom, endpointsOn, nodesOn, nodesPerMachine, savedRoom } from './layout.js';
+import { chooseSizing, endpointsOn, nodesOn, nodesPerMachine, savedSizing } from './layout.js';
 import type { ClusterOptions, RunOptions, SavedOptions } from './options.js';
 import {
   admitCommand,
@@ -48,9 +48,9 @@ export async function createCluster(context: CommandContext, run: RunOptions, op
   const machines = parseFounders(options.nodes, options.inPlace === true);
   const nodes = nodesOn(options, machines);
   const saved = (await directory.isEmpty()) ? undefined : await directory.savedOptions();
-  const room = saved === undefined ? chooseRoom(options, nodes.length) : savedRoom(saved);
+  const sizing = saved === undefined ? chooseSizing(options, nodes.length) : savedSizing(saved);
   const balancer = parseLoadBalancer(options.loadBalancer, machines);
-  const plan: Plan = { directory, options, machines, nodes, room, balancer };
+  const plan: Plan = { directory, options, machines, nodes, sizing, balancer };
   const secrets = await readSecrets(options);
   const folders = foldersOf(plan, secrets);
   requireUsableDirectory(plan, run.sharedDirectory === true);
@@ -66,7 +66,7 @@ export async function createCluster(context: CommandContext, run: RunOptions, op
   }
   for (const [name, makeFiles] of missing) await directory.create(name, await makeFiles());
   const written = missing.map(([name]) => directory.pathOf(name));
-  await writeReport(context, { written, kept, warnings, steps: firstSteps(plan), room });
+  await writeReport(context, { written, kept, warnings, steps: firstSteps(plan), sizing });
 }
 
 /**
@@ -74,12 +74,12 @@ export async function createCluster(context: CommandContext, run: RunOptions, op
  * the others read the CA and the tokens from it, so the folders of two runs fit together.
  */
 function foldersOf(plan: Plan, secrets: Files): Map<string, () => Promise<Files>> {
-  const { directory, options, nodes, room, balancer } = plan;
+  const { directory, options, nodes, sizing, balancer } = plan;
   const folders = new Map<string, () => Promise<Files>>();
   const tokens = tokenFiles(options);
   folders.set('admin', async () => {
     const { key, certificate } = await newAuthority();
-    const saved = `${JSON.stringify({ ...options, room }, null, 2)}\n`;
+    const saved = `${JSON.stringify({ ...options, sizing }, null, 2)}\n`;
     return { ...tokens, 'ca.key': key, 'ca.pem': certificate, 'env.sh': clientVariables(plan), 'setup.json': saved };
   });
   for (const machine of nodes) {
@@ -106,7 +106,7 @@ async function identityFiles(authority: Authority, { id, host }: Machine, shared
   return { 'node.key': key, 'node.pem': await issueCertificate(authority, id, key, [host, ...shared]) };
 }
 
-function requireSameOptions(out: string, { room: _room, ...saved }: SavedOptions, given: ClusterOptions): void {
+function requireSameOptions(out: string, { sizing: _sizing, ...saved }: SavedOptions, given: ClusterOptions): void {
   const flags = (Object.keys({ ...saved, ...given }) as (keyof ClusterOptions)[])
     .filter((key) => !isDeepStrictEqual(saved[key], given[key]))
     .map((key) => `--${key.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`);

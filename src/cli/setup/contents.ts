@@ -18,7 +18,7 @@ import type { Files, SetupDirectory, WrittenNode } from './directory.js';
 import { addressOf } from './hosts.js';
 import type { Endpoint, Machine } from './hosts.js';
 import { nodesPerMachine, serviceNameOf } from './layout.js';
-import type { ClusterOptions, Room } from './options.js';
+import type { ClusterOptions, Sizing } from './options.js';
 
 export interface Plan {
   readonly directory: SetupDirectory;
@@ -27,7 +27,7 @@ export interface Plan {
   readonly machines: readonly Machine[];
   /** All nodes, including those that join. */
   readonly nodes: readonly Machine[];
-  readonly room: Room;
+  readonly sizing: Sizing;
   readonly balancer: Endpoint | undefined;
 }
 
@@ -54,7 +54,7 @@ export function joinerConsoleUrls(model: WrittenNode, machine: Machine): string[
 
 /** @throws LogboomError CONFIGURATION_INVALID if the node would refuse it */
 export function nodeConfiguration(plan: Plan, machine: Machine): string {
-  const { directory, options, machines, room } = plan;
+  const { directory, options, machines, sizing } = plan;
   const service = serviceNameOf(options, machine);
   const home = options.inPlace ? path.resolve(directory.pathOf(folderOf(machine))) : `/etc/${service}`;
   const file = (name: string): string => quote(`${home}/${name}`);
@@ -64,7 +64,7 @@ export function nodeConfiguration(plan: Plan, machine: Machine): string {
     : `join: ${quote(machines.map((each) => addressOf(each, 'peers')))}`;
   const isShared = machine.zone !== undefined;
   const sharing = `zone: ${quote(machine.zone)}\nnodesOnMachine: ${nodesPerMachine(options)}\n`;
-  const growth = `  # A busy topic grows by itself, up to this many shards.\n  maxShards: ${room.maxShards}\n`;
+  const growth = `  # A busy topic grows by itself, up to this many shards.\n  maxShards: ${sizing.maxShards}\n`;
   const signIn = `oidc:
   issuer: ${quote(options.oidcIssuer)}
   clientId: ${quote(options.oidcClientId)}
@@ -79,7 +79,7 @@ host: ${quote(listenHostOf(machine))}
 port: ${machine.port}
 dataDir: ${options.inPlace ? file('data') : `/var/lib/${service}/data`}
 ${isShared ? sharing : ''}# This cannot change after the first start.
-partitions: ${room.partitions}
+partitions: ${sizing.partitions}
 cluster:
   ${members}
 ${isShared ? '  strictZones: true\n' : ''}  linkCertificateFile: ${file('node.pem')}
@@ -107,7 +107,7 @@ newTopics:
   # Agents and other senders create the topics that they may append to.
   right: append
   retentionAgeMs: ${formatDurationMs(options.retention)}
-${room.maxShards > 0 ? growth : ''}alerts:
+${sizing.maxShards > 0 ? growth : ''}alerts:
   alertmanagerUrls: ${quote(options.alertmanager ?? [])}
   webhookUrls: ${quote(options.webhook ?? [])}
   externalUrl: ${quote(consoleUrls(plan)[0])}

@@ -5,20 +5,20 @@ import { settings } from '../../server/config/settings.js';
 import { UsageError } from '../common/failure.js';
 import { addressOf, requireFit } from './hosts.js';
 import type { Endpoint, Machine } from './hosts.js';
-import type { ClusterOptions, Room, SavedOptions } from './options.js';
+import type { ClusterOptions, Sizing, SavedOptions } from './options.js';
 
 /** The first ports of a machine's nodes are this far apart. */
 const portStep = 10;
 
 /** Returns a power of two with which each of ten times the nodes can lead a partition. */
-export function chooseRoom({ partitions: given }: ClusterOptions, nodes: number): Room {
+export function chooseSizing({ partitions: given }: ClusterOptions, nodes: number): Sizing {
   const partitions = given ?? 2 ** Math.ceil(Math.log2(Math.min(10 * nodes, nodesMax)));
   return { partitions, maxShards: Math.min(partitions, topicShardsMax) };
 }
 
 /** Release 0.4.0 saved no choice, and left both settings at their defaults. */
-export function savedRoom({ room, partitions = settings.partitions.default }: SavedOptions): Room {
-  return room ?? { partitions, maxShards: settings.newTopics.maxShards.default };
+export function savedSizing({ sizing, partitions = settings.partitions.default }: SavedOptions): Sizing {
+  return sizing ?? { partitions, maxShards: settings.newTopics.maxShards.default };
 }
 
 export const nodesPerMachine = (options: ClusterOptions): number => options.nodesPerMachine ?? 1;

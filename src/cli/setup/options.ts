@@ -23,15 +23,15 @@ export interface ClusterOptions {
 }
 
 /** How far a cluster can grow. */
-export interface Room {
+export interface Sizing {
   readonly partitions: number;
   /** With 0, no topic grows by itself. */
   readonly maxShards: number;
 }
 
-/** The room is saved too, because a later release may choose another one for the same options. */
+/** The sizing is saved too, because a later release may choose another one for the same options. */
 export interface SavedOptions extends ClusterOptions {
-  readonly room?: Room;
+  readonly sizing?: Sizing;
 }
 
 export interface RunOptions {

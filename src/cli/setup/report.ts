@@ -10,7 +10,7 @@ import { folderOf } from './directory.js';
 import type { SetupDirectory } from './directory.js';
 import { addressOf, portOffsets } from './hosts.js';
 import type { Machine } from './hosts.js';
-import type { Room } from './options.js';
+import type { Sizing } from './options.js';
 
 export interface Step {
   readonly what: string;
@@ -22,18 +22,18 @@ export interface Report {
   readonly kept: readonly string[];
   readonly warnings: readonly string[];
   readonly steps: readonly Step[];
-  readonly room?: Room;
+  readonly sizing?: Sizing;
 }
 
 export const step = (what: string, ...commands: readonly string[]): Step => ({ what, commands });
 
 export async function writeReport(context: CommandContext, report: Report): Promise<void> {
   if (context.format === 'json') return context.output.write(toJsonLine(report));
-  const { written, kept, warnings, steps, room } = report;
+  const { written, kept, warnings, steps, sizing } = report;
   const lines = [
     ...written.map((name) => `wrote ${name}`),
     ...kept.map((name) => `kept ${name} as it is`),
-    ...(room === undefined ? [] : [roomText(room)]),
+    ...(sizing === undefined ? [] : [sizingText(sizing)]),
     ...steps.flatMap(({ what, commands }, index) => [
       `\n${index + 1}. ${what}`,
       ...commands.map((command) => `     ${command}`),
@@ -43,7 +43,7 @@ export async function writeReport(context: CommandContext, report: Report): Prom
   for (const warning of warnings) context.note(`warning: ${warning}`);
 }
 
-function roomText({ partitions, maxShards }: Room): string {
+function sizingText({ partitions, maxShards }: Sizing): string {
   const growth =
     maxShards > 1 ? ` A busy topic grows by itself, to at most ${maxShards} shards (newTopics.maxShards).` : '';
   return `\nThe cluster has ${plural(partitions, 'partition')}, a number that cannot change later, and can spread its leaders over as many nodes.${growth}`;

@@ -250,14 +250,14 @@ test.each([
 test('a second run keeps the partitions of the first, also of one by release 0.4.0', async () => {
   const { create, file, read, settingsOf } = await makePlace();
   await create();
-  const { room, ...options } = JSON.parse(read('admin/setup.json')) as { room: object };
+  const { sizing, ...options } = JSON.parse(read('admin/setup.json')) as { sizing: object };
   for (const [saved, partitions, maxShards] of [
-    [{ ...options, room }, 32, 32],
+    [{ ...options, sizing }, 32, 32],
     [options, 8, 0],
   ] as const) {
     writeFileSync(file('admin/setup.json'), JSON.stringify(saved));
     rmSync(file('node-3'), { recursive: true });
-    expect(JSON.parse((await create(three, '-o', 'json')).text)).toMatchObject({ room: { partitions } });
+    expect(JSON.parse((await create(three, '-o', 'json')).text)).toMatchObject({ sizing: { partitions } });
     expect(settingsOf(3)).toMatchObject({ partitions, newTopics: { maxShards } });
   }
 });

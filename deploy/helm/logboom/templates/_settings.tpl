@@ -1,7 +1,7 @@
 {{/* The servers' settings, except the list of nodes: the list changes with the number of replicas, which must restart no pod. */}}
 {{- define "logboom.serverSettings" -}}
 {{- $defaults := include "logboom.serverDefaults" . | fromYaml -}}
-{{- with include "logboom.room" . | fromYaml -}}
+{{- with include "logboom.sizing" . | fromYaml -}}
 {{- $defaults = mustMergeOverwrite $defaults (dict "partitions" (int .partitions) "newTopics" (dict "maxShards" (int .maxShards))) -}}
 {{- end -}}
 {{- mustMergeOverwrite $defaults (deepCopy .Values.server.config) | toYaml -}}
@@ -11,10 +11,10 @@
 The partitions and shards that the chart has chosen, or nothing. Volumes open only with the number of partitions that they were made with, so
 the chart chooses only when it sees that the cluster is new. `helm template` sees nothing: it gets no list at all, and not an empty one.
 */}}
-{{- define "logboom.room" -}}
+{{- define "logboom.sizing" -}}
 {{- $name := include "logboom.name" . -}}
-{{- $room := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-room" $name) | dig "data" dict -}}
-{{- if and (not $room) .Release.IsInstall -}}
+{{- $sizing := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-sizing" $name) | dig "data" dict -}}
+{{- if and (not $sizing) .Release.IsInstall -}}
 {{- $claims := lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" -}}
 {{- $isNew := not (empty $claims) -}}
 {{- range $claims.items -}}
@@ -24,10 +24,10 @@ the chart chooses only when it sees that the cluster is new. `helm template` see
 {{- /* Each of ten times the nodes can lead a partition, up to the 64 nodes that a cluster may have. */ -}}
 {{- $nodes := int .Values.server.replicas -}}
 {{- $partitions := .Values.server.config.partitions | default (eq $nodes 1 | ternary 16 (eq $nodes 3 | ternary 32 64)) -}}
-{{- $room = dict "partitions" (int $partitions) "maxShards" (min $partitions 256) -}}
+{{- $sizing = dict "partitions" (int $partitions) "maxShards" (min $partitions 256) -}}
 {{- end -}}
 {{- end -}}
-{{- toYaml $room -}}
+{{- toYaml $sizing -}}
 {{- end -}}
 
 {{- define "logboom.serverDefaults" -}}

@@ -1,9 +1,9 @@
-{{- with include "logboom.room" . | fromYaml }}
+{{- with include "logboom.sizing" . | fromYaml }}
 # What the chart chose for this cluster when it was new.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "logboom.metadata" (list $ "server" "-room") | nindent 2 }}
+  {{- include "logboom.metadata" (list $ "server" "-sizing") | nindent 2 }}
   annotations:
     # The volumes outlive the release, and open only with this number of partitions.
     helm.sh/resource-policy: keep
