@@ -79,7 +79,8 @@ export class LocalShards {
       let nextSeq = range.fromSeq;
       try {
         for await (const chunk of feed.chunks(range, { shard, filter, wanted, mayEndEarly: false })) {
-          if (chunk.rows === undefined && nextSeq > range.fromSeq) break;
+          // The giver of a share has no use for ranges.
+          if (chunk.rows === undefined && (request.isShare || nextSeq > range.fromSeq)) break;
           if (chunk.rows === undefined) return await this.select({ ...request, toSeq: chunk.toSeq }, signal);
           const more = rows.concat(withSeqsRaised(chunk.rows, chunk.fromSeq - range.fromSeq));
           if (rows.length > 0 && isTooLarge(more)) break;
