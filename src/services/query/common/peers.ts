@@ -19,7 +19,7 @@ export interface SharingRule {
 
 const defaultRule: SharingRule = { blocksMin: 64, largeMs: 50, shareMsMax: 500, graceMs: 500 };
 
-/** A node gets no shares for this long after two late ones in a row. One is no sign, because workers start on demand. */
+/** A node gets no shares for this long after two late ones in a row. A single one may only have waited for a worker to start. */
 const restMs = 10_000;
 
 export type ShareOutcome = 'done' | 'failed' | 'late' | 'unneeded';

@@ -53,7 +53,7 @@ export class Shares {
   }
 
   /**
-   * Returns the records for one of so many equal readers. A share takes no longer than the scan has so far, which bounds the
+   * Returns how many records each of the readers gets. A share takes no longer than the scan has so far, which bounds the
    * waste if a page turns out to be full without it.
    */
   recordsFor(pace: Pace, readers: number): number {

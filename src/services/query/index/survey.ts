@@ -38,8 +38,8 @@ export const weightMaxOf = (gap: Gap): number =>
   compressionMax * storedBytesOf(gap) + recordsIn(gap) * weightOf({ uncompressedBytes: 0, recordCount: 1 });
 
 /**
- * Searches go to the leader, except that SQL reads the replica of the node that was asked. Without sealing, a new leader
- * would have the whole history to index.
+ * Only the leader searches unsealed records, except that SQL reads the replica of the node that was asked. Without sealing, a
+ * new leader would have the whole history to index.
  */
 export const needsIndex = (
   { replica, searchedAtMs }: IndexedReplica,
