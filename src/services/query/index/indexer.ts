@@ -212,9 +212,10 @@ export class Indexer implements SearchIndex {
       });
       hasMore ||= hasRewritten;
       this.#report(survey, hasMore || this.#failures > 0);
-      if (hasMore || survey.hasWaiting) continue;
-      if (takesSmall && this.#failures === 0) this.#settled = state;
-      this.#metrics.rounds.add(1);
+      if (hasMore || survey.waitsForSealer) continue;
+      if (takesSmall && this.#failures === 0 && !survey.hasUnwatched) this.#settled = state;
+      // Whoever waits for this counter must not wait for as long as a stream grows.
+      if (!survey.hasUnwatched || survey.takesUnwatched) this.#metrics.rounds.add(1);
     }
   }
 

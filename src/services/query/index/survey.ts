@@ -50,20 +50,21 @@ export class Survey {
   /** Small gaps share a file, and large ones get their own. */
   readonly small: Gap[] = [];
   readonly large: Gap[] = [];
-  /** Whether some gaps are left for later, to the sealer or to another pass. */
-  hasWaiting = false;
+  waitsForSealer = false;
+  /** Whether some gaps are left because nobody searches their streams. */
+  hasUnwatched = false;
   sealedBlocks = 0;
   unindexedRecords = 0;
+  readonly takesUnwatched: boolean;
   readonly #parts: SurveyParts;
   readonly #nowMs: number;
-  readonly #takesUnwatched: boolean;
   #streams = 0;
   #unwatchedWeight = 0;
 
   /** @param takesUnwatched whether the small gaps of streams that nobody searches are due */
   constructor(parts: SurveyParts, takesUnwatched: boolean) {
     this.#parts = parts;
-    this.#takesUnwatched = takesUnwatched;
+    this.takesUnwatched = takesUnwatched;
     this.#nowMs = parts.clock.monotonicMs();
   }
 
@@ -115,12 +116,13 @@ export class Survey {
   }
 
   #addSmall(gap: Gap, weight: number): void {
-    if (!this.#takesUnwatched && this.#mayWaitUnwatched(gap, weight)) this.hasWaiting = true;
+    if (!this.takesUnwatched && this.#mayWaitUnwatched(gap, weight)) this.hasUnwatched = true;
     else this.small.push(gap);
   }
 
   #addLarge(gap: Gap, weight: number): void {
-    if (this.#isLeftToSealer(gap) || this.#mayWaitUnwatched(gap, weight)) this.hasWaiting = true;
+    if (this.#isLeftToSealer(gap)) this.waitsForSealer = true;
+    else if (this.#mayWaitUnwatched(gap, weight)) this.hasUnwatched = true;
     else this.large.push(gap);
   }
 

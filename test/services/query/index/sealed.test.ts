@@ -200,6 +200,7 @@ describe('beside the sealer, the indexer', () => {
     for (let second = 0; second < 200; second += 1) {
       await bench.append(1);
       await bench.pass();
+      if (second === 100) expect(bench.passes).toBeGreaterThanOrEqual(3);
       unindexed.push(bench.gauges.get('unindexed_records')!);
     }
     // A block has 1,024 bytes, and a record weighs a little more than its 390.
