@@ -30,7 +30,7 @@ import { folderOf, SetupDirectory } from './directory.js';
 import type { Files } from './directory.js';
 import { addressOf, parseEndpoint, parseFounders, parseLoadBalancer, requireFit, requireOwnName } from './hosts.js';
 import type { Machine } from './hosts.js';
-import { chooseSizing, endpointsOn, nodesOn, nodesPerMachine, savedSizing } from './layout.js';
+import { chooseSizing, endpointsOn, nodesOn, nodesPerMachine, savedSizing, serviceNameOf } from './layout.js';
 import type { ClusterOptions, RunOptions, SavedOptions } from './options.js';
 import {
   admitCommand,
@@ -250,9 +250,10 @@ async function readIdentity(
     const isOwn = new X509Certificate(certificate).verify(new X509Certificate(authority.certificate).publicKey);
     return isOwn ? { key, hosts: hostsIn(certificate) } : undefined;
   } catch {
+    const service = serviceNameOf(await directory.savedOptions(), node);
     throw new UsageError(
       `node.pem or node.key in ${directory.pathOf(folder)} is damaged`,
-      `Put both back from your backup, or from /etc/logboom on ${node.host}.`,
+      `Put both back from your backup, or from /etc/${service} on ${node.host}.`,
     );
   }
 }
