@@ -17,7 +17,7 @@ export type MoveReason =
   | 'metadata-voter'
   /** No replica moves; another one becomes the preferred leader. */
   | 'preferred-leader'
-  /** The same, because of the nodes' load and not their counts. */
+  /** Another replica becomes the preferred leader, because the nodes' loads differ. */
   | 'leader-load';
 
 /** A `set-placement` to be proposed. */
