@@ -140,7 +140,8 @@ async function planPartitions(
     const { chosen, skipped } = await chooseSnapshot(repository.partition(layout.clusterId, id), options);
     partitions.push({ id, snapshot: chosen && factsOf(chosen), skipped: [...skipped] });
   }
-  checkMissing(layout.clusterId, partitions, options);
+  const mayBeFewer = layout.slots === undefined && layout.lastPartition < count;
+  checkMissing(layout.clusterId, partitions, options, mayBeFewer ? layout.lastPartition : undefined);
   return partitions;
 }
 
@@ -304,10 +305,12 @@ function readerOf(entries: readonly IndexEntry[], { lsn }: Manifest): StateReade
   };
 }
 
+/** @param possibleCount the cluster may have had only this many partitions, and with more its topics would not be found */
 export function checkMissing(
   clusterId: string,
   partitions: readonly PlannedPartition[],
   { allowMissing, beforeUnixMs }: ChoiceOptions,
+  possibleCount?: number,
 ): void {
   const missing = partitions.filter(({ snapshot }) => snapshot === undefined);
   if (missing.length === 0 || (allowMissing && missing.length < partitions.length)) return;
@@ -319,9 +322,11 @@ export function checkMissing(
     return problems.length === 0 ? `${id}` : `${id} (${problems.join('; ')})`;
   });
   const when = beforeUnixMs === undefined ? '' : ` from before ${new Date(beforeUnixMs).toISOString()}`;
+  const doubt =
+    possibleCount === undefined ? '' : `If the cluster did not have these, set partitions to ${possibleCount}. `;
   throw new LogboomError(
     'SNAPSHOT_NOT_FOUND',
-    `cluster ${clusterId} has no usable snapshot${when} of partition ${which.join(', ')}. With ` +
+    `cluster ${clusterId} has no usable snapshot${when} of partition ${which.join(', ')}. ${doubt}With ` +
       '--allow-missing, a missing segment costs only its own records, and a partition without a snapshot is restored empty',
     { facts: { cluster: clusterId, partitions: missing.map(({ id }) => id).join(' ') } },
   );

@@ -36,6 +36,7 @@ test('verify fails as long as restore does, and restore says what is lost', asyn
   // Nothing in the repository says yet how many partitions there are.
   const assumed = await verify();
   expect([assumed.code, assumed.errors]).toEqual([1, expect.stringContaining('if it is not 8, give --partitions')]);
+  expect(assumed.errors).toContain('If the cluster did not have these, set partitions to 1.');
   await expectMissing('2, 3', await verify('--partitions', '3'));
   expect(await verify('1')).toMatchObject({ code: 0 });
 
