@@ -2,6 +2,7 @@
  * Everything that a run is made of, decided beforehand from the seed and written down: so that a run can be repeated,
  * stored as JSON, and shrunk by leaving things out.
  */
+import type { LoadRule } from '../src/server/api/topics/shard-load.js';
 import type { LoadScale } from '../src/server/cluster/leadership/append-load.js';
 import type { Configuration } from '../src/server/config/index.js';
 import type { NetworkWeather } from './network/network.js';
@@ -334,6 +335,15 @@ export interface GroupPlan {
   readonly retentionBytes: number;
   /** Whether the group holds back retention by more than is ever written. */
   readonly hasHold: boolean;
+  /** If set, the topic is automatic and grows by itself, and agents write to it too. */
+  readonly growth?: GrowthPlan;
+}
+
+export interface GrowthPlan {
+  /** The setting `newTopics.maxShards`. The operator grows the topic beyond it. */
+  readonly maxShards: number;
+  /** The time after which a keyed writer appends once. The operator then never grows the topic. */
+  readonly keyedAfterMs?: number;
 }
 
 /** `write` is the leader's, `copy` a follower's, and `install` that of a replica which is about to take a snapshot as its state. */
@@ -482,6 +492,7 @@ export interface Plan {
   readonly streams: readonly StreamPlan[];
   readonly clients: ClientPlan;
   readonly newTopics?: Partial<Configuration['newTopics']>;
+  readonly loadRule?: LoadRule;
   readonly group?: GroupPlan;
   readonly export?: ExportPlan;
   readonly alerts?: AlertPlan;

@@ -99,6 +99,10 @@ export const invariants = {
   'term-never-regresses': "A replica's term never decreases.",
   'topics-are-whole':
     'Every shard that a topic counts exists and has its acknowledged records. The count never decreases. A new topic never inherits a shard of a deleted one.',
+  'keyed-topics-do-not-grow':
+    'After a keyed append was acknowledged, an automatic topic gets no further shard unasked.',
+  'lines-are-stored-once':
+    'Each line of an agent is in exactly one shard of its topic, although the agent moves between shards, is killed, and has rivals.',
   'index-stays-as-switched':
     'Every shard of a topic keeps the last setting of the search index switch, also after a retention change.',
   'trim-within-safe-point':

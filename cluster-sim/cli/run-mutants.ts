@@ -5,6 +5,7 @@ import { accessMutants } from '../mutants/access-mutants.js';
 import { alertMutants } from '../mutants/alert-mutants.js';
 import { clockMutants } from '../mutants/clock-mutants.js';
 import { fitnessMutants } from '../mutants/fitness-mutants.js';
+import { growthMutants } from '../mutants/growth-mutants.js';
 import { erasureMutants } from '../mutants/erasure-mutants.js';
 import { mergingMutants } from '../mutants/merging-mutants.js';
 import { operatorMutants } from '../mutants/operator-mutants.js';
@@ -47,6 +48,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
   ...Object.fromEntries(Object.keys(alertMutants).map((name) => [name, 'alerts'])),
   ...Object.fromEntries(Object.keys(clockMutants).map((name) => [name, 'bad-node'])),
   ...Object.fromEntries(Object.keys(fitnessMutants).map((name) => [name, 'bad-node'])),
+  ...Object.fromEntries(Object.keys(growthMutants).map((name) => [name, 'groups'])),
   ...Object.fromEntries(Object.keys(erasureMutants).map((name) => [name, 'erasure'])),
   ...Object.fromEntries(Object.keys(mergingMutants).map((name) => [name, 'merging'])),
   ...Object.fromEntries(Object.keys(operatorMutants).map((name) => [name, 'operator'])),
@@ -98,6 +100,7 @@ const provenBy: Readonly<Record<string, string>> = {
       ...alertMutants,
       ...clockMutants,
       ...fitnessMutants,
+      ...growthMutants,
       ...erasureMutants,
       ...mergingMutants,
       ...operatorMutants,

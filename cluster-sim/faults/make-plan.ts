@@ -62,7 +62,7 @@ function planOfProfile(seed: number, profile: Profile, durationMs: number): Plan
       return quietPlan(seed, durationMs);
     case 'groups':
       if (balancesLoad(seed)) return withBalancing(withGroup({ ...calmPlan(seed, durationMs), profile }));
-      return withSealing(withGroup(swarmPlan(seed, durationMs, profile)));
+      return withSealing(withGrowth(withGroup(swarmPlan(seed, durationMs, profile))));
     case 'exports':
       return withSealing(withExport(swarmPlan(seed, durationMs, profile)));
     case 'access':
@@ -253,6 +253,22 @@ function withGroup(plan: Plan): Plan {
       // A reset may go back to records that retention has already chosen.
       hasHold: retentionBytes > 0 && resetEveryMs === 0 && random.chance(0.5),
     },
+  };
+}
+
+/** In odd seeds the group's topic is automatic. Such a topic does not grow with a limit in bytes. */
+function withGrowth(plan: Plan): Plan {
+  if (plan.seed % 2 === 0 || plan.group === undefined) return plan;
+  const random = new RandomStream(plan.seed, 'growth plan');
+  const shards = random.pick([1, 1, 1, 2]);
+  const maxShards = 3;
+  const mayGrow = plan.nodes > 1 && plan.partitions > shards;
+  const growth = { maxShards, ...(mayGrow && random.chance(0.35) && { keyedAfterMs: random.between(0, 5000) }) };
+  return {
+    ...plan,
+    newTopics: { shards, maxShards },
+    loadRule: { sampleEveryMs: 500, busyBytesPerSecond: 1 },
+    group: { ...plan.group, shards, shardsMax: maxShards + 3, retentionBytes: 0, hasHold: false, growth },
   };
 }
 

@@ -40,6 +40,8 @@ interface GivenRecord {
 }
 
 export class GroupBooks {
+  /** The number of shards that the topic had after a keyed append was acknowledged. */
+  keyedShardCount: number | undefined;
   readonly #cluster: Cluster;
   readonly #streams: StreamBooks;
   readonly #plan: GroupPlan;
@@ -74,8 +76,8 @@ export class GroupBooks {
   readonly watch: CallWatcher = (path, request) => this.#watchers.get(path)?.(request);
 
   /** Whether the group's start is decided: it owes its members whatever is written from now on. */
-  get hasBegun(): boolean {
-    return this.#shards.slice(0, this.#plan.shards).every(({ leases }) => leases.newest > 0);
+  hasBegun(shardCount: number): boolean {
+    return this.#shards.slice(0, shardCount).every(({ leases }) => leases.newest > 0);
   }
 
   issued(values: readonly string[]): void {

@@ -32,9 +32,15 @@ export class GroupOperator extends GroupActor {
   }
 
   async createTopic(): Promise<void> {
-    const { shards, retentionBytes } = this.plan;
-    await this.#insist(() => this.#process.client.topics.create(topic, { shards, retentionBytes, ifNotExists: true }));
-    this.shardCount = shards;
+    const { shards, retentionBytes, growth } = this.plan;
+    const { topics } = this.#process.client;
+    await this.#insist(async () => {
+      const created = growth
+        ? topics.ensure(topic)
+        : topics.create(topic, { shards, retentionBytes, ifNotExists: true });
+      // EnsureTopic does not finish an interrupted creation, so the topic may have one shard.
+      this.shardCount = (await created).shardCount;
+    });
   }
 
   /** The group exists by now. */
@@ -48,7 +54,9 @@ export class GroupOperator extends GroupActor {
     const { random, plan } = this;
     while (this.isRunning()) {
       await this.attempt(() => this.#look());
-      if (this.shardCount < plan.shardsMax && random.chance(lookEveryMs / growEveryMs)) await this.#grow();
+      if (plan.growth !== undefined) await this.attempt(() => this.#countShards());
+      if (this.#mayGrow() && random.chance(lookEveryMs / (plan.growth ? growEveryMs / 2 : growEveryMs)))
+        await this.#grow();
       if (plan.resetEveryMs > 0 && random.chance(lookEveryMs / plan.resetEveryMs)) await this.#reset();
       if (random.chance(0.1)) await this.attempt(() => this.#describe());
       await this.sleep(random.exponential(lookEveryMs));
@@ -60,6 +68,7 @@ export class GroupOperator extends GroupActor {
     for (let isDone = false; !isDone; await this.cluster.world.sleep(lookEveryMs)) {
       await this.attempt(async () => {
         const { group: summary, shards } = await this.#describe();
+        if (this.plan.growth !== undefined && (await this.#countShards()) !== shards.length) return;
         this.progress = shards
           .map(
             ({ shard, memberId, lagRecords, error }) => `shard ${shard} of "${memberId}" lags ${error || lagRecords}`,
@@ -91,8 +100,28 @@ export class GroupOperator extends GroupActor {
     return described;
   }
 
+  async #countShards(): Promise<number> {
+    const { keyedShardCount } = this.books;
+    const shardCount = Math.max(1, (await this.#process.client.streams.get(topic)).shardCount);
+    this.cluster.verdict.require(
+      shardCount <= (keyedShardCount ?? Infinity),
+      'keyed-topics-do-not-grow',
+      () => `${topic} has ${shardCount} shards, and had ${keyedShardCount} after a keyed append`,
+    );
+    if (shardCount > this.shardCount) this.cluster.count('topics that grew by themselves');
+    this.shardCount = shardCount;
+    return shardCount;
+  }
+
+  /** A topic that may grow by itself gets some time for that, because a growth by hand ends it. */
+  #mayGrow(): boolean {
+    const { growth, shardsMax, shards } = this.plan;
+    if (this.shardCount >= shardsMax || growth?.keyedAfterMs !== undefined) return false;
+    return growth === undefined || this.shardCount > shards || this.random.chance(0.3);
+  }
+
   async #grow(): Promise<void> {
-    const shards = this.shardCount + 1;
+    const shards = Math.max(this.shardCount, this.plan.growth?.maxShards ?? 0) + 1;
     await this.#insist(() => this.#process.client.topics.update(topic, { shards }));
     this.shardCount = shards;
     this.cluster.count('topics of groups grown');

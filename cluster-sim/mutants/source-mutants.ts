@@ -3,6 +3,7 @@ import { accessMutants } from './access-mutants.js';
 import { alertMutants } from './alert-mutants.js';
 import { clockMutants } from './clock-mutants.js';
 import { fitnessMutants } from './fitness-mutants.js';
+import { growthMutants } from './growth-mutants.js';
 import { after, before, remove, replace, type Patch } from './patches.js';
 import { sealingMutants } from './sealing-mutants.js';
 import { erasureMutants } from './erasure-mutants.js';
@@ -322,6 +323,7 @@ export const sourceMutants = {
   ...alertMutants,
   ...clockMutants,
   ...fitnessMutants,
+  ...growthMutants,
   ...sealingMutants,
   ...tieringMutants,
   ...erasureMutants,

@@ -163,6 +163,7 @@ export class MemberProgram implements ServerProgram {
         startSearch: (parts) =>
           startShardSearch(parts, this.#cluster.random(`search ${id}`), (what) => this.#cluster.count(what)),
       }),
+      loadRule: plan.loadRule,
       storeProvider: new NodeStores({ provider: stores, disk, mutant }),
       segmentCodec: this.#segmentCodec(environment),
       connectRepository: (clusterId, pin) =>

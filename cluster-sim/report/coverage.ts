@@ -203,6 +203,9 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
   ],
   groups: [
     ...everySealing,
+    'agents killed while they moved',
+    'agents of 0.4.0 that resumed after a move',
+    'agents that moved to another shard',
     'busy partitions given another leader',
     'failovers while leaders were balanced',
     'runs ended with leaders balanced by load',
@@ -214,6 +217,8 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'group resets without an answer',
     'groups that ended without lag',
     'holds that kept records from retention',
+    'keyed appends to automatic topics',
+    'leaders killed while a topic grew',
     'leases kept under a new coordinator',
     'losses told to members',
     'members that crashed',
@@ -227,6 +232,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'shards that changed their owner',
     'snapshots installed',
     'topics of groups grown',
+    'topics that grew by themselves',
   ],
   exports: [
     ...everySealing,

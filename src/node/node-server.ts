@@ -31,6 +31,8 @@ import { LocalApi } from '../server/api/local-api.js';
 import { makeServices, type Services, type ServicesParts } from '../server/api/services.js';
 import { EmptyTopics } from '../server/api/topics/empty-topics.js';
 import { ShareRetention } from '../server/api/topics/share-retention.js';
+import type { LoadRule } from '../server/api/topics/shard-load.js';
+import { TopicGrowth } from '../server/api/topics/topic-growth.js';
 import { grpcHandlers, type GrpcHandler } from '../services/protocols/grpc/handlers.js';
 import { guardReceiver } from '../services/protocols/grpc/receiver-guard.js';
 import { opened } from './opened.js';
@@ -82,6 +84,8 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   /** Without this the node has no ingest rules, as in most profiles of the simulator. */
   readonly ruleWorkers?: RuleWorkers;
   readonly verifyInWorker?: ServicesParts['verifyInWorker'];
+  /** The simulator lets topics grow under a small load. */
+  readonly loadRule?: LoadRule | undefined;
   /** Runs when `api` can be used, before gRPC listens and the node is ready. Returns further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
 }
@@ -99,6 +103,7 @@ export class NodeServer {
   #freeSpace: FreeSpaceMonitor | undefined;
   #peerChecks: PeerChecks | undefined;
   #shareRetention: ShareRetention | undefined;
+  #topicGrowth: TopicGrowth | undefined;
   #services: Services | undefined;
   #ingestApi: IngestApi | undefined;
   #ingestRules: IngestRuleService | undefined;
@@ -276,9 +281,12 @@ export class NodeServer {
     this.#stops.push(() => freeSpace.stop());
     const shared = { environment, configuration, services, dataDirectory, space, drain: this.#drain.signal };
     this.#nodeServices = this.#startNodeServices({ ...shared, cluster: cluster.access, api: this.#api });
-    const { consumedTopics } = this.groups;
+    const { consumedTopics, kafkaTopics } = this.groups;
     const { partitions } = member;
-    this.#run(new EmptyTopics({ ...shared, ...services, ...cluster.access, partitions, consumedTopics }));
+    const topicParts = { ...shared, ...services, ...cluster.access, partitions, consumedTopics, kafkaTopics };
+    const emptyTopics = this.#run(new EmptyTopics(topicParts));
+    const { loadRule } = this.#parts;
+    this.#topicGrowth = this.#run(new TopicGrowth({ ...topicParts, shardSync: emptyTopics, loadRule }));
     this.#shareRetention = this.#run(
       new ShareRetention({
         ...shared,
@@ -354,7 +362,11 @@ export class NodeServer {
   async #serviceFindings(context: CallContext): Promise<Finding[]> {
     // Every service listens to this signal, and some do so once for each node.
     setMaxListeners(0, context.signal);
-    const services = [...Object.values(opened(this.#nodeServices)), { findings: this.#agentFindings }];
+    const services = [
+      ...Object.values(opened(this.#nodeServices)),
+      { findings: this.#agentFindings },
+      this.#topicGrowth,
+    ];
     return (await Promise.all(services.map(async (service) => (await service?.findings?.(context)) ?? []))).flat();
   }
 

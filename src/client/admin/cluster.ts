@@ -42,6 +42,8 @@ export interface ClusterInfo {
    * newer.
    */
   readonly tableVersion: number;
+  /** The cluster's feature level, or 0 if the responding node runs 0.4.0 or an earlier release. */
+  readonly featureLevel: number;
   /** The leader of each partition, as far as the responding node knows. */
   readonly leaders: readonly { readonly partition: number; readonly node: number; readonly term: number }[];
   /** The node that answered. */

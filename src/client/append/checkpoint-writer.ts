@@ -150,7 +150,7 @@ export class ProducerWriter<KnownLimits> {
         const content = isPlain
           ? { checkpoint: undefined, checkpointedBatch: undefined, batch: message }
           : { checkpoint, checkpointedBatch: message, batch: undefined };
-        const flags = { fromKafka: undefined, paced: undefined, fromIngest: undefined };
+        const flags = { fromKafka: undefined, paced: undefined, fromIngest: undefined, keyed: undefined };
         const append = { stream, producer, ...content, ...conditions, ...flags };
         batch.request = sessionAppend.encode({ requestId, append });
       };

@@ -65,7 +65,7 @@ export class Checkpoints {
   ): Promise<ProducerCheckpoint> {
     await checkpointingLimits(this.#setup.cluster, options);
     const how = { ...bounds(options), stream, idempotent: true };
-    const request = { stream, producerId, expectedEpoch: options.expectedEpoch };
+    const request = { stream, producerId, expectedEpoch: options.expectedEpoch, evenIfAway: true };
     let page = await this.#connection.unary(methods.ReadCheckpoint, request, how);
     const { version, known, epoch, nextRecordNumber, streamEpoch } = page;
     const entries = new Map<string, Buffer>();

@@ -143,6 +143,12 @@ export class ProducerLane<Writer extends LaneWriter> {
     this.#options.onFailure(error, wasOpen);
   }
 
+  /** Begins a new session at once. The unacknowledged slices are dropped, as after a failure. */
+  reopen(): void {
+    this.#endSession();
+    this.open();
+  }
+
   close(): void {
     this.#endSession();
     this.#closing.abort();

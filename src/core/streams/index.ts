@@ -79,7 +79,7 @@ export { recordSetOf, type StoredRecords } from './format/stored-records.js';
 export { lastChangeMsOf, narrowToStream, outlineStreams, type StreamOutline } from './state/stream-excerpt.js';
 export { listStreams } from './read/list.js';
 export { checkpointPageBytesMax, readCheckpointPage } from './state/checkpoint-entries.js';
-export { getProducer } from './state/producer-table.js';
+export { awayMarkOf, getProducer } from './state/producer-table.js';
 
 export {
   countIdleProducers,

@@ -31,7 +31,7 @@ import {
   loseSegments,
 } from './commands/segment-commands.js';
 import { applySetFirstSeq } from './commands/set-first-seq.js';
-import { applyCreateShard, applyDeleteShard, applyUpdateShard } from './commands/shard-commands.js';
+import { applyCreateShard, applyDeleteShard, applyGrowTopic, applyUpdateShard } from './commands/shard-commands.js';
 import { applyUpdateProducer } from './commands/update-producer.js';
 import { applyUpdateStream } from './commands/update-stream.js';
 import { forkedEpoch, forksKept } from './common/fork.js';
@@ -211,6 +211,8 @@ function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsRe
       return applyCreateShard(command, context);
     case 'update-shard':
       return applyUpdateShard(command, context);
+    case 'grow-topic':
+      return applyGrowTopic(command, context);
     case 'delete-shard':
       return applyDeleteShard(command, context);
     case 'close-empty-shard':

@@ -42,6 +42,14 @@ export type SystemStream = (typeof systemStreams)[keyof typeof systemStreams];
 
 export const isSystemStream = (name: string): boolean => name.startsWith('@');
 
+/**
+ * A shard does not count as knowing a producer whose checkpoint has an entry with this key. An agent that moves to another shard
+ * sets it, so that clients of every release find the one shard with its current checkpoint.
+ */
+export const awayEntry = '@logboom/away';
+/** The value of that entry in a complete copy of a checkpoint, from which any client may resume. */
+export const completeCopy = 'copied';
+
 /** Each shard has one spelling: no sign, no leading zero, and no `#0`. */
 const shardSuffix = /#([1-9][0-9]{0,2})$/;
 

@@ -43,6 +43,7 @@ export const appendRequest = message({
   fromKafka: field.optionalBool(9),
   paced: field.optionalBool(10),
   fromIngest: field.optionalBool(11),
+  keyed: field.optionalBool(12),
 });
 export const appendResponse = message({
   firstSeq: field.uint64(1),

@@ -23,3 +23,22 @@ export function serveConsumedTopics(
   });
   return (signal) => call(partitionId(), null, signal);
 }
+
+/** Works like `serveConsumedTopics`, for the topics in which groups of Kafka consumers have offsets. */
+export function serveKafkaTopics(
+  parts: LeaderCallParts,
+  table: GroupTable,
+  partitionId: () => PartitionId,
+): (signal: AbortSignal) => Promise<readonly string[]> {
+  const call = serveLeaderCall(parts, {
+    name: 'kafka-consumed-topics',
+    request: z.null(),
+    answer: z.array(z.string()),
+    handle: async (_, signal) => {
+      const { entries } = await table.read(signal);
+      const groups = [...entries.groupNames()].map((name) => entries.group(name));
+      return [...new Set(groups.filter(({ generation }) => generation.has('external')).flatMap(topicsOfGroup))];
+    },
+  });
+  return (signal) => call(partitionId(), null, signal);
+}

@@ -11,7 +11,7 @@ import type { PartitionId } from '../../lib/base/ids.js';
 import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import { requireOnTopics, requireToRead } from './access.js';
-import { serveConsumedTopics } from './consumed-topics.js';
+import { serveConsumedTopics, serveKafkaTopics } from './consumed-topics.js';
 import { ConsumerMethods } from './consumer-methods.js';
 import { Coordination } from './coordination.js';
 import { Expiry } from './expiry.js';
@@ -39,6 +39,7 @@ export class GroupService implements NodeService<'GroupService'> {
   readonly external: ExternalGroups;
   readonly holds: Holds;
   readonly consumedTopics: (signal: AbortSignal) => Promise<readonly string[]>;
+  readonly kafkaTopics: (signal: AbortSignal) => Promise<readonly string[]>;
   readonly shared: SharedGroupParts;
   readonly #parts: NodeServiceParts;
   readonly #stopping = new AbortController();
@@ -66,6 +67,7 @@ export class GroupService implements NodeService<'GroupService'> {
     this.#coordination = coordination;
     this.holds = new Holds({ ...parts, ...cluster, table, partitionId, hasReplica, signal });
     this.consumedTopics = serveConsumedTopics(cluster, table, partitionId);
+    this.kafkaTopics = serveKafkaTopics(cluster, table, partitionId);
     this.shared = { table, probe };
     this.methods = methodsOf(consumers, operators);
     this.external = this.#externalGroups(consumers, operators, table, partitionId);

@@ -66,6 +66,8 @@ export interface IngestRequest<Options, Report = unknown> {
   readonly encodings?: readonly string[] | undefined;
   /** A producer makes the write idempotent. Without one, a record may be stored twice when a leader changes. */
   readonly producer?: IngestProducer | undefined;
+  /** Whether the sender has asked for keys. Its topic then does not grow by itself. */
+  readonly isKeyed?: boolean;
   /** Each field that is set here overrides the same field of the topic's setting. */
   readonly time?: TimeSetting | undefined;
   /**
@@ -349,7 +351,7 @@ export class Sink {
   }
 
   #queue<Options, Report>(
-    { topic, format, options, encodings, producer, shardChoice, time: given }: IngestRequest<Options, Report>,
+    { topic, format, options, encodings, producer, isKeyed, shardChoice, time: given }: IngestRequest<Options, Report>,
     body: WriteBody,
     {
       destination: { shardCount, pinnedShard, time },
@@ -377,6 +379,7 @@ export class Sink {
         body,
         encodings: encodings?.length === 0 ? undefined : encodings,
         producer,
+        isKeyed,
         routing: {
           shardCount,
           isPinned: pinnedShard !== undefined,

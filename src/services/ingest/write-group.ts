@@ -247,7 +247,7 @@ export class WriteGroup {
 
   /** Returns whether the producer had stored the batch before. */
   async #append(
-    { topic, routing, plan, context: { authorization }, onThrottled }: Write,
+    { topic, routing, plan, isKeyed, context: { authorization }, onThrottled }: Write,
     shard: number,
     { recordCount, uncompressedBytes, compressed, contentCrc }: EncodedBatch,
     producer: IngestProducer | undefined,
@@ -260,7 +260,7 @@ export class WriteGroup {
       compressed: Buffer.isBuffer(compressed) ? compressed : asBuffer(compressed),
     };
     const stream = plan ? streamOf(plan, shard) : shardName(topic, shard);
-    const request = { stream, batch, producer, paced: true, fromIngest: true };
+    const request = { stream, batch, producer, paced: true, fromIngest: true, ...(isKeyed && { keyed: isKeyed }) };
     let deadlineUnixMs = 0;
     for (const write of this.#writes)
       deadlineUnixMs = Math.max(deadlineUnixMs, write.context.deadlineUnixMs ?? Infinity);

@@ -27,6 +27,7 @@ export interface Write {
   readonly body: WriteBody;
   readonly encodings: readonly string[] | undefined;
   readonly producer: IngestProducer | undefined;
+  readonly isKeyed?: boolean | undefined;
   readonly routing: Omit<Routing, 'defaultShard'>;
   /** This is undefined if no ingest rules apply. */
   readonly plan: RulePlan | undefined;

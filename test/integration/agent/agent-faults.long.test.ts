@@ -1,7 +1,8 @@
 /** The agent collects files that are written, rotated and destroyed, while it and the cluster are killed. */
 import fs from 'node:fs';
 import path from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { shardOfKey } from '../../../src/lib/base/shards.js';
 import { isSoak, rounds } from '../../support/rounds.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { SeededRandom, testSeed } from '../support/random.js';
@@ -229,4 +230,48 @@ test('every line is stored once and in order, or is in the ledger', { timeout: t
     machine.logs.flatMap((log) => log.gaps).length,
     'gaps, without which the ledger is not tested',
   ).toBeGreaterThan(0);
+});
+
+test('a running agent moves to a new shard, and each line is stored once through kills', async () => {
+  // Only the soak has the time and the nodes for a topic that grows by itself.
+  const settings = { partitions: 4, newTopics: { maxShards: 4 } };
+  const cluster = await (isSoak ? ClusterHosts.make(settings) : ClusterHosts.alone(settings));
+  await cluster.start();
+  const client = cluster.client({ retry: { attemptsMax: 2000, delayMsMax: 100 } });
+  const file = path.join(temporaryDirectory(), 'app.log');
+  const agent = new AgentProcess(cluster.hosts.map(({ address }) => address).join(','), {
+    pipelines: [{ name: 'app', files: file, topic }],
+  });
+  let written = 0;
+  const write = (): void => {
+    const lines = Array.from({ length: rounds(5, 100) }, () => `${written++} `.padEnd(rounds(20, 2000), 'x'));
+    fs.appendFileSync(file, `${lines.join('\n')}\n`);
+  };
+  const writing = setInterval(write, 50);
+  onTestFinished(() => clearInterval(writing));
+  const storedByShard = async (): Promise<number[]> =>
+    (await client.topics.ensure(topic)).shards.map(({ nextSeq }) => nextSeq);
+  agent.start();
+  await agent.until(async () => (await storedByShard())[0] === 0 && 'a first line');
+
+  const [first] = await client.readPage(topic, { limit: 1 });
+  const identity = first!.producer!.id;
+  // One agent in four belongs in the first of four shards, and needs a further growth in order to move.
+  const shards = [4, 5, 6, 7, 8, 9, 10, 11, 12, 13].find((count) => shardOfKey(identity, count) > 0)!;
+  if (isSoak) await agent.until(async () => (await storedByShard()).length < 4 && 'a growth');
+  if (!isSoak || shards > 4) await client.topics.update(topic, { shards });
+  const target = shardOfKey(identity, shards);
+  await agent.until(async () => !(await storedByShard())[target] && `a line in shard ${target}`);
+
+  await Promise.all([agent.stop('SIGKILL'), cluster.node(1).process.kill()]);
+  fs.rmSync(agent.stateDirectory, { recursive: true });
+  await cluster.start();
+  agent.start();
+  clearInterval(writing);
+  write();
+  await agent.until(async () => (await storedByShard()).reduce((sum, count) => sum + count) < written && 'lines');
+  expect(await agent.stop('SIGTERM')).toBe(0);
+  const numbers: number[] = [];
+  for await (const { text } of client.readTopic(topic)) numbers.push(Number.parseInt(text));
+  expect(numbers).toEqual(Array.from({ length: written }, (_, index) => index));
 });

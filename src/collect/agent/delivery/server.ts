@@ -1,8 +1,10 @@
 /** The server, as a lane sees it. */
 import { isLogboomError } from '../../../lib/base/errors.js';
+import { shardName } from '../../../lib/base/shards.js';
 import type { TopicTime } from '../common/source.js';
 import type { LogboomClient } from '../../../client/index.js';
 import type { LaneWriter } from '../../sending/lane.js';
+import { HomeShard, type HomeOptions } from './home-shard.js';
 import type { ServerLimits } from './limits.js';
 
 /**
@@ -27,6 +29,8 @@ export interface ShardWriter extends LaneWriter {
   refreshTopic?(): void;
   /** Returns false if a change to the stream or the producer would make `send` fail. */
   isCurrent(): Promise<boolean>;
+  /** Returns whether the topic has grown, so that the next `open` would move to another shard. It never fails. */
+  shouldMove?(): Promise<boolean>;
 }
 
 export interface OpenOptions {
@@ -35,6 +39,7 @@ export interface OpenOptions {
   readonly signal: AbortSignal;
   /** Runs when nothing was stored for a while. The writer keeps retrying. */
   readonly onInterruption: (error: Error) => void;
+  readonly onMove?: HomeOptions['onMove'];
 }
 
 export interface Server {
@@ -57,27 +62,30 @@ export class ProducerTakenError extends Error {
 const giveUpAfterMs = 5 * 60_000;
 
 export function serverOf(client: LogboomClient): Server {
-  /** The epochs under which this process last wrote to each stream. */
-  const held = new Map<string, { readonly epoch: number; readonly streamEpoch: number }>();
+  /** The shard of each topic to which this process last wrote, with the epochs under which it did. */
+  const held = new Map<string, { readonly stream: string; readonly epoch: number; readonly streamEpoch: number }>();
   return {
-    async open(topic, producerId, { mayCreate, signal, onInterruption }) {
+    async open(topic, producerId, { mayCreate, signal, onInterruption, onMove }) {
       const { time, timeZone, ...life } = await lifeOf(client, topic, mayCreate, signal);
       let topicTime: TopicTime = { time, timeZone };
       let refreshing: Promise<unknown> | undefined;
-      const { stream } = await client.shardOf(topic, { producerId }, { signal });
-      const before = await client.producer(stream, producerId, { signal });
-      let isMasked = before.masked;
-      const mine = held.get(stream);
+      const chosen = await client.shardOf(topic, { producerId }, { signal });
+      let isMasked = (await client.producer(chosen.stream, producerId, { signal })).masked;
+      const mine = held.get(topic);
       if (mine !== undefined) {
-        if (before.streamEpoch === mine.streamEpoch && before.epoch > mine.epoch)
+        const now = await client.producer(mine.stream, producerId, { signal }).catch(unlessMissing);
+        if (now?.streamEpoch === mine.streamEpoch && now.epoch > mine.epoch)
           throw new ProducerTakenError(topic, producerId);
         // An attempt that fails may have raised the epoch all the same.
-        held.delete(stream);
+        held.delete(topic);
       }
-      const writer = await client.checkpoints.writer(stream, producerId, { signal, giveUpAfterMs, onInterruption });
+      const home = new HomeShard(client, topic, producerId, { signal, giveUpAfterMs, onInterruption, onMove });
+      const { shard, writer } = await home.takeOver(chosen);
+      const stream = shardName(topic, shard);
       const { entries, version, epoch, streamEpoch } = writer.saved;
+      let hasCheckpoint = version > 0;
       const { recordBytes, batchBytes, batchRecords, labels, checkpoints } = writer.limits;
-      held.set(stream, { epoch, streamEpoch });
+      held.set(topic, { stream, epoch, streamEpoch });
       // The cluster id is fetched last, so that a checkpoint lost in a restore is never paired with the old cluster's
       // id.
       const { clusterId } = await client.cluster.describe({ ownView: true, signal }).catch((error: unknown) => {
@@ -116,7 +124,11 @@ export function serverOf(client: LogboomClient): Server {
           changeEntries: checkpoints.changeEntries,
         },
         saved: version === 0 ? undefined : entries,
-        send: (records, edit) => writer.send(records, edit),
+        send(records, edit) {
+          hasCheckpoint = true;
+          return writer.send(records, edit);
+        },
+        shouldMove: async () => hasCheckpoint && (await home.shouldLeave(shard)),
         async isCurrent() {
           const now = await client.producer(stream, producerId, { signal }).catch(unlessMissing);
           return now?.epoch === epoch && now.streamEpoch === streamEpoch;

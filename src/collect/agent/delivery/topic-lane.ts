@@ -39,6 +39,8 @@ const retryLimits = { minMs: 100, maxMs: 5000 };
  * line.
  */
 const checkEveryMs = 10_000;
+/** A shard may answer and still refuse the agent, and each attempt to move there interrupts the lane. */
+const moveLimits = { minMs: checkEveryMs, maxMs: 10 * 60_000 };
 /** The server forgets a producer that is idle for long. */
 const idleChecksMax = (60 * 60_000) / checkEveryMs;
 
@@ -61,6 +63,8 @@ export class TopicLane {
   #retryTimer: Timer | undefined;
   #checkTimer: Timer | undefined;
   #idleChecks = 0;
+  #moveAttempts = 0;
+  #nextMoveMs = -Infinity;
 
   constructor(topic: string, parts: LaneParts) {
     this.topic = topic;
@@ -69,10 +73,15 @@ export class TopicLane {
     this.#problem = new Problem(parts.logger, messages, { topic });
     const { server, identity, positions, pool, clock } = parts;
     const onInterruption = (error: Error): void => this.#report(error);
+    const onMove = (stream: string, error?: unknown): void =>
+      error === undefined
+        ? parts.logger.info('the agent has moved to another shard of its topic', { topic, stream })
+        : parts.logger.warn('the agent cannot move to another shard now, and stays', { topic, stream, error });
     this.#lane = new ProducerLane({
       pool,
       clock,
-      openWriter: (signal) => server.open(topic, identity, { mayCreate: this.users > 0, signal, onInterruption }),
+      openWriter: (signal) =>
+        server.open(topic, identity, { mayCreate: this.users > 0, signal, onInterruption, onMove }),
       onOpened: (writer, stored) => this.#opened(writer, stored),
       prepare: () => positions.durable(),
       onStored: () => this.#batchStored(),
@@ -157,6 +166,7 @@ export class TopicLane {
   #opened(writer: ShardWriter, stored: ReadonlyMap<string, StoredSource> | undefined): void {
     const { positions, onOpened, onChange } = this.#parts;
     positions.reconcile(this.topic, writer.life, stored);
+    if (writer.stream !== this.#stream) this.#moveAttempts = 0;
     this.#stream = writer.stream;
     this.isRefused = false;
     for (const id of stored?.keys() ?? []) this.dropObsolete(id);
@@ -182,6 +192,7 @@ export class TopicLane {
     const lane = this.#lane;
     this.#idleChecks += 1;
     if (this.users > 0) writer.refreshTopic?.();
+    if (this.users > 0) void this.#moveIfDue(writer);
     if (this.users > 0 && lane.pendingBytes === 0 && this.#idleChecks > 1) {
       const result = await writer.isCurrent().catch((error: Error) => error);
       if (lane.writer !== writer) return;
@@ -190,6 +201,17 @@ export class TopicLane {
       else if (this.problem !== undefined || this.#idleChecks > idleChecksMax) lane.probe(false);
     }
     this.#checkLater(writer);
+  }
+
+  /** Opening the lane moves the agent. */
+  async #moveIfDue(writer: ShardWriter): Promise<void> {
+    const { clock } = this.#parts;
+    if (clock.monotonicMs() < this.#nextMoveMs) return;
+    if ((await writer.shouldMove?.()) !== true || this.#lane.writer !== writer) return;
+    this.#moveAttempts += 1;
+    this.#nextMoveMs = clock.monotonicMs() + backoffMs(moveLimits, this.#moveAttempts);
+    this.#checkTimer?.cancel();
+    this.#lane.reopen();
   }
 
   #failed(error: unknown, wasOpen: boolean): void {

@@ -19,8 +19,7 @@ export const appendType = 4;
 export const appendVersion = 1;
 
 export function encodeAppend(command: AppendCommand): readonly HeaderField[] {
-  const { producer, repeat } = command;
-  const checkpoint = encodeCheckpointChange(command.checkpoint);
+  const { producer } = command;
   return [
     command.streamId,
     command.codec,
@@ -34,8 +33,16 @@ export function encodeAppend(command: AppendCommand): readonly HeaderField[] {
     producer?.id ?? null,
     producer?.epoch ?? null,
     producer?.firstRecordNumber ?? null,
-    ...(repeat === undefined ? checkpoint : [checkpoint[0] ?? null, encodeRepeat(repeat)]),
+    ...encodeLaterFields(command),
   ];
+}
+
+/** A command ends after the last field that it uses, so that it has the encoding of the lowest feature level that can hold it. */
+function encodeLaterFields({ checkpoint, repeat, isKeyed }: AppendCommand): readonly HeaderField[] {
+  const change = encodeCheckpointChange(checkpoint);
+  if (repeat === undefined && !isKeyed) return change;
+  const fields = [change[0] ?? null, repeat === undefined ? null : encodeRepeat(repeat)];
+  return isKeyed ? [...fields, true] : fields;
 }
 
 function encodeRepeat({ producerLsn, belowSeq, batch }: SealedRepeat): HeaderField {
@@ -73,7 +80,8 @@ export function decodeAppend(header: HeaderReader, payload: Uint8Array): AppendC
     expectedEpoch: header.optionalInteger(),
     producer: decodeProducer(header),
     checkpoint: decodeCheckpointChange(header),
-    repeat: header.isAtEnd ? undefined : header.item(decodeRepeat),
+    repeat: header.isAtEnd ? undefined : header.optionalItem(decodeRepeat),
+    ...(!header.isAtEnd && header.boolean() && { isKeyed: true as const }),
     payload,
   } as const;
   if (command.recordCount === 0 || payload.length === 0) {
@@ -137,6 +145,10 @@ function store(
   stream.bytesThrough += command.payload.length;
   stream.lastAppendMs = timeMs;
   streams.changed(stream);
+  if (command.isKeyed && !stream.isKeyed) {
+    stream.isKeyed = true;
+    streams.store(stream, transaction);
+  }
   const producerLsn = storeProducer(stream, command, verdict, checkpoint, context);
   transaction.putIndex(
     batchKey(stream.id, firstSeq),

@@ -69,6 +69,8 @@ export function encodeCommand(
   if (command.type === 'append' && command.checkpoint !== undefined) {
     requireCheckpointsLevel(stamp.featureLevel ?? firstFeatureLevel);
   }
+  if (command.type === 'append' && command.isKeyed)
+    requireFeatureLevel('the mark of a keyed writer', fifthFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
   if (isAboutSealed(command))
     requireFeatureLevel('sealed history', thirdFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
   if (command.type === 'set-first-seq' && command.unlessProtected)
@@ -106,6 +108,7 @@ const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   'create-shard': secondFeatureLevel,
   'update-shard': secondFeatureLevel,
   'delete-shard': secondFeatureLevel,
+  'grow-topic': fifthFeatureLevel,
   'close-empty-shard': fourthFeatureLevel,
   'delete-empty-topic': fourthFeatureLevel,
   'begin-segment': thirdFeatureLevel,
@@ -143,6 +146,8 @@ function headerOf(command: StreamsCommand): Header {
         version: shard.shardCommandVersion,
         fields: shard.encodeUpdateShard(command),
       };
+    case 'grow-topic':
+      return { type: shard.growTopicType, version: shard.shardCommandVersion, fields: shard.encodeGrowTopic(command) };
     case 'delete-shard':
       return {
         type: shard.deleteShardType,
@@ -230,6 +235,7 @@ const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDec
   [deleteStreamType, { version: deleteStreamVersion, hasPayload: false, decode: decodeDeleteStream }],
   [shard.createShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeCreateShard }],
   [shard.updateShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeUpdateShard }],
+  [shard.growTopicType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeGrowTopic }],
   [shard.deleteShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeDeleteShard }],
   ...(['close-empty-shard', 'delete-empty-topic'] as const).map((type): [number, CommandDecoder] => [
     emptyTopicTypes[type],

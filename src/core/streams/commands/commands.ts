@@ -52,6 +52,11 @@ export interface UpdateShardCommand extends ConfigChange {
   readonly sharding: Sharding;
 }
 
+/** Plans or counts the shards that a busy topic gets unasked. The topic stays automatic. */
+export interface GrowTopicCommand extends Pick<UpdateShardCommand, 'streamId' | 'expectedRevision' | 'sharding'> {
+  readonly type: 'grow-topic';
+}
+
 export interface DeleteShardCommand {
   readonly type: 'delete-shard';
   readonly streamId: number;
@@ -86,6 +91,8 @@ export interface AppendCommand {
   readonly checkpoint?: VerifiedCheckpointChange | undefined;
   /** The leader sets this field only after apply has returned `maybe-sealed`. */
   readonly repeat?: SealedRepeat | undefined;
+  /** The stream is marked as keyed if the records are stored. The field needs feature level 5. */
+  readonly isKeyed?: true;
 }
 
 /**
@@ -231,6 +238,7 @@ export type StreamsCommand =
   | DeleteStreamCommand
   | CreateShardCommand
   | UpdateShardCommand
+  | GrowTopicCommand
   | DeleteShardCommand
   | EmptyTopicCommand
   | AppendCommand

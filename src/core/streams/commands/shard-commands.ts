@@ -6,7 +6,7 @@ import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.
 import { hasAnySetting } from '../../../lib/base/topic-settings.js';
 import { refused, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
-import type { CreateShardCommand, DeleteShardCommand, UpdateShardCommand } from './commands.js';
+import type { CreateShardCommand, DeleteShardCommand, GrowTopicCommand, UpdateShardCommand } from './commands.js';
 import { addStream, decodeCreateStream, encodeCreateStream, keepExisting } from './create-stream.js';
 import { removeStream } from './delete-stream.js';
 import { refusedByProtection } from './protection.js';
@@ -17,6 +17,7 @@ import type { Sharding, StreamsResult } from '../common/types.js';
 export const createShardType = 16;
 export const updateShardType = 17;
 export const deleteShardType = 18;
+export const growTopicType = 32;
 export const shardCommandVersion = 1;
 
 function encodeSharding({
@@ -78,12 +79,7 @@ export function decodeUpdateShard(header: HeaderReader): UpdateShardCommand {
 export function applyUpdateShard(command: UpdateShardCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
-  if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) {
-    return refused(
-      'TOPIC_CHANGE_INTERRUPTED',
-      `${JSON.stringify(stream.name)} was changed concurrently by another request.`,
-    );
-  }
+  if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) return overtaken(stream.name);
   const refusal = refusedByProtection(stream, command);
   if (refusal !== undefined) return refusal;
   const { revision, plannedShards } = command.sharding;
@@ -94,6 +90,30 @@ export function applyUpdateShard(command: UpdateShardCommand, context: ApplyCont
   stream.sharding = command.sharding;
   context.streams.store(stream, context.transaction);
   return { type: 'stream-updated', stream: viewOf(stream) };
+}
+
+export function encodeGrowTopic(command: GrowTopicCommand): readonly HeaderField[] {
+  return [command.streamId, command.expectedRevision, ...encodeSharding(command.sharding)];
+}
+
+export function decodeGrowTopic(header: HeaderReader): GrowTopicCommand {
+  const streamId = header.integer();
+  const expectedRevision = header.integer();
+  return { type: 'grow-topic', streamId, expectedRevision, sharding: decodeSharding(header) };
+}
+
+/** A keyed append that comes before the command defeats it, whatever its proposer has seen. */
+export function applyGrowTopic(command: GrowTopicCommand, context: ApplyContext): StreamsResult {
+  const stream = context.streams.applyingById(command.streamId);
+  if (stream === undefined) return streamGone(command.streamId);
+  if (stream.isKeyed || (stream.sharding?.revision ?? 0) !== command.expectedRevision) return overtaken(stream.name);
+  stream.sharding = command.sharding;
+  context.streams.store(stream, context.transaction);
+  return { type: 'stream-updated', stream: viewOf(stream) };
+}
+
+function overtaken(name: string): StreamsResult {
+  return refused('TOPIC_CHANGE_INTERRUPTED', `${JSON.stringify(name)} was changed concurrently by another request.`);
 }
 
 export function encodeDeleteShard(command: DeleteShardCommand): readonly HeaderField[] {

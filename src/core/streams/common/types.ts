@@ -71,6 +71,8 @@ export interface StreamView extends StreamWithResets {
   readonly isAutomatic?: true | undefined;
   /** The shard refuses writes, because its empty topic is about to be deleted. */
   readonly isClosed?: true | undefined;
+  /** A writer that may choose shards by keys has appended. Only the shards of topics that could grow by themselves get this flag. */
+  readonly isKeyed?: true | undefined;
 }
 
 /** The descriptor of a file that holds a range of a stream's batches in place of the store. */

@@ -26,6 +26,8 @@ const limitedVersion = 7;
 const flaggedVersion = 8;
 /** The layout for a protected stream; since feature level 5. It is version 8, then a flag for the protection. */
 const protectedVersion = 9;
+/** The layout for a stream with a keyed writer; since feature level 5. It is version 9, then a flag for that. */
+const keyedVersion = 10;
 /** The layout for a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
 const checkpointedVersion = 2;
 const withProducer = 1;
@@ -209,6 +211,7 @@ export interface StreamValue {
   readonly sharding?: Sharding | undefined;
   readonly isAutomatic?: true | undefined;
   readonly isClosed?: true | undefined;
+  readonly isKeyed?: true | undefined;
 }
 
 /** The first version of the layout that stores each setting. */
@@ -225,7 +228,8 @@ const versionOfSetting: Readonly<Record<TopicSettingName, number>> = {
 };
 
 /** Returns the oldest version that can hold the value. */
-function layoutOf({ config, sharding, forks, isAutomatic, isClosed }: StreamValue): number {
+function layoutOf({ config, sharding, forks, isAutomatic, isClosed, isKeyed }: StreamValue): number {
+  if (isKeyed) return keyedVersion;
   let layout = sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
   if (isAutomatic || isClosed) layout = flaggedVersion;
   for (const name of topicSettingNames) if (config[name]) layout = Math.max(layout, versionOfSetting[name]);
@@ -246,6 +250,7 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   const length = 77 + textBytes(name) + textBytes(token) + forkBytes + shardingBytes + timeBytes + 8 * limits.length;
   const flags: (boolean | undefined)[] = layout >= flaggedVersion ? [value.isAutomatic, value.isClosed] : [];
   if (layout >= protectedVersion) flags.push(value.config.protected);
+  if (layout >= keyedVersion) flags.push(value.isKeyed);
   const writer = new LayoutWriter(layout, length + flags.length)
     .uint64(value.epoch)
     .uint64(value.createdMs)
@@ -281,7 +286,7 @@ function limitsOf(config: StreamConfig, layout: number): number[] {
 
 export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const stored = bytes[0] ?? version;
-  const layout = stored > version && stored <= protectedVersion ? stored : version;
+  const layout = stored > version && stored <= keyedVersion ? stored : version;
   const reader = new LayoutReader('stream', bytes, layout);
   const value = {
     epoch: reader.uint64(),
@@ -310,8 +315,9 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
     ...(decodeFlag(reader) && { isClosed: true as const }),
   };
   const protection = layout >= protectedVersion && decodeFlag(reader) && { protected: true };
+  const keyed = layout >= keyedVersion && decodeFlag(reader) && { isKeyed: true as const };
   reader.end();
-  return { ...value, config: { ...config, ...protection }, forks, ...sharded, ...flags };
+  return { ...value, config: { ...config, ...protection }, forks, ...sharded, ...flags, ...keyed };
 }
 
 function decodeOptionalConfig(reader: LayoutReader, layout: number): Partial<LaterConfigFields> {

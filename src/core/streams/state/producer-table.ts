@@ -1,9 +1,11 @@
 /** Producer states: all are in the store, and the most recently used are cached in memory. */
 import type { StateReader, StateTransaction } from '../../../lib/base/state-machine.js';
+import { decodeUtf8, encodeUtf8 } from '../../../lib/base/bytes.js';
+import { awayEntry } from '../../../lib/base/shards.js';
 import { asSeq } from '../../../lib/base/ids.js';
-import { decodeProducerValue, encodeProducerValue } from '../format/index-values.js';
+import { decodeCheckpointPiece, decodeProducerValue, encodeProducerValue } from '../format/index-values.js';
 import type { ProducerValue } from '../format/index-values.js';
-import { producerKey } from '../format/keys.js';
+import { checkpointPieceKey, producerKey } from '../format/keys.js';
 import { appendTimeOf } from '../common/time-reset.js';
 import type { ProducerView, StreamView } from '../common/types.js';
 
@@ -74,4 +76,13 @@ export function getProducer(reader: StateReader, stream: StreamView, producerId:
     lastSeq: asSeq(value.lastSeq),
     lastAppendMs: appendTimeOf(stream, value.lastSeq, value.lastAppendMs),
   };
+}
+
+/** Returns the value of `awayEntry` in the producer's checkpoint, or undefined if the producer is not marked as away. */
+export function awayMarkOf(reader: StateReader, stream: StreamView, producerId: string): string | undefined {
+  const bytes = reader.getIndex(producerKey(stream.id, producerId));
+  const producer = bytes && decodeProducerValue(bytes);
+  if (producer?.checkpoint === undefined) return undefined;
+  const first = reader.getIndex(checkpointPieceKey(stream.id, producer.lsn, encodeUtf8(awayEntry), 0));
+  return first && decodeUtf8(decodeCheckpointPiece(first).piece);
 }

@@ -158,6 +158,7 @@ export function viewOf(state: StreamState): StreamView {
     sharding: state.sharding,
     isAutomatic: state.isAutomatic,
     isClosed: state.isClosed,
+    isKeyed: state.isKeyed,
   };
 }
 

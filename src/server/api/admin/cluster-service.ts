@@ -166,6 +166,7 @@ export class ClusterMethods {
             },
       ],
       tableVersion: others.tableVersion,
+      featureLevel: this.#parts.featureLevel(),
       answeredBy: facts.identity.nodeId,
       leaders: this.#partitionIds.flatMap((partitionId) => this.#leaderOf(partitionId)),
       limits: {

@@ -65,6 +65,7 @@ export type FindingCode =
   | 'OWNER_LEFT'
   | 'ERASURE_STUCK'
   | 'AGENT_FAILING'
+  | 'TOPIC_BUSY'
   | 'MASKS_BYPASSED'
   | 'ALERT_RULE_FAILING'
   | 'REMOTE_WRITE_FAILING'

@@ -5,7 +5,7 @@ import { asSeq } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { latencyBoundsSeconds } from '../../../lib/base/ports/metrics.js';
-import { isSystemStream } from '../../../lib/base/shards.js';
+import { isSystemStream, shardIndexOf } from '../../../lib/base/shards.js';
 import type { Sealing } from '../../../core/sealing/sealing.js';
 import {
   acceptOwnBatch,
@@ -81,6 +81,7 @@ export interface AppendOrigin extends Pick<CallContext, 'isLocal' | 'ownAppendPr
 
 /** An append of a batch that this node has made. It has the fields of an AppendRequest, and needs no decoding. */
 export interface OwnAppend extends Pick<AppendRequest, 'stream' | 'producer' | 'paced' | 'fromIngest'> {
+  readonly keyed?: true;
   readonly batch: Omit<RecordBatch, 'payload'> & { readonly compressed: Buffer };
 }
 
@@ -97,6 +98,8 @@ const repeatLookupsMax = 5;
 export class AppendHandler {
   /** The service of ingest rules sets this before the node serves. */
   directRules: DirectRules | undefined;
+  /** Gets the uncompressed size of each batch that this node stores as a leader. It is set only if topics may grow. */
+  onStored: ((stream: string, bytes: number) => void) | undefined;
   readonly #environment: Environment;
   readonly #router: Router;
   readonly #admission: AppendAdmission;
@@ -256,14 +259,16 @@ export class AppendHandler {
     const change = request.checkpoint && verifyCheckpointChange(request.checkpoint, payloadBytes, { crc32, limits });
     const commandOf = (stream: StreamView): ProducerCommand =>
       batch
-        ? appendCommand(stream, batch, request, limits, change)
+        ? this.#withKeyedMark(appendCommand(stream, batch, request, limits, change), stream, request)
         : updateProducerCommand(stream, request, limits, change);
     let result = await this.#propose(request.stream, commandOf, signal, queuePosition);
     if (sent && rules && result.type === 'refused' && result.reason === 'PRODUCER_CONFLICT') {
       const forms = await rules.earlierForms(request.stream, sent, limits);
       result = (await this.#proposeEarlierForm(request, forms, commandOf, signal)) ?? result;
     }
-    if (way && batch && result.type === 'appended' && !result.repeated) {
+    const isStored = batch !== undefined && result.type === 'appended' && !result.repeated;
+    if (isStored) this.onStored?.(request.stream, batch.uncompressedBytes);
+    if (isStored && way) {
       masked?.onStored();
       // A node of 0.4.0 sends no proof, and must not cause a warning.
       const mayBeOfNode = directWayOf(request) === undefined && this.#featureLevel() < fifthFeatureLevel;
@@ -279,6 +284,13 @@ export class AppendHandler {
   /** Only a node is believed when it says that the rules have seen its records. */
   async #wayOfClaim(proof: string | undefined): Promise<DirectWay | undefined> {
     return proof !== undefined && (await this.#proofs?.isValid(proof)) ? undefined : 'grpc';
+  }
+
+  /** The mark is made whatever `newTopics.maxShards` says, because that may be set later. */
+  #withKeyedMark(command: AppendCommand, stream: StreamView, request: AppendOptions): AppendCommand {
+    if (stream.isKeyed || !mayBeKeyed(request) || this.#featureLevel() < fifthFeatureLevel) return command;
+    // A further shard does not know whether its topic is automatic.
+    return stream.isAutomatic || shardIndexOf(stream.name) > 0 ? { ...command, isKeyed: true } : command;
   }
 
   /**
@@ -405,6 +417,14 @@ export class AppendHandler {
     const featureLevel = Math.max(this.#featureLevel(), isSealed ? thirdFeatureLevel : 0);
     return encodeCommand(command, { timeMs: this.#environment.clock.wallMs(), featureLevel });
   }
+}
+
+/**
+ * Clients of gRPC and Kafka choose their shards themselves, and do not say how. A producer with a checkpoint, such as an agent,
+ * finds its shard again after a growth.
+ */
+function mayBeKeyed({ keyed, fromIngest, producer, checkpoint }: AppendOptions): boolean {
+  return checkpoint === undefined && (keyed === true || fromIngest !== true || producer !== undefined);
 }
 
 function batchOf({ batch: { codec, recordCount, uncompressedBytes, compressed } }: OwnAppend): RecordBatch {

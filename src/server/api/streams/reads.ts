@@ -1,4 +1,6 @@
 /** Serves Read, GetContext and ReadCheckpoint: one page each, from the applied state. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import { completeCopy } from '../../../lib/base/shards.js';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { Init } from '../../../lib/proto/codec.js';
@@ -6,6 +8,7 @@ import { Lanes } from '../../../lib/async/lanes.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ReadCheckpointRequest, ReadCheckpointResponse } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import {
+  awayMarkOf,
   checkpointPageBytesMax,
   historyReader,
   refusesRemote,
@@ -229,6 +232,12 @@ export class Reads {
     return this.#withBudget(lanes.local, checkpointPageBytesMax, context, async () => {
       const stream = requireStream(replica.machine, request.stream);
       requireEpoch(stream, request.expectedEpoch);
+      // An agent of an earlier release would resume from a checkpoint that is outdated or incomplete.
+      const away = request.evenIfAway ? undefined : awayMarkOf(replica.reader, stream, request.producerId);
+      if (away !== undefined && away !== completeCopy) {
+        const message = `Producer ${JSON.stringify(request.producerId)} writes to another shard of this topic; look for it again.`;
+        throw new LogboomError('PRODUCER_FENCED', message);
+      }
       const page = await readCheckpointPage(replica.reader, stream, request.producerId, request.pageToken);
       if (page === undefined) return { streamEpoch: stream.epoch };
       const { next, ...rest } = page;

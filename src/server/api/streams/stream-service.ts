@@ -16,6 +16,7 @@ import {
 } from '../../../lib/base/shards.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import {
+  awayMarkOf,
   batchHolding,
   beingDeleted,
   createStreamCommand,
@@ -189,7 +190,8 @@ export class StreamMethods {
     const producer = getProducer(replica.reader, stream, request.producerId);
     if (!producer) return { epoch: 0, nextRecordNumber: 0, streamEpoch: stream.epoch, known: false, lastSeq: 0 };
     const { epoch, nextRecordNumber, lastSeq } = producer;
-    return { epoch, nextRecordNumber, streamEpoch: stream.epoch, known: true, lastSeq };
+    const known = awayMarkOf(replica.reader, stream, request.producerId) === undefined;
+    return { epoch, nextRecordNumber, streamEpoch: stream.epoch, known, lastSeq };
   }
 
   // api/topics builds its changes from the following methods. Each runs on the stream's leader.

@@ -71,7 +71,12 @@ export class Audit {
   }
 
   /** Runs `work`, which carries out the request. */
-  async update<Result>(request: Update, context: CallContext, work: () => Promise<Result>): Promise<Result> {
+  async update<Result>(
+    request: Update,
+    context: Pick<CallContext, 'caller'>,
+    work: () => Promise<Result>,
+    details: { readonly cause?: 'load' } = {},
+  ): Promise<Result> {
     const { name, deleteBeforeSeq } = request;
     const before = this.#streamOf(name);
     const changes = changesOf(request, before);
@@ -80,7 +85,7 @@ export class Audit {
     if (mayShorten || shortensRetention(before?.config ?? {}, request))
       requireUnreserved(name, before, this.#parts.featureLevel(), 'shortened');
     if ((request.shards ?? 1) > 1) requireUnreserved(name, before, this.#parts.featureLevel(), 'given more shards');
-    const about = { topics: [topicOfStream(name)], stream: name };
+    const about = { topics: [topicOfStream(name)], stream: name, ...details };
     const events: AuditEvent[] = Object.keys(changes).length > 0 ? [{ action: 'configure', ...about, changes }] : [];
     if ((deleteBeforeSeq ?? 0) > (before?.firstSeq ?? 0))
       events.push({ action: 'delete-records', ...about, before_seq: deleteBeforeSeq });

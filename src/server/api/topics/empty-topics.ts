@@ -101,6 +101,11 @@ export class EmptyTopics {
     await Promise.all(this.#tasks.map((task) => task.stop()));
   }
 
+  /** Brings the planned shards of a topic into line with its plan, without a token. It runs where the first shard is led. */
+  async syncShards(first: StreamView, signal: AbortSignal): Promise<void> {
+    await this.#onFurtherShards('sync', first, signal);
+  }
+
   async #deleteDue(stopping: AbortSignal): Promise<void> {
     const { clock } = this.#parts.environment;
     const nowMs = trustedWallMs(clock);

@@ -192,7 +192,7 @@ export class TopicChanges {
 }
 
 /** Returns the implied sharding of a stream that stores none. */
-function shardingOfOne(epoch: number): Sharding {
+export function shardingOfOne(epoch: number): Sharding {
   return { topicId: epoch, revision: 0, shardCount: 1, plannedShards: 1, isDeleting: false };
 }
 

@@ -24,6 +24,7 @@ export interface AppendRequest {
   readonly fromKafka: boolean;
   readonly paced: boolean;
   readonly fromIngest: boolean;
+  readonly keyed: boolean;
 }
 
 /** One append of a session: an AppendSessionRequest, or a SessionAppend in one, which is encoded alike. */
@@ -97,6 +98,7 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
     let fromKafka = false;
     let paced = false;
     let fromIngest = false;
+    let keyed = false;
     while (reader.next()) {
       switch (reader.field) {
         case 1:
@@ -134,6 +136,9 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
         case 11:
           fromIngest = reader.bool();
           break;
+        case 12:
+          keyed = reader.bool();
+          break;
         default:
           reader.skip();
       }
@@ -152,6 +157,7 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
       fromKafka,
       paced,
       fromIngest,
+      keyed,
     };
   });
 }

@@ -59,6 +59,7 @@ const append = fc.record({
   fromKafka: optional(fc.boolean()),
   paced: optional(fc.boolean()),
   fromIngest: optional(fc.boolean()),
+  keyed: optional(fc.boolean()),
 });
 const checkpointedAppend = fc
   .tuple(append, fc.record({ version: uint53, remove: fc.array(text, { maxLength: 2 }) }))
@@ -159,6 +160,7 @@ const shapes: Readonly<Record<string, (message: Message) => unknown>> = {
       fromKafka: message['fromKafka'] ?? false,
       paced: message['paced'] ?? false,
       fromIngest: message['fromIngest'] ?? false,
+      keyed: message['keyed'] ?? false,
     };
   },
   Read: (message) => ({

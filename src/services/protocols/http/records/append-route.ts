@@ -75,7 +75,16 @@ function requestOf(exchange: Exchange, marksMessageField: boolean): HttpAppendRe
   const format = isJson(query, exchange.mediaType) ? jsonFormat : linesFormat;
   const options = { ...optionsOf(query, exchange), marksMessageField };
   if (options.isBinary && format === jsonFormat) throw badParameter('binary', 'needs format=lines');
-  return { protocol, topic: exchange.topic, format, options, time: timeOf(query), producer: producerOf(query) };
+  const isKeyed = options.key !== undefined || options.keyFields.length > 0;
+  return {
+    protocol,
+    topic: exchange.topic,
+    format,
+    options,
+    isKeyed,
+    time: timeOf(query),
+    producer: producerOf(query),
+  };
 }
 
 function isPipe(exchange: Exchange): boolean {

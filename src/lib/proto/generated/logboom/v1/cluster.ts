@@ -330,6 +330,8 @@ export interface DescribeClusterResponse {
    * with the higher version is newer. 0 if the node knows no table.
    */
   readonly tableVersion: number;
+  /** The cluster's feature level, as far as the node knows. Releases up to 0.4.0 leave it 0. */
+  readonly featureLevel: number;
 }
 
 export interface PartitionLeader {
@@ -3929,6 +3931,7 @@ function createBaseDescribeClusterResponse(): DescribeClusterResponse {
     limits: undefined,
     leaders: [],
     tableVersion: 0,
+    featureLevel: 0,
   };
 }
 
@@ -3958,6 +3961,9 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
     }
     if (message.tableVersion !== 0) {
       writer.uint32(56).uint64(message.tableVersion);
+    }
+    if (message.featureLevel !== 0) {
+      writer.uint32(64).uint32(message.featureLevel);
     }
     return writer;
   },
@@ -4041,6 +4047,14 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
             message.tableVersion = longToNumber(reader.uint64());
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.featureLevel = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4067,6 +4081,7 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
       : undefined;
     message.leaders = object.leaders?.map((e) => PartitionLeader.fromPartial(e)) || [];
     message.tableVersion = object.tableVersion ?? 0;
+    message.featureLevel = object.featureLevel ?? 0;
     return message;
   },
 };

@@ -367,6 +367,7 @@ export interface GetProducerResponse {
   readonly epoch: number;
   readonly nextRecordNumber: number;
   readonly streamEpoch: number;
+  /** Also false if the producer's checkpoint has the entry "@logboom/away", which an agent sets when it moves between shards. */
   readonly known: boolean;
   /** Position of its last record; only when next_record_number is above 0. */
   readonly lastSeq: number;
@@ -415,7 +416,11 @@ export interface ReadCheckpointRequest {
   /** Where an earlier page ended. */
   readonly pageToken: Buffer;
   /** Fails with STREAM_EPOCH_MISMATCH unless this is the stream's epoch. */
-  readonly expectedEpoch?: number | undefined;
+  readonly expectedEpoch?:
+    | number
+    | undefined;
+  /** Without this, a checkpoint whose entry "@logboom/away" is anything but "copied" is refused with PRODUCER_FENCED. */
+  readonly evenIfAway: boolean;
 }
 
 /** If the producer is still changing its checkpoint, entries may be newer than the version. Call FenceProducer first. */
@@ -483,7 +488,14 @@ export interface AppendRequest {
    * The listeners that apply ingest rules, and recoveries, set this. The leader then neither applies the masks of `allWriters` nor
    * warns, unless the append has a producer and no checkpoint. It ignores the field unless a node of the cluster has made the append.
    */
-  readonly fromIngest?: boolean | undefined;
+  readonly fromIngest?:
+    | boolean
+    | undefined;
+  /**
+   * With `from_ingest`: the sender has given keys, so the topic must not grow by itself. The leader assumes this of every append
+   * without `from_ingest` or a checkpoint.
+   */
+  readonly keyed?: boolean | undefined;
 }
 
 /** For a checkpoint change without records, the positions are 0. */
@@ -3211,7 +3223,7 @@ export const CheckpointChange: MessageFns<CheckpointChange> = {
 };
 
 function createBaseReadCheckpointRequest(): ReadCheckpointRequest {
-  return { stream: "", producerId: "", pageToken: Buffer.alloc(0), expectedEpoch: undefined };
+  return { stream: "", producerId: "", pageToken: Buffer.alloc(0), expectedEpoch: undefined, evenIfAway: false };
 }
 
 export const ReadCheckpointRequest: MessageFns<ReadCheckpointRequest> = {
@@ -3227,6 +3239,9 @@ export const ReadCheckpointRequest: MessageFns<ReadCheckpointRequest> = {
     }
     if (message.expectedEpoch !== undefined) {
       writer.uint32(32).uint64(message.expectedEpoch);
+    }
+    if (message.evenIfAway !== false) {
+      writer.uint32(40).bool(message.evenIfAway);
     }
     return writer;
   },
@@ -3276,6 +3291,14 @@ export const ReadCheckpointRequest: MessageFns<ReadCheckpointRequest> = {
             message.expectedEpoch = longToNumber(reader.uint64());
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.evenIfAway = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3297,6 +3320,7 @@ export const ReadCheckpointRequest: MessageFns<ReadCheckpointRequest> = {
     message.producerId = object.producerId ?? "";
     message.pageToken = object.pageToken ?? Buffer.alloc(0);
     message.expectedEpoch = object.expectedEpoch ?? undefined;
+    message.evenIfAway = object.evenIfAway ?? false;
     return message;
   },
 };
@@ -3449,6 +3473,7 @@ function createBaseAppendRequest(): AppendRequest {
     fromKafka: undefined,
     paced: undefined,
     fromIngest: undefined,
+    keyed: undefined,
   };
 }
 
@@ -3486,6 +3511,9 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     }
     if (message.fromIngest !== undefined) {
       writer.uint32(88).bool(message.fromIngest);
+    }
+    if (message.keyed !== undefined) {
+      writer.uint32(96).bool(message.keyed);
     }
     return writer;
   },
@@ -3591,6 +3619,14 @@ export const AppendRequest: MessageFns<AppendRequest> = {
             message.fromIngest = reader.bool();
             continue;
           }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.keyed = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3627,6 +3663,7 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     message.fromKafka = object.fromKafka ?? undefined;
     message.paced = object.paced ?? undefined;
     message.fromIngest = object.fromIngest ?? undefined;
+    message.keyed = object.keyed ?? undefined;
     return message;
   },
 };

@@ -1,0 +1,204 @@
+/**
+ * Gives busy automatic topics more shards, up to `newTopics.maxShards`. The leader of a busy shard asks the leader of the topic's
+ * first shard, which takes the steps of topic-changes.ts:
+ *
+ *     look for obstacles  ▶  write the plan  ▶  sync the further shards  ▶  count them
+ *
+ * Both writes are conditional, and the request is repeated for as long as the load lasts, which finishes what a crash left.
+ * No caller lends a token to this work, so it uses the peer connections.
+ */
+import * as z from 'zod';
+import type { NodeView, PartitionView } from '../../../core/metadata/index.js';
+import type { Sharding, StreamView } from '../../../core/streams/index.js';
+import { ifInTime } from '../../../lib/async/if-in-time.js';
+import { PeriodicTask } from '../../../lib/async/periodic-task.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { fifthFeatureLevel } from '../../../lib/base/feature-level.js';
+import type { NodeId } from '../../../lib/base/ids.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
+import { shardName, topicOfStream } from '../../../lib/base/shards.js';
+import { anyone } from '../../auth/authenticator.js';
+import { serveJsonCall, type JsonCall } from '../../cluster/peers/json-call.js';
+import type { Configuration } from '../../config/index.js';
+import type { CallContext } from '../common/context.js';
+import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../common/leader-call.js';
+import type { Router } from '../common/routing.js';
+import type { Finding } from '../diagnosis/finding.js';
+import type { AppendHandler } from '../streams/appends.js';
+import type { StreamMethods } from '../streams/stream-service.js';
+import type { Audit } from './audit.js';
+import type { EmptyTopics } from './empty-topics.js';
+import { busyTopicFinding, obstacleIn, obstacleSchema, type Obstacle } from './growth-obstacles.js';
+import { eachFurtherShard } from './shard-calls.js';
+import { defaultLoadRule, ShardLoad, type LoadRule } from './shard-load.js';
+import { isOvertaken } from './shard-sync.js';
+import { requireShards, shardingOfOne } from './topic-changes.js';
+
+export interface TopicGrowthParts extends LeaderCallParts {
+  readonly environment: Environment;
+  readonly configuration: Configuration;
+  readonly featureLevel: () => number;
+  readonly nodes: {
+    /** The other nodes of the cluster. */
+    readonly known: readonly NodeView[];
+    readonly partitions: readonly PartitionView[];
+    isLinked(nodeId: NodeId): boolean;
+  };
+  readonly router: Router;
+  readonly streams: StreamMethods;
+  readonly appender: Pick<AppendHandler, 'onStored'>;
+  readonly shardSync: Pick<EmptyTopics, 'syncShards'>;
+  readonly audit: Audit;
+  /** Returns the topics that groups of Kafka consumers read. By default these begin a new shard at its end. */
+  readonly kafkaTopics: (signal: AbortSignal) => Promise<readonly string[]>;
+  readonly loadRule?: LoadRule | undefined;
+}
+
+const attemptMs = 10_000;
+/** A diagnosis waits equally long for its other reports. */
+const findingsTimeoutMs = 1000;
+
+/**
+ * Returns the number of shards that a cluster can use. Shards in one partition share their leader. Two for each node let the
+ * leaders be balanced although shards differ in load, and more would only make batches smaller.
+ */
+export function usefulShards(nodes: number, partitions: number): number {
+  return nodes === 1 ? 1 : Math.min(partitions, 2 * nodes);
+}
+
+export class TopicGrowth {
+  readonly #parts: TopicGrowthParts;
+  readonly #load: ShardLoad;
+  readonly #tasks: PeriodicTask[] = [];
+  readonly #callGrow: LeaderCall<string, Obstacle | null>;
+  readonly #callIsKeyed: LeaderCall<string, boolean>;
+  readonly #callFindings: JsonCall<null, Finding[]>;
+  /** The topics that this node is growing. */
+  readonly #growing = new Set<string>();
+  /** The findings about the busy shards that this node leads, by topic. */
+  readonly #findings = new Map<string, Finding>();
+
+  constructor(parts: TopicGrowthParts) {
+    const { environment, configuration, streams, appender, loadRule = defaultLoadRule } = parts;
+    const { clock } = environment;
+    this.#parts = parts;
+    this.#load = new ShardLoad(loadRule, clock.monotonicMs());
+    this.#callGrow = serveLeaderCall(parts, {
+      name: 'grow-busy-topic',
+      request: z.string(),
+      answer: obstacleSchema.nullable(),
+      handle: (topic, signal) => this.#growOnce(topic, signal),
+    });
+    this.#callIsKeyed = serveLeaderCall(parts, {
+      name: 'shard-is-keyed',
+      request: z.string(),
+      answer: z.boolean(),
+      handle: async (shard, signal) => (await streams.newest(shard, signal))?.isKeyed === true,
+    });
+    this.#callFindings = serveJsonCall(parts.peers, {
+      name: 'busy-topic-findings',
+      request: z.null(),
+      answer: z.array(z.custom<Finding>()),
+      timeoutMs: findingsTimeoutMs,
+      handle: () => Promise.resolve([...this.#findings.values()]),
+    });
+    if (configuration.newTopics.maxShards <= 1) return;
+    appender.onStored = (stream, bytes) => this.#load.add(stream, bytes);
+    // The samples have a task of their own, so that a slow growth does not delay them.
+    this.#tasks.push(new PeriodicTask(clock, loadRule.sampleEveryMs, () => this.#load.sample(clock.monotonicMs())));
+    this.#tasks.push(new PeriodicTask(clock, loadRule.sampleEveryMs, (signal) => this.#reportBusy(signal)));
+  }
+
+  run(): void {
+    for (const task of this.#tasks) task.run('later');
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#tasks.map((task) => task.stop()));
+  }
+
+  /** Returns one finding for each topic. A node that does not respond yields none, because other findings report that node. */
+  async findings({ signal, deadlineUnixMs }: CallContext): Promise<Finding[]> {
+    const { environment, featureLevel, nodes } = this.#parts;
+    if (this.#tasks.length === 0 || featureLevel() < fifthFeatureLevel) return [];
+    const { clock } = environment;
+    const ms = Math.min(findingsTimeoutMs, Math.max(0, deadlineUnixMs - clock.wallMs()) / 2);
+    const linked = nodes.known.filter(({ id }) => nodes.isLinked(id));
+    const answers = await Promise.all(
+      linked.map(({ id }) => ifInTime(clock, { ms, signal }, () => this.#callFindings(id, null))),
+    );
+    const all = [...answers.flatMap((answer) => answer ?? []), ...this.#findings.values()];
+    return [...new Map(all.map((found) => [found.details['topic'], found])).values()];
+  }
+
+  async #reportBusy(stopping: AbortSignal): Promise<void> {
+    const { environment, featureLevel, router } = this.#parts;
+    if (featureLevel() < fifthFeatureLevel) return;
+    const busy = new Map([...this.#load.busy()].map(([stream, rate]) => [topicOfStream(stream), rate]));
+    for (const topic of this.#findings.keys()) if (!busy.has(topic)) this.#findings.delete(topic);
+    for (const [topic, bytesPerSecond] of busy) {
+      if (stopping.aborted) return;
+      const obstacle = await ifInTime(environment.clock, { ms: attemptMs, signal: stopping }, (signal) =>
+        this.#callGrow(router.partitionOf(topic), topic, signal),
+      ).catch(() => undefined);
+      if (obstacle) this.#findings.set(topic, busyTopicFinding(topic, bytesPerSecond, obstacle));
+      else if (obstacle === null) this.#findings.delete(topic);
+    }
+  }
+
+  /** Runs where the first shard is led. Several shards of a topic may ask at the same time. */
+  async #growOnce(topic: string, signal: AbortSignal): Promise<Obstacle | null> {
+    const { streams, configuration, nodes } = this.#parts;
+    const first = await streams.newest(topic, signal);
+    if (first === undefined || first.sharding?.isDeleting === true) return null;
+    const shardCount = first.sharding?.shardCount ?? 1;
+    const useful = usefulShards(nodes.known.length + 1, nodes.partitions.length);
+    const shards = Math.min(configuration.newTopics.maxShards, useful);
+    if (shards <= shardCount) return null;
+    try {
+      const cause = obstacleIn(first) ?? (await this.#obstacleElsewhere(first, signal));
+      if (cause !== undefined) return { cause, shardCount, shards };
+      if (this.#growing.has(topic)) return null;
+      this.#growing.add(topic);
+      await this.#grow(first, shards, signal).finally(() => this.#growing.delete(topic));
+      return null;
+    } catch (error) {
+      if (signal.aborted || !isLogboomError(error) || error.retryable || isOvertaken(error)) throw error;
+      return { cause: 'failed', shardCount, shards, message: error.message };
+    }
+  }
+
+  async #obstacleElsewhere(first: StreamView, signal: AbortSignal): Promise<Obstacle['cause'] | undefined> {
+    const { router, kafkaTopics } = this.#parts;
+    const keyed = await eachFurtherShard(first.sharding?.shardCount ?? 1, { signal }, (index) => {
+      const shard = shardName(first.name, index);
+      return this.#callIsKeyed(router.partitionOf(shard), shard, signal);
+    });
+    if (keyed.includes(true)) return 'keyed';
+    return (await kafkaTopics(signal)).includes(first.name) ? 'kafka-group' : undefined;
+  }
+
+  async #grow(first: StreamView, shards: number, signal: AbortSignal): Promise<void> {
+    const { shardSync, audit } = this.#parts;
+    const { name } = first;
+    requireShards(name, shards);
+    const isPlanned = (first.sharding?.plannedShards ?? 1) >= shards;
+    const planned = isPlanned ? first : await this.#write(first, { plannedShards: shards });
+    // A change of a topic of one shard raises no revision, and so does not defeat the plan.
+    if (obstacleIn(planned) !== undefined) return;
+    await shardSync.syncShards(planned, signal);
+    const count = (): Promise<StreamView> => this.#write(planned, { shardCount: shards });
+    await audit.update({ name, shards }, { caller: anyone }, count, { cause: 'load' });
+  }
+
+  /** Changes the first shard, if it still has the revision that `first` shows, and no keyed writer. */
+  #write(first: StreamView, changes: Partial<Sharding>): Promise<StreamView> {
+    const before = first.sharding ?? shardingOfOne(first.epoch);
+    return this.#parts.streams.update(first.name, {
+      type: 'grow-topic',
+      streamId: first.id,
+      expectedRevision: before.revision,
+      sharding: { ...before, ...changes, revision: before.revision + 1 },
+    });
+  }
+}
