@@ -102,11 +102,12 @@ export function decodeGrowTopic(header: HeaderReader): GrowTopicCommand {
   return { type: 'grow-topic', streamId, expectedRevision, sharding: decodeSharding(header) };
 }
 
-/** A keyed append that comes before the command defeats it, whatever its proposer has seen. */
+/** A keyed append or a change by hand that comes before the command defeats it, whatever its proposer has seen. */
 export function applyGrowTopic(command: GrowTopicCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
-  if (stream.isKeyed || (stream.sharding?.revision ?? 0) !== command.expectedRevision) return overtaken(stream.name);
+  if (stream.isKeyed || !stream.isAutomatic) return overtaken(stream.name);
+  if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) return overtaken(stream.name);
   stream.sharding = command.sharding;
   context.streams.store(stream, context.transaction);
   return { type: 'stream-updated', stream: viewOf(stream) };

@@ -184,14 +184,12 @@ export class TopicGrowth {
     requireShards(name, shards);
     const isPlanned = (first.sharding?.plannedShards ?? 1) >= shards;
     const planned = isPlanned ? first : await this.#write(first, { plannedShards: shards });
-    // A change of a topic of one shard raises no revision, and so does not defeat the plan.
-    if (obstacleIn(planned) !== undefined) return;
     await shardSync.syncShards(planned, signal);
     const count = (): Promise<StreamView> => this.#write(planned, { shardCount: shards });
     await audit.update({ name, shards }, { caller: anyone }, count, { cause: 'load' });
   }
 
-  /** Changes the first shard, if it still has the revision that `first` shows, and no keyed writer. */
+  /** Changes the first shard, if it is still automatic, has the revision that `first` shows, and has no keyed writer. */
   #write(first: StreamView, changes: Partial<Sharding>): Promise<StreamView> {
     const before = first.sharding ?? shardingOfOne(first.epoch);
     return this.#parts.streams.update(first.name, {
