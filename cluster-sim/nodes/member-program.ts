@@ -125,6 +125,7 @@ export class MemberProgram implements ServerProgram {
       environment: { ...serverEnvironment, disk: forgettingRemovals(disk, mutant) },
       configuration: this.#configuration(),
       security: { ...noSecurity, ...(authenticator && { authenticator }) },
+      proofSecret: `secret-of-node-${id}`,
       makeLinks: (_environment, { host }) =>
         new SimulatedLinks({
           fabric,

@@ -84,6 +84,7 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   /** Without this the node has no ingest rules, as in most profiles of the simulator. */
   readonly ruleWorkers?: RuleWorkers;
   readonly verifyInWorker?: ServicesParts['verifyInWorker'];
+  readonly proofSecret?: ServicesParts['proofSecret'];
   /** The simulator lets topics grow under a small load. */
   readonly loadRule?: LoadRule | undefined;
   /** Runs when `api` can be used, before gRPC listens and the node is ready. Returns further methods for the gRPC port. */
@@ -255,6 +256,7 @@ export class NodeServer {
       archives: () => this.#archives ?? noArchives,
       serviceFindings: (context) => this.#serviceFindings(context),
       verifyInWorker: this.#parts.verifyInWorker,
+      proofSecret: this.#parts.proofSecret,
       checkPipelines: this.#parts.checkPipelines,
     });
     this.#services = services;

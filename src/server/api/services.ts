@@ -85,6 +85,8 @@ export interface ServicesParts {
   readonly methodsOf: <Name extends NodeServiceName>(service: Name) => ServiceMethods<Name>;
   readonly archives: () => ArchiveMethods;
   readonly verifyInWorker?: VerifyInWorker | undefined;
+  /** The simulator has no real random numbers, and so names the secret of node-proofs.ts. */
+  readonly proofSecret?: string | undefined;
   readonly checkPipelines: CheckPipelines;
   readonly serviceFindings: DiagnoseParts['serviceFindings'];
 }
@@ -245,7 +247,7 @@ function auditServices(parts: ServicesParts, shared: Pick<SharedServices, 'route
   const own = { ...cluster, ...shared, environment, clock: environment.clock, limits: streamsLimitsOf(configuration) };
   const ownTopics = new OwnTopics(own);
   const { auditReads } = configuration.security;
-  const proofs = new NodeProofs(own, auditReads);
+  const proofs = new NodeProofs(own, auditReads, parts.proofSecret);
   const readAudit = auditReads ? new ReadAudit({ ...own, ownTopics, proofs }) : undefined;
   return { ownTopics, audit: new Audit({ ...own, ownTopics }), readAudit, proofs };
 }

@@ -25,9 +25,8 @@ export class NodeProofs {
   readonly #digests = new Map<NodeId, Uint8Array>();
   readonly #fetching = new Map<NodeId, Promise<unknown>>();
 
-  constructor(parts: NodeProofParts, auditsReads: boolean) {
+  constructor(parts: NodeProofParts, auditsReads: boolean, secret: string = newToken()) {
     this.#parts = parts;
-    const secret = newToken();
     parts.remote.proveWith(secret, auditsReads);
     const handle = (): Promise<Uint8Array> => Promise.resolve(digestOf(secret));
     parts.peers.handle(method, { kind: 'unary', access: 'members', requestBytesMax: 16, handle });
