@@ -106,7 +106,7 @@ async function refuseUnfinishedDeletion({ services }: QueryParts, name: string, 
   } catch (error) {
     if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
     if (!('deleting_epoch' in error.facts)) return;
-    const message = `Nothing was purged, because the deletion of topic ${JSON.stringify(name)} is not finished. Run \`logboom topic delete ${name}\` first.`;
+    const message = `Nothing was purged, because the deletion of topic ${JSON.stringify(name)} is not finished. Check that with \`logboom topic list\`, and finish it with \`logboom topic delete ${name}\`.`;
     throw new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'topics' } });
   }
 }
