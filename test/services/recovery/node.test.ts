@@ -267,7 +267,7 @@ test('a topic returns from an interrupted deletion, and names the erasure that h
   onTestFinished(() => sync.mockRestore());
   await expect(client.topics.delete('web')).rejects.toThrow('is not finished');
   sync.mockRestore();
-  await expect(client.erasures.purge(['web'])).rejects.toThrow('`logboom topic delete web` first');
+  await expect(client.erasures.purge(['web'])).rejects.toThrow('finish it with `logboom topic delete web`');
   await client.topics.create('other');
   const { id, records } = await client.erasures.erase('{} |= "X"');
   expect(records).toBe(0);
