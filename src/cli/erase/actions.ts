@@ -77,6 +77,7 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   };
   if (flags.dryRun) {
     const preview = checked(await client.erasures.preview(query, options));
+    if (preview.records !== 0) context.note(erasureWarning);
     return output.write(context.format === 'json' ? previewJson(preview) : previewText(preview));
   }
   // With --yes there are no samples: the output of a script may well be logged.
@@ -89,6 +90,7 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   // A user who has mistyped the query must not be told that the secret is gone.
   const isMiss = erasure.records === 0;
   if (isMiss) context.note(noMatchHint);
+  else if (confirmed === undefined) context.note(erasureWarning);
   const done = isMiss ? 'nothing matched, so nothing was removed' : bytesGone;
   if (erasure.others !== undefined) context.note(othersText(erasure.others));
   // The records are hidden by now, so a server that cannot list views must not fail the command.

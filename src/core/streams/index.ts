@@ -76,7 +76,13 @@ export type { BatchEntry } from './state/batch-index.js';
 export { decodeSegmentValue, encodeSegmentValue } from './format/segment-values.js';
 export { segmentKey } from './format/keys.js';
 export { recordSetOf, type StoredRecords } from './format/stored-records.js';
-export { lastChangeMsOf, narrowToStream, outlineStreams, type StreamOutline } from './state/stream-excerpt.js';
+export {
+  checkpointsByPrefix,
+  lastChangeMsOf,
+  narrowToStream,
+  outlineStreams,
+  type StreamOutline,
+} from './state/stream-excerpt.js';
 export { listStreams } from './read/list.js';
 export { checkpointPageBytesMax, readCheckpointPage } from './state/checkpoint-entries.js';
 export { awayMarkOf, getProducer } from './state/producer-table.js';

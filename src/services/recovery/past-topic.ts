@@ -3,6 +3,7 @@ import type { StreamOutline } from '../../core/streams/index.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import { shardName, topicShardsMax } from '../../lib/base/shards.js';
 import { topicIdsOf } from '../../server/api/topics/shard-sync.js';
+import { producerOf, type Copies } from './progress.js';
 import type { SnapshotSource } from './snapshot-shard.js';
 import { Timeline, type ShardVersion } from './timeline.js';
 
@@ -18,6 +19,8 @@ export interface EarlierTime {
   readonly unixMs: number;
   /** Whether a shard of the same topic was gone, so that the others are only in snapshots that lag. */
   readonly wasDeleted: boolean;
+  /** The records that were there then, and gone later. */
+  readonly lost: readonly Pick<Copies, 'producerId' | 'seqs'>[];
 }
 
 export class PastTopic {
@@ -61,6 +64,7 @@ export class PastTopic {
   async timeBeforeLoss(timeMs: number, shards: PastShards): Promise<EarlierTime | undefined> {
     const known = shards.find((shard) => shard !== undefined)?.stream;
     const times: number[] = [];
+    const lost: Pick<Copies, 'producerId' | 'seqs'>[] = [];
     let wasDeleted = false;
     let count = Math.max(1, shards.length);
     for (let shard = 0; shard < count; shard += 1) {
@@ -73,9 +77,12 @@ export class PastTopic {
       if (found === undefined) continue;
       const isSame = known !== undefined && isSameTopic(found.stream, known);
       wasDeleted ||= isSame && later === undefined;
+      const { id, firstSeq: fromSeq, nextSeq } = found.stream;
+      const toSeq = Math.min(nextSeq, later?.id === id ? later.firstSeq : Infinity);
+      lost.push({ producerId: producerOf(found.stream), seqs: [{ fromSeq, toSeq }] });
       times.push(Math.min(found.createdUnixMs + 1, isSame ? Infinity : (known?.createdMs ?? Infinity)));
     }
-    return times.length === 0 ? undefined : { unixMs: Math.max(...times), wasDeleted };
+    return times.length === 0 ? undefined : { unixMs: Math.max(...times), wasDeleted, lost };
   }
 }
 

@@ -8,11 +8,12 @@ import type { Topic } from '../../lib/proto/generated/logboom/v1/topics.js';
 import type { Api, RequestContext } from '../../server/api/api.js';
 import { configMessage } from '../../server/api/streams/stream-message.js';
 import type { StoredErasure } from '../erasure/common/table.js';
-import { readProgress } from './copy.js';
-import { PastTopic, type PastShards, type PastTopicParts } from './past-topic.js';
-import { countOf } from './seq-ranges.js';
+import { PastTopic, type EarlierTime, type PastShards, type PastTopicParts } from './past-topic.js';
+import { producerOf, progressReader, receivedOf, type Received } from './progress.js';
+import { countOf, covers, overlaps, type SeqRange } from './seq-ranges.js';
 import { damagedSnapshot, ShardPlan } from './shard-plan.js';
 import { erasuresDuringDeletion } from './snapshot-shard.js';
+import type { Timeline } from './timeline.js';
 
 export interface PlanParts extends PastTopicParts {
   readonly api: Api;
@@ -39,7 +40,12 @@ export async function planRecovery(
     const other = earlier ?? (await past.timeBeforeLoss(Infinity, []));
     const [problem] = (await past.timelineOf(0)).damage.values();
     const subject = problem === undefined ? 'no snapshot' : `${problem}; no other snapshot`;
-    throw nothingFound(request, `${subject} has topic ${topic}`, other?.unixMs);
+    throw nothingFound(
+      request,
+      `${subject} has topic ${topic}`,
+      other?.unixMs,
+      await findPurge(past, shards, erasures),
+    );
   }
 
   const target = await findTopic(api, into, context);
@@ -48,20 +54,23 @@ export async function planRecovery(
   for (const [shard, first] of shards.entries()) {
     const timeline = await past.timelineOf(shard);
     if (first === undefined) {
-      gaps.push({
-        shard,
-        fromSeq: 0,
-        toSeq: 0,
-        message: 'it had any: no snapshot of that time has it',
-        damaged: false,
-      });
+      const purge = await purgeOf(timeline, erasures);
+      const message = `no snapshot of that time has it${purge === undefined ? '' : `; ${purgeText(purge)}`}`;
+      gaps.push({ shard, fromSeq: 0, toSeq: 0, message, damaged: false });
       const [problem] = timeline.damage.values();
       if (problem !== undefined) gaps.push(damagedSnapshot(shard, problem));
     } else {
       const live = target?.shards[shard];
-      const copied = live === undefined ? [] : (await readProgress(api, first.stream, live.name, context)).copied;
       const retainedSeq = live?.epoch === first.stream.epoch ? live.firstSeq : undefined;
-      const plan = await ShardPlan.make({ timeline, first, beforeUnixMs, retainedSeq, copied, erasures });
+      const plan = await ShardPlan.make({
+        timeline,
+        first,
+        beforeUnixMs,
+        retainedSeq,
+        erasures,
+        receivedOf: (producerId) => receivedBy(api, live, producerId, context),
+        isTargetWhole: live?.firstSeq === 0,
+      });
       plans.push(plan);
       gaps.push(...plan.gaps);
     }
@@ -69,8 +78,11 @@ export async function planRecovery(
 
   const ranges = plans.flatMap((plan) => plan.ranges);
   const copiedRecords = plans.reduce((sum, plan) => sum + plan.copiedRecords, 0);
-  if (ranges.length + copiedRecords === 0 && !gaps.some(({ damaged }) => damaged))
-    throw nothingFound(request, `the snapshots have no record that ${into} lacks of ${topic}`, earlier?.unixMs);
+  if (ranges.length + copiedRecords === 0 && !gaps.some(({ damaged }) => damaged)) {
+    const what = `the snapshots have no ${into === topic ? 'deleted ' : ''}record of ${topic}`;
+    throw nothingFound(request, what, earlier?.unixMs, await findPurge(past, shards, erasures));
+  }
+  const advice = adviceOf(earlier, plans);
   const last = ranges.length === 0 ? undefined : await past.lastOfFirstShard(shards);
   const laterErasures = [
     ...plans.flatMap((plan) => [...plan.laterErasures]),
@@ -93,8 +105,10 @@ export async function planRecovery(
     erasures: erasures.map(({ id }) => id),
     laterErasures: [...new Set(laterErasures)],
     refusal: ranges.length === 0 ? '' : refusalOf({ into, target, config, nowMs }, plans),
-    suggestedUnixMs: earlier?.unixMs,
+    suggestedUnixMs: advice.suggestedUnixMs,
     warnings: [
+      ...advice.warnings,
+      ...duplicatesWarnings(into, plans),
       ...lostCopiesWarnings(target, plans),
       ...(ranges.length === 0 ? [] : warningsOf({ into, target, config, nowMs }, shards, parts)),
     ],
@@ -110,13 +124,87 @@ async function findTopic(api: Api, name: string, context: RequestContext): Promi
   }
 }
 
+async function receivedBy(
+  api: Api,
+  live: Topic['shards'][number] | undefined,
+  producerId: string,
+  context: RequestContext,
+): Promise<Received> {
+  if (live === undefined) return { certain: [], possible: [] };
+  const { certain, possible } = await receivedOf(producerId, progressReader(api, live.name, context));
+  // The target may be the very shard from which the source has its copies.
+  const own = producerId === producerOf({ epoch: live.epoch }) ? [{ fromSeq: live.firstSeq, toSeq: live.nextSeq }] : [];
+  return { certain: [...certain, ...own], possible };
+}
+
+/** An erasure that has deleted all snapshots of a partition before a time. */
+interface Purge {
+  readonly id: string;
+  readonly startMs: number;
+}
+
+/** An erasure leaves a partition only a snapshot that it has taken itself, so the oldest snapshot tells which one it was. */
+async function purgeOf(timeline: Timeline, erasures: readonly StoredErasure[]): Promise<Purge | undefined> {
+  const startMs = await timeline.startMs();
+  if (startMs === undefined) return undefined;
+  const found = erasures.findLast(
+    ({ askedUnixMs, finishedUnixMs = Infinity }) => askedUnixMs <= startMs && startMs <= finishedUnixMs,
+  );
+  return found && { id: found.id, startMs };
+}
+
+async function findPurge(
+  past: PastTopic,
+  shards: PastShards,
+  erasures: readonly StoredErasure[],
+): Promise<Purge | undefined> {
+  for (let shard = 0; shard < Math.max(1, shards.length); shard += 1) {
+    const purge = await purgeOf(await past.timelineOf(shard), erasures);
+    if (purge !== undefined) return purge;
+  }
+  return undefined;
+}
+
+const purgeText = ({ id, startMs }: Purge): string =>
+  `erasure ${id} has deleted the snapshots before ${new Date(startMs).toISOString()}`;
+
 function nothingFound(
   { beforeUnixMs }: messages.PlanRecoveryRequest,
   what: string,
   suggestedUnixMs: number | undefined,
+  purge: Purge | undefined,
 ): LogboomError {
+  const message = `${what} as of ${new Date(beforeUnixMs).toISOString()}`;
   const facts = suggestedUnixMs === undefined ? {} : { suggested_unix_ms: suggestedUnixMs };
-  return new LogboomError('SNAPSHOT_NOT_FOUND', `${what} as of ${new Date(beforeUnixMs).toISOString()}`, { facts });
+  if (purge === undefined || (suggestedUnixMs !== undefined && purge.startMs < beforeUnixMs))
+    return new LogboomError('SNAPSHOT_NOT_FOUND', message, { facts });
+  return new LogboomError('SNAPSHOT_NOT_FOUND', `${message}: ${purgeText(purge)}`, {
+    facts: { ...facts, erasure: purge.id },
+  });
+}
+
+/** An earlier time is not suggested for records that had been recovered since, and so are in the plan. */
+function adviceOf(
+  earlier: EarlierTime | undefined,
+  plans: readonly ShardPlan[],
+): Pick<messages.PlanRecoveryResponse, 'suggestedUnixMs' | 'warnings'> {
+  const copies = plans.flatMap((plan) => plan.copies);
+  const recoveredOf = (id: string): SeqRange[] =>
+    copies.flatMap(({ producerId, seqs }) => (producerId === id ? seqs : []));
+  if (earlier?.lost.some(({ producerId, seqs }) => overlaps(recoveredOf(producerId), seqs)) !== true)
+    return { suggestedUnixMs: earlier?.unixMs, warnings: [] };
+  if (earlier.lost.every(({ producerId, seqs }) => covers(recoveredOf(producerId), seqs)))
+    return { suggestedUnixMs: undefined, warnings: [] };
+  const time = new Date(earlier.unixMs).toISOString();
+  const warning = `only some of the records that were deleted after ${time} had been recovered; recover that time \`--into\` a new topic for all of them`;
+  return { suggestedUnixMs: undefined, warnings: [warning] };
+}
+
+function duplicatesWarnings(into: string, plans: readonly ShardPlan[]): string[] {
+  if (!plans.some(({ mayDuplicate }) => mayDuplicate)) return [];
+  return [
+    `some of these records were recovered before, and ${into} may then have them twice; \`--into\` a new topic keeps them apart`,
+  ];
 }
 
 interface Destination {

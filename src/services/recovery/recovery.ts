@@ -16,9 +16,11 @@ import type { NodeService, NodeServiceParts } from '../../server/api/node-servic
 import { streamsLimitsOf } from '../../server/cluster/common/partition-options.js';
 import type { CopyLock } from '../erasure/common/copy-lock.js';
 import type { StoredErasure } from '../erasure/common/table.js';
-import { copySome, readProgress, type CopyParts, type CopyStep } from './copy.js';
+import { copySome, type CopyParts, type CopyStep } from './copy.js';
+import { PastTopic, type PastTopicParts } from './past-topic.js';
 import { planRecovery } from './plan.js';
-import { SnapshotShard, type SnapshotSource } from './snapshot-shard.js';
+import { progressReader } from './progress.js';
+import { erasuresDuringDeletion, SnapshotShard, type SnapshotSource } from './snapshot-shard.js';
 
 export interface RecoveryServiceParts extends NodeServiceParts {
   readonly repository: RepositoryAccess | undefined;
@@ -77,7 +79,7 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
     request: messages.PlanRecoveryRequest,
     { authorization, signal }: CallContext,
   ): Promise<messages.PlanRecoveryResponse> {
-    const { api, copyLock, services, environment, configuration } = this.#parts;
+    const { api, copyLock, environment, configuration } = this.#parts;
     if (request.beforeUnixMs <= 0 || Number.isNaN(new Date(request.beforeUnixMs).getTime()))
       throw invalid('before_unix_ms', 'a recovery needs a time after 1970');
     const parts = {
@@ -85,8 +87,7 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
       erasures: await copyLock.copying(signal, (erasures) => erasures),
       nowMs: environment.clock.wallMs(),
       diskPercent: configuration.retention.diskPercent,
-      partitionOf: (stream: string): PartitionId => services.router.partitionOf(stream),
-      sourceOf: (id: PartitionId): SnapshotSource => this.#sourceOf(id, signal),
+      ...this.#pastParts(signal),
     };
     return planRecovery(parts, request, { authorization, signal });
   }
@@ -103,7 +104,9 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
     const erasures = await copyLock.copying(signal, (all) => requireAccepted(all, request));
     const source = await this.#openShard(shardName(topic, range.shard), range.manifest, erasures);
     const stream = shardName(into, range.shard);
-    const progress = await readProgress(api, source.stream, stream, { authorization, signal });
+    const readProgress = progressReader(api, stream, { authorization, signal });
+    const readNextSeq = async (): Promise<number> =>
+      (await api.call('GetStream', { name: stream }, { authorization, signal })).stream?.nextSeq ?? 0;
     await this.#audit(request, source, erasures, context);
     const append: CopyParts['append'] = (batch) =>
       copyLock.copying(signal, (all) => {
@@ -113,7 +116,8 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
         return api.call('Append', { ...batch, stream, expectedEpoch, fromIngest: into === topic }, call);
       });
     const { compressor } = environment;
-    return copySome({ compressor, limits: streamsLimitsOf(configuration), source, append }, range, progress);
+    const limits = streamsLimitsOf(configuration);
+    return copySome({ compressor, limits, source, readProgress, readNextSeq, append }, range);
   }
 
   #finish(request: messages.RecoverRecordsRequest, { signal }: CallContext): Promise<object> {
@@ -133,12 +137,36 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
     context: CallContext,
   ): Promise<void> {
     context.onRead?.(topic);
-    const details = { stream: source.stream.name, into, despite_erasures: source.laterErasures(erasures) };
-    const key = JSON.stringify([context.caller.name, source.stream.epoch, expectedEpoch, details]);
+    const later = source.laterErasures(erasures);
+    const key = JSON.stringify([context.caller.name, source.stream.epoch, into, expectedEpoch, later, erasures.length]);
     if (this.#audited.get(key) !== undefined) return;
+    const despite = new Set([
+      ...later,
+      ...(await this.#erasuresDuringDeletion(topic, source, erasures, context.signal)),
+    ]);
     this.#audited.set(key, true, 128);
     const topics = [...new Set([topic, into])];
+    const details = { stream: source.stream.name, into, despite_erasures: [...despite] };
     await this.#parts.services.audit.record({ action: 'recover', topics, ...details }, context);
+  }
+
+  async #erasuresDuringDeletion(
+    topic: string,
+    { stream }: SnapshotShard,
+    erasures: readonly StoredErasure[],
+    signal: AbortSignal,
+  ): Promise<string[]> {
+    if (erasures.length === 0) return [];
+    const past = new PastTopic(this.#pastParts(signal), topic);
+    const last = await past.lastOfFirstShard(await past.shardsBefore(stream.createdMs + 1));
+    return last === undefined ? [] : erasuresDuringDeletion(last, erasures);
+  }
+
+  #pastParts(signal: AbortSignal): PastTopicParts {
+    return {
+      partitionOf: (stream) => this.#parts.services.router.partitionOf(stream),
+      sourceOf: (id) => this.#sourceOf(id, signal),
+    };
   }
 
   #sourceOf(partitionId: PartitionId, signal: AbortSignal): SnapshotSource {

@@ -28,3 +28,9 @@ export function union(ranges: readonly SeqRange[]): SeqRange[] {
   const all = { fromSeq: 0, toSeq: Infinity };
   return difference(all, difference(all, ranges));
 }
+
+export const covers = (ranges: readonly SeqRange[], others: readonly SeqRange[]): boolean =>
+  others.every((other) => difference(other, ranges).length === 0);
+
+export const overlaps = (ranges: readonly SeqRange[], others: readonly SeqRange[]): boolean =>
+  others.some((other) => countOf(difference(other, ranges)) < countOf([other]));

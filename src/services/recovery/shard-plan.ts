@@ -2,7 +2,8 @@
 import { shardIndexOf } from '../../lib/base/shards.js';
 import type { RecoveryGap, RecoveryRange } from '../../lib/proto/generated/logboom/v1/recovery.js';
 import type { StoredErasure } from '../erasure/common/table.js';
-import { countOf, difference, type SeqRange } from './seq-ranges.js';
+import { producerOf, type Copies, type Received } from './progress.js';
+import { countOf, covers, difference, overlaps, type SeqRange } from './seq-ranges.js';
 import { SnapshotShard } from './snapshot-shard.js';
 import type { ShardVersion, Timeline } from './timeline.js';
 
@@ -12,7 +13,10 @@ export interface ShardRequest {
   readonly beforeUnixMs: number;
   /** The target's first seq, if it is the same stream. It then ends the recovery, in place of the time. */
   readonly retainedSeq: number | undefined;
-  readonly copied: readonly SeqRange[];
+  /** Returns what the target has got of the source for which a producer stands. */
+  readonly receivedOf: (producerId: string) => Promise<Received>;
+  /** Whether the target still has all that it has got. */
+  readonly isTargetWhole: boolean;
   readonly erasures: readonly StoredErasure[];
 }
 
@@ -29,19 +33,25 @@ export class ShardPlan {
   readonly gaps: RecoveryGap[] = [];
   readonly laterErasures = new Set<string>();
   readonly shard: number;
+  /** What earlier recoveries had appended to the source, and it still had. */
+  readonly copies: Copies[] = [];
+  /** Whether the target may have some of the records already, by way of another recovery. */
+  mayDuplicate = false;
   copiedRecords = 0;
   bytes = 0;
   lastAppendMs = 0;
   readonly #request: ShardRequest;
+  readonly #received: Received;
 
   static async make(request: ShardRequest): Promise<ShardPlan> {
-    const plan = new ShardPlan(request);
+    const plan = new ShardPlan(request, await request.receivedOf(producerOf(request.first.stream)));
     await plan.#walk();
     return plan;
   }
 
-  private constructor(request: ShardRequest) {
+  private constructor(request: ShardRequest, received: Received) {
     this.#request = request;
+    this.#received = received;
     this.shard = shardIndexOf(request.first.stream.name);
   }
 
@@ -77,7 +87,9 @@ export class ShardPlan {
 
   async #addRange(source: SnapshotShard, manifest: string, range: SeqRange): Promise<void> {
     if (range.fromSeq >= range.toSeq) return;
-    const uncopied = difference(range, this.#request.copied);
+    const copies = source.copies.filter(({ span }) => overlaps([range], [span]));
+    this.copies.push(...copies);
+    const uncopied = await this.#withoutReceived(range, copies);
     this.copiedRecords += countOf([range]) - countOf(uncopied);
     for (const part of uncopied) {
       const gaps = await source.gapsIn(part);
@@ -92,6 +104,23 @@ export class ShardPlan {
     }
   }
 
+  /** Leaves out what the target has got already, directly or as the originals of the source's copies. */
+  async #withoutReceived(range: SeqRange, copies: readonly Copies[]): Promise<SeqRange[]> {
+    const { first, receivedOf, isTargetWhole, retainedSeq } = this.#request;
+    const present = [...this.#received.certain];
+    const doubtful = [...this.#received.possible];
+    // A shard that gets its own records back has lost the copies too.
+    for (const { producerId, seqs, span, isAlone } of retainedSeq === undefined ? copies : []) {
+      const { certain, possible } = await receivedOf(producerId);
+      const planned = producerId === producerOf(first.stream) ? this.ranges : [];
+      if (isAlone && isTargetWhole && covers(certain, seqs)) present.push(span);
+      else if (overlaps([...certain, ...possible, ...planned], seqs)) doubtful.push(span);
+    }
+    const uncopied = difference(range, present);
+    this.mayDuplicate ||= overlaps(doubtful, uncopied);
+    return uncopied;
+  }
+
   async #addLater(fromSeq: number, version: ShardVersion): Promise<void> {
     const { nextSeq, lastAppendMs } = (await this.#request.timeline.lastWhere(version, () => true)).stream;
     this.#addGap({ fromSeq, toSeq: nextSeq }, `they came later, before ${new Date(lastAppendMs + 1).toISOString()}`);
@@ -104,14 +133,17 @@ export class ShardPlan {
 
   #addUnarchived(seq: number, last: ShardVersion): void {
     const { retainedSeq, beforeUnixMs } = this.#request;
-    const message = `they are newer than its last snapshot, of ${new Date(last.createdUnixMs).toISOString()}`;
+    const time = new Date(last.createdUnixMs).toISOString();
+    const message = `they are newer than its last snapshot, of ${time}`;
+    // Nothing tells whether a deleted shard took any record after its last snapshot.
+    const limit = `the recovery reaches up to its last snapshot, of ${time}`;
     if (retainedSeq !== undefined) this.#addGap({ fromSeq: seq, toSeq: retainedSeq }, message);
     else if (last.createdUnixMs < beforeUnixMs)
-      this.gaps.push({ shard: this.shard, fromSeq: seq, toSeq: seq, message, damaged: false });
+      this.gaps.push({ shard: this.shard, fromSeq: seq, toSeq: seq, message: limit, damaged: false });
   }
 
   #addGap(range: SeqRange, message: string): void {
-    for (const part of difference(range, this.#request.copied))
+    for (const part of difference(range, this.#received.certain))
       this.gaps.push({ shard: this.shard, ...part, message, damaged: false });
   }
 }

@@ -3,6 +3,7 @@ import { isUnusable, unlessUnusable, type Manifest, type PartitionArchive } from
 import {
   batchHolding,
   batchNear,
+  checkpointsByPrefix,
   clockToleranceMs,
   findBatch,
   historyReader,
@@ -25,6 +26,7 @@ import { shardIndexOf, topicOfStream } from '../../lib/base/shards.js';
 import type { RecoveryGap } from '../../lib/proto/generated/logboom/v1/recovery.js';
 import { cachingLast, snapshotReader } from '../../server/restore/snapshot-reader.js';
 import type { StoredErasure } from '../erasure/common/table.js';
+import { copiesOf, producerPrefix, progressOf, type Copies } from './progress.js';
 import { union, type SeqRange } from './seq-ranges.js';
 
 export interface SnapshotSource {
@@ -38,6 +40,7 @@ interface OpenedShard extends SnapshotSource {
   readonly manifest: Manifest;
   readonly machine: StreamsStateMachine;
   readonly history: HistoryReader;
+  readonly copies: readonly Copies[];
 }
 
 const readBytesMax = 4 * 2 ** 20;
@@ -66,6 +69,8 @@ export function erasuresDuringDeletion(first: StreamOutline, erasures: readonly 
 
 export class SnapshotShard {
   readonly stream: StreamView;
+  /** What earlier recoveries had appended to the shard. */
+  readonly copies: readonly Copies[];
   readonly #opened: OpenedShard;
 
   /** @throws LogboomError STREAM_NOT_FOUND, and as `readManifest` */
@@ -80,12 +85,17 @@ export class SnapshotShard {
     await machine.load(reader);
     const segments = { reads: segmentReader(source, manifest), batchTools: archive.tools };
     const history = historyReader({ machine, reader, segments }, { signal });
-    return new SnapshotShard(outline.id, { ...source, manifestName, manifest, machine, history });
+    const checkpoints = await checkpointsByPrefix(reader, outline.id, producerPrefix);
+    const copies = copiesOf(
+      checkpoints.map((each) => ({ ...progressOf(each.producerId, each), lastSeq: each.lastSeq })),
+    );
+    return new SnapshotShard(outline.id, { ...source, manifestName, manifest, machine, history, copies });
   }
 
   private constructor(streamId: number, opened: OpenedShard) {
     // A lookup by name would refuse the first shard of a topic whose deletion had begun.
     this.stream = requireStreamById(opened.machine, streamId);
+    this.copies = opened.copies;
     this.#opened = opened;
   }
 

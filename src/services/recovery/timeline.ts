@@ -40,6 +40,11 @@ export class Timeline {
     this.#manifests = manifests;
   }
 
+  /** Returns the time of the oldest snapshot. */
+  async startMs(): Promise<number | undefined> {
+    return (await this.#at(0).catch(unlessUnusable))?.createdUnixMs;
+  }
+
   async versionAt(index: number, name: string): Promise<ShardVersion | undefined> {
     const snapshot = await this.#at(index);
     const stream = snapshot?.streams.find((each) => each.name === name);

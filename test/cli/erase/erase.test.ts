@@ -31,7 +31,8 @@ test('it shows and asks, erases no more than it has shown, and waits', async () 
   await run(['topic', 'create', 'web']);
   await run(['append', 'web'], { stdin: 'one\nhunter2 \u001b[31m\nthree\n' });
   expect(await run(['erase', query])).toMatchObject({ code: 2, errors: expect.stringContaining('--yes') as string });
-  const { text } = await run(['erase', query, '--dry-run', '--topic', 'w*']);
+  const { text, errors } = await run(['erase', query, '--dry-run', '--topic', 'w*']);
+  expect(errors).toContain('`logboom topic recover` cannot undo');
   expect(text).toMatch(/^web#0:1: \S+ hunter2 .*\nfound 1 record in web \(1\)\n$/);
   expect(text).not.toContain('\u001b');
   expect((await run(['erase', query, '--dry-run', '--until', '1h'])).text).toBe('found 0 records\n');
@@ -66,6 +67,7 @@ test('it says that a search still finds the text, without repeating it', async (
   expect((await run(['erase', plain, '--dry-run'])).text).toContain(said);
   const erased = await run(['erase', plain, '--yes']);
   expect(erased.errors).toContain(said);
+  expect(erased.errors).toContain('`logboom topic recover` cannot undo');
   expect(erased.text + erased.errors).not.toContain('a&b');
   expect(JSON.parse((await run(['erase', plain, '--yes', '-o', 'json'])).text)).toMatchObject({
     records: 0,

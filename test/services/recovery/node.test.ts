@@ -196,6 +196,87 @@ test('a shortened topic gets back what it lacks, once its retention would keep t
   expect(await recover(0, beforeMs, '--into', 'old')).toContain('old has fewer records than earlier runs have copied');
 });
 
+test('records that were recovered into their own topic reach another one once, in either order', async () => {
+  const { client, node, snapshot, recover, texts } = await start(sealsPairs);
+  await write(client, 'ab');
+  const beforeMs = await snapshot();
+  await node.api.call('UpdateStream', { name: 'web', deleteBeforeSeq: 2 }, {});
+  await write(client, 'c');
+  await recover(0, beforeMs);
+  const laterMs = await snapshot();
+  expect(await recover(0, laterMs, '--into', 'copy')).not.toMatch(/finds those|warning/);
+  await recover(0, beforeMs, '--into', 'copy');
+  expect(await texts('copy')).toBe('cab');
+  await recover(0, beforeMs, '--into', 'reverse');
+  expect(await recover(0, laterMs, '--into', 'reverse')).not.toContain('warning');
+  expect(await texts('reverse')).toBe('abc');
+
+  // Copies that are lost in their turn come back too.
+  await node.api.call('UpdateStream', { name: 'web', deleteBeforeSeq: 5 }, {});
+  await recover(0, laterMs);
+  expect(await texts()).toBe('cab');
+});
+
+test('a topic that is deleted and recovered again and again has each record once', async () => {
+  const { client, snapshot, recover, texts } = await start();
+  const times: number[] = [];
+  for (const letter of 'abc') {
+    await write(client, letter);
+    const beforeMs = await snapshot();
+    times.push(beforeMs);
+    await client.topics.delete('web');
+    expect(await recover(0, beforeMs)).not.toMatch(/not found|finds those/);
+  }
+  for (const beforeMs of times) await recover(0, beforeMs);
+  expect(await texts()).toBe('abc');
+});
+
+test('the plan warns of duplicates where a target has only a part of an earlier recovery', async () => {
+  const { client, snapshot, recover } = await start();
+  await write(client, 'a');
+  const earlyMs = await moment();
+  await write(client, 'b');
+  const beforeMs = await snapshot();
+  await client.topics.delete('web');
+  await recover(0, earlyMs);
+  const halfMs = await moment();
+  await recover(0, beforeMs);
+  const laterMs = await snapshot();
+  await recover(0, halfMs, '--into', 'copy');
+  expect(await recover(0, beforeMs, '--into', 'copy', '--dry-run')).toContain('copy may then have them twice');
+  await recover(0, earlyMs, '--into', 'reverse');
+  expect(await recover(0, laterMs, '--into', 'reverse', '--dry-run')).toContain('reverse may then have them twice');
+});
+
+test('an interrupted command says how to resume', async () => {
+  const { client, node, snapshot, recover, texts } = await start();
+  await write(client, 'a');
+  const beforeMs = await snapshot();
+  await client.topics.delete('web');
+  const stop = new AbortController();
+  const args = ['topic', 'recover', 'web', '--before', `${beforeMs}`, '--address', node.addresses.grpc];
+  const onOutput = (): void => stop.abort(new Error('SIGINT'));
+  const { errors } = await runHere(args, { signal: stop.signal, onOutput });
+  const resumed = errors.slice(errors.indexOf('error:'));
+  expect(resumed).toMatch(/\(INTERRUPTED\)\n.*same command resumes/);
+  await recover(0, suggestedIn(resumed));
+  expect(await texts()).toBe('a');
+});
+
+test('it names the erasure of another topic that has deleted the snapshots', async () => {
+  const { client, node, snapshot, recover } = await start();
+  await client.topics.create('other');
+  await write(client, 'X', 'other');
+  await write(client, 'a');
+  const beforeMs = await snapshot();
+  await node.api.call('UpdateStream', { name: 'web', deleteBeforeSeq: 1 }, {});
+  const { id } = await client.erasures.erase('{} |= "X"');
+  await erasuresEnd(client);
+  expect(await recover(1, beforeMs)).toMatch(
+    new RegExp(`no deleted record of web as of \\S+ erasure ${id} has deleted`),
+  );
+});
+
 test('damage costs its own records, until the objects are put back', async () => {
   const { client, snapshot, recover, texts, objects } = await start(sealsPairs);
   for (const [at, pair] of ['ab', 'cd', 'ef'].entries()) {
@@ -252,9 +333,11 @@ test('erased records stay erased, a later erasure stops a recovery, and a purge 
   expect(await recover(1, beforeMs)).toContain(`erasure ${later.id} may not have searched`);
   expect(await recover(0, beforeMs, '--despite-erasures')).toContain(`repeat erasure ${later.id} on web`);
   expect(await texts()).toBe('ab');
-  await client.erasures.purge(['web']);
+  const purge = await client.erasures.purge(['web']);
   await erasuresEnd(client);
-  expect(await recover(1, beforeMs, '--into', 'purged', '--despite-erasures')).toContain('no snapshot has topic web');
+  expect(await recover(1, beforeMs, '--into', 'purged', '--despite-erasures')).toMatch(
+    new RegExp(`no snapshot has topic web .* erasure ${purge.id} has deleted`),
+  );
 });
 
 test('a topic returns from an interrupted deletion, and names the erasure that has passed it over', async () => {
@@ -279,6 +362,9 @@ test('a topic returns from an interrupted deletion, and names the erasure that h
   expect(await recover(1, beforeMs)).toContain(`erasure ${id} may not have searched`);
   await recover(0, beforeMs, '--despite-erasures');
   expect([await texts(), await texts('web#1')]).toEqual(['a', 'X']);
+  const audited = async (): Promise<unknown[]> =>
+    (await recordsOf(client, 'logboom.audit')).map(({ text }): unknown => JSON.parse(text));
+  await expect.poll(audited).toContainEqual(expect.objectContaining({ stream: 'web#1', despite_erasures: [id] }));
 });
 
 test('it takes read and admin on the topic and append on the target, and is audited', async () => {

@@ -47,6 +47,7 @@ export function addRecover(topic: Command, io: CommandIo): void {
     .action((name: string, options: RecoverOptions) =>
       withClient(options, (client) =>
         recover(makeContext(io, options.output), client, name, options).catch((error: unknown) => {
+          if (io.interrupted.aborted) throw interruption(options.before);
           if (isLogboomError(error)) advise(error);
           throw error;
         }),
@@ -126,8 +127,9 @@ function resultLines({ topic, into, laterErasures }: RecoveryPlan, result: Recov
 
 function gapLines(topic: string, gaps: readonly RecoveryGap[]): string[] {
   const damagedFirst = gaps.toSorted((a, b) => Number(b.damaged) - Number(a.damaged));
-  const lines = damagedFirst.slice(0, shownGapsMax).map(({ shard, fromSeq, toSeq, message }) => {
+  const lines = damagedFirst.slice(0, shownGapsMax).map(({ shard, fromSeq, toSeq, message, damaged }) => {
     const stream = shardName(topic, shard);
+    if (fromSeq === toSeq && !damaged) return `  ${stream}: ${message}`;
     return fromSeq === toSeq
       ? `  not found: records of ${stream}, if ${message}`
       : `  not found: ${plural(toSeq - fromSeq, 'record')} of ${stream} from seq ${fromSeq}, because ${message}`;
@@ -136,11 +138,21 @@ function gapLines(topic: string, gaps: readonly RecoveryGap[]): string[] {
   return more > 0 ? [...lines, `  and ${plural(more, 'more gap')}, which -o json lists`] : lines;
 }
 
+function interruption(beforeUnixMs: number): CommandError {
+  const hint = `What was copied stays. The same command resumes, with --before ${formatTime(beforeUnixMs)}.`;
+  return new CommandError('INTERRUPTED', 'interrupted: the recovery is not finished', hint);
+}
+
 function advise(error: LogboomError): void {
   const { reason, facts } = error;
   const suggested = facts['suggested_unix_ms'];
   if (suggested !== undefined) {
     setHint(error, `Run the command with --before ${formatTime(Number(suggested))}, when the topic had records.`);
+  } else if (reason === 'SNAPSHOT_NOT_FOUND' && facts['erasure'] !== undefined) {
+    setHint(
+      error,
+      'Records of any topic that only those snapshots had are gone. `logboom erase list` shows the erasure.',
+    );
   } else if (reason === 'SNAPSHOT_NOT_FOUND' && facts['manifest'] === undefined) {
     setHint(
       error,

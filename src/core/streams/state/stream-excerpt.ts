@@ -1,13 +1,21 @@
 /** Reads a few streams of a state whose scans are slow, as those of a snapshot in the repository are. */
 import type { StateReader } from '../../../lib/base/state-machine.js';
-import type { StreamView } from '../common/types.js';
-import { decodeStreamValue } from '../format/index-values.js';
-import { entryTimeKey, keyEndSeq, Keyspace, streamRange } from '../format/keys.js';
+import type { CheckpointPage, StreamView } from '../common/types.js';
+import { decodeProducerValue, decodeStreamValue } from '../format/index-values.js';
+import { entryTimeKey, keyEndSeq, keyProducerId, Keyspace, producerKey, streamRange } from '../format/keys.js';
 import { decodeEntryTimeValue } from '../format/time-values.js';
+import { readCheckpointPage } from './checkpoint-entries.js';
 import { forEachEntry, loadStream } from './load.js';
 import { viewOf } from './stream-table.js';
 
 export type StreamOutline = Omit<StreamView, 'timeResets' | 'erasures'>;
+
+interface ProducerCheckpoint extends CheckpointPage {
+  readonly producerId: string;
+  readonly lastSeq: number;
+}
+
+const producersMax = 1000;
 
 export async function outlineStreams(
   reader: StateReader,
@@ -25,6 +33,24 @@ export async function outlineStreams(
 export function lastChangeMsOf(reader: StateReader): number {
   const value = reader.getIndex(entryTimeKey);
   return value === undefined ? 0 : decodeEntryTimeValue(value).latestMs;
+}
+
+/** Returns the first page of the checkpoint of each producer whose id has the prefix. */
+export async function checkpointsByPrefix(
+  reader: StateReader,
+  streamId: number,
+  prefix: string,
+): Promise<ProducerCheckpoint[]> {
+  const range = { from: producerKey(streamId, prefix), to: producerKey(streamId, `${prefix}\u{10ffff}`) };
+  const found: ProducerCheckpoint[] = [];
+  for (const { key, value } of await reader.scanIndex({ ...range, limit: producersMax })) {
+    const producerId = keyProducerId(key);
+    // Such a state cannot look the producer up synchronously.
+    const knowing: StateReader = { ...reader, getIndex: () => value };
+    const page = await readCheckpointPage(knowing, { id: streamId }, producerId, new Uint8Array(0));
+    if (page !== undefined) found.push({ ...page, producerId, lastSeq: decodeProducerValue(value).lastSeq });
+  }
+  return found;
 }
 
 /** Returns a state that has only this stream. Its descriptors are held in memory, because they are looked up synchronously. */
