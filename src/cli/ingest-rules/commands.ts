@@ -21,7 +21,7 @@ The exit code is 1 if a node has not confirmed the rules.
     - name: web
       topics: [web, 'app-*']
       drop: ['GET /healthz', { where: { level: debug } }]
-      mask: ['password=(?<value>[^\\s"&]+)']
+      mask: ['card=(?<value>\\d+)']
       allWriters: true
       route: [{ to: 'team-{team}' }]
 ${examples('apply rules.yaml')}`;

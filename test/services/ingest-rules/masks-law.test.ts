@@ -1,4 +1,5 @@
 /** What a mask matches is in no stored byte, and JSON stays JSON. */
+import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { redactorOf } from '../../../src/collect/agent/processing/load-processor.js';
@@ -136,4 +137,19 @@ test('where replacements would make a batch too large, the leader only removes t
     batchBytesMax: 200,
   });
   expect(records).toMatchObject([{ text: 'a  b ' }, { text: 'c', labels: { d: '' } }]);
+});
+
+test("the manual's masks take a whole secret in quotes, also in escaped ones", async () => {
+  const maskIn = (page: string): string =>
+    /- '(\(\?i\)\(password.*)'/.exec(readFileSync(`docs/send/${page}.md`, 'utf8'))![1]!;
+  const plain = ['Q7', '"Q7"', '"Q 7"', '"Q\\" 7"'].map((value) => `password=${value} kept`);
+  const sent = [...plain, ...plain.map((message) => JSON.stringify({ message }))];
+  const redactor = redactorOf(parsePipeline({ name: 'p', topic: 't', files: '/l', mask: maskIn('agent-parsing') }))!;
+  const { texts } = await run(
+    [{ mask: maskIn('ingest-rules') }],
+    sent.map((each) => line(each)),
+  );
+  const stored = [...texts, ...sent.map((each) => redactor.maskText(each))];
+  expect(stored.filter((each) => secret.test(each) || !each.includes(' kept'))).toEqual([]);
+  expect(stored).toHaveLength(16);
 });
