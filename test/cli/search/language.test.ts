@@ -94,6 +94,12 @@ test('another meaning is named beside the hits, if it finds more', async () => {
     expect((await run([...command, '--color=never'], { terminal: true })).text).toMatch(/:2: \S+ jvm halted\n$/);
 });
 
+test('a value with colour codes is suggested as text', async () => {
+  await served.client.topics.create('paint');
+  await served.client.append('paint', [JSON.stringify({ col: '\u001b[32mgreen\u001b[0mish' })]);
+  expect(await served.client.search.whyEmpty('col:greenish')).toMatchObject({ suggestion: '"greenish"' });
+});
+
 test('other causes', async () => {
   await served.client.topics.create('empty');
   expect(await get('why-empty', { search: 'a', topic: 'empty' })).toMatchObject({ cause: 'no_records' });

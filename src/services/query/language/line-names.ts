@@ -10,7 +10,7 @@ export const isLineName = (name: string): boolean => usualLineNames.includes(nam
 
 /** A test of this name looks for its regular expression within the line. */
 const inLine = (value: string): FieldTest => ({ type: 'field', name: lineName, operator: '=~', value });
-const isObject = inLine(String.raw`^\s*\{\s*"`);
+export const isObject = inLine(String.raw`^\s*\{\s*"`);
 
 export function withLineTests(tree: SearchTree): SearchTree {
   if (tree.type === 'not') return not(withLineTests(tree.parts[0]));

@@ -1,6 +1,7 @@
 /** The tasks that the query pool runs for the search language. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { nearestName } from '../../../lib/base/suggest.js';
+import { withoutColorCodes } from '../../../lib/parsers/common/colors.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { Hit } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { detectedLevelLabel, isBeyondAscii, labelName } from '../common/records.js';
@@ -50,13 +51,16 @@ export const stepsTask: Task<SearchInput, { readonly query: string; readonly ste
 
 const nameOf = ({ name }: WrittenField): string => (isLevelName(name) ? detectedLevelLabel : labelName(name));
 
+/** Returns the LogQL names under which a hit may show the field. */
+const labelNamesOf = (field: WrittenField): string[] => [nameOf(field), ...namesFor(field.name).slice(1)];
+
 function stepsOfSearch(search: string, hasOlderNodes: boolean): Step[] {
   const terms = parseSearch(search, hasOlderNodes);
   const queryOfFirst = (count: number): string => toLogql(treeOf(terms.slice(0, count)), hasOlderNodes).query;
   return terms.map(({ start, end, field }, at) => {
     const before = `${queryOfFirst(at)} ${parserStages}`;
     const sampleQueries =
-      field === undefined ? [] : [...namesFor(nameOf(field)).map((name) => `${before} | (${name}!="")`), before];
+      field === undefined ? [] : [...labelNamesOf(field).map((name) => `${before} | (${name}!="")`), before];
     return { start, end, query: queryOfFirst(at + 1), sampleQueries };
   });
 }
@@ -141,7 +145,8 @@ function adviceOnField(
   const hits = sample.map((bytes) => Hit.decode(bytes));
   const fields = hits.flatMap((hit) => [...hit.labels, ...hit.attributes, ...hit.parsed]);
   const wanted = isBeyondAscii(name) ? name : nameOf(field);
-  const values = [...new Set(fields.filter(({ key }) => namesFor(wanted).includes(key)).map((each) => each.value))];
+  const keys = isBeyondAscii(name) ? [name] : labelNamesOf(field);
+  const values = [...new Set(fields.filter(({ key }) => keys.includes(key)).map((each) => each.value))];
   const asText = quoted(written);
   if (values.length === 0) {
     const jsonKey = `"${name.slice(name.lastIndexOf('.') + 1)}":`;
@@ -156,6 +161,11 @@ function adviceOnField(
     const renamed = near === undefined ? [] : [near + written.slice(name.length)];
     return { remark: `None has a field ${name}.`, terms: [asText, ...renamed] };
   }
+  if (/^[:=]+$/.test(operator) && values.some((each) => each !== value && withoutColorCodes(each) === value))
+    return {
+      remark: `That value of ${name} has colour codes, and only a text is found across them.`,
+      terms: [quoted(value)],
+    };
   const short = values.filter(({ length }) => length <= 80);
   const shown = short.slice(0, valuesShownMax).map(valueText).join(', ');
   const remark = shown === '' ? '' : `Recent values of ${name} include ${shown}.`;

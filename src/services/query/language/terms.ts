@@ -64,8 +64,14 @@ const levelsBySpelling: ReadonlyMap<string, string> = new Map(
 
 export const isLevelName = (name: string): boolean => name.toLowerCase() === 'level' || name === detectedLevelLabel;
 
-/** OpenTelemetry and Loki's senders call the service `service_name`. */
-export const namesFor = (name: string): string[] => (name === 'service' ? [name, 'service_name'] : [name]);
+/** OpenTelemetry and Loki's senders call the service `service_name`, and the listener for Beats renames the other two. */
+const otherNames: ReadonlyMap<string, readonly string[]> = new Map([
+  ['service', ['service_name']],
+  ['host.name', ['host']],
+  ['log.level', ['level']],
+]);
+
+export const namesFor = (name: string): string[] => [name, ...(otherNames.get(name) ?? [])];
 
 /** Lucene writes `_exists_:user` for `user:*`. */
 const existsName = '_exists_';

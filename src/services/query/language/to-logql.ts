@@ -6,7 +6,7 @@ import { quoted } from '../logql/format.js';
 import { stageWords } from '../logql/words.js';
 import { opposites } from '../pipeline/label-filter.js';
 import { extractedSuffix } from '../pipeline/stage.js';
-import { withLineTests } from './line-names.js';
+import { isObject, withLineTests } from './line-names.js';
 import { joined, not, type FieldTest, type Ordering, type SearchTree, type Unit } from './terms.js';
 import { lineFilterOf, textConditionOf, wantedTexts, withoutLinePairs } from './text-filters.js';
 
@@ -93,7 +93,7 @@ function conditionOf(tree: SearchTree, hasOlderNodes: boolean, isNegated = false
     case 'pair':
       return textConditionOf(tree, isNegated, hasOlderNodes);
     case 'field':
-      return fieldConditionOf(tree, isLabel(tree.name, hasOlderNodes), isNegated);
+      return fieldConditionOf(tree, hasOlderNodes, isNegated);
     default:
       return tree.parts
         .map((part) =>
@@ -105,11 +105,14 @@ function conditionOf(tree: SearchTree, hasOlderNodes: boolean, isNegated = false
   }
 }
 
-function fieldConditionOf(test: FieldTest, asLabel: boolean, isNegated: boolean): string {
+function fieldConditionOf(test: FieldTest, hasOlderNodes: boolean, isNegated: boolean): string {
+  const asLabel = isLabel(test.name, hasOlderNodes);
   const matches = isNegated ? '!~' : '=~';
   const name = asLabel ? labelName(test.name) : `field(${quoted(test.name)})`;
   if (!('unit' in test)) {
-    if (test.name === lineName) return `${lineName} ${matches} decoded ${quoted(test.value)}`;
+    // The parser of JSON does not see through colour codes, so the test for an object must not.
+    const scope = hasOlderNodes || test === isObject ? 'decoded' : 'plain decoded';
+    if (test.name === lineName) return `${lineName} ${matches} ${scope} ${quoted(test.value)}`;
     const matcher = `${name}${test.operator === '=~' ? matches : isNegated ? '!=' : '='}${quoted(test.value)}`;
     // `| json!="a"` would be a parser and a line filter.
     return stageWords.has(name.toLowerCase()) ? `(${matcher})` : matcher;

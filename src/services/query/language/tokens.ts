@@ -41,6 +41,9 @@ const patterns = {
   stage: /\|(?:[=~] *["`]| *(?:json|logfmt)(?=\s|$))/y,
   nextValue: /\s+(?!(?:AND|OR|NOT)\b)[\p{L}\d"/]/uy,
   range: /\[\S+ TO \S+\]/y,
+  // These are `5xx`, `$ref`, `k[0]` and `"user name"`. `"status":502` and `12:30` are only text.
+  oddHead:
+    /(?:((?:\d{1,3}\p{L}|\$\p{L}|\p{Extended_Pictographic}|[\p{L}_][\w.-]{0,200}\[\w*\])[\p{L}\p{M}\p{N}_.@/[\]-]{0,200})|"(?![\w.-]*":)([^"\\]{1,200})")(:?[<>]=?|!=|==?|:)(?![:=>~\\]|\/\/|["“„][^"“”]+$)/uy,
 };
 
 /** Returns the patterns with those that have the name of a field. */
@@ -155,8 +158,22 @@ class Scanner {
         this.#spacedColonAt(start) ??
         this.#fieldAt(start, 'head') ??
         this.#fieldAt(start, 'spacedHead') ??
+        this.#oddFieldAt(start) ??
         this.#textAt(start),
     ];
+  }
+
+  /** A term with an unusual name is as likely a piece of a line as a field, so both are found. */
+  #oddFieldAt(start: number): TermToken | undefined {
+    const [head, bareName, quotedName = '', operator = ''] = this.#match('oddHead', start) ?? [];
+    if (head === undefined || this.#syntax === syntaxes.older || this.#endsWord(start + head.length)) return undefined;
+    const { end, value, isQuoted } = this.#valueAt(start + head.length, 'quotedValue');
+    const word = this.#textAt(start);
+    const field = { name: bareName ?? quotedName, operator, value, isQuoted };
+    const tree = fieldTreeOf(field);
+    if (tree === undefined || word.end > end) return word;
+    const asText = word.end === end ? word.tree : textOf(this.#text.slice(start, end));
+    return { kind: 'term', start, end, field, tree: joined('or', [tree, asText]) };
   }
 
   #textAt(start: number): TermToken {
