@@ -124,7 +124,7 @@ export function markOf({ mode, query: text, words }: Compiled): RegExp | undefin
   const isWords = mode === 'search';
   const terms = isWords
     ? words
-    : [...text.matchAll(/\|=\s*(?:(?:plain\s+)?(?:anywhere|decoded)\s*)?(?:"([^"\\]+)"|`([^`]+)`)/g)].map(
+    : [...text.matchAll(/\|=\s*(?:(?:plain\s+)?(?:anywhere|everywhere|decoded)\s*)?(?:"([^"\\]+)"|`([^`]+)`)/g)].map(
         ([, quoted, raw = '']) => quoted ?? raw,
       );
   const longestFirst = terms.filter((term) => term !== '' && term.length <= 400).sort((a, b) => b.length - a.length);

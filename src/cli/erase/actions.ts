@@ -33,7 +33,7 @@ type Action = (
 const pollMs = 500;
 const bytesGone = 'no node and no snapshot has the bytes';
 const noMatchHint =
-  'Nothing matched. Check the topic and the times. |= looks only at lines: for a label or an attribute, write |= anywhere "TEXT". ' +
+  'Nothing matched. Check the topic and the times. |= looks only at lines: for a label or an attribute, write |= everywhere "TEXT". ' +
   'If the records were deleted or have expired, `logboom erase purge TOPIC` removes their bytes.';
 
 const viewsHint =
@@ -91,13 +91,19 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   const isMiss = erasure.records === 0;
   if (isMiss) context.note(noMatchHint);
   else if (confirmed === undefined) context.note(erasureWarning);
-  const done = isMiss ? 'nothing matched, so nothing was removed' : bytesGone;
+  const done = isMiss ? 'nothing matched, so nothing was removed' : outcomeOf(erasure);
   if (erasure.others !== undefined) context.note(othersText(erasure.others));
   // The records are hidden by now, so a server that cannot list views must not fail the command.
   const views = await client.views.list({ signal }).catch(() => []);
   if (views.length > 0) context.note(viewsHint);
   await report(client, context, erasure, { begun: `hid ${what}`, done, wait: flags.wait, isRemoving: !isMiss });
 };
+
+/** The bytes of the text are not gone while another record has it. */
+function outcomeOf({ others }: Pick<Partial<ErasurePreview>, 'others'>): string {
+  if (others === undefined) return `${bytesGone} of the matches`;
+  return `the matches are removed, but other records ${others.records === 0 ? 'may ' : ''}still have the text`;
+}
 
 export const purge: Action = async (client, context, topics, flags) => {
   const { wait, searchDeadlineMs: deadlineMs } = flags;

@@ -22,9 +22,9 @@ It covers all history unless you give --since or --until, but no record that
 is appended after it has counted. It needs the right "erase" on the topics.
 
 Examples:
-  logboom erase '{topic="web"} |= anywhere "hunter2"' --dry-run
+  logboom erase '{topic="web"} |= everywhere "hunter2"' --dry-run
   logboom erase '{topic=~"app-.*"} | json | user="ada"' --since 7d
-  logboom erase '{} |= anywhere "hunter2"' --topic web,api --yes --wait
+  logboom erase '{} |= everywhere "hunter2"' --topic web,api --yes --wait
   logboom erase list
   logboom erase purge old-topic --wait
 `;

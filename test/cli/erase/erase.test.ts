@@ -59,11 +59,11 @@ test('it shows and asks, erases no more than it has shown, and waits', async () 
   expect((await run(['erase', 'purge', 'gone'])).text).toMatch(/^erasure \w+ has begun to purge\n$/);
 });
 
-test('it says that a search still finds the text, without repeating it', async () => {
+test('it says that other records have the text, without repeating it', async () => {
   await run(['topic', 'create', 'escaped']);
   await run(['append', 'escaped'], { stdin: 'key a&b\n{"key":"a\\u0026b"}\nother\n' });
   const plain = '{topic="escaped"} |= "a&b"';
-  const said = '`logboom search` finds the text in 1 other record,';
+  const said = 'The text is in 1 other record,';
   expect((await run(['erase', plain, '--dry-run'])).text).toContain(said);
   const erased = await run(['erase', plain, '--yes']);
   expect(erased.errors).toContain(said);
@@ -74,7 +74,17 @@ test('it says that a search still finds the text, without repeating it', async (
     others: { records: 1, is_incomplete: false },
   });
   const rest = await run(['erase', '{topic="escaped"} |= anywhere "a&b"', '--yes']);
-  expect([rest.text, rest.errors.includes('logboom search')]).toEqual([expect.stringContaining('hid 1 record'), false]);
+  expect([rest.text, rest.errors.includes('other record')]).toEqual([expect.stringContaining('hid 1 record'), false]);
+});
+
+test('it does not say that the bytes are gone while it leaves a record with the text', async () => {
+  await run(['topic', 'create', 'colours']);
+  await run(['append', 'colours'], { stdin: 'e secret\ne sec\u001b[1mret\n' });
+  const some = await run(['erase', '{topic="colours"} |= anywhere "secret"', '--yes', '--wait']);
+  expect(some.errors).toMatch(/The text is in 1 other record,.* write \|= everywhere "TEXT"/);
+  expect(some.text).toContain('is done: the matches are removed, but other records still have the text');
+  const rest = await run(['erase', '{topic="colours"} |= everywhere "secret"', '--yes']);
+  expect([rest.text, rest.errors.includes('other record')]).toEqual([expect.stringContaining('hid 1 record'), false]);
 });
 
 test('it names a topic of the selector that does not exist, and flags that are swapped', async () => {

@@ -7,13 +7,15 @@ import { parseQuery } from '../../../src/services/query/logql/parse.js';
 const queryOf = (stages: string): LogQuery => parseQuery(`{topic="web"} ${stages}`) as LogQuery;
 
 test.each([
-  ['|= "a" or "b" != "c" |~ "d+"', '|= anywhere "a" or "b" |~ anywhere "d+"'],
-  ['|= anywhere "a" | json | level="error"', '|= anywhere "a"'],
-  ['| json | user="ada" or user="bob" | __error__=""', '|= anywhere "ada" or "bob"'],
-  ['|= "" | json | user="ada"', '|= anywhere "ada"'],
-  ['|= ip("10.0.0.1") |= "a" or ip("10.0.0.2")', '|= anywhere "a" or ip("10.0.0.2")'],
+  ['|= "a" or "b" != "c" |~ "d+"', '|= everywhere "a" or "b" |~ everywhere "d+"'],
+  ['|= anywhere "a" | json | level="error"', '|= everywhere "a"'],
+  ['| json | user="ada" or user="bob" | __error__=""', '|= everywhere "ada" or "bob"'],
+  ['|= "" | json | user="ada"', '|= everywhere "ada"'],
+  ['|= ip("10.0.0.1") |= "a" or ip("10.0.0.2")', '|= everywhere "a" or ip("10.0.0.2")'],
+  ['|= plain anywhere "a"', '|= everywhere "a"'],
+  ['|= everywhere "a"', undefined],
   ['|= ip("10.0.0.1")', undefined],
-  ['|= anywhere "a"', undefined],
+  ['|= anywhere "a"', '|= everywhere "a"'],
   ['| json | user="ada" or id = 42', undefined],
   ['!= "a"', undefined],
   ['', undefined],
@@ -21,6 +23,11 @@ test.each([
   const search = textSearchOf(queryOf(stages));
   expect(search && formatQuery(search)).toBe(wider && `{topic="web"} ${wider}`);
   if (wider !== undefined) expect(queryOf(wider).type).toBe('log');
+});
+
+test('an older node is asked for no wider search than it knows', () => {
+  expect(formatQuery(textSearchOf(queryOf('|= "a"'), true)!)).toBe('{topic="web"} |= anywhere "a"');
+  expect(textSearchOf(queryOf('|= anywhere "a"'), true)).toBeUndefined();
 });
 
 test.each([

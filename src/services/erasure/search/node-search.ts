@@ -53,7 +53,7 @@ export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch 
       }
       const missingTopics = query?.type === 'log' ? await missingTopicsOf(parts, query, topics, context.signal) : [];
       const matches = { ...found.within(ends), missingTopics };
-      const wider = query?.type === 'log' ? textSearchOf(query) : undefined;
+      const wider = query?.type === 'log' ? textSearchOf(query, hasOlderNodes(parts)) : undefined;
       if (wider === undefined) return matches;
       const text = isLokiMode(request.query) ? inLokiMode(formatQuery(wider)) : formatQuery(wider);
       const others = new Others(context.caller, matches.shards);

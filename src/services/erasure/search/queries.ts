@@ -5,16 +5,19 @@ import { isErrorLabel } from '../../query/pipeline/stage.js';
 type LineFilter = Stage & { readonly type: 'line-filter' };
 
 /**
- * Returns the query by which `logboom search` finds the texts of this one, among the records of the same selector. The
+ * Returns the query that finds the texts of this one in any part of a record, among the records of the same selector. The
  * texts are those of the line filters or, without any, the values that labels must have. Returns undefined if there is
  * no text, or if the query searches that widely itself.
+ *
+ * @param hasOlderNodes whether a node of 0.4.0 may have to answer, which lacks `everywhere`
  */
-export function textSearchOf({ selector, stages }: LogQuery): LogQuery | undefined {
+export function textSearchOf({ selector, stages }: LogQuery, hasOlderNodes = false): LogQuery | undefined {
+  const widest = hasOlderNodes ? 'anywhere' : 'everywhere';
   const wanted = stages.filter((stage) => stage.type === 'line-filter').filter(asksForText);
-  if (wanted.length === stages.length && wanted.every(({ scope }) => scope === 'anywhere')) return undefined;
+  if (wanted.length === stages.length && wanted.every(({ scope }) => scope === widest)) return undefined;
   const filters = wanted.length > 0 ? wanted : stages.flatMap(filtersForValues);
   if (filters.length === 0) return undefined;
-  return { type: 'log', selector, stages: filters.map((filter) => ({ ...filter, scope: 'anywhere' })) };
+  return { type: 'log', selector, stages: filters.map((filter) => ({ ...filter, scope: widest })) };
 }
 
 /** A network is no text, and the `|= ""` that Grafana adds to its queries is in every record. */

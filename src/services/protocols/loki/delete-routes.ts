@@ -90,7 +90,7 @@ function missingWarningOf(topic: string): string {
 
 function warningOf({ records, isIncomplete }: OtherRecords): string {
   const count = `${records}${isIncomplete ? ' or more' : ''}`;
-  return `299 logboom "Other records that have the text and stay: ${count}. The filter |= anywhere finds them."`;
+  return `299 logboom "Other records that have the text and stay: ${count}. The filter |= everywhere finds them."`;
 }
 
 /**

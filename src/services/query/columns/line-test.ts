@@ -4,7 +4,7 @@
  */
 import { escapeByte } from '../../../lib/parsers/common/colors.js';
 import type { IndexCondition } from '../common/records.js';
-import type { Stage } from '../common/syntax.js';
+import { looksAtFields, type Stage } from '../common/syntax.js';
 import { backslash, colorLiterals, escapesOf, LiteralFinder, rangeFinder } from '../filter/literal-finder.js';
 import { compileLineFilter } from '../pipeline/line-filter.js';
 import { StoredView } from '../pipeline/plain-entry.js';
@@ -53,7 +53,7 @@ export class BlockLineFilter {
 
   constructor(filter: Stage & { readonly type: 'line-filter' }, place: StagePosition) {
     this.#isNegated = filter.isNegated;
-    this.#looksAtFields = filter.scope === 'anywhere';
+    this.#looksAtFields = looksAtFields(filter.scope);
     this.#stage = compileLineFilter({ ...filter, isNegated: false }, place, this.#view);
     const { literals = [], equivalent } = this.#stage;
     const finders = literals.map((group) => new LiteralFinder(group)).sort((a, b) => b.length - a.length);

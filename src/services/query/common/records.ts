@@ -129,6 +129,8 @@ export interface Literal {
   readonly reach?: 'decoded' | 'values' | 'pairs';
   /** Colour codes may stand within the literal, and it may be in a field that is stored in Base64. */
   readonly isPlain?: true | undefined;
+  /** The literal may be in the name that a sender gave a field, which the index lacks. */
+  readonly mayBeInName?: boolean;
   /**
    * Texts that occur with the literal, in any case. A needle that ignores the case of letters beyond ASCII has these,
    * since its bytes are only a part of it, and may be empty.

@@ -68,8 +68,14 @@ export type LabelAssignment =
   /** `name=field("a.b")` takes the field's first value. */
   | { readonly name: string; readonly field: FieldName };
 
-/** Widens a line filter to the line without its escapes, or to that and the record's labels and attributes. */
-export type FilterScope = 'decoded' | 'anywhere';
+/**
+ * Widens a line filter to the line without its escapes, or to that and the record's labels and attributes. `everywhere` is always
+ * plain, and adds the names of those fields, and the fields that `anywhere` skips.
+ */
+export const filterScopes = ['decoded', 'anywhere', 'everywhere'] as const;
+export type FilterScope = (typeof filterScopes)[number];
+
+export const looksAtFields = (scope: FilterScope | undefined): boolean => scope !== undefined && scope !== 'decoded';
 
 export type StageKind =
   /** `values` are the alternatives of `|= "a" or "b"`. A negated filter passes lines that match none of them. */

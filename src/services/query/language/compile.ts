@@ -17,7 +17,7 @@ export interface CompiledText extends Translation {
 
 /** `{"a": 1}` and `{pid=5}` are not selectors: people paste such parts of lines. */
 const selector = String.raw`\{\s*(\}|[\w.-]+\s*(=~|!~|!?=\s*["'“\x60]))`;
-const bareStage = /^\|([=~>]?\s*((plain\s+)?(anywhere|decoded)\s*)?["`]|\s*(json|logfmt)\b)/;
+const bareStage = /^\|([=~>]?\s*((plain\s+)?(anywhere|everywhere|decoded)\s*)?["`]|\s*(json|logfmt)\b)/;
 /** A text that begins in one of these ways is meant as LogQL, so its mistakes are reported. */
 const logqlStarts = [
   bareStage,

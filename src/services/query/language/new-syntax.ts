@@ -13,7 +13,9 @@ export function fifthLevelSyntaxIn(query: LogQuery | MetricQuery): string | unde
     return 'field() in a label filter';
   if (stages.some((stage) => stage.type === 'label-format' && stage.assignments.some((each) => 'field' in each)))
     return 'field() in label_format';
-  return stages.flatMap(lineFiltersIn).some(({ isPlain }) => isPlain) ? 'plain in a line filter' : undefined;
+  const filters = stages.flatMap(lineFiltersIn);
+  if (filters.some(({ scope }) => scope === 'everywhere')) return 'everywhere in a line filter';
+  return filters.some(({ isPlain }) => isPlain) ? 'plain in a line filter' : undefined;
 }
 
 const hasField = (filter: LabelFilter): boolean =>

@@ -127,7 +127,7 @@ function stageText(stage: StageKind): string {
       const networks = stage.networks?.map((network) => `ip(${quoted(network)})`) ?? [];
       return words(
         operator,
-        stage.isPlain && 'plain',
+        stage.isPlain && stage.scope !== 'everywhere' && 'plain',
         stage.scope,
         [...stage.values.map(quoted), ...networks].join(' or '),
       );

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { wholeProduct } from '../common/decimals.js';
 import { invalidQuery } from '../common/errors.js';
-import type { FilterScope } from '../common/syntax.js';
+import { filterScopes, type FilterScope } from '../common/syntax.js';
 
 /** These limits bound the depth of the tree. Not far above them, Lezer gives up on long chains of operators. */
 const limits = { characters: 128 * 1024, operators: 300, parentheses: 128 };
@@ -75,13 +75,13 @@ export function tokenize(query: string): LogqlToken[] {
 
 /** Loki's grammar lacks the words in `|= plain anywhere "text"`, so they become a part of the string's token. */
 function takeWidening(tokens: LogqlToken[]): Widening {
-  const scope = tokens.at(-1)?.text.toLowerCase();
+  const word = tokens.at(-1)?.text.toLowerCase();
+  const scope = filterScopes.find((each) => each === word);
   const isPlain = tokens.at(-2)?.text.toLowerCase() === 'plain';
   const count = isPlain ? 2 : 1;
-  if ((scope !== 'anywhere' && scope !== 'decoded') || !/^(?:[|!][=~>]|=~)$/.test(tokens.at(-1 - count)?.text ?? ''))
-    return {};
+  if (scope === undefined || !/^(?:[|!][=~>]|=~)$/.test(tokens.at(-1 - count)?.text ?? '')) return {};
   tokens.splice(-count);
-  return { scope, ...(isPlain && { isPlain }) };
+  return { scope, ...((isPlain || scope === 'everywhere') && { isPlain: true }) };
 }
 
 /** The grammar refuses `ip("network")` in some chains of line filters, and takes a string in all of them. */

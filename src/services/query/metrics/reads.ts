@@ -1,7 +1,7 @@
 /** What a range aggregation reads of the entries that pass its log query. */
 import { isLokiMode } from '../common/loki-mode.js';
 import { serviceLabel, serviceSources } from '../common/service-name.js';
-import type { RangeAggregation, Stage } from '../common/syntax.js';
+import { looksAtFields, type RangeAggregation, type Stage } from '../common/syntax.js';
 import {
   allLabels,
   effectsOf,
@@ -49,7 +49,7 @@ export function sourceLabelsOf(text: string, leaf: Leaf): ReadonlySet<string> | 
     ...stages.flatMap((stage) => effectsOf(stage).reads),
     ...readsOf(text, leaf),
   ]);
-  if (names.has(allLabels) || stages.flatMap(lineFiltersIn).some(({ scope }) => scope === 'anywhere')) return undefined;
+  if (names.has(allLabels) || stages.flatMap(lineFiltersIn).some(({ scope }) => looksAtFields(scope))) return undefined;
   // A field gets the suffix if a label has its name. The loop also visits the names that it adds.
   for (const name of names) if (name.endsWith(extractedSuffix)) names.add(name.slice(0, -extractedSuffix.length));
   if (names.has(serviceLabel)) for (const name of serviceSources) names.add(name);

@@ -1,6 +1,6 @@
 /** Implements `|= "text"`, `|~ "regexp"`, `|> "pattern"`, `|= ip("network")` and their negations. */
 import { isErasureMode } from '../common/erasure-mode.js';
-import type { Labels, Literal } from '../common/records.js';
+import type { Labels, Literal, SentField } from '../common/records.js';
 import { rememberingLast } from '../common/records.js';
 import type { SearchedFieldKind } from '../common/searched-text.js';
 import {
@@ -11,12 +11,13 @@ import {
   someDecoded,
   textOfField,
 } from '../common/searched-text.js';
-import type { Stage } from '../common/syntax.js';
+import { looksAtFields, type Stage } from '../common/syntax.js';
 import { compileIp } from './ip.js';
 import type { LineBytes } from './needle.js';
 import { literalOf, Needle } from './needle.js';
 import { compilePatternFilter } from './pattern.js';
 import { compileRegexp } from './regexp/regexp.js';
+import { sentFieldsOf } from './sent-values.js';
 import type { CompiledStage, StagePosition, View } from './stage.js';
 
 type LineFilter = Stage & { readonly type: 'line-filter' };
@@ -57,8 +58,8 @@ function compileFilter(filter: LineFilter, place: StagePosition, input: View): C
 }
 
 /**
- * Compiles `|= decoded "text"` and `|= anywhere "text"`. Only stored labels and attributes are searched, which are
- * those that the index knows.
+ * Compiles `|= decoded "text"`, `|= anywhere "text"` and `|= everywhere "text"`. Only stored labels and attributes are
+ * searched, which are those that the index knows.
  */
 function compileWideFilter(
   { values, isNegated, scope, isPlain }: LineFilter,
@@ -80,24 +81,30 @@ function compileWideFilter(
     const sentBytes = isPlain && sentBytesOf(name, value);
     return sentBytes !== undefined && isIn(sentBytes);
   };
+  const isEverywhere = scope === 'everywhere';
+  const isInSentField = ({ key, value }: SentField): boolean =>
+    isIn(textOfField(key)) || isIn(textOfField(value)) || (reach === 'pairs' && isIn(textOfField(value, key)));
   const testOf = (kind: SearchedFieldKind): ((fields: Labels) => boolean) =>
     rememberingLast((fields) => {
       for (const [name, value] of fields) if (isInField(kind, name, value)) return true;
+      if (isEverywhere && sentFieldsOf(fields).some(isInSentField)) return true;
       return fields.odd?.some(({ name, value, isHidden }) => isHidden && isInField(kind, name, value)) ?? false;
     });
   const isInLabels = testOf('labels');
   const isInAttributes = testOf('attributes');
+  // A record has a sender's name apart from its value, so it may lack any literal of a pair.
+  const hasLiterals = !isNegated && !(isEverywhere && reach === 'pairs');
   return {
     enter() {
       if (isIn(input.line())) return !isNegated;
       const record = input.record();
-      return (scope === 'anywhere' && (isInLabels(record.labels) || isInAttributes(record.attributes()))) !== isNegated;
+      return (looksAtFields(scope) && (isInLabels(record.labels) || isInAttributes(record.attributes()))) !== isNegated;
     },
     judge: () => 'some',
-    literals: isNegated
-      ? []
-      : requiredByAny(tests).map((group) => group.map((literal) => ({ ...literal, reach, isPlain }))),
-    equivalent: isNegated ? undefined : equivalentToAny(tests),
+    literals: (hasLiterals ? requiredByAny(tests) : []).map((group) =>
+      group.map((literal) => ({ ...literal, reach, isPlain, ...(isEverywhere && { mayBeInName: true }) })),
+    ),
+    equivalent: isNegated || isEverywhere ? undefined : equivalentToAny(tests),
   };
 }
 

@@ -38,7 +38,8 @@ const anyOf = (parts: readonly IndexCondition[]): IndexCondition =>
 const always: IndexCondition = { type: 'all', parts: [] };
 const oddEscapes: IndexCondition = { type: 'trait', trait: 'oddEscapes' };
 const invalidJson: IndexCondition = { type: 'trait', trait: 'invalidJson' };
-const textOf = (literal: Literal): IndexCondition => ({ type: 'text', literal });
+const textOf = (literal: Literal): IndexCondition =>
+  literal.mayBeInName === true ? always : { type: 'text', literal };
 
 type LiteralGroups = Requirements['literals'];
 

@@ -78,7 +78,7 @@ function inAnySpelling(field: FieldName, find: (isExact: boolean) => string[]): 
   return values.length === 0 && field.name.includes('_') && !isBeyondAscii(field.key) ? find(false) : values;
 }
 
-const sentFieldsOf = (fields: Labels): readonly SentField[] =>
+export const sentFieldsOf = (fields: Labels): readonly SentField[] =>
   fields.sent ?? Array.from(fields, ([key, value]) => ({ key, value }));
 
 /** The field that became the line counts among the attributes. */

@@ -539,3 +539,46 @@ test('a comparison of a name with _ reads no text beside arrays and repeated key
   const { count, work } = await countInSegment(compileText('duration_ms>800').query, segment);
   expect([count, work.blocksScanned]).toEqual([5199, 0]);
 });
+
+test.each([16, 2 ** 20])('everywhere finds names and skipped fields, in blocks of %i bytes', async (blockBytes) => {
+  const others: Partial<Line>[] = [
+    { value: 'a ann@zq.example' },
+    { value: 'a ann@z\u001b[1mq.example' },
+    { attributes: { 'by.ann@zq.example': '3' } },
+    { attributes: { 'ann@zq.example': '' } },
+    { labels: { 'ann@zq.example': 'x' } },
+    { labels: { filename: 'ann@zq.example' } },
+    ...['facility', 'detected_level', 'parse_error'].map((key) => ({ attributes: { [key]: 'ann@zq.example' } })),
+    { attributes: { 'by.bob@zq.example': '3' } },
+    {},
+  ];
+  const check = checkerOf(
+    others.map((other) => ({ value: 'a line of some bytes', ...other })),
+    blockBytes,
+  );
+  const wanted = [0, 1, 2, 3, 4, 5, 6, 7, 8];
+  await check('{} |= everywhere "ann@zq.example"', wanted);
+  await check(inErasureMode('{} |~ everywhere "(?i)ANN@zq"'), wanted);
+  await check('{} != everywhere "ann@zq.example"', [9, 10]);
+  await check('{} |= everywhere "bob@zq.example=3"', [9]);
+  await check('{} |= everywhere "web"', []);
+  // A saved query keeps its meaning.
+  await check('{} |= anywhere "ann@zq.example"', [0]);
+});
+
+test.each<[string, Partial<Line>]>([
+  ['5xx:f1', { attributes: { '5xx': 'f1' } }],
+  ['5xx>=2', { value: '{"5xx":3}' }],
+  ['$ref==r1', { attributes: { $ref: 'r1' } }],
+  ['k[0]:b*', { attributes: { 'k[0]': 'br1' } }],
+  ['k[0]:br1', { value: 'got k[0]:br1' }],
+  ['"user name"==ann', { attributes: { 'user name': 'ann' } }],
+  ['"user name":"ann lee"', { labels: { 'user name': 'ann lee' } }],
+  ['host.name:hn1', { labels: { host: 'hn1' } }],
+  ['log.level:warn', { attributes: { level: 'warn' } }],
+  ['message:*sda1*', { value: 'disk \u001b[1msda\u001b[0m1 full' }],
+])('%s finds %j', async (search, line) => {
+  const check = checkerOf([{ value: 'another line' }, { value: 'a line', ...line }]);
+  await check(compileText(search).query, [1]);
+  await check(compileText(`NOT (${search})`).query, [0]);
+});

@@ -8,7 +8,12 @@ import { fifthLevelSyntaxIn } from '../../../../src/services/query/language/new-
 import { parseQuery } from '../../../../src/services/query/logql/parse.js';
 import { planTask } from '../../../../src/services/query/scan/tasks.js';
 
-const filters = ['| a="b" or field("tags")="x"', '|= plain anywhere "x"', '| a="b" or __line__ =~ plain decoded "x"'];
+const filters = [
+  '|= everywhere "x"',
+  '| a="b" or field("tags")="x"',
+  '|= plain anywhere "x"',
+  '| a="b" or __line__ =~ plain decoded "x"',
+];
 const refusal = {
   reason: 'FEATURE_LEVEL_UNSUPPORTED',
   facts: { needed: expect.toSatisfy((level) => Number(level) === 5) as unknown },
