@@ -25,7 +25,7 @@ export function previewText({ records, topics, samples, others }: ErasurePreview
 /** The sentence does not repeat the text, which is often a secret. */
 export function othersText({ records, isIncomplete }: NonNullable<ErasurePreview['others']>): string {
   if (records === 0)
-    return 'Other records may have the text too: the search for them failed. Check with |= everywhere "TEXT".';
+    return 'Other records may have the text too: the search for them failed or took too long. Check with |= everywhere "TEXT".';
   return (
     `The text is in ${isIncomplete ? 'at least ' : ''}${plural(records, 'other record')}, which this query leaves: ` +
     'in a label, an attribute or the name of one, escaped, among colour codes, or outside its filters. ' +

@@ -4,6 +4,7 @@ import { alertMutants } from '../../../cluster-sim/mutants/alert-mutants.js';
 import { clockMutants } from '../../../cluster-sim/mutants/clock-mutants.js';
 import { fitnessMutants } from '../../../cluster-sim/mutants/fitness-mutants.js';
 import { erasureMutants } from '../../../cluster-sim/mutants/erasure-mutants.js';
+import { growthMutants } from '../../../cluster-sim/mutants/growth-mutants.js';
 import { mergingMutants } from '../../../cluster-sim/mutants/merging-mutants.js';
 import { operatorMutants } from '../../../cluster-sim/mutants/operator-mutants.js';
 import { sealingMutants } from '../../../cluster-sim/mutants/sealing-mutants.js';
@@ -111,6 +112,7 @@ describe('consensus under random schedules', () => {
           ...clockMutants,
           ...fitnessMutants,
           ...erasureMutants,
+          ...growthMutants,
           ...mergingMutants,
           ...operatorMutants,
           ...sealingMutants,

@@ -1,8 +1,11 @@
 import { expect, test } from 'vitest';
+import { anyone } from '../../../src/server/auth/authenticator.js';
+import { countOtherRecords } from '../../../src/services/erasure/search/other-records.js';
 import { isMisreadByOlderNodes, textSearchOf } from '../../../src/services/erasure/search/queries.js';
 import type { LogQuery } from '../../../src/services/query/common/syntax.js';
 import { formatQuery } from '../../../src/services/query/logql/format.js';
 import { parseQuery } from '../../../src/services/query/logql/parse.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 const queryOf = (stages: string): LogQuery => parseQuery(`{topic="web"} ${stages}`) as LogQuery;
 
@@ -40,4 +43,24 @@ test.each([
   ['| line_format "{{.a}}" |= "b"', true],
 ])('an older node may find too much for %s: %s', (stages, isMisread) => {
   expect(isMisreadByOlderNodes(queryOf(stages))).toBe(isMisread);
+});
+
+test.each([
+  [Infinity, 15_000],
+  [8000, 4000],
+])('with %d ms left, a scan for other records gives way to the index after %d ms', async (leftMs, scanMs) => {
+  const clock = new ManualClock();
+  const context = { caller: anyone, signal: new AbortController().signal, deadlineUnixMs: clock.wallMs() + leftMs };
+  const searches: [string, AbortSignal][] = [];
+  const search = (query: LogQuery, _: unknown, signal: AbortSignal) =>
+    searches.push([formatQuery(query), signal]) === 1 ? new Promise(() => {}) : Promise.resolve();
+  const counting = countOtherRecords({ clock, context, hasOlderNodes: false, search }, queryOf('|= "a"'), []);
+  await clock.advance(scanMs - 1);
+  expect(searches).toHaveLength(1);
+  await clock.advance(1);
+  expect(await counting).toEqual({ records: 0, isIncomplete: true });
+  expect(searches.map(([query, { aborted }]) => [query, aborted])).toEqual([
+    ['{topic="web"} |= everywhere "a"', true],
+    ['{topic="web"} |= anywhere "a"', false],
+  ]);
 });

@@ -21,11 +21,10 @@ import { decodeTailToken } from '../../query/fan-out/tail-token.js';
 import { formatQuery } from '../../query/logql/format.js';
 import { fifthLevelSyntaxIn } from '../../query/language/new-syntax.js';
 import type { ErasureSearch } from '../common/ports.js';
-import { Found, Others, type HitSink } from './hits.js';
+import { Found, type HitSink } from './hits.js';
 import { missingTopicsOf } from './missing-topics.js';
-import { isMisreadByOlderNodes, textSearchOf } from './queries.js';
-
-type Search = (query: string, hits: HitSink) => Promise<string>;
+import { countOtherRecords, type OtherRecordsParts } from './other-records.js';
+import { isMisreadByOlderNodes } from './queries.js';
 
 /** This query matches nothing, but lists the shards. */
 const nothing = { query: '{}', startUnixNanos: '0', endUnixNanos: '0', allowMissingTopics: true };
@@ -44,8 +43,8 @@ export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch 
       const found = new Found(context.caller, scope);
       const query = request.purgeOnly ? undefined : await parseInWorker(parts, request.query, context.signal);
       if (query?.type === 'log') requireExactNodes(parts, query);
-      const search: Search = (text, hits) => readPages(parts, pass, { ...request, query: text }, context, hits);
-      const ends = decodeTailToken(await search(inErasureMode(request.query), found));
+      const asked = { ...request, query: inErasureMode(request.query) };
+      const ends = decodeTailToken(await readPages(parts, pass, asked, context, found));
       const topics = { named: request.topics, searched: [...new Set(ends.map(({ stream }) => topicOfStream(stream)))] };
       if (request.purgeOnly) {
         for (const name of topics.named.filter((each) => !topics.searched.includes(each)))
@@ -53,16 +52,14 @@ export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch 
       }
       const missingTopics = query?.type === 'log' ? await missingTopicsOf(parts, query, topics, context.signal) : [];
       const matches = { ...found.within(ends), missingTopics };
-      const wider = query?.type === 'log' ? textSearchOf(query, hasOlderNodes(parts)) : undefined;
-      if (wider === undefined) return matches;
-      const text = isLokiMode(request.query) ? inLokiMode(formatQuery(wider)) : formatQuery(wider);
-      const others = new Others(context.caller, matches.shards);
-      await search(text, others).catch((error: unknown) => {
-        // The count is only advice, so the erasure goes on without it.
-        if (!isLogboomError(error) || context.signal.aborted) throw error;
-        others.hasFailed = true;
-      });
-      return { ...matches, others: others.count };
+      if (query?.type !== 'log') return matches;
+      const search: OtherRecordsParts['search'] = (wider, hits, signal) => {
+        const text = isLokiMode(request.query) ? inLokiMode(formatQuery(wider)) : formatQuery(wider);
+        return readPages(parts, pass, { ...request, query: text }, { ...context, signal }, hits);
+      };
+      const counting = { clock: parts.environment.clock, context, hasOlderNodes: hasOlderNodes(parts), search };
+      const others = await countOtherRecords(counting, query, matches.shards);
+      return others === undefined ? matches : { ...matches, others };
     },
   };
 }

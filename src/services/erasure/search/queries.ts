@@ -9,10 +9,10 @@ type LineFilter = Stage & { readonly type: 'line-filter' };
  * texts are those of the line filters or, without any, the values that labels must have. Returns undefined if there is
  * no text, or if the query searches that widely itself.
  *
- * @param hasOlderNodes whether a node of 0.4.0 may have to answer, which lacks `everywhere`
+ * @param isIndexed whether to search only with `anywhere`, which the index answers and a node of 0.4.0 knows
  */
-export function textSearchOf({ selector, stages }: LogQuery, hasOlderNodes = false): LogQuery | undefined {
-  const widest = hasOlderNodes ? 'anywhere' : 'everywhere';
+export function textSearchOf({ selector, stages }: LogQuery, isIndexed = false): LogQuery | undefined {
+  const widest = isIndexed ? 'anywhere' : 'everywhere';
   const wanted = stages.filter((stage) => stage.type === 'line-filter').filter(asksForText);
   if (wanted.length === stages.length && wanted.every(({ scope }) => scope === widest)) return undefined;
   const filters = wanted.length > 0 ? wanted : stages.flatMap(filtersForValues);

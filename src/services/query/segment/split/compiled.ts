@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: 606131892d6411e34e12fe9ce29e976f
+// `npm run generate` compiles this from kernels/. Digest of the sources: 7eee7a329a60c44ca378eb5070acdd0b
 
 export interface KernelFunctions {
   readonly firstFreeAddress: () => number;
