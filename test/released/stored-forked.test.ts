@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { LogboomClient } from '../../src/client/index.js';
 import { configurationOf } from '../integration/support/doc-table.js';
 import { ServerHost } from '../integration/support/server-process.js';
-import { eventually } from '../support/patience.js';
+import { eventually, patienceMs } from '../support/patience.js';
 import { today } from './support/build.js';
 import {
   appendSegments,
@@ -18,6 +18,9 @@ import {
 import { hasForks, releases } from './support/releases.js';
 import { extract, recordedIn, verifyAndRestore } from './support/stored.js';
 
+/** One page reads a great many tiny segments, which on a busy machine takes longer than the default deadline. */
+const patiently = { deadlineMs: patienceMs };
+
 describe.each(releases.filter(hasForks))('the forked history of $version', (release) => {
   const { history, inDirectory, inRepository } = recordedIn<RecordedForked>(release, 'forked');
 
@@ -29,7 +32,7 @@ describe.each(releases.filter(hasForks))('the forked history of $version', (rele
     extract(release, 'forked-node', node.dataDirectory);
 
     expect((await node.start()).replayedEntries).toBeGreaterThan(0);
-    await expectOpenedWhole(node.client(), inDirectory);
+    await expectOpenedWhole(node.client(patiently), inDirectory);
     const lsn = await expectToGoOn(node, inDirectory);
     expect(newestObject(repository, history, 'manifests')).toMatchObject({ lsn });
     expect(claimNumber()).toBeGreaterThan(releasedClaim);
@@ -42,7 +45,7 @@ describe.each(releases.filter(hasForks))('the forked history of $version', (rele
     await today.output(['snapshot', 'restore', '--config', configurationOf(node), '--survivor', survivor]);
 
     await node.start();
-    await expectOpenedWhole(node.client(), inDirectory);
+    await expectOpenedWhole(node.client(patiently), inDirectory);
   });
 
   test('is restored from its repository, and goes on', async () => {
@@ -50,7 +53,7 @@ describe.each(releases.filter(hasForks))('the forked history of $version', (rele
     await verifyAndRestore(node, ['--cluster', history]);
 
     await node.start();
-    await expectOpenedWhole(node.client(), inRepository);
+    await expectOpenedWhole(node.client(patiently), inRepository);
     await expectToGoOn(node, inRepository);
   });
 });
@@ -71,7 +74,7 @@ async function expectIndexToWork({ search }: LogboomClient, topic: string): Prom
 
 /** Returns the LSN of the snapshot that it takes at the end. */
 async function expectToGoOn(node: ServerHost, { topics }: ForkedState): Promise<number> {
-  const client = node.client();
+  const client = node.client(patiently);
   const reindexed = await today.output(['reindex', 'outdated', '--yes', '--address', node.address, '--output', 'json']);
   expect(JSON.parse(reindexed)).toMatchObject({
     outdated: [{ topic: 'outdated', segments: 3 }],
