@@ -163,7 +163,7 @@ export class ErasureWorkload extends ErasureActor {
     );
   }
 
-  /** Pins a shard as a query does, and has any node search it. */
+  /** Fixes the range of a shard's records as a query does, and asks a random node to search that range. */
   async #search(stream: string): Promise<void> {
     const { random, cluster } = this;
     const connection = (this.#connection ??= this.connect(this.startProcess()));

@@ -14,7 +14,7 @@ export interface Endpoint {
 /** `port` is the node's gRPC port. */
 export interface Machine extends Endpoint {
   readonly id: number;
-  /** It names the machine, and is set only if that has several nodes. */
+  /** Nodes that share a machine have its name as their zone. Other nodes have no zone here. */
   readonly zone?: string;
 }
 

@@ -139,7 +139,7 @@ export function unescapeLogfmt(text: string): string {
   return plain.replaceAll(/\p{Surrogate}/gu, '\ufffd');
 }
 
-/** In `(status=504, took=900ms)`, logfmt takes these characters for a part of each value. */
+/** These characters may end a value of logfmt without belonging to it, as in `(status=504, took=900ms)`. */
 export const endPunctuation = ',;:.)]}';
 
 /** Leaves at least one character. The search index is built from the result, so any change needs a new index version. */
