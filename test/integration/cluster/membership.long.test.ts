@@ -138,8 +138,11 @@ test('a node joins, another is emptied and removed, a third is wiped and replace
   });
   expect(pending).toMatchObject({ id: 2, kind: 'replace' });
   for (const command of [['status'], ['partition', 'list'], ['cluster', 'status']]) {
-    const { text } = await runHere([...command, '--address', cluster.node(3).address]);
-    expect(text, command.join(' ')).toContain('`logboom cluster replace 2`');
+    // The kill moves leaders, and a new metadata leader learns of the waiting node only from its next request.
+    const text = await until(`${command.join(' ')} advises \`logboom cluster replace 2\``, async () => {
+      const ran = await runHere([...command, '--address', cluster.node(3).address]);
+      return ran.text.includes('`logboom cluster replace 2`') ? ran.text : undefined;
+    });
     expect(text, command.join(' ')).not.toContain('Start the node if it is down');
   }
   await loaded.progress(100);
