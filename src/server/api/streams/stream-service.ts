@@ -27,6 +27,7 @@ import {
   getProducer,
   historyReader,
   protectionError,
+  requireEpoch,
   requireStream,
   resetTimeCommand,
   restoreTimeMs,
@@ -149,7 +150,12 @@ export class StreamMethods {
     const changes = { ...settings, fencingToken, expectedFencingToken };
     const command = await fromNewestState(
       replica,
-      () => updateStreamCommand(requireStream(replica.machine, request.name), changes, limits),
+      () => {
+        const stream = requireStream(replica.machine, request.name);
+        // The command names the stream by its id, so it cannot reach a successor.
+        requireEpoch(stream, request.expectedEpoch);
+        return updateStreamCommand(stream, changes, limits);
+      },
       signal,
     );
     const resetMs = request.resetAppendTimeUnixMs;

@@ -338,7 +338,11 @@ export interface UpdateStreamRequest {
     | undefined;
   /** As in StreamConfig. 0 removes the limit, and the history returns to the disks. */
   readonly localAgeMs?: number | undefined;
-  readonly localBytes?: number | undefined;
+  readonly localBytes?:
+    | number
+    | undefined;
+  /** Fails with STREAM_EPOCH_MISMATCH unless this is the stream's epoch. Release 0.4.0 ignores it. */
+  readonly expectedEpoch?: number | undefined;
 }
 
 export interface UpdateStreamResponse {
@@ -2383,6 +2387,7 @@ function createBaseUpdateStreamRequest(): UpdateStreamRequest {
     deleteBeforeSeq: undefined,
     localAgeMs: undefined,
     localBytes: undefined,
+    expectedEpoch: undefined,
   };
 }
 
@@ -2417,6 +2422,9 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
     }
     if (message.localBytes !== undefined) {
       writer.uint32(80).uint64(message.localBytes);
+    }
+    if (message.expectedEpoch !== undefined) {
+      writer.uint32(88).uint64(message.expectedEpoch);
     }
     return writer;
   },
@@ -2514,6 +2522,14 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
             message.localBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.expectedEpoch = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2541,6 +2557,7 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
     message.deleteBeforeSeq = object.deleteBeforeSeq ?? undefined;
     message.localAgeMs = object.localAgeMs ?? undefined;
     message.localBytes = object.localBytes ?? undefined;
+    message.expectedEpoch = object.expectedEpoch ?? undefined;
     return message;
   },
 };
