@@ -305,7 +305,7 @@ const rooms = {
   sealing: ['merge'],
   transport: ['common', 'http2'],
   proto: ['generated'],
-  client: ['common', 'wire', 'routing', 'read', 'search', 'sql', 'admin', 'append', 'consume'],
+  client: ['common', 'wire', 'routing', 'read', 'search', 'sql', 'admin', 'append', 'consume', 'state'],
   partition: ['common', 'segments', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'clocks', 'membership', 'fitness', 'leadership', 'placement', 'rollback'],
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'agents', 'admin'],

@@ -45,6 +45,9 @@ import { IngestRules } from './admin/ingest-rules.js';
 import { Consumer } from './consume/consumer.js';
 import { consumerSettings } from './consume/options.js';
 import type { ConsumeOptions } from './consume/options.js';
+import { openReplicatedState } from './state/replicated-state.js';
+import type { ReplicatedState } from './state/replicated-state.js';
+import type { ReplicatedStateOptions } from './state/options.js';
 import { Topics } from './admin/topics.js';
 import { tailPages } from './read/tail.js';
 import type { TailOptions, TailPage } from './read/tail.js';
@@ -175,6 +178,7 @@ export class LogboomClient {
   readonly #appenders = new Set<Appender>();
   readonly #writers = new Set<CheckpointWriter>();
   readonly #consumers = new Set<Consumer>();
+  readonly #snapshotting = new Set<Promise<void>>();
   #isClosing = false;
   #limitsAskedAtMs: number | undefined;
 
@@ -440,6 +444,22 @@ export class LogboomClient {
     return new Consumer(parts, consumerSettings(topics, options));
   }
 
+  /**
+   * Builds an application's state from the newest snapshot and the stream's later records. See docs/read/state.md.
+   *
+   * @throws LogboomError STREAM_NOT_FOUND, STREAM_IS_SHARD, or INVALID_ARGUMENT for a stream with a retention
+   */
+  replicatedState<State>(stream: string, options: ReplicatedStateOptions<State>): Promise<ReplicatedState<State>> {
+    const parts = {
+      reader: this.#reader,
+      streams: this.streams,
+      cluster: this.cluster,
+      append: this.append.bind(this),
+      snapshotting: this.#snapshotting,
+    };
+    return openReplicatedState(parts, stream, options);
+  }
+
   /** Returns the records around one record, by position and not by time. */
   context(stream: string, seq: number, options: ContextOptions = {}): Promise<ContextRecords> {
     return readContext(this.#reader, stream, seq, options);
@@ -453,6 +473,8 @@ export class LogboomClient {
   async close(): Promise<void> {
     this.#isClosing = true;
     const closings = await Promise.allSettled([...this.#appenders, ...this.#consumers].map((open) => open.close()));
+    // A short-lived process would otherwise never complete a snapshot.
+    await Promise.allSettled(this.#snapshotting);
     for (const writer of this.#writers) writer.close();
     this.#connection.close();
     this.#compressor.close();

@@ -121,6 +121,8 @@ export type {
 export type { ApplyViewsOptions, SavedView, ViewChange, Views, ViewStatus } from './admin/views.js';
 export type { Consumer } from './consume/consumer.js';
 export type { ConsumedPage, ConsumeOptions, OwnedShard, RecordLoss } from './consume/options.js';
+export type { ReplicatedState } from './state/replicated-state.js';
+export type { ReplicatedStateOptions } from './state/options.js';
 export type { TailOptions, TailPage } from './read/tail.js';
 export type {
   CompileOptions,

@@ -164,6 +164,30 @@ export class Streams {
     return infoOf(response.stream);
   }
 
+  /**
+   * Deletes the records before `seq`, whatever retention and holds would keep. A batch is never split, so `firstSeq` of
+   * the result may be lower. It needs feature level 3.
+   *
+   * @throws LogboomError SEQ_BEYOND_END, TOPIC_PROTECTED, STREAM_EPOCH_MISMATCH
+   */
+  async deleteBefore(
+    name: string,
+    seq: number,
+    options: CallOptions & { readonly expectedEpoch?: number | undefined } = {},
+  ): Promise<StreamInfo> {
+    if (!Number.isSafeInteger(seq) || seq < 0)
+      throw new RangeError(`seq must be a whole number of at least 0, not ${JSON.stringify(seq)}`);
+    // Without an epoch, a retry could reach a new stream of this name.
+    const expectedEpoch = options.expectedEpoch ?? (await this.get(name, bounds(options))).epoch;
+    const value = { name, deleteBeforeSeq: seq, expectedEpoch };
+    const response = await this.#connection.unary(methods.UpdateStream, value, {
+      ...bounds(options),
+      stream: name,
+      idempotent: true,
+    });
+    return infoOf(response.stream);
+  }
+
   /** Deletes the stream with all its records, and returns the range of positions that was deleted. */
   async delete(
     name: string,
