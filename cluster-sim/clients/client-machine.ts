@@ -71,6 +71,7 @@ export function processOn(
     letSend: () => world.sleep(0),
     random: () => random.fraction(),
     makeId: () => `${id}x${random.nextUint32().toString(16)}`,
+    warn: (message) => tell(message),
   };
   const tell = (message: string, fields: object = {}): void => {
     if (cluster.isWatched) cluster.remark(0, `${name}: ${message} ${textOf(fields)}`);

@@ -7,7 +7,7 @@ import type { AppenderLimits } from './append/appender.js';
 import { appendBatch } from './append/append.js';
 import type { AppendBatchOptions, AppendBatchResult } from './append/append.js';
 import type { RecordInput } from './append/batch-buffer.js';
-import { SharedLabels } from './append/labels.js';
+import { copyOfLabels, SharedLabels } from './append/labels.js';
 import type { Labels } from './append/labels.js';
 import { chooseShard } from './append/shard-choice.js';
 import type { ChosenShard, RecordSource, ShardLookup } from './append/shard-choice.js';
@@ -24,6 +24,8 @@ import type { CallOptions } from './routing/connection.js';
 import { ClientError } from './common/errors.js';
 import { readContext, readPage, readPages } from './read/reader.js';
 import type { ContextOptions, ContextRecords, Page, ReaderSetup, ReadOptions, ReadPageOptions } from './read/reader.js';
+import { ShardWarning } from './read/shard-warning.js';
+import { keyOf, positionOf } from './wire/input.js';
 import type { LogRecord } from './wire/records.js';
 import { abortError, defaultRetry, expectListeners } from './common/retry.js';
 import type { RetryOptions } from './common/retry.js';
@@ -71,6 +73,7 @@ export interface ClientOptions extends CredentialOptions {
   readonly retry?: Partial<RetryOptions> | undefined;
   /** The defaults of `search`, `sql`, `topics.get`, `topics.list` and `streams.list`. */
   readonly queryDefaults?: StaleOptions | undefined;
+  /** Receives debug lines and warnings. Without it, a warning about a mistaken call goes to `process.emitWarning`. */
   readonly logger?: Logger | undefined;
   /** Returns a number in [0, 1), for the jitter of retries. */
   readonly random?: (() => number) | undefined;
@@ -175,6 +178,7 @@ export class LogboomClient {
   readonly #ports: ClientPorts;
   readonly #codec: Codec;
   readonly #reader: ReaderSetup;
+  readonly #shardWarning: ShardWarning;
   readonly #appenders = new Set<Appender>();
   readonly #writers = new Set<CheckpointWriter>();
   readonly #consumers = new Set<Consumer>();
@@ -208,6 +212,7 @@ export class LogboomClient {
       compressor: this.#compressor,
       acceptCodecs: [Codec.none, Codec.zstd, Codec.zstdLabels],
     };
+    this.#shardWarning = new ShardWarning((text) => (options.logger ? options.logger.warn(text) : ports.warn(text)));
     this.streams = new Streams(this.#connection);
     this.topics = new Topics(this.#connection);
     this.groups = new Groups(this.#connection);
@@ -267,6 +272,8 @@ export class LogboomClient {
   async appender(stream: string, options: AppenderOptions = {}): Promise<Appender> {
     const { signal } = options;
     expectListeners(signal);
+    const shared = new SharedLabels(options.labels);
+    const expectedNextSeq = positionOf(options.expectedNextSeq, 'expectedNextSeq');
     const wanted = options.producer === false ? undefined : (options.producer ?? unnamedProducer(this.#ports));
     const codec = options.codec === undefined ? this.#codec : codecOf(options.codec);
     const [state, serverLimits] = await Promise.all([
@@ -294,10 +301,10 @@ export class LogboomClient {
       },
       limits,
       recordLimits: serverLimits,
-      labelling: { shared: new SharedLabels(options.labels), hasCodec: serverLimits.labels !== undefined },
+      labelling: { shared, hasCodec: serverLimits.labels !== undefined },
       codec,
       nextRecordNumber: wanted ? state.nextRecordNumber : 0,
-      expectedNextSeq: options.expectedNextSeq,
+      expectedNextSeq,
       nextProducer: options.producer === undefined ? () => unnamedProducer(this.#ports) : undefined,
       signal,
       onRelease: () => this.#appenders.delete(appender),
@@ -316,8 +323,8 @@ export class LogboomClient {
   async topicAppender(topic: string, options: TopicAppenderOptions = {}): Promise<TopicAppender> {
     const { key: givenKey, refreshMs = 5000, ...ofShard } = options;
     const { signal, producer } = options;
-    const key = givenKey instanceof Uint8Array ? Uint8Array.from(givenKey) : givenKey;
-    const labels = { ...options.labels };
+    const key = keyOf(givenKey instanceof Uint8Array ? Uint8Array.from(givenKey) : givenKey);
+    const labels = copyOfLabels(options.labels);
     const producerId = producer === false ? undefined : producer?.id;
     const { shard, shardCount, topicEpoch } = await this.shardOf(topic, { producerId, key }, { signal });
     return TopicAppender.open({
@@ -373,14 +380,14 @@ export class LogboomClient {
     return { ...state, lastSeq: state.nextRecordNumber > 0 ? state.lastSeq : undefined };
   }
 
-  /** Reads one page of records. */
+  /** Reads one page of a stream. Of a topic that is only the first shard, which gives a warning unless it is named `TOPIC#0`. */
   readPage(stream: string, options: ReadPageOptions = {}): Promise<Page> {
-    return readPage(this.#reader, { name: stream, isTopic: false }, options);
+    return readPage(this.#reader, this.#shardWarning.targetOf(stream), options);
   }
 
   /** Yields pages until the limit or the end of the stream, and prefetches the next page. */
   readPages(stream: string, options: ReadOptions = {}): AsyncIterableIterator<Page> {
-    return readPages(this.#reader, { name: stream, isTopic: false }, options);
+    return readPages(this.#reader, this.#shardWarning.targetOf(stream), options);
   }
 
   /** Works like {@link readPages}, but yields single records. */
@@ -398,7 +405,7 @@ export class LogboomClient {
 
   /** Works like {@link tail}, but yields the records in the pages in which they arrive. */
   tailPages(stream: string, options: TailOptions = {}): AsyncIterableIterator<TailPage> {
-    return tailPages(this.#reader, { name: stream, isTopic: false }, options);
+    return tailPages(this.#reader, this.#shardWarning.targetOf(stream), options);
   }
 
   /**

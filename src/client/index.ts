@@ -55,7 +55,7 @@ export type { ContextOptions, ContextRecords, Page, ReadOptions, ReadPageOptions
 export type { Staleness, StaleOptions } from './wire/staleness.js';
 export type { ReadBound } from './wire/read-bound.js';
 export { BatchRecords, LogRecord } from './wire/records.js';
-export type { RecordAttribute, RecordProducer } from './wire/records.js';
+export type { RecordAttribute, RecordJson, RecordProducer } from './wire/records.js';
 export type { RetryOptions } from './common/retry.js';
 export type { CreateStreamOptions, LocalLimits, StreamInfo, Streams, UpdateStreamOptions } from './admin/streams.js';
 export type {
@@ -144,6 +144,7 @@ export type {
   Gap,
   GapOptions,
   Hit,
+  HitJson,
   HitPage,
   LabelList,
   MetricPage,

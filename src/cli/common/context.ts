@@ -161,7 +161,7 @@ export async function withClient<Result>(
     }
   }
   // The import is lazy, because the help does not need gRPC.
-  const { isLogboomError, LogboomClient } = await import('../../client/index.js');
+  const { isLogboomError, LogboomClient, noLogger } = await import('../../client/index.js');
   const open = (): LogboomClient => {
     try {
       return new LogboomClient(
@@ -170,6 +170,8 @@ export async function withClient<Result>(
           deadlineMs: options.deadline,
           ...credentialOptions(options),
           retry: quickRetry(options),
+          // The client's warnings are for programmers.
+          logger: noLogger,
           ...more,
         },
         ports,

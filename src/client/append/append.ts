@@ -1,12 +1,13 @@
 import { isLogboomError } from '../../lib/base/errors.js';
 import { Codec } from '../../lib/base/ports/compressor.js';
 import type { Compressor } from '../../lib/base/ports/compressor.js';
-import { BatchBuffer } from './batch-buffer.js';
-import type { RecordFields, RecordInput } from './batch-buffer.js';
-import { SharedLabels } from './labels.js';
+import { BatchBuffer, fieldsOf } from './batch-buffer.js';
+import type { RecordInput } from './batch-buffer.js';
+import { copyOfLabels, SharedLabels } from './labels.js';
 import type { Labelling, Labels } from './labels.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError, isClientError, decodeResponse } from '../common/errors.js';
+import { bytesOrTextOf, pairsOf, positionOf, wrongType } from '../wire/input.js';
 import { HeaderWriter } from '../wire/request-header.js';
 import { changeMessage } from '../wire/checkpoint-change.js';
 import type { CheckpointChange, CheckpointChangeMessage } from '../wire/checkpoint-change.js';
@@ -58,6 +59,7 @@ export async function appendBatch(
   records: readonly RecordInput[],
   options: AppendBatchOptions,
 ): Promise<AppendBatchResult> {
+  if (!Array.isArray(records)) throw wrongType('records', 'an array', records);
   const shared = new SharedLabels(options.labels);
   if (options.checkpoint !== undefined) {
     const kept = records.map(copyOf);
@@ -85,19 +87,20 @@ export async function appendBatch(
   return send(setup, stream, kept, options, plain);
 }
 
-const hasFields = (record: RecordInput): record is RecordFields =>
-  typeof record !== 'string' && !(record instanceof Uint8Array);
+const hasLabels = (record: RecordInput): boolean => fieldsOf(record)?.labels !== undefined;
 
-const hasLabels = (record: RecordInput): boolean => hasFields(record) && record.labels !== undefined;
+const copyOfValue = (value: unknown): string | Buffer =>
+  typeof value === 'string' ? value : bytesOrTextOf(value, 'value');
 
 function copyOf(record: RecordInput): RecordInput {
-  if (!hasFields(record)) return typeof record === 'string' ? record : Buffer.from(record);
-  const { value, timestampNanos, attributes, labels } = record;
+  const fields = fieldsOf(record);
+  if (fields === undefined) return copyOfValue(record);
+  const { value, timestampNanos, attributes, labels } = fields;
   return {
-    value: typeof value === 'string' ? value : Buffer.from(value),
+    value: copyOfValue(value),
     timestampNanos,
-    attributes: attributes && { ...attributes },
-    labels: labels && { ...labels },
+    attributes: attributes && Object.fromEntries(pairsOf(attributes, 'attributes')),
+    labels: labels && copyOfLabels(labels),
   };
 }
 
@@ -109,7 +112,9 @@ async function send(
   labelling: Labelling,
   checkpoint?: CheckpointChangeMessage,
 ): Promise<AppendBatchResult> {
-  const { producer, fencingToken, expectedEpoch, expectedNextSeq } = options;
+  const { producer, fencingToken, expectedEpoch } = options;
+  const expectedNextSeq = positionOf(options.expectedNextSeq, 'expectedNextSeq');
+  const firstRecordNumber = positionOf(producer?.firstRecordNumber ?? 0, 'producer.firstRecordNumber');
   const identity = producer && { id: producer.id, epoch: producer.epoch ?? 0 };
   const header = new HeaderWriter({ stream, fencingToken, expectedEpoch, producer: identity });
   const buffer = new BatchBuffer(header.bytesMax, 1024, false, labelling);
@@ -127,7 +132,7 @@ async function send(
   const bytes = worth ? Buffer.concat([Buffer.allocUnsafe(header.bytesMax), worth]) : buffer.out.bytes;
   const start = header.writeBefore(bytes, header.bytesMax, {
     requestId: 0,
-    firstRecordNumber: producer?.firstRecordNumber ?? 0,
+    firstRecordNumber,
     expectedNextSeq,
     codec: worth ? codec : Codec.none,
     recordCount: buffer.recordCount,

@@ -1,3 +1,4 @@
+import { types } from 'node:util';
 import { Codec } from '../../lib/base/ports/compressor.js';
 import { storedZstdFrame, zstdBytesMax } from '../../lib/zstd/frame.js';
 import { AppendSession } from './append-session.js';
@@ -7,6 +8,7 @@ import type { Labelling } from './labels.js';
 import { checkRecord } from './record-limits.js';
 import type { ServerRecordLimits } from './record-limits.js';
 import { ClientError } from '../common/errors.js';
+import { wrongType } from '../wire/input.js';
 import { HeaderWriter } from '../wire/request-header.js';
 import type { AppendTarget, AppendRequestHeader } from '../wire/request-header.js';
 import { abortError } from '../common/retry.js';
@@ -240,6 +242,7 @@ export class Appender {
    *
    * @throws LogboomError RECORD_TOO_LARGE, ATTRIBUTES_TOO_LARGE at once, without affecting other records; or the error
    *   that failed the appender
+   * @throws TypeError at once for a field of a wrong type, also without affecting other records
    * @throws ClientError APPENDER_FULL: see {@link ready}; OUTCOME_UNKNOWN without a producer; CLOSED
    */
   append(record: RecordInput): Promise<AppendResult> {
@@ -273,6 +276,7 @@ export class Appender {
   enqueueBytes(source: Buffer, start: number, end: number): void {
     const refusal = this.#refusal();
     if (refusal) throw refusal;
+    checkRange(source, start, end);
     this.#batchWithSpace(this.#open.measureBytes(end - start)).addBytes(source, start, end);
     this.#accepted();
   }
@@ -606,6 +610,14 @@ export class Appender {
   #wake(waiters: (() => void)[]): void {
     for (const resolve of waiters) resolve();
   }
+}
+
+function checkRange(source: Buffer, start: number, end: number): void {
+  if (!(source instanceof Uint8Array) && !types.isUint8Array(source)) throw wrongType('source', 'a Buffer', source);
+  if (Number.isInteger(start) && Number.isInteger(end) && start >= 0 && start <= end && end <= source.length) return;
+  throw new RangeError(
+    `start and end must lie within the ${source.length} bytes of source, not at ${start} and ${end}`,
+  );
 }
 
 const asError = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)));

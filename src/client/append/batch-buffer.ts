@@ -1,5 +1,7 @@
+import { types } from 'node:util';
 import { ByteBuffer, fieldBytes } from '../../lib/base/byte-buffer.js';
 import { RecordSetWriter, writeAttributes, writeTimestamp } from '../../lib/records/writer.js';
+import { bytesOrTextOf, pairsOf, textOrBytes, wrongType } from '../wire/input.js';
 import { SharedLabels } from './labels.js';
 import type { Labelling, Labels, LabelSet } from './labels.js';
 
@@ -15,6 +17,16 @@ export interface RecordFields {
 
 /** A record to append. A string is stored as UTF-8; bytes are copied at once, so the caller may use them again. */
 export type RecordInput = string | Uint8Array | RecordFields;
+
+/** Returns undefined for a record that is only a value. @throws TypeError */
+export function fieldsOf<Fields extends RecordFields>(record: string | Uint8Array | Fields): Fields | undefined {
+  if (typeof record === 'string' || record instanceof Uint8Array) return undefined;
+  if ((record as Partial<Fields> | null | undefined)?.value !== undefined) return record;
+  // Test runners such as Jest have a Uint8Array class of their own.
+  if (types.isUint8Array(record)) return undefined;
+  const advice = typeof record === 'object' && record !== null ? 'use JSON.stringify()' : undefined;
+  throw wrongType('a record', 'a string, a Uint8Array or { value }', record, advice);
+}
 
 /** The encoded fields that follow a record's value. */
 interface Tail {
@@ -77,13 +89,18 @@ export class BatchBuffer extends RecordSetWriter {
     return this.#tail.attributeBytes;
   }
 
-  /** Returns the number of bytes that the record takes in the batch, with its label set when that is new there. */
+  /**
+   * Returns the number of bytes that the record takes in the batch, with its label set when that is new there.
+   *
+   * @throws TypeError for a field of a wrong type; the batch is then unchanged
+   */
   measure(record: RecordInput): number {
     if (typeof record === 'string') return this.measureBytes(Buffer.byteLength(record, 'utf8'));
-    if (record instanceof Uint8Array) return this.measureBytes(record.length);
-    const { value } = record;
+    const fields = fieldsOf(record);
+    if (fields === undefined) return this.measureBytes((record as Uint8Array).length);
+    const value = textOrBytes(fields.value, 'value');
     const valueBytes = typeof value === 'string' ? Buffer.byteLength(value, 'utf8') : value.length;
-    return this.#measure(valueBytes, this.#labelling.shared.with(record.labels), record);
+    return this.#measure(valueBytes, this.#labelling.shared.with(fields.labels), fields);
   }
 
   /** Measures a record that has only a value of `length` bytes. */
@@ -98,7 +115,7 @@ export class BatchBuffer extends RecordSetWriter {
   }
 
   add(record: RecordInput): void {
-    const value = typeof record === 'string' || record instanceof Uint8Array ? record : record.value;
+    const value = textOrBytes(fieldsOf(record)?.value ?? record, 'value');
     if (typeof value === 'string') this.writeText(this.#admit(), value, this.#valueBytes, this.#tail.fields);
     else this.addBytes(value, 0, value.length);
   }
@@ -135,9 +152,9 @@ export class BatchBuffer extends RecordSetWriter {
 
   /** @param labels become the first attributes */
   #encodeTail({ timestampNanos, attributes }: Partial<RecordFields> = {}, labels?: LabelSet): Tail {
-    const pairs = Object.entries(attributes ?? {});
-    // Programs without types also pass Buffers.
-    for (const pair of pairs) if (typeof pair[1] !== 'string') pair[1] = Buffer.from(pair[1]).toString();
+    const pairs = pairsOf(attributes, 'attributes');
+    for (const pair of pairs)
+      if (typeof pair[1] !== 'string') pair[1] = bytesOrTextOf(pair[1], `attributes.${pair[0]}`).toString();
     const fields = (this.#scratch ??= new ByteBuffer(256));
     fields.length = 0;
     if (labels !== undefined) {
@@ -145,6 +162,8 @@ export class BatchBuffer extends RecordSetWriter {
       fields.copy(labels.bytes, 0, labels.bytes.length);
     }
     if (timestampNanos !== undefined) {
+      if (typeof timestampNanos !== 'bigint')
+        throw wrongType('timestampNanos', 'a bigint', timestampNanos, 'use BigInt(milliseconds) * 1_000_000n');
       if (BigInt.asIntN(64, timestampNanos) !== timestampNanos)
         throw new RangeError(`timestampNanos is not a signed 64-bit integer: ${timestampNanos}`);
       writeTimestamp(fields, timestampNanos);

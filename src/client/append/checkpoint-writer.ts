@@ -6,6 +6,7 @@ import type { Limits } from '../admin/cluster.js';
 import { ClientError } from '../common/errors.js';
 import type { ClientCompressor } from '../common/ports.js';
 import { abortError } from '../common/retry.js';
+import { checkEncoded } from '../wire/input.js';
 import { changeMessage } from '../wire/checkpoint-change.js';
 import type { CheckpointEdit } from '../wire/checkpoint-change.js';
 import { AppendSession } from './append-session.js';
@@ -133,6 +134,7 @@ export class ProducerWriter<KnownLimits> {
     return new Promise((resolve, reject) => {
       const { stream, producerId, fencingToken, isPlain } = this.#setup;
       const { payload, recordCount = 0 } = records ?? {};
+      if (records) checkEncoded(records);
       const checkpoint = changeMessage({ ...edit, version: this.#version + 1 });
       const producer = { id: producerId, epoch: this.saved.epoch, firstRecordNumber: this.#nextRecordNumber };
       this.#version += 1;

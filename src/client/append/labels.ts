@@ -1,6 +1,7 @@
 /** Label sets as the client writes them: encoded once, and named by number in the records of a batch. */
 import { ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { writeLabels } from '../../lib/records/writer.js';
+import { pairsOf, wrongType } from '../wire/input.js';
 
 /** Attributes that describe a source, and that its records share. */
 export type Labels = Readonly<Record<string, string>>;
@@ -17,9 +18,20 @@ export interface LabelSet {
 
 const scratch = new ByteBuffer(1024);
 
-/** Returns undefined if there are no labels. */
+/** @throws TypeError */
+export function copyOfLabels(labels: Labels | undefined): Labels {
+  return Object.fromEntries(labelPairsOf(labels));
+}
+
+function labelPairsOf(labels: Labels | undefined): [string, string][] {
+  const pairs = pairsOf(labels, 'labels');
+  for (const [key, value] of pairs) if (typeof value !== 'string') throw wrongType(`labels.${key}`, 'a string', value);
+  return pairs;
+}
+
+/** Returns undefined if there are no labels. @throws TypeError */
 export function encodeLabels(labels: Labels | undefined): LabelSet | undefined {
-  const pairs = Object.entries(labels ?? {});
+  const pairs = labelPairsOf(labels);
   if (pairs.length === 0) return undefined;
   scratch.length = 0;
   const textBytes = writeLabels(scratch, pairs);
@@ -35,13 +47,13 @@ export class SharedLabels {
   #last: { readonly pairs: readonly [string, string][]; readonly set: LabelSet | undefined } | undefined;
 
   constructor(labels: Labels | undefined) {
-    this.#labels = { ...labels };
+    this.#labels = copyOfLabels(labels);
     this.set = encodeLabels(labels);
   }
 
   with(own: Labels | undefined): LabelSet | undefined {
     if (own === undefined) return this.set;
-    const pairs = Object.entries(own);
+    const pairs = pairsOf(own, 'labels');
     const last = this.#last;
     const isSame = ([key, value]: [string, string], at: number): boolean =>
       pairs[at]?.[0] === key && own[key] === value;

@@ -1,6 +1,7 @@
 /** Chooses which shard of a topic the records of one source go to. */
 import { shardName, shardOfKey } from '../../lib/base/shards.js';
 import type { CallOptions } from '../routing/connection.js';
+import { keyOf } from '../wire/input.js';
 import { encodeLabels } from './labels.js';
 import type { Labels } from './labels.js';
 
@@ -36,10 +37,10 @@ export async function chooseShard(
   { producerId, key, labels }: RecordSource,
   options: CallOptions,
 ): Promise<ChosenShard> {
+  const hashed = keyOf(key) ?? producerId ?? encodeLabels(labels)?.bytes;
   const { shardCount, epoch: topicEpoch } = await lookup.topic(topic, options);
   const chosen = (shard: number): ChosenShard => ({ shard, stream: shardName(topic, shard), shardCount, topicEpoch });
   if (shardCount === 1) return chosen(0);
-  const hashed = key ?? producerId ?? encodeLabels(labels)?.bytes;
   const usual = hashed === undefined ? Math.floor(lookup.random() * shardCount) : shardOfKey(hashed, shardCount);
   if (producerId === undefined) return chosen(usual);
   const knows = (shard: number): Promise<boolean> => lookup.knows(shardName(topic, shard), producerId, options);

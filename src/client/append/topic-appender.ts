@@ -4,6 +4,8 @@ import type { Logger } from '../../lib/base/ports/logger.js';
 import { ClientError } from '../common/errors.js';
 import type { ClientPorts } from '../common/ports.js';
 import type { Appender, AppendResult } from './appender.js';
+import { keyOf } from '../wire/input.js';
+import { fieldsOf } from './batch-buffer.js';
 import type { RecordFields } from './batch-buffer.js';
 import { SharedLabels } from './labels.js';
 import type { Labels } from './labels.js';
@@ -168,17 +170,18 @@ export class TopicAppender {
 
   #shardOf(record: TopicRecordInput): number {
     const { producerShard, key: sharedKey } = this.#setup;
-    const fields = typeof record === 'string' || record instanceof Uint8Array ? undefined : record;
+    const fields = fieldsOf(record);
+    const ownKey = keyOf(fields?.key);
     if (producerShard !== undefined) {
-      if (fields?.key === undefined) return producerShard;
+      if (ownKey === undefined) return producerShard;
       const message =
         'the records of a named producer stay in one shard: leave out the key of the record, or the producer';
       throw new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'key' } });
     }
     if (this.#shardCount === 1) return 0;
     // A binary key is not cached, because the caller may change its bytes.
-    if (fields?.key instanceof Uint8Array) return shardOfKey(fields.key, this.#shardCount);
-    const key = fields?.key ?? sharedKey ?? this.#labels.with(fields?.labels)?.bytes;
+    if (ownKey instanceof Uint8Array) return shardOfKey(ownKey, this.#shardCount);
+    const key = ownKey ?? sharedKey ?? this.#labels.with(fields?.labels)?.bytes;
     if (key === undefined) return this.#spreadShard;
     if (this.#hashed?.key !== key) this.#hashed = { key, shard: shardOfKey(key, this.#shardCount) };
     return this.#hashed.shard;

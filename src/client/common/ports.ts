@@ -31,6 +31,8 @@ export interface ClientPorts {
   readonly random: () => number;
   /** Returns a unique id of letters and digits. */
   readonly makeId: () => string;
+  /** Tells the programmer of a likely mistake. */
+  readonly warn: (message: string) => void;
 }
 
 function startTimer(delayMs: number, callback: () => void, isAwaited: boolean): Timer {
@@ -60,4 +62,5 @@ export const nodePorts: ClientPorts = {
   letSend: () => new Promise((resolve) => setImmediate(() => setImmediate(resolve))),
   random: Math.random,
   makeId: () => randomBytes(12).toString('hex'),
+  warn: (message) => process.emitWarning(message, 'LogboomWarning'),
 };

@@ -46,7 +46,7 @@ export interface ReadOptions extends ReadPageOptions {
   readonly limit?: number | undefined;
 }
 
-type ReadResponse = ResponseOf<'Read'> & {
+type ReadResponse = Omit<ResponseOf<'Read'>, 'topicShards'> & {
   readonly shardCount?: number;
   readonly filter?: string;
   readonly hasEarlierTopic?: boolean;
@@ -56,6 +56,8 @@ type ReadResponse = ResponseOf<'Read'> & {
 export interface ReadTarget {
   readonly name: string;
   readonly isTopic: boolean;
+  /** Called when the stream turns out to be the first of several shards. */
+  readonly onTopicShards?: (count: number) => void;
 }
 
 const endOf = ({ end }: ReadResponse): Page['end'] => (end === 2 ? 'stream' : 'limit');
@@ -182,7 +184,9 @@ export async function fetchPage(
     // On a server that has no topic methods, each topic is one stream.
     if (!isUnknownMethod(error)) throw error;
   }
-  return setup.connection.unary(methods.Read, { stream: source.name, ...value }, bounds);
+  const page = await setup.connection.unary(methods.Read, { stream: source.name, ...value }, bounds);
+  if (page.topicShards !== undefined) source.onTopicShards?.(page.topicShards);
+  return page;
 }
 
 async function fetchArchivePage(

@@ -115,7 +115,7 @@ async function* tailOnce(...args: Parameters<typeof tailResponses>): AsyncGenera
 /** Yields the messages of one call without decompressing them. */
 export async function* tailResponses(
   setup: ReaderSetup,
-  { name, isTopic }: ReadTarget,
+  { name, isTopic, onTopicShards }: ReadTarget,
   position: Position,
   options: TailOptions,
   route: Route,
@@ -126,8 +126,8 @@ export async function* tailResponses(
   if (signal?.aborted) throw abortError(signal);
   const bound = boundMessage(options);
   const request = { ...start, sinceUnixMs: sinceMs, maxBytes, acceptCodecs: setup.acceptCodecs, bound };
-  // The messages of the two methods are encoded alike.
-  const { request: requestCodec, response: responseCodec } = methods.TailTopic;
+  // The requests of the two methods are encoded alike.
+  const requestCodec = methods.TailTopic.request;
   const method = isTopic ? methods.TailTopic : methods.Tail;
   const call = setup.connection.serverStream(method, requestCodec.encode({ topic: name, ...request }), route);
   const onAbort = (): void => call.cancel();
@@ -136,7 +136,12 @@ export async function* tailResponses(
   try {
     for await (const bytes of messages(setup.connection, call, route.address)) {
       watch.heard();
-      yield decodeResponse(responseCodec, bytes);
+      if (isTopic) yield decodeResponse(methods.TailTopic.response, bytes);
+      else {
+        const { topicShards, ...page } = decodeResponse(methods.Tail.response, bytes);
+        if (topicShards !== undefined) onTopicShards?.(topicShards);
+        yield { ...page, shardCount: 1 };
+      }
     }
   } finally {
     watch.end();

@@ -1,7 +1,11 @@
 /** The results of searches. */
+import { inspect } from 'node:util';
+import type { InspectOptions } from 'node:util';
 import type * as wire from '../../lib/proto/generated/logboom/v1/query.js';
 import type { Attribute } from '../../lib/proto/generated/logboom/v1/streams.js';
 import { ClientError, errorOfReason } from '../common/errors.js';
+import { printedValue } from '../wire/printing.js';
+import type { PrintedValue } from '../wire/printing.js';
 
 /** The keys are LogQL's names, so `service.name` is `service_name`. */
 type Fields = Readonly<Record<string, string>>;
@@ -40,7 +44,20 @@ export class Hit {
   get text(): string {
     return this.line.toString('utf8');
   }
+
+  toJSON(): HitJson {
+    const { topic, shard, seq, timeNanos, line, labels, attributes, parsed } = this;
+    return { topic, shard, seq, timeNanos: String(timeNanos), ...printedValue(line), labels, attributes, parsed };
+  }
+
+  [inspect.custom](_depth: number, options: InspectOptions): string {
+    return `Hit ${inspect(this.toJSON(), options)}`;
+  }
 }
+
+/** A hit as `JSON.stringify` writes it. The time is in decimal digits, because a JSON number would round it. */
+export type HitJson = PrintedValue &
+  Pick<Hit, 'topic' | 'shard' | 'seq' | 'labels' | 'attributes' | 'parsed'> & { readonly timeNanos: string };
 
 export const hitsOf = (messages: readonly wire.Hit[]): Hit[] => messages.map((message) => new Hit(message));
 

@@ -1,9 +1,13 @@
+import { inspect } from 'node:util';
+import type { InspectOptions } from 'node:util';
 import { Codec, isCodec } from '../../lib/base/ports/compressor.js';
 import type { Compressor } from '../../lib/base/ports/compressor.js';
 import { isErasedRecord } from '../../lib/records/erased.js';
 import { readAttributes, RecordReader, soleValueStart } from '../../lib/records/reader.js';
 import { ClientError } from '../common/errors.js';
 import type { BatchSliceMessage } from '../../lib/proto/hot-messages.js';
+import { printedValue } from './printing.js';
+import type { PrintedValue } from './printing.js';
 
 export interface RecordAttribute {
   readonly key: string;
@@ -16,6 +20,21 @@ export interface RecordProducer {
   readonly epoch: number;
   readonly recordNumber: number;
 }
+
+/** A record as `JSON.stringify` writes it. A field is left out where the record has nothing for it. */
+export type RecordJson = PrintedValue & {
+  readonly topic?: string;
+  readonly shard: number;
+  readonly seq: number;
+  readonly appendTimeMs: number;
+  /** In decimal digits, because a JSON number would round it. */
+  readonly timestampNanos?: string;
+  readonly labels?: readonly RecordAttribute[];
+  /** As on the record, these begin with the labels. */
+  readonly attributes?: readonly RecordAttribute[];
+  readonly erased?: true;
+  readonly lost?: true;
+};
 
 const noValue = Buffer.alloc(0);
 const noAttributes: readonly RecordAttribute[] = Object.freeze([]);
@@ -31,20 +50,25 @@ let readerOf: (batch: BatchRecords) => RecordReader;
  */
 export class LogRecord {
   readonly seq: number;
-  readonly batch: BatchRecords;
+  readonly #batch: BatchRecords;
   readonly #start: number;
   readonly #end: number;
 
   constructor(batch: BatchRecords, seq: number, start: number, end: number) {
-    this.batch = batch;
+    this.#batch = batch;
     this.seq = seq;
     this.#start = start;
     this.#end = end;
   }
 
+  /** The batch is no own property, so that whatever copies or walks a record does not take its neighbours along. */
+  get batch(): BatchRecords {
+    return this.#batch;
+  }
+
   /** The time the server gave to the record, in milliseconds since the Unix epoch; it never goes back within a stream. */
   get appendTimeMs(): number {
-    return this.batch.appendTimeMs;
+    return this.#batch.appendTimeMs;
   }
 
   /**
@@ -52,28 +76,28 @@ export class LogRecord {
    * stream.
    */
   get shard(): number {
-    return this.batch.origin?.shard ?? this.batch.shard;
+    return this.#batch.origin?.shard ?? this.#batch.shard;
   }
 
   /** The record's topic in a consumer, or an empty text in a read. */
   get topic(): string {
-    return this.batch.origin?.topic ?? '';
+    return this.#batch.origin?.topic ?? '';
   }
 
   get lsn(): number {
-    return this.batch.lsn;
+    return this.#batch.lsn;
   }
 
   /** The producer, or undefined if the record was appended without one. */
   get producer(): RecordProducer | undefined {
-    const { producer, firstSeq } = this.batch;
+    const { producer, firstSeq } = this.#batch;
     if (!producer) return undefined;
     return { id: producer.id, epoch: producer.epoch, recordNumber: producer.firstRecordNumber + this.seq - firstSeq };
   }
 
   /** An erased record keeps its position, append time and producer. Its value is empty, and it has no other time or attribute. */
   get erased(): boolean {
-    return isErasedRecord(this.batch.bytes, this.#start, this.#end);
+    return isErasedRecord(this.#batch.bytes, this.#start, this.#end);
   }
 
   /** No copy of the record was left, and it was given up. It counts as erased too, and its append time is approximate. */
@@ -82,7 +106,7 @@ export class LogRecord {
   }
 
   get value(): Buffer {
-    const { bytes } = this.batch;
+    const { bytes } = this.#batch;
     const start = soleValueStart(bytes, this.#start, this.#end);
     if (start >= 0) return bytes.subarray(start, this.#end);
     const { valueStart, valueEnd } = this.#enter();
@@ -110,19 +134,39 @@ export class LogRecord {
    * the list.
    */
   get labels(): readonly RecordAttribute[] {
-    if (!this.batch.hasLabelSets) return noAttributes;
+    if (!this.#batch.hasLabelSets) return noAttributes;
     const number = this.#enter().labelSet;
-    return number === 0 ? noAttributes : this.batch.labelSet(number);
+    return number === 0 ? noAttributes : this.#batch.labelSet(number);
   }
 
   /** The record's attributes, without its labels. */
   get ownAttributes(): readonly RecordAttribute[] {
     const { attributesStart: start, attributesEnd: end } = this.#enter();
-    return start === end ? noAttributes : readAttributes(this.batch.bytes, start, end, malformed);
+    return start === end ? noAttributes : readAttributes(this.#batch.bytes, start, end, malformed);
+  }
+
+  toJSON(): RecordJson {
+    const { topic, shard, seq, appendTimeMs, timestampNanos, labels, attributes } = this;
+    return {
+      ...(topic !== '' && { topic }),
+      shard,
+      seq,
+      appendTimeMs,
+      ...printedValue(this.value),
+      ...(timestampNanos !== undefined && { timestampNanos: String(timestampNanos) }),
+      ...(labels.length > 0 && { labels }),
+      ...(attributes.length > 0 && { attributes }),
+      ...(this.erased && { erased: true }),
+      ...(this.lost && { lost: true }),
+    };
+  }
+
+  [inspect.custom](_depth: number, options: InspectOptions): string {
+    return `LogRecord ${inspect(this.toJSON(), options)}`;
   }
 
   #enter(): RecordReader {
-    const reader = readerOf(this.batch);
+    const reader = readerOf(this.#batch);
     reader.enter(this.#start, this.#end);
     return reader;
   }
@@ -178,6 +222,15 @@ export class BatchRecords {
   /** Returns the record at `index` of the window. */
   at(index: number): LogRecord {
     return this.#record(this.#found().offsets, index);
+  }
+
+  /** Only the window is shown, because `bytes` also holds records that the caller did not ask for. */
+  toJSON(): LogRecord[] {
+    return [...this.records()];
+  }
+
+  [inspect.custom](_depth: number, options: InspectOptions): string {
+    return `BatchRecords ${inspect(this.toJSON(), options)}`;
   }
 
   #record(offsets: Uint32Array, index: number): LogRecord {

@@ -112,6 +112,7 @@ export const readResponse = message({
   firstSeq: field.uint64(5),
   nextSeq: field.uint64(6),
   streamEpoch: field.uint64(7),
+  topicShards: field.optionalUint32(11),
   appliedLsn: field.uint64(15),
 });
 
@@ -134,6 +135,7 @@ export const tailResponse = message({
   firstSeq: field.uint64(4),
   nextSeq: field.uint64(5),
   streamEpoch: field.uint64(6),
+  topicShards: field.optionalUint32(11),
   appliedLsn: field.uint64(15),
 });
 
@@ -141,8 +143,10 @@ export const tailResponse = message({
 // stream.
 const { stream: topic, wholeBatches: _read, ...readFields } = readRequest.fields;
 const { stream: _, wholeBatches: _tail, ...tailFields } = tailRequest.fields;
+const { topicShards: _ofRead, ...readPageFields } = readResponse.fields;
+const { topicShards: _ofTail, ...tailPageFields } = tailResponse.fields;
 export const readTopicRequest = message({ topic, ...readFields });
-export const readTopicResponse = message({ ...readResponse.fields, shardCount: field.uint32(8) });
+export const readTopicResponse = message({ ...readPageFields, shardCount: field.uint32(8) });
 const { bound: _bound, ...archiveFields } = readTopicRequest.fields;
 const { appliedLsn: _lsn, ...archivePageFields } = readTopicResponse.fields;
 export const readArchiveRequest = message({ ...archiveFields, archive: field.string(11), oneShard: field.bool(12) });
@@ -152,7 +156,7 @@ export const readArchiveResponse = message({
   hasEarlierTopic: field.bool(10),
 });
 export const tailTopicRequest = message({ topic, ...tailFields });
-export const tailTopicResponse = message({ ...tailResponse.fields, shardCount: field.uint32(8) });
+export const tailTopicResponse = message({ ...tailPageFields, shardCount: field.uint32(8) });
 
 export const getContextRequest = message({
   stream: field.string(1),

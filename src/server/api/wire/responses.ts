@@ -97,6 +97,11 @@ function sliceWriter(slice: PageSlice): ProtobufWriter {
   return writer;
 }
 
+function withTopicShards(writer: ProtobufWriter, { stream }: Page): ProtobufWriter {
+  const shardCount = stream.sharding?.shardCount ?? 1;
+  return shardCount > 1 ? writer.uint64(11, shardCount) : writer;
+}
+
 export function encodeReadResponse(page: Page, appliedLsn: number): Buffer {
   const writer = writeSlices(new ProtobufWriter(), page.slices)
     .uint64(2, page.recordCount)
@@ -106,7 +111,7 @@ export function encodeReadResponse(page: Page, appliedLsn: number): Buffer {
     .uint64(6, page.stream.nextSeq)
     .uint64(7, page.stream.epoch)
     .uint64(appliedLsnField, appliedLsn);
-  return toBuffer(writer);
+  return toBuffer(withTopicShards(writer, page));
 }
 
 export function encodeTailResponse(page: Page, appliedLsn: number): Buffer {
@@ -117,7 +122,7 @@ export function encodeTailResponse(page: Page, appliedLsn: number): Buffer {
     .uint64(5, page.stream.nextSeq)
     .uint64(6, page.stream.epoch)
     .uint64(appliedLsnField, appliedLsn);
-  return toBuffer(writer);
+  return toBuffer(withTopicShards(writer, page));
 }
 
 export function encodeGetContextResponse(page: ContextPage, appliedLsn: number): Buffer {

@@ -15,7 +15,7 @@ export function followRecords(
 ): Promise<void> {
   const { name, shard, fields } = source;
   const isEvents = source.format === 'json';
-  const tail: ResumableTail<ResponseOf<'Tail'>> = {
+  const tail: ResumableTail<Omit<ResponseOf<'Tail'>, 'topicShards'>> = {
     open(pageToken, context) {
       const request = { ...fields, ...(pageToken === undefined ? start : { pageToken }) };
       return shard === undefined

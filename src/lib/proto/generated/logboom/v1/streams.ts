@@ -656,6 +656,10 @@ export interface ReadResponse {
   readonly firstSeq: number;
   readonly nextSeq: number;
   readonly streamEpoch: number;
+  /** Set if the stream is the first of this many shards of a topic. TopicService.ReadTopic reads them all. */
+  readonly topicShards?:
+    | number
+    | undefined;
   /** The answer shows the partition as of this LSN, or newer: a bound for the next read. */
   readonly appliedLsn: number;
 }
@@ -692,6 +696,10 @@ export interface TailResponse {
   readonly firstSeq: number;
   readonly nextSeq: number;
   readonly streamEpoch: number;
+  /** As in ReadResponse. */
+  readonly topicShards?:
+    | number
+    | undefined;
   /** As in ReadResponse. */
   readonly appliedLsn: number;
 }
@@ -4739,6 +4747,7 @@ function createBaseReadResponse(): ReadResponse {
     firstSeq: 0,
     nextSeq: 0,
     streamEpoch: 0,
+    topicShards: undefined,
     appliedLsn: 0,
   };
 }
@@ -4765,6 +4774,9 @@ export const ReadResponse: MessageFns<ReadResponse> = {
     }
     if (message.streamEpoch !== 0) {
       writer.uint32(56).uint64(message.streamEpoch);
+    }
+    if (message.topicShards !== undefined) {
+      writer.uint32(88).uint32(message.topicShards);
     }
     if (message.appliedLsn !== 0) {
       writer.uint32(120).uint64(message.appliedLsn);
@@ -4841,6 +4853,14 @@ export const ReadResponse: MessageFns<ReadResponse> = {
             message.streamEpoch = longToNumber(reader.uint64());
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.topicShards = reader.uint32();
+            continue;
+          }
           case 15: {
             if (tag !== 120) {
               break;
@@ -4873,6 +4893,7 @@ export const ReadResponse: MessageFns<ReadResponse> = {
     message.firstSeq = object.firstSeq ?? 0;
     message.nextSeq = object.nextSeq ?? 0;
     message.streamEpoch = object.streamEpoch ?? 0;
+    message.topicShards = object.topicShards ?? undefined;
     message.appliedLsn = object.appliedLsn ?? 0;
     return message;
   },
@@ -5069,7 +5090,16 @@ export const TailRequest: MessageFns<TailRequest> = {
 };
 
 function createBaseTailResponse(): TailResponse {
-  return { batches: [], recordCount: 0, nextPageToken: "", firstSeq: 0, nextSeq: 0, streamEpoch: 0, appliedLsn: 0 };
+  return {
+    batches: [],
+    recordCount: 0,
+    nextPageToken: "",
+    firstSeq: 0,
+    nextSeq: 0,
+    streamEpoch: 0,
+    topicShards: undefined,
+    appliedLsn: 0,
+  };
 }
 
 export const TailResponse: MessageFns<TailResponse> = {
@@ -5091,6 +5121,9 @@ export const TailResponse: MessageFns<TailResponse> = {
     }
     if (message.streamEpoch !== 0) {
       writer.uint32(48).uint64(message.streamEpoch);
+    }
+    if (message.topicShards !== undefined) {
+      writer.uint32(88).uint32(message.topicShards);
     }
     if (message.appliedLsn !== 0) {
       writer.uint32(120).uint64(message.appliedLsn);
@@ -5159,6 +5192,14 @@ export const TailResponse: MessageFns<TailResponse> = {
             message.streamEpoch = longToNumber(reader.uint64());
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.topicShards = reader.uint32();
+            continue;
+          }
           case 15: {
             if (tag !== 120) {
               break;
@@ -5190,6 +5231,7 @@ export const TailResponse: MessageFns<TailResponse> = {
     message.firstSeq = object.firstSeq ?? 0;
     message.nextSeq = object.nextSeq ?? 0;
     message.streamEpoch = object.streamEpoch ?? 0;
+    message.topicShards = object.topicShards ?? undefined;
     message.appliedLsn = object.appliedLsn ?? 0;
     return message;
   },
