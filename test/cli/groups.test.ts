@@ -1,12 +1,15 @@
 /** `consume` and `group`. */
+import { exec } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
+import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { shardName } from '../../src/lib/base/shards.js';
 import { exitOf, startProcess } from './command-runner.js';
 import type { CommandOptions, CommandResult } from './command-runner.js';
 import { lines, ServedCommands } from './served-commands.js';
 import { needsLinux } from '../support/linux.js';
+import { logboomScript } from '../support/processes/launcher.js';
 
 const served = new ServedCommands(['--partitions=2', '--retention-check-interval-ms=100']);
 
@@ -56,6 +59,19 @@ test('a reader that goes away, as head does, leaves the rest uncommitted', async
   expect(await exitOf(child)).toEqual({ code: 0, signal: null, errors: '' });
   // The first page is larger than a pipe.
   expect(await json('group describe head')).toMatchObject([{ member_count: 0, lag_records: 3000 }]);
+});
+
+test('a pipe that takes more than head uses gives a warning, and -n gives none', async () => {
+  await makeTopic('piped', [100]);
+  const piped = (flags: string): Promise<{ stdout: string; stderr: string }> =>
+    promisify(exec)(`"${process.execPath}" "${logboomScript}" consume piped -o raw ${flags} | head -n 3`, {
+      env: { ...process.env, ...served.env },
+    });
+  const [all, few] = await Promise.all([piped('-g all --until-end'), piped('-g few -n 3')]);
+  expect(all.stdout).toBe(lines(3));
+  expect(all.stderr).toMatch(/^warning: .* group all skips those that its reader leaves unused.*\n$/);
+  expect(few).toEqual({ stdout: lines(3), stderr: '' });
+  expect(await json('group describe few')).toMatchObject([{ lag_records: 97 }]);
 });
 
 test('an output that cannot be written is a failure, and commits nothing', async (context) => {

@@ -1,3 +1,4 @@
+import { fstatSync } from 'node:fs';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { orAborted } from '../../../lib/async/abort.js';
@@ -38,7 +39,8 @@ resumes where the group stopped. Each record is printed at least once, in the
 order of its shard. Ctrl-C and SIGTERM commit and leave the group.
 
 A record is committed once it is written to standard output. A pipe takes more
-than its reader may use, so take a number of records with -n, not with head.
+than its reader may use, so take a number of records with -n, not with head;
+without -n, the command warns when it commits records that went into a pipe.
 Records that retention deleted first are reported on standard error.
 
 Examples:
@@ -126,6 +128,9 @@ async function printAll(
   // A topic may grow at any time, so the shard is always shown.
   const style = { withShard: true, withTopic: options.hasSeveralTopics || context.format === 'json' };
   let left = options.limit ?? Number.POSITIVE_INFINITY;
+  let hasCommitted = false;
+  // The writer cannot learn how much of a pipe was used, and a short output ends before its reader goes away.
+  const warnsAtOnce = options.limit === undefined && isPipe(context.io.stdout);
   for await (const page of consumer.pages({ recordsMax: pageRecords })) {
     const records = page.records.slice(0, left);
     const printing = printer.print(records, style).then(() => written(context.io.stdout));
@@ -133,11 +138,26 @@ async function printAll(
       if (!outputTimeout.aborted) throw error;
     });
     const last = records.at(-1);
-    if (last === undefined || outputTimeout.aborted || context.output.closed.aborted) return;
+    if (last === undefined || outputTimeout.aborted || context.output.closed.aborted) break;
+    if (warnsAtOnce && !hasCommitted) warnOfPipe(context, options.group);
     consumer.markProcessed(last);
+    hasCommitted = true;
     left -= records.length;
-    if (left === 0) return;
+    if (left === 0) break;
   }
+  const { code } = (context.output.closed.reason ?? {}) as NodeJS.ErrnoException;
+  if (hasCommitted && !warnsAtOnce && code === 'EPIPE') warnOfPipe(context, options.group);
+}
+
+function isPipe(stream: CommandIo['stdout']): boolean {
+  return 'fd' in stream && typeof stream.fd === 'number' && fstatSync(stream.fd).isFIFO();
+}
+
+function warnOfPipe({ io, format, messagePalette }: CommandContext, group: string): void {
+  const warning =
+    `records are committed when they enter the pipe, so group ${group} skips those that its reader leaves unused. ` +
+    'Take a few with -n, not with head; `logboom group reset` goes back.';
+  io.stderr.write(format === 'json' ? toJsonLine({ warning }) : `${messagePalette.yellow(`warning: ${warning}`)}\n`);
 }
 
 /** Reports the loss in every output format, so that it is never silent. */
