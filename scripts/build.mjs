@@ -21,7 +21,7 @@ const parts = {
     load: async () => (await import('./build/modules.mjs')).buildModules,
   },
   types: {
-    sources: ['src/client', 'src/lib'],
+    sources: ['src/client', 'src/lib', 'src/testing'],
     outputs: /\.d\.ts$/,
     load: async () => (await import('./build/modules.mjs')).buildClientTypes,
   },

@@ -41,6 +41,9 @@ const areas = {
   client: {
     client: [...basics, 'records', 'zstd/client-zstd.ts', 'zstd/frame.ts', 'proto'],
   },
+  testing: {
+    testing: ['platform/package-files.ts', 'client'],
+  },
   core: {
     'disk-space': ['base'],
     raft: ['base'],

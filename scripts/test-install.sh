@@ -44,6 +44,13 @@ JS
   kill "$server"
   wait "$server"
   server=
+  node --input-type=module <<'JS'
+import { startCluster } from 'logboom/testing';
+
+const cluster = await startCluster();
+await cluster.client.topics.create('orders');
+await cluster.stop();
+JS
   echo "$1: server and client work"
 }
 

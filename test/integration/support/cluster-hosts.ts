@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs';
 import { onTestFinished } from 'vitest';
 import { LogboomClient } from '../../../src/client/index.js';
 import type { ClientOptions } from '../../../src/client/index.js';
+import { leaderOf } from '../../../src/testing/leader.js';
 import { freePorts } from './free-ports.js';
 import { ServerHost } from './server-process.js';
 import type { Settings } from './server-process.js';
@@ -130,16 +131,8 @@ export class ClusterHosts {
   }
 
   /** The node that leads a partition now. */
-  async leaderOf(partition: number, client: LogboomClient): Promise<number> {
-    for (const untilMs = performance.now() + patienceMs; performance.now() < untilMs;) {
-      const found = (await client.cluster.partitions()).find(({ id }) => id === partition);
-      // One that was replaced and does not know yet has the lower term.
-      const leaders = (found?.replicas ?? []).filter(({ role }) => role === 'leader');
-      const leader = leaders.toSorted((left, right) => right.term - left.term)[0];
-      if (leader) return leader.nodeId;
-      await pause(50);
-    }
-    throw new Error(`partition ${partition} has no leader`);
+  leaderOf(partition: number, client: LogboomClient): Promise<number> {
+    return leaderOf(partition, client);
   }
 }
 
