@@ -70,7 +70,8 @@ export const inBothSuites = [
 export const slow = [
   'cli/{agent,alerts/alert,append-and-read,commands-and-processes,demo,erase/erase,export,groups,search/commands,search/patterns,sql/sql}',
   'cli/{append-topics,input/append-content}',
-  'client/{consume/consumer,routing/routing,state/replicated-state}',
+  'client/{consume/consumer,package,routing/routing,state/replicated-state}',
+  'testing/*',
   'cluster-sim/{exit-status,report,shrink,simulation}',
   'collect/agent/{central/central-pipelines,delivery/real-server,delivery/restore}',
   'collect/{agent/files,tailer}/model',

@@ -60,7 +60,7 @@ function refuseLazyCommonJs(inputs) {
   }
 }
 
-function licensesOf(root, files) {
+export function licensesOf(root, files) {
   const packages = new Map(files.flatMap((file) => packageOf(file) ?? []).map(({ name, folder }) => [name, folder]));
   const texts = [...packages].sort().map(([name, folder]) => {
     const read = (file) => readFileSync(path.resolve(root, folder, file), 'utf8');

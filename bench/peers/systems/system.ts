@@ -4,6 +4,7 @@ import type { Part } from '../install/install.js';
 export type SystemName =
   | 'logboom'
   | 'logboom-no-index'
+  | 'logboom-package'
   | 'jetstream'
   | 'jetstream-sync'
   | 'jetstream-batch'

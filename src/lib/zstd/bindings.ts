@@ -10,12 +10,21 @@
  */
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
+import { runInThisContext } from 'node:vm';
 import type { _NapiBindings } from '@cloudpss/zstd/napi';
 import type * as wasmExports from '@cloudpss/zstd/wasm';
 import { CompressionError } from '../base/ports/compressor.js';
 
 /** The fastest of the normal levels. Log text shrinks about as well as with the others. */
 export const level = 1;
+
+/** The build of the package `logboom-client` defines this: an expression whose value is a promise of {@link Wasm}. */
+declare const embeddedZstd: string | undefined;
+const embedded = typeof embeddedZstd === 'undefined' ? undefined : embeddedZstd;
+let embeddedWasm: Promise<Wasm> | undefined;
+
+/** That package has only the WebAssembly build. */
+export const hasNative = embedded === undefined;
 
 export type ZstdBuild = 'napi' | 'wasm';
 export type Native = typeof _NapiBindings;
@@ -34,6 +43,7 @@ export async function loadNativeDecompress(): Promise<(bytes: Uint8Array) => Uin
 }
 
 export async function loadWasm(): Promise<Wasm> {
+  if (embedded !== undefined) return (embeddedWasm ??= runInThisContext(embedded, 'zstd.js') as Promise<Wasm>);
   const { compress, decompress, _WasmModule: raw } = await import('@cloudpss/zstd/wasm');
   return { compress, decompress, raw: required(raw) };
 }
@@ -46,6 +56,7 @@ function required<Export>(found: Export | undefined): Export {
 
 /** An expression that loads a build in a worker made from text, which has no location to resolve the package from. */
 export function loaderSource(build: ZstdBuild): string {
+  if (embedded !== undefined) return embedded;
   const url = pathToFileURL(createRequire(import.meta.url).resolve(`@cloudpss/zstd/${build}`));
   return `import(${JSON.stringify(url)}).then((zstd) => zstd._NapiBindings ?? zstd)`;
 }

@@ -2,8 +2,8 @@
 import { asBuffer } from '../base/byte-buffer.js';
 import { Codec } from '../base/ports/compressor.js';
 import type { Compressor } from '../base/ports/compressor.js';
-import { checked, level, loadNative, loadWasm } from './bindings.js';
-import type { Native, NativeStream, Wasm } from './bindings.js';
+import { checked, hasNative, level, loadNative, loadWasm } from './bindings.js';
+import type { Native, NativeStream, Wasm, ZstdBuild } from './bindings.js';
 import {
   declareContentBytes,
   limitWindow,
@@ -25,7 +25,7 @@ const inputStepBytes = 64 * 1024;
 
 export class ClientZstd implements Compressor {
   readonly #isInline: boolean;
-  #threads: ZstdThreads<'napi'> | undefined;
+  #threads: ZstdThreads<ZstdBuild> | undefined;
   #compressHere: ((bytes: Uint8Array) => Uint8Array) | undefined;
   #wasm: Wasm | undefined;
   #native: Native | undefined;
@@ -39,7 +39,7 @@ export class ClientZstd implements Compressor {
    */
   constructor({ inline = false }: { inline?: boolean } = {}) {
     this.#isInline = inline;
-    if (!inline) this.#threads = new ZstdThreads('napi', 1);
+    if (!inline) this.#threads = new ZstdThreads(hasNative ? 'napi' : 'wasm', 1);
   }
 
   /** Loads the package, so that {@link compressNow} works. */
@@ -62,13 +62,14 @@ export class ClientZstd implements Compressor {
     threads?.warmUp();
     // While the worker starts, and when it cannot, this thread does the work.
     if (!threads?.hasLoaded) return this.#compressHere(bytes);
+    if (!hasNative) return threads.run('compress', bytes);
     return declareContentBytes(await threads.run('compressAsStream', bytes), bytes.length);
   }
 
   async decompress(codec: Codec, bytes: Uint8Array, maxBytes: number): Promise<Uint8Array> {
     if (codec === Codec.none) return bytes;
     const declared = zstdContentBytes(bytes, maxBytes);
-    if (declared > wasmDecompressBytesMax)
+    if (hasNative && declared > wasmDecompressBytesMax)
       return this.#decompressAsStream((this.#native ??= await loadNative()), bytes, declared);
     const wasm = (this.#wasm ??= await loadWasm());
     const content = checked(() => wasm.decompress(limitWindow(bytes, declared)));
@@ -84,8 +85,8 @@ export class ClientZstd implements Compressor {
 
   async #loadCompressor(): Promise<(bytes: Uint8Array) => Uint8Array> {
     // This thread holds the native library even if only the worker uses it, so that the worker's end does not unload it.
-    const native = await loadNative();
-    if (this.#isInline) return (bytes) => checked(() => this.#compressAsStream(native, bytes));
+    const native = hasNative ? await loadNative() : undefined;
+    if (native && this.#isInline) return (bytes) => checked(() => this.#compressAsStream(native, bytes));
     const wasm = await loadWasm();
     return (bytes) => checked(() => wasm.compress(bytes, level));
   }

@@ -9,6 +9,7 @@ test('without options everything is measured, against every mode of each peer', 
   expect(names(options.systems)).toEqual([
     'logboom',
     'logboom-no-index',
+    'logboom-package',
     'jetstream',
     'jetstream-sync',
     'jetstream-batch',

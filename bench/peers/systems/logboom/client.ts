@@ -1,3 +1,5 @@
+import { createRequire } from 'node:module';
+import type * as library from '../../../../src/client/index.js';
 import { today } from '../../../../test/released/support/build.js';
 import { atMost } from '../at-most.js';
 import type { Connect } from '../system.js';
@@ -8,7 +10,10 @@ const concurrentCalls = 32;
 export const connectLogboom: Connect = async (settings) => {
   const { system, endpoints, codec, prefix, inFlightBytesMax, inFlightRecordsMax } = settings;
   // As it ships, not as a development tool compiles it.
-  const { LogboomClient } = await today.library();
+  const { LogboomClient } =
+    system === 'logboom-package'
+      ? (createRequire(import.meta.url)(today.path('artifacts/logboom-client')) as typeof library)
+      : await today.library();
   const client = new LogboomClient({ addresses: endpoints, codec: codec as 'zstd' | 'none' });
   const stop = new AbortController();
   let names: readonly string[] = [];

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import { today } from '../../../../test/released/support/build.js';
 import { portsPerNode } from '../system.js';
@@ -21,9 +22,22 @@ export const logboom: System = {
 /** The index costs most in these. */
 const indexed = ['append-100b-one', 'append-100b-text', 'append-1k-text', 'append-4k-text', 'streams-1000'];
 
+/** The client package differs only in its zstd, which is WebAssembly. */
+const compressed = ['append-100b-text', 'append-1k-text', 'append-64k-text', 'read-text'];
+
 export const logbooms: readonly System[] = [
   logboom,
   { ...logboom, name: 'logboom-no-index', title: 'Logboom, index off', only: indexed },
+  {
+    ...logboom,
+    name: 'logboom-package',
+    title: 'Logboom, logboom-client',
+    only: compressed,
+    layOut: async (settings) => {
+      execFileSync(process.execPath, [today.path('scripts/pack-client.mjs')]);
+      return layOut(settings);
+    },
+  },
 ];
 
 function layOut({ directory, ports, partitions }: ClusterSettings): ClusterLayout {
