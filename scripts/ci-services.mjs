@@ -24,6 +24,7 @@ import {
 } from './services/debian-daemons.mjs';
 import * as exportReaders from './services/export-readers.mjs';
 import * as faultTools from './services/fault-tools.mjs';
+import * as goExample from './services/go-example.mjs';
 import * as goLumber from './services/go-lumber.mjs';
 import { prometheus, promtool } from './services/promtool.mjs';
 import * as kafka from './services/kafka-programs.mjs';
@@ -59,6 +60,7 @@ const services = new Map([
   ['nginx', nginx],
   ['journal', journal],
   ['lumber', goLumber],
+  ['goexample', goExample],
   ['kcat', kcat],
   ['confluent', kafka.confluentKafka],
   ['kafkajava', kafka.javaClients],

@@ -5,7 +5,7 @@ const introduction = `# Errors
 
 <!-- Made by scripts/generate-docs.ts from src/lib/base/reasons; do not edit. -->
 
-Every failed call carries a \`google.rpc.Status\` in the trailer \`grpc-status-details-bin\`, with
+Every failed call has its reason as text in the trailer \`logboom-reason\`. It also carries a \`google.rpc.Status\` in the trailer \`grpc-status-details-bin\`, with
 
 - a \`google.rpc.ErrorInfo\`. Its \`domain\` is \`logboom\`, its \`reason\` is one of those below, and its \`metadata\` has details,
   such as the limit that was exceeded or the next expected number;

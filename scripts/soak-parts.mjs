@@ -105,7 +105,7 @@ export const parts = {
       ...servicesOfCi,
       ...['python', 'pysenders', 'rsyslog', 'syslogng', 'lumber', 'logrotate', 'nginx', 'ripgrep'],
       ...['kafkago', 'kafkajs', 'kafkapython', 'postgresql', 'psycopg', 'postgresjs', 'pyarrow', 'azurite'],
-      'node22',
+      ...['goexample', 'node22'],
     ],
     commands: [`${fullRounds} --project third-party --maxWorkers 2`],
   },

@@ -8,6 +8,8 @@ import { ProtobufError } from '../base/protobuf.js';
 import { field, message } from './schema.js';
 
 export const statusTrailer = 'grpc-status-details-bin';
+/** The reason again, as text, for clients that have no definition of `google.rpc`. */
+export const reasonTrailer = 'logboom-reason';
 
 const any = message({ typeUrl: field.string(1), value: field.bytes(2) });
 const rpcStatus = message({ code: field.int32(1), message: field.string(2), details: field.messages(3, any) });

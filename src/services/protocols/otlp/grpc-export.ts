@@ -5,7 +5,7 @@ import { callerGaveUp } from '../../../server/api/common/calls.js';
 import { ErrorReporter } from '../../../server/api/common/error-reporter.js';
 import { GrpcStatus, LogboomError } from '../../../lib/base/errors.js';
 import { bodyTooLarge, isTransient } from '../../ingest/errors.js';
-import { boundedText, encodeStatus, statusTrailer } from '../../../lib/proto/status.js';
+import { boundedText, encodeStatus, reasonTrailer, statusTrailer } from '../../../lib/proto/status.js';
 import { asBearer } from '../common/basic-authentication.js';
 import type { ListenerParts } from '../common/listener.js';
 import { isNotThereYet } from '../http/server/not-there-yet.js';
@@ -133,5 +133,6 @@ function statusOf(error: LogboomError): { code: number; details: string; metadat
     statusTrailer,
     encodeStatus(isRetryable ? new LogboomError(error.reason, error.message, hint) : error, code),
   );
+  metadata.set(reasonTrailer, error.reason);
   return { code, details: boundedText(error.message), metadata };
 }

@@ -6,7 +6,7 @@ import type { LogFields } from '../../../../src/lib/base/ports/logger.js';
 import { toServiceError } from '../../../../src/services/protocols/grpc/errors.js';
 import { decodeAppendSessionRequest } from '../../../../src/server/api/wire/requests.js';
 import { encodeAppendSessionError } from '../../../../src/server/api/wire/responses.js';
-import { encodeStatus } from '../../../../src/lib/proto/status.js';
+import { decodeErrorInfo, encodeStatus } from '../../../../src/lib/proto/status.js';
 import { decodeStatusDetails, streamCodecs } from '../../../support/proto-codecs.js';
 import { ForwardedError } from '../../../../src/server/api/common/forwarded-error.js';
 import { ErrorReporter } from '../../../../src/server/api/common/error-reporter.js';
@@ -124,4 +124,19 @@ describe('unexpected errors', () => {
     const known = new LogboomError('QUEUE_FULL', 'full');
     expect(reporter.publicError(known, 'Append')).toBe(known);
   });
+});
+
+const reasonOf = (error: LogboomError): unknown[] => toServiceError(error).metadata.get('logboom-reason');
+
+const forwarded = (details: Buffer | undefined): ForwardedError =>
+  new ForwardedError({ code: 9, message: 'refused', details }, decodeErrorInfo(details));
+
+test("the text trailer has the reason, also that of another node's error, and none is made up", () => {
+  const error = new LogboomError('SEQ_MISMATCH', 'refused');
+  const status = encodeStatus(error);
+  const ofNewerNode = Buffer.from(status.toString('latin1').replace('SEQ_', 'NEW_'), 'latin1');
+  expect(reasonOf(error)).toEqual(['SEQ_MISMATCH']);
+  expect(reasonOf(forwarded(status))).toEqual(['SEQ_MISMATCH']);
+  expect(reasonOf(forwarded(ofNewerNode))).toEqual(['NEW_MISMATCH']);
+  expect(reasonOf(forwarded(undefined))).toEqual([]);
 });
