@@ -38,8 +38,8 @@ export function bytesOf(value: unknown, field: string): Buffer {
 
 /** Works like `bytesOf`, but also takes an object that defines its own text, as a Date does. */
 export function bytesOrTextOf(value: unknown, field: string): Buffer {
-  const hasText = typeof value === 'object' && value !== null && Symbol.toPrimitive in value;
-  return bytesOf(hasText ? String(value as Date) : value, field);
+  const hasText: boolean = typeof value === 'object' && value !== null && Symbol.toPrimitive in value;
+  return bytesOf(hasText ? String(value) : value, field);
 }
 
 /** Returns the usual forms as they are, without a copy. @throws TypeError */
