@@ -9,8 +9,15 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { fifthFeatureLevel } from '../../../lib/base/feature-level.js';
 import { awayEntry, completeCopy, shardName, shardOfKey } from '../../../lib/base/shards.js';
-import type { CheckpointEdit, CheckpointWriter, ChosenShard, LogboomClient } from '../../../client/index.js';
+import type {
+  CheckpointEdit,
+  CheckpointWriter,
+  ChosenShard,
+  LogboomClient,
+  ProducerState,
+} from '../../../client/index.js';
 import { bytesOfEdits, type CheckpointEdits } from '../../sending/checkpoint-entries.js';
+import { confirmedTrail, trailWith, type Trail } from './trail.js';
 
 export interface HomeOptions {
   readonly signal: AbortSignal;
@@ -32,6 +39,7 @@ interface Stay {
   readonly moves: number;
   /** The shard's epoch when it became the home. Another one means that the cluster was restored since. */
   readonly streamEpoch: number;
+  readonly trail: Trail;
 }
 
 const stayEntry = '@logboom/stay';
@@ -94,18 +102,54 @@ export class HomeShard {
   /** Fences every shard that has anything of the agent, and decides by what they hold. */
   async #search(first: HeldShard): Promise<HeldShard> {
     const held = [first];
-    for (const [shard, epoch] of (await this.#epochs()).entries())
+    for (const [shard, { epoch }] of (await this.#producers()).entries())
       if (epoch > 0 && shard !== first.shard) held.push(await this.#fence(shard));
     // The shards were read one after another. If all fences still hold, they have all been as read at one moment.
-    for (const [shard, epoch] of (await this.#epochs()).entries()) {
+    const producers = await this.#producers();
+    for (const [shard, { epoch }] of producers.entries()) {
       if (epoch === (held.find((one) => one.shard === shard)?.writer.saved.epoch ?? 0)) continue;
       throw this.#rivalError();
     }
     if (!held.some(hasCheckpoint)) return first;
-    const home = homeAmong(held) ?? first;
+    const trails = await this.#confirmedTrails(held, producers);
+    const home = homeAmong([...trails.keys()]);
     for (const other of held) if (other !== home && awayOf(other) === undefined) await markAway(other, unusable);
-    if (!isSurelyHome(home)) await settle(home);
+    if (home === undefined) return this.#startAnew(first);
+    if (!isSurelyHome(home)) await settle(home, trails.get(home) as Trail);
     return home;
+  }
+
+  /** Leaves out every checkpoint that stands for lost records, because the agent would skip their lines. */
+  async #confirmedTrails(
+    held: readonly HeldShard[],
+    producers: readonly ProducerState[],
+  ): Promise<Map<HeldShard, Trail>> {
+    const lookup = {
+      client: this.#client,
+      topic: this.#topic,
+      producerId: this.#producerId,
+      streamEpochs: producers.map(({ streamEpoch }) => streamEpoch),
+      signal: this.#options.signal,
+    };
+    const trails = new Map<HeldShard, Trail>();
+    for (const one of held) {
+      const trail = await confirmedTrail(trailOf(one), lookup);
+      if (trail !== undefined) trails.set(one, trail);
+    }
+    return trails;
+  }
+
+  /** Empties the checkpoint, so that each source is read from where it began. The shard stays unusable until that is done. */
+  async #startAnew(held: HeldShard): Promise<HeldShard> {
+    const { saved, limits } = held.writer;
+    const edits: CheckpointEdits = new Map([[awayEntry, Buffer.from(unusable)]]);
+    for (const key of saved.entries.keys()) if (key !== awayEntry) edits.set(key, undefined);
+    for (const change of cutInto(edits, limits)) await held.writer.send(undefined, change);
+    await settle(held, []);
+    // A writer shows the checkpoint as it was at its fence.
+    const again = await this.#fence(held.shard);
+    if (!isSurelyHome(again)) throw this.#rivalError();
+    return again;
   }
 
   async #move(home: HeldShard, target: number): Promise<HeldShard> {
@@ -121,7 +165,9 @@ export class HomeShard {
     const arrived = await this.#fence(target);
     // Another run may have finished this move, and even made the next one.
     if (!isCopyOf(arrived, home) || targetOf(arrived) !== undefined) throw this.#rivalError();
-    await settle(arrived);
+    // After a restore in this moment, the next attempt must confirm the trail.
+    if (isRestored(arrived)) throw this.#rivalError();
+    await settle(arrived, trailOf(arrived));
     onMove?.(this.#streamOf(target));
     return arrived;
   }
@@ -134,12 +180,14 @@ export class HomeShard {
     const before = await checkpoints.read(stream, this.#producerId, this.#bounds);
     // While this run holds the home, the target is not in use. If it comes into use later, its version refuses the first change.
     const now = await this.#client.producer(this.#streamOf(home.shard), this.#producerId, this.#bounds);
-    if (now.epoch !== saved.epoch) throw this.#rivalError();
+    if (now.epoch !== saved.epoch || now.streamEpoch !== saved.streamEpoch) throw this.#rivalError();
     const edits: CheckpointEdits = new Map([[awayEntry, Buffer.from(unusable)]]);
     for (const key of before.entries.keys()) if (!edits.has(key) && !saved.entries.has(key)) edits.set(key, undefined);
     for (const [key, value] of saved.entries) if (key !== awayEntry) edits.set(key, value);
-    edits.set(stayEntry, encodeStay({ moves: movesOf(home) + 1, streamEpoch: before.streamEpoch }));
-    const changes = cutInto(edits, limits.checkpoints.changeEntries, Math.min(changeBytesMax, limits.batchBytes));
+    const last = { shard: home.shard, streamEpoch: saved.streamEpoch };
+    const trail = now.lastSeq === undefined ? trailOf(home) : trailWith(trailOf(home), { ...last, seq: now.lastSeq });
+    edits.set(stayEntry, encodeStay({ moves: movesOf(home) + 1, streamEpoch: before.streamEpoch, trail }));
+    const changes = cutInto(edits, limits);
     changes.push({ set: [[awayEntry, Buffer.from(completeCopy)]] });
     // The home's epoch is random, and tells this run's changes from those of any other.
     const epoch = before.epoch + 1 + (saved.epoch % epochStepMax);
@@ -158,12 +206,12 @@ export class HomeShard {
     return { shard, writer };
   }
 
-  /** Returns the agent's epoch in each shard, which is 0 where the shard has nothing of it. */
-  async #epochs(): Promise<number[]> {
+  /** Returns the agent's state in each shard. Its epoch is 0 where the shard has nothing of it. */
+  async #producers(): Promise<ProducerState[]> {
     const { signal } = this.#options;
-    const epochIn = async (shard: number): Promise<number> =>
-      (await this.#client.producer(this.#streamOf(shard), this.#producerId, { signal })).epoch;
-    return Promise.all(Array.from({ length: await this.#shardCount() }, (_, shard) => epochIn(shard)));
+    const stateIn = (shard: number): Promise<ProducerState> =>
+      this.#client.producer(this.#streamOf(shard), this.#producerId, { signal });
+    return Promise.all(Array.from({ length: await this.#shardCount() }, (_, shard) => stateIn(shard)));
   }
 
   async #shardCount(): Promise<number> {
@@ -191,13 +239,13 @@ export class HomeShard {
 }
 
 /**
- * Returns undefined if no checkpoint is usable. A restore takes each shard back to another moment, so that two may look like the home, or a
- * target may lack its copy. The older checkpoint then counts, because it repeats lines where the newer one would skip lost ones.
+ * Returns undefined if no checkpoint is usable. After a restore, two may look like the home, or a target may lack its copy.
+ * None of these checkpoints skips a line, so the newest counts, which repeats the fewest.
  */
 function homeAmong(held: readonly HeldShard[]): HeldShard | undefined {
   const oldestFirst = held.filter(hasCheckpoint).toSorted((left, right) => movesOf(left) - movesOf(right));
   const unmarked = oldestFirst.filter((one) => awayOf(one) === undefined);
-  if (unmarked.length > 0) return unmarked.find(isSurelyHome) ?? unmarked[0];
+  if (unmarked.length > 0) return unmarked.find(isSurelyHome) ?? unmarked.at(-1);
   const left = oldestFirst.findLast((one) => targetOf(one) !== undefined);
   if (left === undefined) return oldestFirst.findLast((one) => awayOf(one) === completeCopy);
   return held.find((one) => one.shard === targetOf(left) && isCopyOf(one, left)) ?? left;
@@ -208,15 +256,18 @@ function markAway({ writer }: HeldShard, value: string): Promise<void> {
 }
 
 /** Makes the shard the home. */
-async function settle(held: HeldShard): Promise<void> {
-  const stay = encodeStay({ moves: movesOf(held), streamEpoch: held.writer.saved.streamEpoch });
+async function settle(held: HeldShard, trail: Trail): Promise<void> {
+  const stay = encodeStay({ moves: movesOf(held), streamEpoch: held.writer.saved.streamEpoch, trail });
   await held.writer.send(undefined, { set: [[stayEntry, stay]], remove: [awayEntry] });
 }
 
 function isSurelyHome(held: HeldShard): boolean {
+  return hasCheckpoint(held) && awayOf(held) === undefined && !isRestored(held);
+}
+
+function isRestored(held: HeldShard): boolean {
   const { streamEpoch } = held.writer.saved;
-  const isRestored = (stayOf(held)?.streamEpoch ?? streamEpoch) !== streamEpoch;
-  return hasCheckpoint(held) && awayOf(held) === undefined && !isRestored;
+  return (stayOf(held)?.streamEpoch ?? streamEpoch) !== streamEpoch;
 }
 
 function isCopyOf(copy: HeldShard, original: HeldShard): boolean {
@@ -226,6 +277,7 @@ function isCopyOf(copy: HeldShard, original: HeldShard): boolean {
 const hasCheckpoint = ({ writer }: HeldShard): boolean => writer.saved.version > 0;
 const awayOf = ({ writer }: HeldShard): string | undefined => writer.saved.entries.get(awayEntry)?.toString();
 const movesOf = (held: HeldShard): number => stayOf(held)?.moves ?? 0;
+const trailOf = (held: HeldShard): Trail => stayOf(held)?.trail ?? [];
 const encodeStay = (stay: Stay): Buffer => Buffer.from(JSON.stringify(stay));
 
 function stayOf({ writer }: HeldShard): Stay | undefined {
@@ -240,7 +292,9 @@ function targetOf(held: HeldShard): number | undefined {
 }
 
 /** Cuts the edits into changes that the server accepts, and keeps their order. */
-function cutInto(edits: CheckpointEdits, entriesMax: number, bytesMax: number): CheckpointEdit[] {
+function cutInto(edits: CheckpointEdits, limits: CheckpointWriter['limits']): CheckpointEdit[] {
+  const entriesMax = limits.checkpoints.changeEntries;
+  const bytesMax = Math.min(changeBytesMax, limits.batchBytes);
   const changes: { set: [string, Buffer][]; remove: string[] }[] = [];
   let bytes = 0;
   for (const [key, value] of edits) {

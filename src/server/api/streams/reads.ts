@@ -235,7 +235,9 @@ export class Reads {
       // An agent of an earlier release would resume from a checkpoint that is outdated or incomplete.
       const away = request.evenIfAway ? undefined : awayMarkOf(replica.reader, stream, request.producerId);
       if (away !== undefined && away !== completeCopy) {
-        const message = `Producer ${JSON.stringify(request.producerId)} writes to another shard of this topic; look for it again.`;
+        const message =
+          `Producer ${JSON.stringify(request.producerId)} has moved to another shard of this topic. If this error persists, its agent ` +
+          'was downgraded during the move: upgrade the agent, which then finishes the move.';
         throw new LogboomError('PRODUCER_FENCED', message);
       }
       const page = await readCheckpointPage(replica.reader, stream, request.producerId, request.pageToken);

@@ -1,7 +1,9 @@
 /** The agent's move to another shard. The simulator's profile `groups` adds faults of the cluster, and rivals. */
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { BatchBuffer } from '../../../../src/client/append/batch-buffer.js';
 import { ProducerWriter } from '../../../../src/client/append/checkpoint-writer.js';
 import { LogboomClient } from '../../../../src/client/index.js';
+import { HomeShard } from '../../../../src/collect/agent/delivery/home-shard.js';
 import { ProducerTakenError, serverOf, type ShardWriter } from '../../../../src/collect/agent/delivery/server.js';
 import { shardName, shardOfKey } from '../../../../src/lib/base/shards.js';
 import { runHere } from '../../../cli/command-runner.js';
@@ -30,6 +32,13 @@ async function start(options: Parameters<typeof startTestNode>[0] = { flags: ['-
     return String(entries.find(({ key }) => key === 'position')?.value);
   };
   return { node, client, open, releasedPosition, stop };
+}
+
+function recordOf(line: string): BatchBuffer {
+  const records = new BatchBuffer(0, 256, false);
+  records.measure(line);
+  records.add(line);
+  return records;
 }
 
 const advance = (writer: ShardWriter, position: string): Promise<void> =>
@@ -81,7 +90,9 @@ test('a large checkpoint replaces the one in a shard to which the agent returns,
   const rival = await open('logs');
   await expect(advance(first, 'late')).rejects.toMatchObject({ reason: 'PRODUCER_FENCED' });
   await expect(open('logs', server)).rejects.toThrow(ProducerTakenError);
-  await expect(node.api.call('ReadCheckpoint', { stream: 'logs', producerId }, {})).rejects.toThrow('another shard');
+  await expect(node.api.call('ReadCheckpoint', { stream: 'logs', producerId }, {})).rejects.toThrow(
+    /another shard.*upgrade the agent/,
+  );
 
   const entries = Array.from({ length: 5000 }, (_, at): [string, string] => [`file ${at}`, `${at}`.padEnd(300)]);
   await rival.send(undefined, { set: entries.slice(0, 2500), remove: ['outdated'] });
@@ -106,6 +117,64 @@ test('the agent stays if the target refuses it, or if the cluster has nodes of 0
   expect(placeOf(await open('logs'))).toEqual(['logs', 'after']);
 });
 
+test('whatever moments a restore takes the shards back to, the agent skips nothing', async () => {
+  const root = await temporaryDirectory();
+  const flags = ['--partitions=2', '--wal-segment-bytes=32MiB', `--snapshots-repository=${root}/snapshots`];
+  const lost = await start({ directory: `${root}/lost`, flags });
+  // Partition 1 goes back to the early snapshot, and with it either the even shards of a topic or the odd ones.
+  const stories = [
+    { early: 'even', before: [1], after: [1, 2], position: '1' },
+    { early: 'even', before: [], after: [1, 2], position: '0' },
+    { early: 'even', before: [1], after: [1, 2, 3, 4], position: '1' },
+    { early: 'odd', before: [1], after: [1, 2], position: '2' },
+    { early: 'odd', before: [1], after: [2, 3], position: '0' },
+    { early: 'odd', before: [1, 2], after: [2, 3], position: '2' },
+    { early: 'odd', before: [1, 2], after: [3], position: '3' },
+  ];
+  const topics: string[] = [];
+  for (let index = 0; topics.length < stories.length; index++) {
+    const { shards } = await lost.client.topics.create(`logs-${index}`, { shards: 4 });
+    if (shards[0]!.partition === (stories[topics.length]!.early === 'even' ? 1 : 2)) topics.push(`logs-${index}`);
+  }
+  const written = new Map<string, number>();
+  /** Stores the next line as an agent that sees so many shards. It writes to the shards 0, 1, 0 and 3. */
+  const write = async (client: LogboomClient, topic: string, shardCount: number, line: number): Promise<void> => {
+    const options = { signal: new AbortController().signal, giveUpAfterMs: 60_000, onInterruption: () => {} };
+    const chosen = await client.shardOf(topic, { producerId });
+    const first = written.has(topic) ? chosen : { ...chosen, shard: 0 };
+    const { writer } = await new HomeShard(client, topic, producerId, options).takeOver({ ...first, shardCount });
+    await writer.send(recordOf(`${line}`), { set: [['position', `${line}`]] });
+    written.set(topic, line);
+    writer.close();
+  };
+  for (const [partition, phase] of [
+    [1, 'before'],
+    [2, 'after'],
+  ] as const) {
+    for (const [at, topic] of topics.entries())
+      for (const shardCount of stories[at]![phase])
+        await write(lost.client, topic, shardCount, (written.get(topic) ?? 0) + 1);
+    await lost.client.cluster.createSnapshot(partition);
+  }
+  await lost.stop();
+
+  expect(await runHere(['snapshot', 'restore', ...flags, `--data-dir=${root}/restored`])).toMatchObject({ code: 0 });
+  const { client, open } = await start({ directory: `${root}/restored`, flags });
+  for (const [at, topic] of topics.entries()) {
+    const writer = await open(topic);
+    const position = String(writer.saved?.get('position') ?? 0);
+    const lines: number[] = [];
+    for await (const { text } of client.readTopic(topic)) lines.push(Number(text));
+    const story = JSON.stringify(stories[at]);
+    expect(lines, story).toEqual(
+      expect.arrayContaining(Array.from({ length: Number(position) }, (_, line) => line + 1)),
+    );
+    expect([writer.stream, position], story).toEqual([`${topic}#3`, stories[at]!.position]);
+    await advance(writer, 'later');
+    expect(placeOf(await open(topic))).toEqual([`${topic}#3`, 'later']);
+  }
+});
+
 test('if a restore takes one of the two shards back to before the move, the agent skips nothing', async () => {
   const root = await temporaryDirectory();
   const flags = ['--partitions=2', '--wal-segment-bytes=32MiB', `--snapshots-repository=${root}/snapshots`];
@@ -121,7 +190,7 @@ test('if a restore takes one of the two shards back to before the move, the agen
   for (const writer of writers) await advance(writer, 'early');
   for (const topic of topics.values()) await lost.client.topics.update(topic, { shards: 2 });
   await lost.client.cluster.createSnapshot(1);
-  for (const writer of writers) await advance(writer, 'at the move');
+  for (const writer of writers) await writer.send(recordOf('lost'), { set: [['position', 'at the move']] });
   for (const topic of topics.values()) await advance(await lost.open(topic), 'late');
   await lost.client.cluster.createSnapshot(2);
   await lost.stop();
