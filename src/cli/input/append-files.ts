@@ -40,7 +40,8 @@ export async function appendFiles(
     signal,
   );
   const isResumable = options.producerId !== undefined;
-  const sink = await StreamSink.of(client, { ...options, isResumable, stream, producerId, giveUpAfterMs });
+  const keyed = options.key !== undefined;
+  const sink = await StreamSink.of(client, { ...options, isResumable, keyed, stream, producerId, giveUpAfterMs });
   totals.stored = sink;
   // Checkpoints are keyed by topic, because a producer that the server has forgotten may get another shard, and must
   // not read its files again.

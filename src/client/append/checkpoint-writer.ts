@@ -34,6 +34,8 @@ export interface CheckpointWriterOptions {
   /** How long the writer keeps trying while nothing is stored. The default is 60,000 ms. */
   readonly giveUpAfterMs?: number | undefined;
   readonly fencingToken?: string | undefined;
+  /** Says that a key has chosen the shard. The topic then does not grow by itself, which would move the key. */
+  readonly keyed?: boolean | undefined;
   /** The codec for batches that say that they have no label sets. Without it, every batch gets the codec with labels. */
   readonly codec?: 'zstd' | 'none' | undefined;
   /** Aborting closes the writer, and rejects the pending batches with the signal's reason. */
@@ -132,7 +134,7 @@ export class ProducerWriter<KnownLimits> {
    */
   send(records: EncodedRecords | undefined, edit: CheckpointEdit = {}): Promise<void> {
     return new Promise((resolve, reject) => {
-      const { stream, producerId, fencingToken, isPlain } = this.#setup;
+      const { stream, producerId, fencingToken, isPlain, keyed } = this.#setup;
       const { payload, recordCount = 0 } = records ?? {};
       if (records) checkEncoded(records);
       const checkpoint = changeMessage({ ...edit, version: this.#version + 1 });
@@ -152,7 +154,7 @@ export class ProducerWriter<KnownLimits> {
         const content = isPlain
           ? { checkpoint: undefined, checkpointedBatch: undefined, batch: message }
           : { checkpoint, checkpointedBatch: message, batch: undefined };
-        const flags = { fromKafka: undefined, paced: undefined, fromIngest: undefined, keyed: undefined };
+        const flags = { fromKafka: undefined, paced: undefined, fromIngest: undefined, keyed: keyed || undefined };
         const append = { stream, producer, ...content, ...conditions, ...flags };
         batch.request = sessionAppend.encode({ requestId, append });
       };

@@ -20,6 +20,8 @@ export interface StreamSinkOptions extends RetryPolicy {
   readonly producerId: string;
   /** A later run may resume this producer, so its position is worth storing. */
   readonly isResumable: boolean;
+  /** Whether a key has chosen the shard. */
+  readonly keyed?: boolean;
   readonly labels?: Labels | undefined;
   readonly fencingToken: string | undefined;
   readonly codec: 'zstd' | 'none';
@@ -145,10 +147,10 @@ export class StreamSink implements LineSink {
   }
 
   async open(signal: AbortSignal): Promise<SinkWriter> {
-    const { stream, producerId, fencingToken, codec, onInterruption, onResumption } = this.#options;
+    const { stream, producerId, fencingToken, codec, keyed, onInterruption, onResumption } = this.#options;
     const { checkpoints } = this.#client;
     const retries = { giveUpAfterMs: writerTimeoutMs, onInterruption, onResumption };
-    const options = { fencingToken, codec, signal, inFlightBatchesMax: 8, ...retries };
+    const options = { fencingToken, codec, keyed, signal, inFlightBatchesMax: 8, ...retries };
     const open = (): Promise<ProducerWriter<Limits>> =>
       this.checkpointLimits
         ? checkpoints.writer(stream, producerId, options)

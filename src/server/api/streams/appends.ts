@@ -421,10 +421,10 @@ export class AppendHandler {
 
 /**
  * Clients of gRPC and Kafka choose their shards themselves, and do not say how. A producer with a checkpoint, such as an agent,
- * finds its shard again after a growth.
+ * finds its shard again after a growth, and says so if it shares a key with others.
  */
 function mayBeKeyed({ keyed, fromIngest, producer, checkpoint }: AppendOptions): boolean {
-  return checkpoint === undefined && (keyed === true || fromIngest !== true || producer !== undefined);
+  return keyed === true || (checkpoint === undefined && (fromIngest !== true || producer !== undefined));
 }
 
 function batchOf({ batch: { codec, recordCount, uncompressedBytes, compressed } }: OwnAppend): RecordBatch {

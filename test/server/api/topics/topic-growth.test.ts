@@ -1,4 +1,5 @@
 /** `newTopics.maxShards`. The simulator's profile `groups` lets growth race with faults. */
+import { writeFile } from 'node:fs/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { StreamView } from '../../../../src/core/streams/index.js';
 import { ProtobufWriter } from '../../../../src/lib/base/protobuf.js';
@@ -6,7 +7,9 @@ import { StreamMethods } from '../../../../src/server/api/streams/stream-service
 import { Audit } from '../../../../src/server/api/topics/audit.js';
 import { defaultLoadRule, ShardLoad } from '../../../../src/server/api/topics/shard-load.js';
 import { usefulShards } from '../../../../src/server/api/topics/topic-growth.js';
+import { runHere } from '../../../cli/command-runner.js';
 import { append, callsOf, simulate, type Call, type Simulation } from '../../../services/groups/support.js';
+import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { startTestNode } from '../../../support/test-node.js';
 
 const records = new ProtobufWriter().message(1, new ProtobufWriter().string(1, 'x'.repeat(96))).finish();
@@ -119,16 +122,28 @@ test('status names the busy topics that must not grow unasked, also after all no
     { newTopics: { shards: 2, maxShards: 3 }, loadRule },
   ));
 
-test('a key in an HTTP request marks its topic, and labels do not', async () => {
+test('a key in an HTTP request or of a producer with a checkpoint marks its topic, and labels do not', async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   const { node } = await startTestNode({ flags: ['--api-enabled'] });
   const newest = vi.spyOn(StreamMethods.prototype, 'newest');
   const marks: unknown[] = [];
+  const noteMark = async (name: string): Promise<void> => {
+    await callsOf(() => node.api)('GetShardPlan', { name });
+    marks.push((newest.mock.settledResults.at(-1)!.value as StreamView).isKeyed);
+  };
   for (const [at, query] of ['label=host=a', 'key=a', 'key_field=user'].entries()) {
     const url = `${node.addresses.api}/v1/topics/t${at}/records?${query}`;
     expect((await fetch(url, { method: 'POST', body: '{"user":"a"}\n' })).status).toBe(200);
-    await callsOf(() => node.api)('GetShardPlan', { name: `t${at}` });
-    marks.push((newest.mock.settledResults.at(-1)!.value as StreamView).isKeyed);
+    await noteMark(`t${at}`);
   }
-  expect(marks).toEqual([undefined, true, true]);
+  const directory = await temporaryDirectory();
+  await writeFile(`${directory}/a.log`, 'line\n');
+  const producer = ['--producer=p', `--state-dir=${directory}/state`, `--address=${node.addresses.grpc}`];
+  for (const flag of ['--attribute=host=a', '--key=a']) {
+    const name = `p${marks.length}`;
+    await callsOf(() => node.api)('EnsureTopic', { name });
+    expect(await runHere(['append', name, `${directory}/a.log`, flag, ...producer])).toMatchObject({ code: 0 });
+    await noteMark(name);
+  }
+  expect(marks).toEqual([undefined, true, true, undefined, true]);
 });

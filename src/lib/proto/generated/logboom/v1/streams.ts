@@ -496,7 +496,7 @@ export interface AppendRequest {
     | boolean
     | undefined;
   /**
-   * With `from_ingest`: the sender has given keys, so the topic must not grow by itself. The leader assumes this of every append
+   * The sender has given keys, so the topic must not grow by itself. The leader assumes this of every append
    * without `from_ingest` or a checkpoint.
    */
   readonly keyed?: boolean | undefined;
