@@ -63,7 +63,7 @@ export class RateLimits {
     { epoch, config, sharding }: StreamView,
     sender: RateLimitedSender | undefined,
   ): readonly Limit[] | undefined {
-    const shares = config.rateShares ?? (sharding?.plannedShards || 1);
+    const shares = config.rateShares ?? (sharding?.shardCount || 1);
     const ofTopic = this.#shards.of(epoch, (config.rateLimit ?? 0) / shares);
     const ofToken = this.#tokens.of(sender?.name ?? '', sender?.rateLimit ?? 0);
     if (ofTopic === undefined && ofToken === undefined) return undefined;

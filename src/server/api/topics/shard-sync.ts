@@ -48,13 +48,17 @@ const noPlan: GetShardPlanResponse = {
   topicId: 0,
   revision: 0,
   plannedShards: 0,
+  shardCount: 0,
   config: defaultConfig,
   sparesRestoredShards: true,
   deletedTopicIds: [],
 };
 
-function configOfShard({ config = defaultConfig, plannedShards }: GetShardPlanResponse): StreamView['config'] {
-  return config.rateLimit ? { ...config, rateShares: plannedShards } : config;
+/** Only counted shards share a rate limit, because a growth may never be finished. So a growth ends with another sync. */
+function configOfShard(name: string, plan: GetShardPlanResponse): StreamView['config'] {
+  const { config = defaultConfig, shardCount, plannedShards } = plan;
+  const rateShares = shardIndexOf(name) < shardCount ? shardCount : plannedShards;
+  return config.rateLimit ? { ...config, rateShares } : config;
 }
 
 export class ShardSync {
@@ -72,10 +76,10 @@ export class ShardSync {
   async plan(topic: string, { signal }: Pick<CallContext, 'signal'>): Promise<GetShardPlanResponse> {
     const first = await this.#streams.newest(topic, signal);
     if (first?.sharding === undefined) return noPlan;
-    const { topicId, revision, plannedShards, isDeleting } = first.sharding;
-    if (!isDeleting) return { ...noPlan, topicId, revision, plannedShards, config: configMessage(first.config) };
+    const { isDeleting, ...sharding } = first.sharding;
+    if (!isDeleting) return { ...noPlan, ...sharding, config: configMessage(first.config) };
     // The mark has the epoch in which the deletion began. A restore since then may have brought shards of a later topic.
-    if (topicId === first.epoch) return { ...noPlan, sparesRestoredShards: false };
+    if (sharding.topicId === first.epoch) return { ...noPlan, sparesRestoredShards: false };
     return { ...noPlan, deletedTopicIds: topicIdsOf(first) };
   }
 
@@ -137,7 +141,7 @@ export class ShardSync {
   /** Returns whether there was something to change. */
   async #step(name: string, shard: StreamView | undefined, plan: GetShardPlanResponse): Promise<boolean> {
     const { topicId, revision, plannedShards } = plan;
-    const config = configOfShard(plan);
+    const config = configOfShard(name, plan);
     const sharding = { topicId, revision, shardCount: 0, plannedShards: 0, isDeleting: false };
     if (shard === undefined) {
       if (shardIndexOf(name) >= plannedShards) return false;

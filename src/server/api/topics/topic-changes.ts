@@ -146,7 +146,10 @@ export class TopicChanges {
       await this.#syncShards(first.name, Math.max(shardCount, shards), context);
       if (shardCount >= shards) return first;
       try {
-        return await this.#write(first, { shardCount: shards });
+        first = await this.#write(first, { shardCount: shards });
+        if (!first.config.rateLimit) return first;
+        // The next round gives each shard its new share of the limit.
+        continue;
       } catch (error) {
         if (!isOvertaken(error)) throw error;
       }

@@ -64,7 +64,9 @@ test('credit ends, and a repeat is never refused', () => {
 
 test('shards share the limit of their topic, topics that of a token, and a change forgives the debt', () => {
   const { send } = setUp();
-  expect(send(500, { stream: streamOf({ rateLimit: 1000 }, { sharding: { plannedShards: 4 } }) })).toBe(1000);
+  expect(send(500, { stream: streamOf({ rateLimit: 1000 }, { sharding: { shardCount: 4, plannedShards: 8 } }) })).toBe(
+    1000,
+  );
   expect(send(500, { stream: streamOf({ rateLimit: 1000, rateShares: 4 }, { epoch: 2 }) })).toBe(1000);
   expect(send(500)).toBe(0);
   const [one, other] = [streamOf({}, { epoch: 3 }), streamOf({}, { epoch: 4, name: 'other' })];

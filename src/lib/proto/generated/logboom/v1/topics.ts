@@ -236,6 +236,8 @@ export interface GetShardPlanResponse {
   readonly sparesRestoredShards: boolean;
   /** The ids that a topic has had, if its deletion began before a restore. */
   readonly deletedTopicIds: readonly number[];
+  /** The shards that senders know, and that share the rate limit. Release 0.4.0 sends 0. */
+  readonly shardCount: number;
 }
 
 export interface SyncShardRequest {
@@ -2433,6 +2435,7 @@ function createBaseGetShardPlanResponse(): GetShardPlanResponse {
     config: undefined,
     sparesRestoredShards: false,
     deletedTopicIds: [],
+    shardCount: 0,
   };
 }
 
@@ -2459,6 +2462,9 @@ export const GetShardPlanResponse: MessageFns<GetShardPlanResponse> = {
         writer.uint64(v);
       }
       writer.join();
+    }
+    if (message.shardCount !== 0) {
+      writer.uint32(56).uint32(message.shardCount);
     }
     return writer;
   },
@@ -2534,6 +2540,14 @@ export const GetShardPlanResponse: MessageFns<GetShardPlanResponse> = {
 
             break;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.shardCount = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2559,6 +2573,7 @@ export const GetShardPlanResponse: MessageFns<GetShardPlanResponse> = {
       : undefined;
     message.sparesRestoredShards = object.sparesRestoredShards ?? false;
     message.deletedTopicIds = object.deletedTopicIds?.map((e) => e) || [];
+    message.shardCount = object.shardCount ?? 0;
     return message;
   },
 };
