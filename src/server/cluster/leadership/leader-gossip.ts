@@ -52,6 +52,7 @@ export interface LeaderGossipParts {
   readonly causes: () => readonly UnfitCause[];
   readonly load: () => LoadSample;
   readonly strictZones: boolean;
+  readonly isRemoved: (nodeId: NodeId) => boolean;
   /** The connected nodes, each with a value that identifies the current connection. */
   readonly peers: () => ReadonlyMap<NodeId, unknown>;
   readonly call: (nodeId: NodeId, request: Uint8Array) => Promise<unknown>;
@@ -131,9 +132,10 @@ export class LeaderGossip {
     return this.#received.get(nodeId)?.isShortOfSpace ?? false;
   }
 
-  /** One node with the setting is enough, so that a node which was added without it cannot lift the rule. */
+  /** One node with the setting is enough, so that a node which was added without it cannot lift the rule. It counts while it is down. */
   get hasStrictZones(): boolean {
-    return this.#parts.strictZones || [...this.#received.values()].some(({ strictZones }) => strictZones);
+    const { strictZones, isRemoved } = this.#parts;
+    return strictZones || [...this.#received].some(([nodeId, said]) => said.strictZones && !isRemoved(nodeId));
   }
 
   /** The last word of a node that is no longer connected does not count. */

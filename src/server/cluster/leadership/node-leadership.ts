@@ -64,6 +64,7 @@ export class NodeLeadership {
       causes: () => this.fitness.causes,
       load: () => this.load.own,
       strictZones: parts.strictZones,
+      isRemoved: (id) => parts.view().state?.nodes.get(id)?.state === 'removed',
       peers: () => links.hellos,
       call: (to, request) => links.call(to, leadersMethod, request),
     });

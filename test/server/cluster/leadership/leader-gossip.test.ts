@@ -42,6 +42,7 @@ beforeEach(async () => {
     causes: () => causes,
     load: () => load,
     strictZones: true,
+    isRemoved: () => false,
     peers: () => peers,
     call: async (nodeId, request) => {
       calls.push(nodeId);
@@ -89,12 +90,14 @@ test('who has connected anew, or did not answer, is told at the next look', asyn
 test('what another node says of itself is known, and who watches hears of news only', async () => {
   causes = [diskFull];
   await told(2500);
+  let removed = n3;
   const other = new LeaderGossip({
     environment: { clock, logger: noLogger },
     led: () => [],
     causes: () => [],
     load: () => new Map(),
     strictZones: false,
+    isRemoved: (nodeId) => nodeId === removed,
     peers: () => new Map(),
     call: async () => {},
   });
@@ -116,6 +119,8 @@ test('what another node says of itself is known, and who watches hears of news o
   expect([other.isShortOfSpace(n2), other.isShortOfSpace(n3)]).toEqual([true, false]);
   expect(other.hasStrictZones).toBe(true);
   expect(changes).toBe(1);
+  removed = n2;
+  expect(other.hasStrictZones).toBe(false);
 });
 
 test('unfitness is told in the words of release 0.4.0 too, and those are understood', async () => {
