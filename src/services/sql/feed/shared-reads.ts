@@ -7,7 +7,7 @@ import type { QueryParts } from '../../query/common/parts.js';
 import type { Peers } from '../../query/common/peers.js';
 import type { SeqRange } from '../../query/common/records.js';
 import type { LocalShard } from '../../query/common/shard-search.js';
-import { Shares, type Pace } from '../../query/common/shares.js';
+import { Shares, type Pace, type Share } from '../../query/common/shares.js';
 import { recordsIn } from '../../query/common/spans.js';
 import { boundsOf, streamFieldsOf } from '../../query/fan-out/shard-messages.js';
 import { pinnedShareOf, type PinnedShard } from '../../query/fan-out/shards.js';
@@ -115,7 +115,18 @@ export class SharedScan {
     if (node === undefined || loadOf(node) > untakenMax) return undefined;
 
     const range = { fromSeq: (parts[0] as PlannedPart).fromSeq, toSeq: (parts.at(-1) as PlannedPart).toSeq };
-    const share = shares.give(node, recordsIn(range), (signal) => this.#ask(node, range, signal));
+    // Only reading batches here reports the records that retention has deleted.
+    const isTrimmed = (): boolean => this.#scan.local.stream().firstSeq > range.fromSeq;
+    if (isTrimmed()) return undefined;
+    const share: Share<RowColumns[]> = shares.give(node, recordsIn(range), async (signal) => {
+      let rows: RowColumns[] | undefined;
+      try {
+        return (rows = await this.#ask(node, range, signal));
+      } finally {
+        // A peer is not to blame for records that retention has deleted meanwhile.
+        if (rows === undefined && isTrimmed()) share.drop();
+      }
+    });
     // A failed prefetch matters only if its chunk is requested.
     share.answer.catch(() => {});
     untaken.set(node.nodeId, loadOf(node) + 1);
@@ -159,8 +170,6 @@ export class SharedScan {
     const { filter, wanted } = this.#scan.request;
     const { authorization, deadlineUnixMs } = this.#statement.context;
     const stream = local.stream();
-    // Only reading batches here reports the records that retention has deleted.
-    if (stream.firstSeq > range.fromSeq) return undefined;
     const message = request.encode({
       ...streamFieldsOf(pinnedShareOf(stream, range)),
       ...range,
