@@ -47,7 +47,7 @@ const namesOf = (chart: Chart, kind: string): string[] =>
   chart.filter((manifest) => manifest.kind === kind).map(({ metadata }) => metadata.name);
 
 /** As the server in that pod loads it, with the variables that the kubelet would give it. */
-function configurationOf(chart: Chart, id: number): Configuration {
+function configurationOf(chart: Chart, id: number, sizing: Record<string, string> = {}): Configuration {
   const fields: Record<string, string> = {
     "metadata.labels['apps.kubernetes.io/pod-index']": String(id),
     'metadata.name': `logboom-${id}`,
@@ -55,6 +55,12 @@ function configurationOf(chart: Chart, id: number): Configuration {
   };
   const environment: Record<string, string | undefined> = {};
   for (const { name, value, valueFrom } of serversOf(chart).spec.template.spec.containers[0]?.env ?? []) {
+    const map = valueFrom?.['configMapKeyRef'];
+    if (map !== undefined) {
+      expect(map).toMatchObject({ name: 'logboom-sizing', optional: true });
+      if (map['key']! in sizing) environment[name] = sizing[map['key']!];
+      continue;
+    }
     const field = valueFrom?.['fieldRef']?.['fieldPath'] ?? valueFrom?.['resourceFieldRef']?.['resource'] ?? '';
     environment[name] =
       value?.replaceAll(/\$\((\w+)\)/g, (_, other: string) => `${environment[other]}`) ?? fields[field];
@@ -83,6 +89,17 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
         sql: { memoryBytes: 2 ** 29, concurrent: 1 },
       });
     }
+  });
+
+  test('a release that Helm has sized keeps its sizes when it is rendered without a cluster', async () => {
+    const sizing = { partitions: '32', maxShards: '32' };
+    expect(configurationOf(await byDefault(), 1)).toMatchObject({ partitions: 8 });
+    expect(configurationOf(await byDefault(), 1, sizing)).toMatchObject({
+      partitions: 32,
+      newTopics: { maxShards: 32 },
+    });
+    const config = { partitions: 16, newTopics: { maxShards: 0 } };
+    expect(configurationOf(await renderChart({ ...ownTls, server: { config } }), 1, sizing)).toMatchObject(config);
   });
 
   test('every secret file that the server is told of is mounted, from a key that its Secret has', async () => {

@@ -155,6 +155,15 @@ spec:
             - { name: LOGBOOM_{{ upper . }}_ENABLED, value: "true" }
             {{- end }}
             {{- end }}
+            {{- /* The kubelet finds the chart's choice also where `lookup` does not. A variable would override the user's setting. */}}
+            {{- if not $server.config.partitions }}
+            - name: LOGBOOM_PARTITIONS
+              valueFrom: { configMapKeyRef: { name: {{ $name }}-sizing, key: partitions, optional: true } }
+            {{- end }}
+            {{- if not (or (hasKey ($server.config.newTopics | default dict) "maxShards") (hasKey $server.config "newTopics.maxShards")) }}
+            - name: LOGBOOM_NEW_TOPICS_MAX_SHARDS
+              valueFrom: { configMapKeyRef: { name: {{ $name }}-sizing, key: maxShards, optional: true } }
+            {{- end }}
             # For `kubectl exec`, also while no pod is ready and the Service leads nowhere.
             - name: LOGBOOM_ADDRESS
               value: localhost:7400

@@ -7,6 +7,9 @@ metadata:
   annotations:
     # The volumes outlive the release, and open only with this number of partitions.
     helm.sh/resource-policy: keep
+    # Argo CD does not render this object, and must leave it to the pods all the same.
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
 data:
   partitions: {{ quote .partitions }}
   maxShards: {{ quote .maxShards }}
