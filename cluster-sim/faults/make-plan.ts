@@ -263,7 +263,8 @@ function withGrowth(plan: Plan): Plan {
   const shards = random.pick([1, 1, 1, 2]);
   const maxShards = 3;
   const mayGrow = plan.nodes > 1 && plan.partitions > shards;
-  const growth = { maxShards, ...(mayGrow && random.chance(0.35) && { keyedAfterMs: random.between(0, 5000) }) };
+  // A draw could leave a long range of seeds without a keyed writer.
+  const growth = { maxShards, ...(mayGrow && plan.seed % 8 === 3 && { keyedAfterMs: random.between(0, 5000) }) };
   return {
     ...plan,
     newTopics: { shards, maxShards },
