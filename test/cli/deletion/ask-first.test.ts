@@ -42,6 +42,7 @@ async function fill(name: string, shards = 1): Promise<void> {
 test.each([
   ['topic delete NAME', 'with 1 shard and 3 records'],
   ['stream delete NAME', 'with 3 records'],
+  ['stream delete-records NAME --before-seq 2', 'up to 2 of 3 records'],
   ['topic update NAME --retention-age 30m', 'delete all 3 records'],
   ['stream update NAME --retention-bytes 1', 'about 3 of 3 records'],
   ['topic update NAME --local-bytes 1', 'About 3 records'],
@@ -64,6 +65,17 @@ test('nothing is asked if no record goes, or if the topic is protected', async (
     expect((await script(line)).text).toContain('protected');
   for (const line of ['topic delete kept', 'stream delete kept', 'topic update kept --retention-age 3s'])
     expect((await typed(line)).errors).toContain('`logboom topic update kept --protected off`');
+});
+
+test('delete-records needs one shard, keeps batches whole, and says how to get the records back', async () => {
+  await fill('cut', 2);
+  await served.client.append('cut#1', ['d', 'e']);
+  expect((await typed('stream delete-records cut --before-seq 1')).errors).toContain('--shard');
+  expect((await typed('stream delete-records cut --shard 1 --before-seq 6')).errors).toContain('ends at 5');
+  const { text, errors } = await script('stream delete-records cut --shard 1 --before-seq 4');
+  expect(text).toBe('deleted 3 records of cut#1, which now begins at seq 3\n');
+  expect(errors).toMatch(/never split[^]*logboom topic recover cut --before/);
+  expect((await served.client.topics.get('cut')).shards.map(({ firstSeq }) => firstSeq)).toEqual([0, 3]);
 });
 
 test('a script gets a snapshot of every shard, and a time between those and the later ones', async () => {

@@ -16,6 +16,7 @@ import {
 } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { NameArgument } from '../../common/name-arguments.js';
+import { addDeleteRecords } from './stream-delete-records.js';
 import { addResetTime } from './stream-reset-time.js';
 import { recordsIn } from '../deletion/forecast.js';
 import { prepareDeletion } from '../deletion/prepare-deletion.js';
@@ -67,6 +68,7 @@ Examples:
   addDescribe(stream, io);
   addUpdate(stream, io);
   addResetTime(stream, io);
+  addDeleteRecords(stream, io);
   addDelete(stream, io);
 }
 
