@@ -17,6 +17,7 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * far as is allowed, leaders that are cut off; `quiet`: long lulls, and no fault but leaders that step down unheard.
  * `groups` is `swarm` with a consumer group in place of most other clients, `exports` with an export, and `alerts` with alerting rules.
  * `access` is `swarm` with an operator who creates and revokes tokens.
+ * `state` is `swarm` with instances of the key-value store in examples/.
  * `sealing` is `swarm` with tiny segments and the faults that are aimed at them, and `tiering` is `sealing` with streams whose files leave the disks.
  * `erasure` is either of these with an operator who erases records, in place of most other clients.
  * `merging` is `erasure` with slow merges of segments, and faults that are aimed at them.
@@ -38,6 +39,7 @@ export const profiles = [
   'exports',
   'alerts',
   'access',
+  'state',
   'sealing',
   'tiering',
   'erasure',

@@ -36,6 +36,7 @@ import { describeReplicas } from './report/describe-replicas.js';
 import { Counts } from './report/counts.js';
 import { Sampler } from './report/sampler.js';
 import { TimeLine } from './report/time-line.js';
+import { StoreWorkload } from './state/store-workload.js';
 import type { SimulationMutant } from './mutants/adapter-mutants.js';
 
 // Node cuts small buffers from pools of 8 KiB, and makes a new one every few appends.
@@ -203,9 +204,10 @@ class Simulation {
     return failure() ?? { type: 'passed' };
   }
 
-  #operatorsOfServices(): (ExportWorkload | AlertWorkload | ErasureWorkload | AccessWorkload)[] {
+  #operatorsOfServices(): (ExportWorkload | AlertWorkload | ErasureWorkload | AccessWorkload | StoreWorkload)[] {
     const { plan, exports, alerts, erasures, access } = this.#cluster;
     const place = { cluster: this.#cluster, id: 1, isRunning: () => this.#clientsRun };
+    if (plan.profile === 'state') return [new StoreWorkload(place)];
     if (access) return [new AccessWorkload(place, access)];
     if (plan.export && exports) return [new ExportWorkload(place, plan.export, exports.book)];
     if (plan.erasure && erasures) return [new ErasureWorkload(place, plan.erasure, erasures)];

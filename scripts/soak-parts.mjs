@@ -43,6 +43,7 @@ export const parts = {
       range('groups', 50, '1m'),
       range('exports', 50, '1m'),
       range('access', 30, '1m'),
+      range('state', 50, '30s'),
       range('alerts', 30, '1m'),
       range('sealing', 50, '1m'),
       range('tiering', 50, '1m'),

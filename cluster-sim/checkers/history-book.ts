@@ -10,6 +10,7 @@ import type {
   StreamsCommand,
   StreamsResult,
 } from '../../src/core/streams/index.js';
+import { isOfStore } from '../state/draw-state.js';
 import { isSystemStream } from '../../src/lib/base/shards.js';
 import type { LocalLimits } from '../plan.js';
 import type { Verdict } from './verdict.js';
@@ -158,7 +159,9 @@ export class HistoryBook {
     const { command, timeMs } = decodeCommand(entry);
     if (result.type === 'stream-created' && result.created) {
       const { id, name, config } = result.stream;
-      const created = Object.assign(new KnownStream(), { name, retention: isSystemStream(name) ? undefined : config });
+      // The owners of these streams delete records themselves.
+      const retention = isSystemStream(name) || isOfStore(name) ? undefined : config;
+      const created = Object.assign(new KnownStream(), { name, retention });
       created.noteLimits(lsn, config);
       history.streams.set(id, created);
       history.allStreams.set(id, created);

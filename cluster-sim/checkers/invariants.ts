@@ -60,6 +60,10 @@ export const invariants = {
   'leader-completeness': 'A new leader has every entry that was committed in an earlier term.',
   linearizability:
     "Some order of a stream's operations is consistent with their real-time order and with every response.",
+  'replicated-states-are-linearizable':
+    "Some order of the operations on a key of the example's store is consistent with their real-time order and with every response.",
+  'trims-leave-a-snapshot':
+    'An intact snapshot of a replicated state covers every record that its instances have deleted.',
   'log-matching': 'Entries with the same LSN and term are equal, and so are all entries before them.',
   'loss-is-told':
     'A partition that lost a majority of its disks elects no leader and acknowledges nothing. A node whose WAL is corrupt before the tail does not start.',

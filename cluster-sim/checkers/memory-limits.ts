@@ -7,6 +7,7 @@ import { indexMemtableBytesMax } from '../node-settings.js';
 import { readsMax } from '../nodes/sized-options.js';
 import type { NodeSettings, Plan } from '../plan.js';
 import type { Verdict } from './verdict.js';
+import { smallRecordLimits } from '../state/draw-state.js';
 
 /** Beside the records of a command: its header, and what is counted for an entry in memory. */
 const entryOverheadBytes = 1024;
@@ -66,6 +67,7 @@ export class MemoryLimits {
       (group?.shardsMax ?? 0) * groupShardBytes,
       alerts ? alertStateBytes : 0,
       profile === 'access' ? accessTableBytes : 0,
+      profile === 'state' ? smallRecordLimits.recordBytes : 0,
     );
     this.#commandBytes = contentBytes + entryOverheadBytes;
   }

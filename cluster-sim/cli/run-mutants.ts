@@ -2,6 +2,7 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { mutantDescriptions } from '../mutants/descriptions.js';
 import { accessMutants } from '../mutants/access-mutants.js';
+import { stateMutants } from '../mutants/state-mutants.js';
 import { alertMutants } from '../mutants/alert-mutants.js';
 import { clockMutants } from '../mutants/clock-mutants.js';
 import { fitnessMutants } from '../mutants/fitness-mutants.js';
@@ -45,6 +46,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
   ...Object.fromEntries(Object.keys(sealingMutants).map((name) => [name, 'sealing'])),
   ...Object.fromEntries(Object.keys(tieringMutants).map((name) => [name, 'tiering'])),
   ...Object.fromEntries(Object.keys(accessMutants).map((name) => [name, 'access'])),
+  ...Object.fromEntries(Object.keys(stateMutants).map((name) => [name, 'state'])),
   ...Object.fromEntries(Object.keys(alertMutants).map((name) => [name, 'alerts'])),
   ...Object.fromEntries(Object.keys(clockMutants).map((name) => [name, 'bad-node'])),
   ...Object.fromEntries(Object.keys(fitnessMutants).map((name) => [name, 'bad-node'])),
@@ -105,6 +107,7 @@ const provenBy: Readonly<Record<string, string>> = {
       ...mergingMutants,
       ...operatorMutants,
       ...sealingMutants,
+      ...stateMutants,
       ...tieringMutants,
     }).map(([name, mutant]) => [name, mutant.provenBy]),
   ),
@@ -146,6 +149,7 @@ const shortDurationsMs: Partial<Record<Profile, number>> = {
   merging: 20_000,
   'bad-node': 20_000,
   access: 60_000,
+  state: 30_000,
 };
 const durationOf = (profile: Profile): number => shortDurationsMs[profile] ?? 120_000;
 

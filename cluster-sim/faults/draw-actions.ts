@@ -261,6 +261,7 @@ const alwaysIn: Readonly<Record<Plan['profile'], readonly ActionKind[]>> = {
   groups: ['flush', 'transfer-leader'],
   exports: ['flush', 'transfer-leader', 'crash'],
   access: ['flush', 'transfer-leader', 'cut', 'pause', 'crash'],
+  state: ['flush', 'transfer-leader', 'cut'],
   alerts: ['flush', 'transfer-leader'],
   sealing: ['flush', 'delete-stream', 'clock-jump', 'replica-moves', 'node-joins', 'away', 'trim-log'],
   tiering: ['flush', 'delete-stream', 'replica-moves', 'node-joins', 'away', 'wipe', 'objects-unavailable'],

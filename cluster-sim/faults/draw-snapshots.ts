@@ -55,6 +55,7 @@ const oddsOf: Readonly<Record<Profile, number>> = {
   groups: 0.5,
   exports: 0.5,
   access: 0.5,
+  state: 0.5,
   alerts: 0.5,
   sealing: 0.8,
   tiering: 1,

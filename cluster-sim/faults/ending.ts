@@ -244,7 +244,7 @@ export class Ending {
     const { cluster, history, books } = this.#parts;
     // The witness of a loss reads neither the shards of a group's topic nor its checkpoints.
     if (
-      ['calm', 'merging', 'access', 'bad-node'].includes(cluster.plan.profile) ||
+      ['calm', 'merging', 'access', 'state', 'bad-node'].includes(cluster.plan.profile) ||
       (cluster.plan.group ?? cluster.plan.export ?? cluster.plan.alerts ?? cluster.plan.erasure) !== undefined
     )
       return undefined;

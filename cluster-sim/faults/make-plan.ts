@@ -1,5 +1,6 @@
 /** Draws the plan of a run from its seed: which nodes, which weather, which clients, and what is done to them when. */
 import { withLongCuts } from '../access/draw-access.js';
+import { withStore } from '../state/draw-state.js';
 import { withAlerts } from '../alerts/draw-alerts.js';
 import { withBadNode } from '../bad-node/draw-bad-node.js';
 import { balancesLoad, withBalancing } from '../balancing/draw-balancing.js';
@@ -67,6 +68,8 @@ function planOfProfile(seed: number, profile: Profile, durationMs: number): Plan
       return withSealing(withExport(swarmPlan(seed, durationMs, profile)));
     case 'access':
       return accessPlan(seed, durationMs);
+    case 'state':
+      return statePlan(seed, durationMs);
     case 'alerts':
       return withSealing(withAlerts(withFewClients(swarmPlan(seed, durationMs, profile))));
     case 'swarm':
@@ -180,7 +183,8 @@ function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, '
   const snapshots = drawSnapshots(seed, profile, { nodes, durationMs, flushMsMax: drawn.stores.flushMsMax });
   const wired = { ...drawn, ...(snapshots === undefined ? {} : { snapshots }) };
   const base =
-    ['swarm', 'groups', 'exports', 'alerts', 'access', 'bad-node'].includes(profile) || isAboutSegments(profile)
+    ['swarm', 'groups', 'exports', 'alerts', 'access', 'state', 'bad-node'].includes(profile) ||
+    isAboutSegments(profile)
       ? ofWholeServer(wired)
       : wired;
   return { ...base, actions: drawActions(new RandomStream(seed, 'actions'), base) };
@@ -212,6 +216,12 @@ function withFewClients(plan: Plan): Plan {
 function accessPlan(seed: number, durationMs: number): Plan {
   const plan = seed % 3 === 1 ? { ...calmPlan(seed, durationMs), tickMs: 300 } : swarmPlan(seed, durationMs, 'access');
   return withLongCuts(withFewClients({ ...plan, profile: 'access' }));
+}
+
+/** Other faults often stop the store for most of a run, so every third seed has only the kills. */
+function statePlan(seed: number, durationMs: number): Plan {
+  const plan = seed % 3 === 1 ? { ...calmPlan(seed, durationMs), tickMs: 300 } : swarmPlan(seed, durationMs, 'state');
+  return withSealing(withStore(withFewClients({ ...plan, profile: 'state' })));
 }
 
 function withExport(plan: Plan): Plan {

@@ -1,5 +1,6 @@
 /** Deliberate bugs in the server's own logic, as patches that are applied to src/ while it is bundled (cli/bundle.ts). */
 import { accessMutants } from './access-mutants.js';
+import { stateMutants } from './state-mutants.js';
 import { alertMutants } from './alert-mutants.js';
 import { clockMutants } from './clock-mutants.js';
 import { fitnessMutants } from './fitness-mutants.js';
@@ -320,6 +321,7 @@ export const sourceMutants = {
     patches: [remove('src/services/groups/holds.ts', ', ...entries.exportGroups')],
   },
   ...accessMutants,
+  ...stateMutants,
   ...alertMutants,
   ...clockMutants,
   ...fitnessMutants,

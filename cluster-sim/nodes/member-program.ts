@@ -19,6 +19,7 @@ import type { ClusterMember } from '../../src/server/cluster/cluster-member.js';
 import type { ManagerOptions } from '../../src/server/cluster/common/partition-options.js';
 import { inProcessSegmentCodec } from './in-process-codec.js';
 import { cutOffMs } from '../access/access-book.js';
+import { smallRecordLimits } from '../state/draw-state.js';
 import { startShardSearch } from '../erasure/shard-search.js';
 import { simulatedSearch } from '../erasure/simulated-search.js';
 import { exportsLocation } from '../exports/export-world.js';
@@ -324,6 +325,7 @@ export class MemberProgram implements ServerProgram {
       snapshots: { ...defaults.snapshots, repository: plan.snapshots === undefined ? '' : 'file:///simulated' },
       ...sealingSettings(plan.sealing),
       newTopics: { ...defaults.newTopics, ...plan.newTopics },
+      ...(plan.profile === 'state' && { limits: { ...defaults.limits, ...smallRecordLimits } }),
       shutdown: { drainMs },
       export: { allowedLocations: [exportsLocation], concurrentFiles: 4 },
       retention: { ...defaults.retention, checkIntervalMs: plan.maintenanceMs },

@@ -257,6 +257,18 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'revocations confirmed',
     'revocations unconfirmed',
   ],
+  state: [
+    'crashes',
+    'instances killed',
+    'instances started from a snapshot',
+    'instances that fell behind a trim',
+    'old snapshots of the store deleted',
+    'operations of the store checked',
+    'parts of snapshots stored in a row',
+    'trims of the store',
+    'updates acknowledged on a retry',
+    'updates with an unknown outcome',
+  ],
   alerts: [
     'alerts listed',
     'crashes',
