@@ -178,6 +178,7 @@ export class LogboomClient {
   readonly #ports: ClientPorts;
   readonly #codec: Codec;
   readonly #reader: ReaderSetup;
+  readonly #warn: (message: string) => void;
   readonly #shardWarning: ShardWarning;
   readonly #appenders = new Set<Appender>();
   readonly #writers = new Set<CheckpointWriter>();
@@ -212,7 +213,8 @@ export class LogboomClient {
       compressor: this.#compressor,
       acceptCodecs: [Codec.none, Codec.zstd, Codec.zstdLabels],
     };
-    this.#shardWarning = new ShardWarning((text) => (options.logger ? options.logger.warn(text) : ports.warn(text)));
+    this.#warn = (text) => (options.logger ? options.logger.warn(text) : ports.warn(text));
+    this.#shardWarning = new ShardWarning(this.#warn);
     this.streams = new Streams(this.#connection);
     this.topics = new Topics(this.#connection);
     this.groups = new Groups(this.#connection);
@@ -463,6 +465,7 @@ export class LogboomClient {
       cluster: this.cluster,
       append: this.append.bind(this),
       snapshotting: this.#snapshotting,
+      warn: this.#warn,
     };
     return openReplicatedState(parts, stream, options);
   }

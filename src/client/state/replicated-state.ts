@@ -208,7 +208,7 @@ class Instance<State> implements ReplicatedState<State> {
   }
 
   readonly #warn = (error: Error): void =>
-    this.#connection.options.logger.warn('the snapshot of a replicated state failed', { stream: this.#stream, error });
+    this.#parts.warn(`A snapshot or trim of the state in ${this.#stream} failed: ${error.message}`);
 
   /** Reads back a snapshot that covers the records below `nextSeqMin`, writing one if there is none, and then deletes. */
   #snapshotFrom(nextSeqMin: number, options: CallOptions): Promise<void> {

@@ -28,6 +28,7 @@ export interface StateParts {
   ) => Promise<AppendBatchResult>;
   /** The automatic snapshots that are under way. The client waits for them before it closes. */
   readonly snapshotting: Set<Promise<void>>;
+  readonly warn: (message: string) => void;
 }
 
 /** A state that has the records below `nextSeq` of the stream in this epoch. */

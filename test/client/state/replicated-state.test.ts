@@ -125,9 +125,9 @@ test('a snapshot that does not read back deletes nothing', async () => {
     append(stream, [(records[0] as Buffer).toString().replace('secret', '******')], options),
   );
   await expect((await open('altered', {}, other)).snapshot()).rejects.toMatchObject({ reason: 'DATA_CORRUPT' });
-  const errors: Error[] = [];
-  await open('altered', { serialize: () => '[]', snapshotEvery: 1, onSnapshotError: (error) => errors.push(error) });
-  await expect.poll(() => errors[0]?.message).toContain('differs from the state');
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  await open('altered', { serialize: () => '[]', snapshotEvery: 1 });
+  await expect.poll(() => warn.mock.calls[0]?.[0]).toContain('differs from the state');
   expect(await firstSeqOf('altered')).toBe(0);
   expect(await (await open('altered')).read()).toEqual(['secret']);
 });
