@@ -1,4 +1,7 @@
-/** A group has no permissions of its own: those on its topics decide. See docs/operate/security.md. */
+/**
+ * A group has no permissions of its own: those on its topics decide. A reserved group, such as that of Kafka Connect's workers, has no
+ * topics, and takes `admin` on its name. See docs/operate/security.md.
+ */
 import type { Caller } from '../../server/auth/authenticator.js';
 import type { StreamPermission } from '../../server/auth/permissions.js';
 import { LogboomError } from '../../lib/base/errors.js';
@@ -10,6 +13,13 @@ export const rightsToSee: readonly StreamPermission[] = ['read', 'admin'];
 export function requireOnTopics(caller: Caller, topics: Iterable<string>, ...anyOf: readonly StreamPermission[]): void {
   if (!caller.isUnlimited) for (const topic of new Set(topics)) caller.require({ on: 'stream', anyOf }, topic);
 }
+
+/**
+ * Less than `admin` would not do: a member of Connect's group can become its leader, to which the others forward their secrets.
+ *
+ * @throws LogboomError PERMISSION_DENIED
+ */
+export const requireOnName = (caller: Caller, group: string): void => requireOnTopics(caller, [group], 'admin');
 
 /** Returns the group's topics that the caller may see, or undefined if the whole group is hidden from the caller. */
 export function visibleTopics(caller: Caller, topics: readonly string[]): string[] | undefined {

@@ -9,13 +9,14 @@ import type { Counter, Metrics } from '../../lib/base/ports/metrics.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import { GroupStart } from '../../lib/proto/generated/logboom/v1/groups.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/groups.js';
-import { requireOnTopics, requireToRead, rightsToSee } from './access.js';
+import { requireOnName, requireOnTopics, requireToRead, rightsToSee } from './access.js';
 import { storeCommits, type Commits } from './commits.js';
 import type { Coordination } from './coordination.js';
 import type { Expiry } from './expiry.js';
 import type { ExternalCommit } from './external-groups.js';
 import { byShard, checkpointIn } from './lag.js';
 import type { GroupsState } from './table/draft.js';
+import { isReserved, topicsOfGroup } from './table/group-entries.js';
 import { groupInUse, invalid, requireGroupName, requireId, requireTopicName, requireWithin } from './table/limits.js';
 
 const sessionTimeoutMs = { default: 10_000, min: 1000, max: 30 * 60_000 };
@@ -122,12 +123,15 @@ export class ConsumerMethods {
     return { checkpoints: (await Promise.all(lookUps)).filter((each) => each !== undefined).sort(byShard) };
   }
 
-  async beginGeneration(group: string, { signal }: CallContext): Promise<number> {
+  async beginGeneration(group: string, reserves: boolean, { caller, signal }: CallContext): Promise<number> {
     const coordinator = this.#coordination.toChange(group);
     return coordinator.change(group, signal, (draft) => {
       if (coordinator.membersOf(group).length > 0)
         throw groupInUse(group, 'has native members; stop them, or use another group');
-      const generation = draft.beginExternalGeneration();
+      if (isReserved(draft.stored)) requireOnName(caller, group);
+      else if (reserves && topicsOfGroup(draft.stored).length > 0)
+        throw groupInUse(group, 'belongs to consumers; use another group');
+      const generation = draft.beginExternalGeneration(reserves);
       draft.requireCapacity();
       this.#expiry.noteUse(group);
       return generation;

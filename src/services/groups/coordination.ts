@@ -6,11 +6,11 @@ import { shardName, systemStreams } from '../../lib/base/shards.js';
 import { GroupProtocol } from '../../lib/proto/generated/logboom/v1/groups.js';
 import { LeaderTerm } from '../../server/api/leader-term.js';
 import type { NodeServiceParts } from '../../server/api/node-service.js';
-import { otherTopicsDenied, rightsToSee } from './access.js';
+import { otherTopicsDenied, requireOnName, rightsToSee } from './access.js';
 import type { ExternalMember, ExternalMembership } from './external-groups.js';
 import { NativeCoordinator, type NativeCoordinatorParts } from './members/coordinator.js';
 import { leaseOf, type GroupsState } from './table/draft.js';
-import { topicsOfGroup } from './table/group-entries.js';
+import { isReserved, topicsOfGroup } from './table/group-entries.js';
 import { requireGroupName } from './table/limits.js';
 
 export type CoordinationParts = NodeServiceParts & Omit<NativeCoordinatorParts, 'stopIfBroken'>;
@@ -19,7 +19,7 @@ export type CoordinationParts = NodeServiceParts & Omit<NativeCoordinatorParts, 
 export interface GroupView {
   readonly name: string;
   readonly protocol: GroupProtocol;
-  readonly members: readonly Omit<ExternalMember, 'shards'>[];
+  readonly members: readonly Omit<ExternalMember, 'shards' | 'isConsumer'>[];
   /** The topics of the group's entries and members, sorted. */
   readonly topics: readonly string[];
   /** The id of the member, by stream. */
@@ -82,6 +82,8 @@ export class Coordination {
   requireToAddTopics(caller: Caller, { entries }: GroupsState, group: string, topics: readonly string[]): void {
     if (caller.isUnlimited) return;
     const stored = entries.group(group);
+    if (isReserved(stored) || this.externalMembers(group).some(({ isConsumer }) => !isConsumer))
+      requireOnName(caller, group);
     if (topics.every((topic) => stored.checkpointTopics.has(topic) || stored.subscribed.has(topic))) return;
     const members = [...this.require().membersOf(group), ...this.externalMembers(group)];
     const own = new Set([...topicsOfGroup(stored), ...members.flatMap((member) => member.topics)]);

@@ -1,5 +1,5 @@
 /**
- * Removes the groups that nobody uses: one without checkpoints and holds as soon as it has no members, and the others after
+ * Removes the groups that nobody uses: one without checkpoints, holds and a reservation as soon as it has no members, and the others after
  * `groups.expiryMs`. Exports are not among them.
  */
 import { trustedWallMs } from '../../lib/base/ports/clock.js';
@@ -8,6 +8,7 @@ import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Coordination } from './coordination.js';
 import type { NativeCoordinator } from './members/coordinator.js';
 import type { GroupDraft, GroupsState, GroupTable } from './table/draft.js';
+import { isReserved } from './table/group-entries.js';
 
 export interface ExpiryParts {
   readonly environment: Environment;
@@ -97,7 +98,7 @@ export class Expiry {
     const stored = state.entries.group(name);
     const nowMs = environment.clock.monotonicMs();
     const nowUnixMs = trustedWallMs(environment.clock);
-    if (stored.checkpoint.size === 0 && stored.hold.size === 0) {
+    if (stored.checkpoint.size === 0 && stored.hold.size === 0 && !isReserved(stored)) {
       // A member that waits for a topic has no lease from which a new coordinator could learn of it. Without its
       // subscription it could skip the first records.
       const mayReturn = stored.subscribed.size > 0 && !usedMs.has(name) && nowMs - beganMs <= returnMs;

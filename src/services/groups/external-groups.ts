@@ -9,6 +9,8 @@ import type { RequestContext } from '../../server/api/api.js';
 export interface ExternalMember {
   readonly memberId: string;
   readonly clientId: string;
+  /** Other members, such as the workers of Kafka Connect, name no topics, and reserve their group. */
+  readonly isConsumer: boolean;
   readonly topics: readonly string[];
   readonly shards: readonly { readonly topic: string; readonly shard: number }[];
   readonly lastHeartbeatUnixMs: number;
@@ -37,14 +39,19 @@ export interface ExternalGroups {
   coordinator(signal: AbortSignal): Promise<string>;
   readonly isCoordinator: boolean;
   attach(membership: ExternalMembership): void;
-  /** @throws LogboomError unless the name is valid, and the caller may read these topics and those that the group has stored */
-  authorize(group: string, topics: readonly string[], context: RequestContext): Promise<void>;
+  /**
+   * @param reserves whether the request or the group has a member that is not a consumer
+   * @throws LogboomError unless the name is valid, the caller may read these topics and those that the group has stored, and it has
+   *   `admin` on the name of a reserved group
+   */
+  authorize(group: string, topics: readonly string[], context: RequestContext, reserves?: boolean): Promise<void>;
   /**
    * Stores a generation above all earlier ones of the group, which fits 31 bits. It creates the group if it is missing.
    *
-   * @throws LogboomError NOT_LEADER; GROUP_IN_USE if the group has native members
+   * @param reserves stores the group as reserved, so that nobody else takes its name while its members are away
+   * @throws LogboomError NOT_LEADER; GROUP_IN_USE if the group has native members, or has topics and is to be reserved
    */
-  beginGeneration(group: string, context: RequestContext): Promise<number>;
+  beginGeneration(group: string, context: RequestContext, reserves?: boolean): Promise<number>;
   /** Checkpoints may go back, as after a seek, or beyond the end. @throws LogboomError NOT_LEADER; MEMBER_FENCED if the generation is not the newest */
   commit(
     group: string,

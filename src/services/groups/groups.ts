@@ -10,7 +10,7 @@ import { isLogboomError } from '../../lib/base/errors.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { systemStreams } from '../../lib/base/shards.js';
-import { requireOnTopics, requireToRead } from './access.js';
+import { requireOnName, requireOnTopics, requireToRead } from './access.js';
 import { serveConsumedTopics, serveKafkaTopics } from './consumed-topics.js';
 import { ConsumerMethods } from './consumer-methods.js';
 import { Coordination } from './coordination.js';
@@ -22,7 +22,7 @@ import { OperatorMethods } from './operator-methods.js';
 import type { NodeService, NodeServiceParts } from '../../server/api/node-service.js';
 import { ShardProbe } from './shards/shard-probe.js';
 import type { GroupTable } from './table/draft.js';
-import { GroupEntries, topicsOfGroup } from './table/group-entries.js';
+import { GroupEntries, isReserved, topicsOfGroup } from './table/group-entries.js';
 import { groupLimits, requireGroupName } from './table/limits.js';
 
 /** The parts of consumer groups that exports use, because they store their positions in `@groups` too. */
@@ -121,16 +121,19 @@ export class GroupService implements NodeService<'GroupService'> {
         return coordination.coordinator !== undefined;
       },
       attach: (membership) => coordination.attach(membership),
-      authorize: (group, topics, context) =>
+      authorize: (group, topics, context, reserves = false) =>
         this.#call('GroupHeartbeat', context, async ({ caller }) => {
           requireGroupName(group);
           requireOnTopics(caller, topics, 'read');
+          if (reserves) requireOnName(caller, group);
           if (caller.isUnlimited || coordination.coordinator === undefined) return;
+          const stored = (await table.readApplied()).entries.group(group);
+          if (isReserved(stored)) requireOnName(caller, group);
           // A member can be chosen to assign all shards, so it needs all of the group's topics.
-          requireToRead(caller, group, topicsOfGroup((await table.readApplied()).entries.group(group)));
+          requireToRead(caller, group, topicsOfGroup(stored));
         }),
-      beginGeneration: (group, context) =>
-        this.#call('GroupHeartbeat', context, (call) => consumers.beginGeneration(group, call)),
+      beginGeneration: (group, context, reserves = false) =>
+        this.#call('GroupHeartbeat', context, (call) => consumers.beginGeneration(group, reserves, call)),
       commit: (group, generation, commits, context) =>
         this.#call('CommitCheckpoints', context, (call) => consumers.commitExternal(group, generation, commits, call)),
       removeCheckpoints: (group, topics, context) =>

@@ -5,13 +5,14 @@ import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../lib/base/shards.js';
 import { GroupStart } from '../../lib/proto/generated/logboom/v1/groups.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/groups.js';
-import { otherTopicsDenied, requireOnTopics, rightsToSee, visibleTopics } from './access.js';
+import { otherTopicsDenied, requireOnName, requireOnTopics, rightsToSee, visibleTopics } from './access.js';
 import type { Coordination, GroupView } from './coordination.js';
 import type { TopicShards } from './external-groups.js';
 import { measureLag, totalLag } from './lag.js';
 import { seqIn } from './shards/positions.js';
 import { requireReport, type ShardProbe, type ShardReport } from './shards/shard-probe.js';
 import { leaseOf, requireCapacityFor, type GroupDraft, type GroupsState } from './table/draft.js';
+import { isReserved } from './table/group-entries.js';
 import { commitsMax, groupInUse, groupNotFound, invalid, requireGroupName } from './table/limits.js';
 import { requireCapacity, requireTopicName, requireWithin } from './table/limits.js';
 
@@ -167,7 +168,7 @@ export class OperatorMethods {
   /** Returns the group with only the topics that the caller may see, and their members. */
   #visible(state: GroupsState, name: string, caller: Caller): GroupView | undefined {
     const group = this.#coordination.view(state, name);
-    const topics = group && visibleTopics(caller, group.topics);
+    const topics = group && this.#visibleTopics(state, name, group.topics, caller);
     if (group === undefined || topics === undefined) return undefined;
     const shown = new Set(topics);
     const members = group.members.flatMap(({ memberId, clientId, lastHeartbeatUnixMs, topics: own }) => {
@@ -178,12 +179,18 @@ export class OperatorMethods {
     return { ...group, topics, members };
   }
 
+  #visibleTopics(state: GroupsState, name: string, topics: readonly string[], caller: Caller): string[] | undefined {
+    const ownsName = isReserved(state.entries.group(name)) && caller.mayOn(name, ['admin']);
+    return visibleTopics(caller, topics) ?? (ownsName ? [] : undefined);
+  }
+
   /** Checks the permission to change a whole group, and returns the group's topics. */
   #requireAdmin(state: GroupsState, name: string, caller: Caller): readonly string[] {
     const topics = this.#coordination.view(state, name)?.topics;
-    const visible = topics && visibleTopics(caller, topics);
+    const visible = topics && this.#visibleTopics(state, name, topics, caller);
     if (topics === undefined || visible === undefined) throw groupNotFound(name);
-    if (topics.length === 0) caller.require({ on: 'cluster', anyOf: ['admin'] }, '');
+    if (isReserved(state.entries.group(name))) requireOnName(caller, name);
+    else if (topics.length === 0) caller.require({ on: 'cluster', anyOf: ['admin'] }, '');
     requireOnTopics(caller, visible, 'admin');
     if (visible.length < topics.length) throw otherTopicsDenied(name, 'admin');
     return topics;

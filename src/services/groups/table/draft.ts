@@ -97,10 +97,10 @@ export class GroupDraft {
    * Picks a generation as `grant` does, but counts for each group separately, because Kafka's generations have few
    * bits.
    */
-  beginExternalGeneration(): number {
+  beginExternalGeneration(isReserved = false): number {
     const seconds = Math.min(Math.floor((this.nowUnixMs - externalClock.fromUnixMs) / 1000), externalClock.secondsMax);
     const next = Math.max(this.#newest('external', this.name) + 1, this.#newest('external', '') + 1, seconds);
-    this.set('generation', 'external', this.#generation(next));
+    this.set('generation', 'external', { ...this.#generation(next), ...(isReserved && { isReserved }) });
     return next;
   }
 

@@ -22,6 +22,11 @@ export interface GroupGeneration {
   readonly tableEpoch: number;
 }
 
+export interface NewestGeneration extends GroupGeneration {
+  /** The members are not consumers, so no topics decide who may use the group. That takes `admin` on its name. */
+  readonly isReserved?: true;
+}
+
 export interface StoredLease extends GroupGeneration {
   readonly member: string;
   /** How long a new coordinator waits for the member. */
@@ -52,7 +57,7 @@ export interface GroupTableValues {
    * The subject is a protocol, and the value is its newest generation. The group `''` has the highest of those that no
    * group keeps.
    */
-  readonly generation: GroupGeneration;
+  readonly generation: NewestGeneration;
   /**
    * The subject is a topic, and the value is an export's definition. src/services/export defines its form, and that of
    * `progress`.
@@ -120,6 +125,8 @@ function parseKey(key: string): { readonly kind: GroupEntryKind; readonly subjec
 export function topicsOfGroup({ checkpointTopics, subscribed, hold }: StoredGroup): string[] {
   return [...new Set([...checkpointTopics.keys(), ...subscribed.keys(), ...hold.keys()])].sort();
 }
+
+export const isReserved = ({ generation }: StoredGroup): boolean => generation.get('external')?.isReserved === true;
 
 export const metadataBytesOf = (checkpoint: CommittedPosition | undefined): number =>
   Buffer.byteLength(checkpoint?.metadata ?? '');

@@ -98,11 +98,11 @@ async function describe(
 }
 
 /** As in Kafka, only a stable group shows its protocol and assignments. */
-function describeClassic({ state, protocolName, members }: ClassicGroup): Description {
+function describeClassic({ state, protocolType, protocolName, members }: ClassicGroup): Description {
   const isStable = state === 'Stable';
   return {
     groupState: state,
-    protocolType: consumerProtocolType,
+    protocolType: protocolType ?? consumerProtocolType,
     protocolData: isStable ? protocolName : '',
     members: members.map(({ memberId, instanceId, profile, assignment }) => ({
       memberId,
@@ -136,7 +136,7 @@ async function list(
   } while (pageToken !== '');
   const groups = summaries.map(({ name, protocol }) => ({
     groupId: name,
-    protocolType: consumerProtocolType,
+    protocolType: coordinator.find(name)?.protocolType ?? consumerProtocolType,
     groupState:
       protocol === GroupProtocol.GROUP_PROTOCOL_NATIVE ? 'Stable' : (coordinator.find(name)?.state ?? 'Empty'),
     groupType: 'classic',

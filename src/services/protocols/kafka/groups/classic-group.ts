@@ -82,6 +82,11 @@ export class ClassicGroup {
     return this.#state;
   }
 
+  /** The type of the members' protocols, or undefined if there are no members. */
+  get protocolType(): string | undefined {
+    return this.#members.values().next().value?.profile.protocolType;
+  }
+
   /** The protocol of the latest generation. */
   get protocolName(): string {
     return this.#protocolName;
@@ -212,7 +217,9 @@ export class ClassicGroup {
 
   #requireFit(profile: Profile, replaced: ClassicMember | undefined): void {
     const others = this.members.filter((member) => member !== replaced).map((member) => member.profile);
-    if (selectProtocol([profile, ...others]) === undefined) throw new KafkaRefusal(ErrorCode.inconsistentGroupProtocol);
+    const isOtherType = (this.protocolType ?? profile.protocolType) !== profile.protocolType;
+    if (isOtherType || selectProtocol([profile, ...others]) === undefined)
+      throw new KafkaRefusal(ErrorCode.inconsistentGroupProtocol);
     const added = profile.topics.filter((topic) => !this.#topics.has(topic));
     if (this.#topics.size + added.length > this.#parts.limits.topicsPerGroup)
       throw new KafkaRefusal(ErrorCode.groupMaxSizeReached);

@@ -7,6 +7,9 @@ import type { KafkaField } from '../wire/schema.js';
 
 export const consumerProtocolType = 'consumer';
 
+/** Members of any other type exchange bytes that name no topics, so their group is reserved by its name. */
+export const isReserving = (protocolType = consumerProtocolType): boolean => protocolType !== consumerProtocolType;
+
 export interface Shard {
   readonly topic: string;
   readonly shard: number;

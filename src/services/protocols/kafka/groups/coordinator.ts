@@ -5,7 +5,7 @@ import type { Clock } from '../../../../lib/base/ports/clock.js';
 import type { ExternalGroups, ExternalMember, ExternalMembership } from '../../../groups/external-groups.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { ClassicGroup } from './classic-group.js';
-import { decodeAssignment } from './consumer-protocol.js';
+import { decodeAssignment, isReserving } from './consumer-protocol.js';
 import { Usage } from './limits.js';
 import type { GroupLimits } from './limits.js';
 
@@ -47,9 +47,10 @@ export class ClassicCoordinator implements ExternalMembership {
   }
 
   /**
-   * Calls `act` if the caller may read `topics` and the topics of all members. The group may be empty. It must not be
-   * changed after `act` has returned, because it may have been dropped by then.
+   * Calls `act` if the caller may read `topics` and the topics of all members, and may use the name of a reserved group. The
+   * group may be empty. It must not be changed after `act` has returned, because it may have been dropped by then.
    *
+   * @param protocolType that of a joining member
    * @throws KafkaRefusal notCoordinator; LogboomError as `ExternalGroups.authorize`
    */
   async withGroup<Result>(
@@ -57,15 +58,17 @@ export class ClassicCoordinator implements ExternalMembership {
     topics: readonly string[],
     context: RequestContext,
     act: (group: ClassicGroup) => Result | Promise<Result>,
+    protocolType?: string,
   ): Promise<Result> {
     const allowed = new Set([...topics, ...this.#topicsOf(name)]);
     for (;;) {
       this.#requireActive();
-      await this.#parts.groups.authorize(name, [...allowed], this.bounded(context));
-      // A member with further topics may have joined meanwhile.
+      const reserves = isReserving(protocolType) || this.#isReserved(name);
+      await this.#parts.groups.authorize(name, [...allowed], this.bounded(context), reserves);
+      // A member with further topics, or of another type, may have joined meanwhile.
       const size = allowed.size;
       for (const topic of this.#topicsOf(name)) allowed.add(topic);
-      if (allowed.size === size) break;
+      if (allowed.size === size && (reserves || !this.#isReserved(name))) break;
     }
     this.#requireActive();
     const group = this.#groups.get(name) ?? this.#create(name);
@@ -79,7 +82,7 @@ export class ClassicCoordinator implements ExternalMembership {
   /** All members wait for this call, so it is not cancelled when the member whose token it uses disconnects. */
   async beginGeneration(name: string, { authorization }: RequestContext): Promise<number> {
     try {
-      return await this.#parts.groups.beginGeneration(name, this.bounded({ authorization }));
+      return await this.#parts.groups.beginGeneration(name, this.bounded({ authorization }), this.#isReserved(name));
     } catch (error) {
       if (isLogboomError(error, 'GROUP_IN_USE')) throw new KafkaRefusal(ErrorCode.inconsistentGroupProtocol);
       // The other members must not fail because of that token. All members join again, and the token's owner is refused
@@ -94,6 +97,7 @@ export class ClassicCoordinator implements ExternalMembership {
     return (this.#groups.get(name)?.members ?? []).map(({ memberId, profile, assignment, lastHeartbeatUnixMs }) => ({
       memberId,
       clientId: profile.clientId,
+      isConsumer: !isReserving(profile.protocolType),
       topics: profile.topics,
       // The assignment is decoded on demand, because most callers only count the members.
       get shards() {
@@ -115,6 +119,10 @@ export class ClassicCoordinator implements ExternalMembership {
 
   #requireActive(): void {
     if (!this.isActive) throw new KafkaRefusal(ErrorCode.notCoordinator);
+  }
+
+  #isReserved(name: string): boolean {
+    return isReserving(this.#groups.get(name)?.protocolType);
   }
 
   #topicsOf(name: string): Iterable<string> {

@@ -15,6 +15,8 @@ export interface Identity {
 
 /** The properties that a member declares when it joins. */
 export interface Profile {
+  /** `consumer`, or another kind of program, such as `connect`. All members of a group have the same. */
+  readonly protocolType: string;
   readonly clientId: string;
   readonly clientHost: string;
   readonly sessionTimeoutMs: number;

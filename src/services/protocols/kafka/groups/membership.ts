@@ -1,10 +1,11 @@
 /** Handles JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
+import { fifthFeatureLevel, requireFeatureLevel } from '../../../../lib/base/feature-level.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
 import type { ClassicGroup, GenerationIdentity } from './classic-group.js';
-import { consumerProtocolType, decodeSubscription } from './consumer-protocol.js';
+import { decodeSubscription, isReserving } from './consumer-protocol.js';
 import type { ClassicCoordinator } from './coordinator.js';
 import { classicGroupLimits } from './limits.js';
 import { metadataBytes, ownCopy } from './member.js';
@@ -16,7 +17,10 @@ export function membershipHandlers(parts: KafkaParts, coordinator: ClassicCoordi
   const failed = (error: unknown): { errorCode: ErrorCode } => ({ errorCode: groupErrorCode(parts, error) });
   return [
     handler(joinGroup, (request, call) =>
-      join(coordinator, request, call).catch((error: unknown) => ({ ...failed(error), memberId: request.memberId })),
+      join(parts, coordinator, request, call).catch((error: unknown) => ({
+        ...failed(error),
+        memberId: request.memberId,
+      })),
     ),
     handler(syncGroup, (request, { context }) =>
       coordinator
@@ -44,29 +48,29 @@ export function senderOf({
   return { memberId, instanceId: groupInstanceId, generation: generationId };
 }
 
-/** @throws KafkaRefusal if the request exceeds a limit, or is not from a consumer */
+/** @throws KafkaRefusal if the request exceeds a limit, or a consumer's subscription is malformed */
 function profileOf(request: KafkaRequestOf<typeof joinGroup>, call: KafkaCall): Profile {
-  const { sessionTimeoutMs, rebalanceTimeoutMs, protocols } = request;
+  const { sessionTimeoutMs, rebalanceTimeoutMs, protocolType, protocols } = request;
   const limits = classicGroupLimits;
   if (sessionTimeoutMs < limits.sessionTimeoutMsMin || sessionTimeoutMs > limits.sessionTimeoutMsMax) {
     throw new KafkaRefusal(ErrorCode.invalidSessionTimeout);
   }
-  const names = [request.groupInstanceId ?? '', ...protocols.map(({ name }) => name)];
+  const names = [request.groupInstanceId ?? '', protocolType, ...protocols.map(({ name }) => name)];
   const isTooLarge =
     protocols.length > limits.protocolsPerMember ||
     metadataBytes(request) > limits.memberBytes ||
     names.some((name) => name.length > limits.nameLength);
   if (isTooLarge) throw new KafkaRefusal(ErrorCode.invalidRequest);
-  // Permissions on a group derive from its topics, so a member must name them in the consumer protocol.
-  if (request.protocolType !== consumerProtocolType) throw new KafkaRefusal(ErrorCode.inconsistentGroupProtocol);
+  if (protocolType === '') throw new KafkaRefusal(ErrorCode.inconsistentGroupProtocol);
   const topics = new Set<string>();
-  for (const { metadata } of protocols) {
+  for (const { metadata } of isReserving(protocolType) ? [] : protocols) {
     const subscribed = decodeSubscription(metadata);
     if (subscribed === undefined) throw new KafkaRefusal(ErrorCode.inconsistentGroupProtocol);
     for (const topic of subscribed) topics.add(topic);
   }
   if (topics.size > limits.topicsPerGroup) throw new KafkaRefusal(ErrorCode.groupMaxSizeReached);
   return {
+    protocolType,
     clientId: call.clientId.slice(0, limits.nameLength),
     clientHost: call.host,
     sessionTimeoutMs,
@@ -80,26 +84,30 @@ function profileOf(request: KafkaRequestOf<typeof joinGroup>, call: KafkaCall): 
 }
 
 async function join(
+  parts: KafkaParts,
   coordinator: ClassicCoordinator,
   request: KafkaRequestOf<typeof joinGroup>,
   call: KafkaCall,
 ): Promise<ResponseInit<typeof joinGroup>> {
-  const { groupId, memberId, groupInstanceId: instanceId } = request;
+  const { groupId, memberId, groupInstanceId: instanceId, protocolType } = request;
   const { context, version } = call;
   const profile = profileOf(request, call);
+  // An older coordinator would not honour the reservation of the group.
+  if (isReserving(protocolType))
+    requireFeatureLevel('a group whose members are not consumers', fifthFeatureLevel, parts.featureLevel());
+  const withGroup = <Result>(act: (group: ClassicGroup) => Result | Promise<Result>): Promise<Result> =>
+    coordinator.withGroup(groupId, profile.topics, context, act, protocolType);
   if (version >= 4 && memberId === '' && instanceId === null) {
-    const promised = await coordinator.withGroup(groupId, profile.topics, context, (group) =>
-      group.promiseMemberId(profile),
-    );
+    const promised = await withGroup((group) => group.promiseMemberId(profile));
     return { errorCode: ErrorCode.memberIdRequired, memberId: promised };
   }
   const beginGeneration = coordinator.beginGeneration.bind(coordinator, groupId, context);
-  const joined = await coordinator.withGroup(groupId, profile.topics, context, (group) =>
+  const joined = await withGroup((group) =>
     group.join({ memberId, instanceId, profile, beginGeneration }, context.signal),
   );
   const response = {
     generationId: joined.generation,
-    protocolType: consumerProtocolType,
+    protocolType,
     protocolName: joined.protocolName,
     memberId: joined.memberId,
   };
@@ -114,10 +122,10 @@ async function sync(
   request: KafkaRequestOf<typeof syncGroup>,
   closed: AbortSignal,
 ): Promise<ResponseInit<typeof syncGroup>> {
-  const { protocolName } = group;
+  const { protocolType, protocolName } = group;
   const assignments = new Map(request.assignments.map(({ memberId, assignment }) => [memberId, assignment]));
   const assignment = await group.sync({ ...senderOf(request), assignments }, closed);
-  return { protocolType: consumerProtocolType, protocolName, assignment };
+  return { protocolType, protocolName, assignment };
 }
 
 function leave(

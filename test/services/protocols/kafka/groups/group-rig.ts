@@ -22,6 +22,7 @@ export interface JoinOptions {
 
 export function profile({ protocols = ['range'], metadata = '', topics = ['web'] }: JoinOptions = {}): Profile {
   return {
+    protocolType: 'consumer',
     clientId: 'client',
     clientHost: '127.0.0.1',
     sessionTimeoutMs,

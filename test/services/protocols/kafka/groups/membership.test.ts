@@ -122,7 +122,7 @@ test('joins beyond the limits are refused; one that waits ends with its connecti
     [{ sessionTimeoutMs: 999 }, ErrorCode.invalidSessionTimeout],
     [{ sessionTimeoutMs: 1_800_001 }, ErrorCode.invalidSessionTimeout],
     [{ memberId: 'of another coordinator' }, ErrorCode.unknownMemberId],
-    [{ protocolType: 'connect' }, ErrorCode.inconsistentGroupProtocol],
+    [{ protocolType: '' }, ErrorCode.inconsistentGroupProtocol],
     [{ protocols: [] }, ErrorCode.inconsistentGroupProtocol],
     [protocol(Buffer.from('00007fffffff', 'hex')), ErrorCode.inconsistentGroupProtocol],
     [protocol(Buffer.alloc(256 * 1024)), ErrorCode.invalidRequest],
@@ -204,4 +204,66 @@ test("a token that may not read a group's topics can neither disturb nor see it"
   expect((await other.call(offsetFetch, { groupId: 'g', topics: null }, 7)).topics).toEqual([]);
   expect(await committed(owner, 'g')).toEqual([['web', 0, 0, '']]);
   await joinAlone(other, 'own', [{ topic: 'db', shard: 0 }]);
+});
+
+test('a group of another type takes admin on its name, also while it has no members', async () => {
+  const { node, connect } = await startSecuredKafkaNode({
+    worker: { token: 'token-of-the-worker', grants: [{ streams: 'connect-*', rights: ['admin'] }] },
+    other: {
+      token: 'token-of-the-other',
+      grants: [
+        { streams: '*', rights: ['read', 'append'] },
+        { streams: 'web*', rights: ['admin'] },
+      ],
+    },
+  });
+  const asOther = { authorization: 'Bearer token-of-the-other' };
+  await node.api.call('CreateTopic', { name: 'web' }, asOther);
+  const [worker, other] = [await connect('token-of-the-worker'), await connect('token-of-the-other')];
+  const groupId = 'connect-cluster';
+  const metadata = Buffer.from('not a subscription');
+  const request = { ...joinRequest(groupId), protocolType: 'connect', protocols: [{ name: 'range', metadata }] };
+  const denied = ErrorCode.groupAuthorizationFailed;
+  expect((await other.call(joinGroup, request)).errorCode).toBe(denied);
+
+  const { memberId } = await worker.call(joinGroup, request);
+  const joined = await worker.call(joinGroup, { ...request, memberId });
+  expect(joined).toMatchObject({ errorCode: 0, protocolType: 'connect', members: [{ memberId, metadata }] });
+  const member = { groupId, memberId, generationId: joined.generationId };
+  const assignment = Buffer.from('not an assignment');
+  const synced = await worker.call(syncGroup, { ...member, assignments: [{ memberId, assignment }] });
+  expect(synced).toMatchObject({ protocolType: 'connect', assignment });
+  expect(await described(worker, groupId)).toMatchObject({ protocolType: 'connect', groupState: 'Stable' });
+  expect((await worker.call(listGroups, {})).groups).toMatchObject([{ groupId, protocolType: 'connect' }]);
+  expect((await worker.call(joinGroup, joinRequest(groupId, []))).errorCode).toBe(ErrorCode.inconsistentGroupProtocol);
+
+  const expectShutOut = async (client: KafkaClient): Promise<void> => {
+    const answers = [
+      await client.call(joinGroup, request),
+      await client.call(joinGroup, joinRequest(groupId), 0),
+      await client.call(joinGroup, joinRequest(groupId, []), 0),
+      await client.call(syncGroup, member),
+      await client.call(leaveGroup, { groupId, members: [member] }),
+      await described(client, groupId),
+    ];
+    expect(answers.map(({ errorCode }) => errorCode)).toEqual(answers.map(() => denied));
+    expect(await commit(client, { groupId }, [['web', 0, 0]])).toEqual([denied]);
+    expect(await deleted(client, groupId)).not.toBe(ErrorCode.none);
+    const results = await Promise.allSettled([
+      node.api.call('GroupHeartbeat', { group: groupId, memberId: 'native', topics: ['web'] }, asOther),
+      node.api.call('ResetGroup', { group: groupId, topic: 'web', seq: 0 }, asOther),
+    ]);
+    expect(results).toMatchObject(results.map(() => ({ reason: { reason: 'PERMISSION_DENIED' } })));
+  };
+  await expectShutOut(other);
+  expect((await worker.call(heartbeat, member)).errorCode).toBe(ErrorCode.none);
+  await worker.call(leaveGroup, { groupId, members: [member] });
+  await expectShutOut(other);
+  expect(await deleted(worker, groupId)).toBe(ErrorCode.none);
+  await joinAlone(other, groupId, [web0]);
+
+  // A reservation would shut the consumers of a group out.
+  expect(await commit(other, { groupId: 'web-readers' }, [['web', 0, 0]])).toEqual([ErrorCode.none]);
+  const taking = await other.call(joinGroup, { ...request, groupId: 'web-readers' }, 0);
+  expect(taking.errorCode).toBe(ErrorCode.inconsistentGroupProtocol);
 });
