@@ -642,6 +642,7 @@ paths:
                 local_bytes: { $ref: '#/components/schemas/LocalBytes' }
                 rate_limit: { $ref: '#/components/schemas/RateLimit' }
                 protected: { type: boolean, description: Refuse deletion and shorter retention. }
+                keep_all: { type: boolean, description: Keep every record and refuse a retention. }
                 if_not_exists:
                   { type: boolean, description: Return an existing topic even if its configuration differs. }
       responses:
@@ -682,6 +683,7 @@ paths:
                 local_bytes: { $ref: '#/components/schemas/LocalBytes' }
                 rate_limit: { $ref: '#/components/schemas/RateLimit' }
                 protected: { type: boolean, description: Refuse deletion and shorter retention. }
+                keep_all: { type: boolean, description: Keep every record and refuse a retention. }
       responses:
         '200': { $ref: '#/components/responses/Topic' }
         '503': { $ref: '#/components/responses/Retry' }
@@ -2017,6 +2019,7 @@ components:
         local_bytes: { $ref: '#/components/schemas/LocalBytes' }
         rate_limit: { $ref: '#/components/schemas/RateLimit' }
         protected: { type: boolean, description: Refuse deletion and shorter retention. }
+        keep_all: { type: boolean, description: Keep every record and refuse a retention. }
     LocalAge:
       type: integer
       minimum: 0

@@ -70,6 +70,7 @@ const services = new Map([
   ['kafkajs', kafka.kafkajs],
   ['kafkapython', kafka.kafkaPython],
   ['kafkatools', kafka.tools],
+  ['kafkaconnect', kafka.connect],
   ['flink', kafka.flink],
   ['pyspark', kafka.pyspark],
   ['sparkkafka', kafka.sparkConnector],

@@ -37,7 +37,7 @@ const isSetup = picomatch([
   'cluster.{autoJoin,link*,replicationFactor}',
   '{tls,oidc,otlp,elasticsearch,hec,lumberjack,fluent,newTopics}.*',
   '{api,kafka,postgres,syslog}.{enabled,host,port}',
-  '{api.allowedHosts,api.traceUrl,kafka.advertisedAddress,security.auditReads,export.allowedLocations}',
+  '{api.allowedHosts,api.traceUrl,kafka.advertisedAddress,kafka.compressFetches,security.auditReads,export.allowedLocations}',
   'syslog.{tls,udp,timeZone}',
   'alerts.*{Url,Urls,Headers,Labels}',
   'log.{level,format,file}',

@@ -123,9 +123,9 @@ export const parts = {
   },
   kafka: {
     about:
-      "four Kafka clients produce and consume in groups while nodes are killed; franz-go's own tests; Kafka's tools",
+      "four Kafka clients produce and consume in groups while nodes are killed; franz-go's own tests; Kafka's tools, Connect and MirrorMaker",
     lane: 'rest',
-    services: ['kcat', 'confluent', 'kafkajava', 'franzgo', 'franztests', 'kafkatools'],
+    services: ['kcat', 'confluent', 'kafkajava', 'franzgo', 'franztests', 'kafkatools', 'kafkaconnect'],
     commands: [`${fullRounds} --project kafka --maxWorkers 1`],
   },
   engines: {

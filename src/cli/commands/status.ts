@@ -96,6 +96,7 @@ function statusText(
   const summary = formatFields([
     ['health', verdictText(findings, cluster.nodes, palette)],
     ['topics', typeof topics === 'string' ? `not known: ${topics}` : topicsText(topics)],
+    ...keepAllRows(streams),
     ['disk', diskText(cluster.nodes)],
     ['recovery point', recoveryPointText(cluster.nodes, partitions)],
   ]);
@@ -154,6 +155,20 @@ function topicsText(topics: readonly TopicTotals[]): string {
   if (topics.length === 0) return 'none yet';
   const sum = (name: 'records' | 'bytes'): number => topics.reduce((total, topic) => total + topic[name], 0);
   return `${formatCount(topics.length)}, with ${plural(sum('records'), 'record')} in ${formatBytes(sum('bytes'))}`;
+}
+
+/** Kafka's users expect a compacted topic to shrink, so the status says that these do not. */
+function keepAllRows(streams: readonly StreamInfo[] | string): string[][] {
+  const topics = typeof streams === 'string' ? [] : topicTotalsOf(streams.filter(({ keepAll }) => keepAll));
+  const [largest] = topics.toSorted((a, b) => b.bytes - a.bytes);
+  if (largest === undefined) return [];
+  return [
+    [
+      'keep all',
+      `${plural(topics.length, 'topic')}; the largest is ${largest.name}, with ${formatBytes(largest.bytes)}`,
+    ],
+    ['', 'cleanup.policy=compact frees nothing, so they only grow'],
+  ];
 }
 
 function topicTable(topics: readonly TopicTotals[], columns: number | undefined): string {

@@ -39,6 +39,8 @@ export interface StreamInfo {
   readonly rateLimit?: number;
   /** Whether the topic refuses deletion and shorter retention; `client.topics.update` changes that. */
   readonly protected?: boolean;
+  /** Whether the topic keeps every record, and takes no retention; `client.topics.update` changes that. */
+  readonly keepAll?: boolean;
   /** The position of the oldest record; equal to `nextSeq` when there is none. */
   readonly firstSeq: number;
   /** The position that the next record will have. */

@@ -38,6 +38,8 @@ export interface TopicInfo {
   readonly rateLimit?: number;
   /** Deleting the topic or its records, and shortening its retention, fail with TOPIC_PROTECTED. */
   readonly protected?: boolean;
+  /** The topic keeps every record, and takes no retention. Kafka clients see `cleanup.policy=compact`. */
+  readonly keepAll?: boolean;
   /** Whether the topic's deletion has begun; `delete` finishes it. Only `list` shows such a topic. */
   readonly deleting: boolean;
   /** The shards, in order of their index. A shard can be missing only in the result of `list`. */
@@ -60,6 +62,8 @@ export interface UpdateTopicOptions extends CallOptions, LocalLimits {
   readonly rateLimit?: number | undefined;
   /** See TopicInfo. Protection needs feature level 5. The call that lifts it cannot also shorten the retention. */
   readonly protected?: boolean | undefined;
+  /** See TopicInfo. It needs feature level 5, and a retention of 0. */
+  readonly keepAll?: boolean | undefined;
 }
 
 /** By default, a topic has one shard, keeps its records and is indexed. */

@@ -155,7 +155,7 @@ function failureOf(error: unknown): SpecFailure {
   const message = messageOf(error);
   if (isLogboomError(error, 'CONFIGURATION_INVALID'))
     return { reason: 'Invalid', message: message.replace(/^pipelines\[0\]/, 'spec') };
-  if (isLogboomError(error, 'TOPIC_PROTECTED'))
+  if (isLogboomError(error, 'TOPIC_PROTECTED') || (isLogboomError(error) && error.facts['field'] === 'keep_all'))
     return { reason: 'TopicConflict', message: `spec.retention: ${message}` };
   const isLimit = isLogboomError(error) && error.reason.endsWith('LIMIT_REACHED');
   return { reason: isLimit ? 'LimitReached' : 'ServerError', message };

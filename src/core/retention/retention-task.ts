@@ -195,7 +195,7 @@ export class RetentionTask {
   /** Returns whether retention by disk share must leave the stream alone; undefined while its holds are not known. */
   async isExemptFromShare(stream: StreamView): Promise<boolean | undefined> {
     const { name, config, fencingToken } = stream;
-    if (config.protected || isSystemStream(name) || fencingToken === ownTopicMark) return true;
+    if (config.protected || config.keepAll || isSystemStream(name) || fencingToken === ownTopicMark) return true;
     // Records go from the front, so freeing local ones would cost all the history that is only in the repository.
     const { machine, segments } = this.replica;
     const oldest = machine.segments.of(stream.id).at(0);

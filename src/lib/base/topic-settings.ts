@@ -45,6 +45,7 @@ const features = {
   localLimits: { level: thirdFeatureLevel, subject: 'a limit of local history', noun: 'limit of local history' },
   rateLimit: { level: thirdFeatureLevel, subject: "a topic's rate limit", noun: 'rate limit' },
   protection: { level: fifthFeatureLevel, subject: "a topic's protection", noun: 'protection' },
+  keepAll: { level: fifthFeatureLevel, subject: 'a topic that keeps every record', noun: 'keep-all setting' },
 } satisfies Record<string, Feature>;
 
 /** The keys are the names in the client and in the generated proto types. JSON output has the settings in this order. */
@@ -153,6 +154,18 @@ export const topicSettings = {
     kafkaConfig: undefined,
     operatorKey: undefined,
   },
+  keepAll: {
+    kind: 'boolean',
+    description:
+      "The topic [keeps every record](../send/kafka.md#compacted-topics), and takes no retention. `--keep-all on` and Kafka's `cleanup.policy=compact` set it.",
+    feature: features.keepAll,
+    isOptional: true,
+    isForStreams: false,
+    flag: '--keep-all <state>',
+    flagHelp: "forbid retention; this is Kafka's cleanup.policy=compact, and frees nothing",
+    kafkaConfig: undefined,
+    operatorKey: undefined,
+  },
 } as const satisfies Record<string, TopicSetting>;
 
 type Table = typeof topicSettings;
@@ -213,6 +226,10 @@ export const lowersLimit = (
 
 export const shortensRetention = (before: TopicSettings, change: TopicSettings): boolean =>
   lowersLimit(before, change, retentionNames);
+
+/** Returns whether the settings both keep every record and limit the retention, which no topic may. */
+export const contradictsKeepAll = (settings: TopicSettings): boolean =>
+  settings.keepAll === true && retentionNames.some((name) => settings[name]);
 
 /** Returns the snake_case name that a field has in proto/ and in the HTTP API. */
 export const protoFieldOf = (name: string): string => name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);

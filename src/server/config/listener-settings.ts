@@ -96,6 +96,11 @@ export const listenerSettings = {
       description:
         "Maximum number of records in a Kafka client's batch. It replaces limits.batchRecords, because these clients limit only the bytes of a batch.",
     }),
+    compressFetches: flag({
+      default: false,
+      description:
+        'Compress fetched records with zstd, which saves network and costs CPU. Clients that are too old for zstd get them uncompressed. KafkaJS and kafka-python ask like newer ones, but need an extra package for it.',
+    }),
   },
   postgres: {
     ...addressSettings('postgres', 'PostgreSQL clients'),

@@ -78,6 +78,15 @@ test('delete-records needs one shard, keeps batches whole, and says how to get t
   expect((await served.client.topics.get('cut')).shards.map(({ firstSeq }) => firstSeq)).toEqual([0, 3]);
 });
 
+test('a topic that keeps every record refuses a retention without a question, and the status says that it only grows', async () => {
+  await fill('table', 2);
+  expect((await script('status')).text).not.toContain('frees nothing');
+  expect((await typed('topic update table --keep-all on')).code).toBe(0);
+  expect((await typed('topic update table --retention-age 3s')).errors).toContain('`--keep-all off`');
+  expect((await script('topic describe table')).text).toContain('nothing is freed');
+  expect((await script('status')).text).toMatch(/keep all +1 topic; the largest is table, .*\n.*frees nothing/);
+});
+
 test('a script gets a snapshot of every shard, and a time between those and the later ones', async () => {
   await fill('web', 2);
   const startedMs = Date.now();

@@ -459,18 +459,18 @@ describe('retention by disk share', () => {
     },
   );
 
-  test('young records stay, as do protected and held streams, and those whose holds are not known', async () => {
-    const names = ['protected', 'held', 'unknown', 'plain'];
+  test('young records stay, as do protected, keep-all and held streams, and those whose holds are not known', async () => {
+    const names = ['protected', 'kept', 'held', 'unknown', 'plain'];
     for (const name of names) {
-      configure(partition.create(name).id, { protected: name === 'protected' });
+      configure(partition.create(name).id, { protected: name === 'protected', keepAll: name === 'kept' });
       await fill(name, 10);
     }
     const holdsOf: RetentionTaskOptions['holdsOf'] = async ({ name }) =>
-      ({ protected: [], held: [{ seq: 10, bytes: 1 }], plain: [] })[name];
+      ({ protected: [], kept: [], held: [{ seq: 10, bytes: 1 }], plain: [] })[name];
     const { share, enforce } = makeShare(1, { minAgeMs: 4, holdsOf });
     await enforce();
-    expect(firstSeqs(...names)).toEqual([0, 0, 0, 6]);
-    expect(share.problem).toEqual({ obstacle: 'NOTHING_DELETABLE', recordBytes: 40 * batchBytes, shareBytes: 1 });
+    expect(firstSeqs(...names)).toEqual([0, 0, 0, 0, 6]);
+    expect(share.problem).toEqual({ obstacle: 'NOTHING_DELETABLE', recordBytes: 50 * batchBytes, shareBytes: 1 });
   });
 
   test('a protection that overtakes the proposal wins', async () => {

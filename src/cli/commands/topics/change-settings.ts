@@ -1,11 +1,14 @@
 /** The steps that `topic update` and `stream update` share: the dry run, the questions, and the notes. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import {
+  contradictsKeepAll,
   hasAnySetting,
   localLimitNames,
   lowersLimit,
+  mapSettings,
   retentionNames,
   shortensRetention,
+  topicSettingNames,
   type TopicSettings,
 } from '../../../lib/base/topic-settings.js';
 import { formatDurationMs } from '../../../lib/base/units.js';
@@ -54,6 +57,7 @@ export async function changeSettings<Changed extends Info>(
     await print(value, `nothing was changed; retention would delete ${text}`);
     for (const note of tierNotes(before, settings)) context.note(`with this change, ${note}`);
     if (isProtectedFrom(before, settings)) context.note(`${before.name} is protected, and would refuse this change`);
+    if (breaksKeepAll(before, settings)) context.note('a topic that keeps every record would refuse a retention');
     return;
   }
   const { forecast, notes }: Prepared = hasAnySetting(settings, [...retentionNames, ...localLimitNames])
@@ -71,6 +75,9 @@ export async function changeSettings<Changed extends Info>(
 const isProtectedFrom = (before: Info, settings: TopicSettings): boolean =>
   before.protected === true && shortensRetention(before, settings);
 
+const breaksKeepAll = (before: Info, settings: TopicSettings): boolean =>
+  contradictsKeepAll(mapSettings(topicSettingNames, (name) => settings[name] ?? before[name]));
+
 const tierNotes = (before: Info, settings: TopicSettings): string[] =>
   changesLocalLimits(settings) ? changeNotes(before, shardsOf(before), settings) : [];
 
@@ -83,7 +90,8 @@ async function prepare(
 ): Promise<Prepared> {
   const shards = shardsOf(before);
   // The server refuses these changes, so there is nothing to ask.
-  if (isProtectedFrom(before, settings) || shards.length !== before.shardCount) return { notes: [] };
+  if (isProtectedFrom(before, settings) || breaksKeepAll(before, settings) || shards.length !== before.shardCount)
+    return { notes: [] };
   if (lowersLimit(before, settings, localLimitNames) && asksBeforeDeleting(context, options))
     await confirmLocalLimits(client, context, before, settings);
   const notes = tierNotes(before, settings);

@@ -226,7 +226,7 @@ function description(info: StreamInfo): string {
     ['created', formatTime(info.createdMs)],
     ['last append', info.lastAppendMs === undefined ? '-' : formatTime(info.lastAppendMs)],
     ['producers', formatCount(info.producerCount)],
-    ...settingRows(info, [...streamSettingNames, 'protected']),
+    ...settingRows(info, [...streamSettingNames, 'protected', 'keepAll']),
     ['fencing token', info.fencingToken === '' ? 'none' : info.fencingToken],
   ]).join('\n');
 }

@@ -65,6 +65,11 @@ const presentations: { readonly [Name in TopicSettingName]: Presentation<TopicSe
     fromText: (state) => state === 'on',
     rows: (info) => (info.protected ? [['protected', 'against deletion and shorter retention']] : []),
   },
+  keepAll: {
+    choices: ['on', 'off'],
+    fromText: (state) => state === 'on',
+    rows: ({ keepAll }) => (keepAll ? [['keep all', 'on; Kafka clients see "compact", but nothing is freed']] : []),
+  },
 };
 
 /** All settings, in the order in which the command line shows them. */

@@ -2,6 +2,7 @@ import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.
 import { refused } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { CreateStreamCommand } from './commands.js';
+import { refusedByKeepAll } from './keep-all.js';
 import { isSameConfig } from './stream-config.js';
 import { viewOf } from '../state/stream-table.js';
 import type { StreamState } from '../state/stream-table.js';
@@ -71,6 +72,8 @@ export function addStream(command: Creation, sharding: Sharding | undefined, con
       streams_max: command.streamsMax,
     });
   }
+  const refusal = refusedByKeepAll(command.name, command.config);
+  if (refusal !== undefined) return refusal;
   const state = newStream(command, sharding, context);
   streams.add(state);
   streams.store(state, context.transaction);

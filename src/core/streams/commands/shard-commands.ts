@@ -9,6 +9,7 @@ import type { ApplyContext } from './apply-context.js';
 import type { CreateShardCommand, DeleteShardCommand, GrowTopicCommand, UpdateShardCommand } from './commands.js';
 import { addStream, decodeCreateStream, encodeCreateStream, keepExisting } from './create-stream.js';
 import { removeStream } from './delete-stream.js';
+import { refusedByKeepAll } from './keep-all.js';
 import { refusedByProtection } from './protection.js';
 import { changedConfig } from './stream-config.js';
 import { viewOf } from '../state/stream-table.js';
@@ -80,13 +81,14 @@ export function applyUpdateShard(command: UpdateShardCommand, context: ApplyCont
   const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
   if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) return overtaken(stream.name);
-  const refusal = refusedByProtection(stream, command);
+  const config = changedConfig(stream.config, command);
+  const refusal = refusedByProtection(stream, command) ?? refusedByKeepAll(stream.name, config);
   if (refusal !== undefined) return refusal;
   const { revision, plannedShards } = command.sharding;
   // Counting the shards of a new topic, and calling off its deletion, are nobody's choice.
   if (hasAnySetting(command) || plannedShards !== stream.sharding?.plannedShards) stream.isAutomatic = undefined;
   if (revision !== command.expectedRevision) stream.isClosed = undefined;
-  stream.config = changedConfig(stream.config, command);
+  stream.config = config;
   stream.sharding = command.sharding;
   context.streams.store(stream, context.transaction);
   return { type: 'stream-updated', stream: viewOf(stream) };

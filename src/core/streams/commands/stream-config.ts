@@ -25,11 +25,11 @@ export function isSameConfig(left: StreamConfig, right: StreamConfig): boolean {
   return names.every((name) => (left[name] || undefined) === (right[name] || undefined));
 }
 
-type GroupedField = Exclude<keyof LaterConfigFields, 'protected'>;
+type GroupedField = Exclude<keyof LaterConfigFields, 'protected' | 'keepAll'>;
 
 /**
  * The optional fields of a header, in their stored order, each with the first setting of its group. A group is written whole, and
- * needs the feature level of that setting. The mark of an automatic creation follows them, and then the protection.
+ * needs the feature level of that setting. The mark of an automatic creation follows them, then the protection, and then `keepAll`.
  */
 const groupOfField: Readonly<Record<GroupedField, TopicSettingName>> = {
   indexDisabled: 'indexDisabled',
@@ -53,6 +53,10 @@ export function encodeOptionalConfig(command: StreamsCommand, level: number): re
   const change = 'config' in command ? changedConfig(command.config, {}) : command;
   const grouped = optionalFields.map((field) => change[field] ?? null);
   const isAutomatic = 'config' in command && command.isAutomatic === true;
+  if (change.keepAll !== undefined) {
+    requireSettingLevel('keepAll', level);
+    return [...grouped, isAutomatic, change.protected ?? null, change.keepAll];
+  }
   if (change.protected !== undefined) {
     requireSettingLevel('protected', level);
     return [...grouped, isAutomatic, change.protected];
@@ -80,7 +84,9 @@ export function withOptionalConfig(command: StreamsCommand, header: HeaderReader
   const [rateLimit, rateShares] = header.isAtEnd ? [] : [header.optionalInteger(), header.optionalInteger()];
   const grouped = { indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit, rateShares };
   const isAutomatic = !header.isAtEnd && header.boolean();
-  const change: LaterConfigFields = { ...grouped, protected: header.isAtEnd ? undefined : header.boolean() };
+  const isProtected = header.isAtEnd ? undefined : header.optionalBoolean();
+  const keepAll = header.isAtEnd ? undefined : header.boolean();
+  const change: LaterConfigFields = { ...grouped, protected: isProtected, keepAll };
   if (!('config' in command)) return { ...command, ...change };
   return { ...command, config: changedConfig(command.config, change), ...(isAutomatic && { isAutomatic }) };
 }

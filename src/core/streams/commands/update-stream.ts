@@ -3,6 +3,7 @@ import { hasAnySetting } from '../../../lib/base/topic-settings.js';
 import { fencingMismatch, isShard, shardClosed, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { UpdateStreamCommand } from './commands.js';
+import { refusedByKeepAll } from './keep-all.js';
 import { refusedByProtection } from './protection.js';
 import { changedConfig } from './stream-config.js';
 import { viewOf } from '../state/stream-table.js';
@@ -38,12 +39,13 @@ export function applyUpdateStream(command: UpdateStreamCommand, context: ApplyCo
   if (command.expectedFencingToken !== undefined && command.expectedFencingToken !== stream.fencingToken) {
     return fencingMismatch(stream);
   }
-  const refusal = refusedByProtection(stream, command);
+  const config = changedConfig(stream.config, command);
+  const refusal = refusedByProtection(stream, command) ?? refusedByKeepAll(stream.name, config);
   if (refusal !== undefined) return refusal;
   if (hasAnySetting(command) && stream.sharding !== undefined) return isShard(stream, 'update');
   if (stream.isClosed) return shardClosed(stream);
   stream.isAutomatic = undefined;
-  stream.config = changedConfig(stream.config, command);
+  stream.config = config;
   stream.fencingToken = command.fencingToken ?? stream.fencingToken;
   context.streams.store(stream, context.transaction);
   return { type: 'stream-updated', stream: viewOf(stream) };

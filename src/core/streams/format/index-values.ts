@@ -28,6 +28,8 @@ const flaggedVersion = 8;
 const protectedVersion = 9;
 /** The layout for a stream with a keyed writer; since feature level 5. It is version 9, then a flag for that. */
 const keyedVersion = 10;
+/** The layout for a stream that keeps every record; since feature level 5. It is version 10, then a flag for that. */
+const keepAllVersion = 11;
 /** The layout for a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
 const checkpointedVersion = 2;
 const withProducer = 1;
@@ -225,13 +227,14 @@ const versionOfSetting: Readonly<Record<TopicSettingName, number>> = {
   localBytes: tieredVersion,
   rateLimit: limitedVersion,
   protected: protectedVersion,
+  keepAll: keepAllVersion,
 };
 
 /** Returns the oldest version that can hold the value. */
 function layoutOf({ config, sharding, forks, isAutomatic, isClosed, isKeyed }: StreamValue): number {
-  if (isKeyed) return keyedVersion;
   let layout = sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
   if (isAutomatic || isClosed) layout = flaggedVersion;
+  if (isKeyed) layout = keyedVersion;
   for (const name of topicSettingNames) if (config[name]) layout = Math.max(layout, versionOfSetting[name]);
   return layout;
 }
@@ -251,6 +254,7 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   const flags: (boolean | undefined)[] = layout >= flaggedVersion ? [value.isAutomatic, value.isClosed] : [];
   if (layout >= protectedVersion) flags.push(value.config.protected);
   if (layout >= keyedVersion) flags.push(value.isKeyed);
+  if (layout >= keepAllVersion) flags.push(value.config.keepAll);
   const writer = new LayoutWriter(layout, length + flags.length)
     .uint64(value.epoch)
     .uint64(value.createdMs)
@@ -286,7 +290,7 @@ function limitsOf(config: StreamConfig, layout: number): number[] {
 
 export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const stored = bytes[0] ?? version;
-  const layout = stored > version && stored <= keyedVersion ? stored : version;
+  const layout = stored > version && stored <= keepAllVersion ? stored : version;
   const reader = new LayoutReader('stream', bytes, layout);
   const value = {
     epoch: reader.uint64(),
@@ -316,8 +320,9 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   };
   const protection = layout >= protectedVersion && decodeFlag(reader) && { protected: true };
   const keyed = layout >= keyedVersion && decodeFlag(reader) && { isKeyed: true as const };
+  const keeping = layout >= keepAllVersion && decodeFlag(reader) && { keepAll: true };
   reader.end();
-  return { ...value, config: { ...config, ...protection }, forks, ...sharded, ...flags, ...keyed };
+  return { ...value, config: { ...config, ...protection, ...keeping }, forks, ...sharded, ...flags, ...keyed };
 }
 
 function decodeOptionalConfig(reader: LayoutReader, layout: number): Partial<LaterConfigFields> {
@@ -326,7 +331,7 @@ function decodeOptionalConfig(reader: LayoutReader, layout: number): Partial<Lat
   const timeZone = reader.text();
   const [localAgeMs, localBytes] = layout >= tieredVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
   const [rateLimit, rateShares] = layout >= limitedVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
-  return withoutUnset<Omit<LaterConfigFields, 'protected'>>({
+  return withoutUnset<Omit<LaterConfigFields, 'protected' | 'keepAll'>>({
     indexDisabled,
     time,
     timeZone,

@@ -15,7 +15,7 @@ export const freeSpaceAction =
 
 const obstacles: Readonly<Record<ShareObstacle, { readonly why: string; readonly action: string }>> = {
   NOTHING_DELETABLE: {
-    why: 'the rest is younger than retention.diskMinAgeMs, or in topics that are protected, held or have local limits',
+    why: 'the rest is younger than retention.diskMinAgeMs, or in topics that are protected or held, keep all records, or have local limits',
     action:
       'Enlarge the disk, or limit the senders. Otherwise lower that age, or the retention or the local limits of those topics.',
   },

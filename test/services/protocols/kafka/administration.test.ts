@@ -70,7 +70,7 @@ test('AlterConfigs replaces the retention, and IncrementalAlterConfigs changes w
     await alter(client, [shorter], {}, true),
     await alter(client, [['cleanup.policy', 'delete', append]]),
     await alter(client, [['cleanup.policy', 'compact', subtract]]),
-    await alter(client, [shorter, ['cleanup.policy', 'compact', append]]),
+    await alter(client, [shorter, ['cleanup.policy', 'shrink', append]]),
     await alter(client, [['cleanup.policy', 'delete', subtract]]),
     await alter(client, [['retention.ms', '1', append]]),
     await alter(client, [['retention.ms', 'soon', set]]),

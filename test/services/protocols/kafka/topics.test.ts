@@ -168,7 +168,7 @@ test('each topic has an id of its own, by which it is described and deleted', as
 test('CreateTopics refuses what it cannot do, and says why', async () => {
   const client = await (await startKafkaNode()).connect();
   const cases = [
-    [{ configs: [{ name: 'cleanup.policy', value: 'compact' }] }, ErrorCode.invalidConfig, 'can only be delete'],
+    [{ configs: [{ name: 'cleanup.policy', value: 'shrink' }] }, ErrorCode.invalidConfig, 'delete, compact or both'],
     [{ configs: [{ name: 'retention.ms', value: 'soon' }] }, ErrorCode.invalidConfig, 'whole number'],
     [{ configs: [{ name: 'retension.ms', value: '1' }] }, ErrorCode.invalidConfig, '"retension.ms" is not supported'],
     [{ numPartitions: 0 }, ErrorCode.invalidPartitions, 'at least 1'],

@@ -8,13 +8,14 @@ import {
 } from '../../../../lib/base/topic-settings.js';
 import type { LocalLimitSettings, TopicSettings, TopicSettingsWith } from '../../../../lib/base/topic-settings.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
+import { changeForPolicy, itemsOf, policyName, policyOf } from './cleanup-policy.js';
 import { asRetention, noLimits, shownLimit, switched, switchName } from './tier-configs.js';
 import type { Configuration } from '../../../../server/config/index.js';
 
 type KafkaSettingName = TopicSettingsWith<{ kafkaConfig: string }>;
 
 /** The settings of a topic that have a Kafka config. */
-export type KafkaSettings = TopicSettings<KafkaSettingName>;
+export type KafkaSettings = TopicSettings<KafkaSettingName | 'keepAll'>;
 
 const kafkaSettingNames = topicSettingNames.filter(
   (name): name is KafkaSettingName => topicSettings[name].kafkaConfig !== undefined,
@@ -23,15 +24,21 @@ const kafkaSettingNames = topicSettingNames.filter(
 const isLocalLimit = (setting: KafkaSettingName): setting is keyof LocalLimitSettings =>
   localLimitNames.some((name) => name === setting);
 
-/** These configs tune how Kafka stores and replicates, and tools set them out of habit. */
+/** These configs tune how Kafka stores, compacts and replicates, and tools set them out of habit. */
 const ignored = new Set([
+  'compression.gzip.level',
+  'compression.lz4.level',
   'compression.type',
+  'compression.zstd.level',
   'delete.retention.ms',
   'file.delete.delay.ms',
   'flush.messages',
   'flush.ms',
   'index.interval.bytes',
+  'max.compaction.lag.ms',
   'max.message.bytes',
+  'min.cleanable.dirty.ratio',
+  'min.compaction.lag.ms',
   'min.insync.replicas',
   'preallocate',
   'segment.bytes',
@@ -42,10 +49,7 @@ const ignored = new Set([
 ]);
 
 /** Each of these configs can have only the given value. */
-const fixed = new Map([
-  ['cleanup.policy', 'delete'],
-  ['message.timestamp.type', 'CreateTime'],
-]);
+const fixed = new Map([['message.timestamp.type', 'CreateTime']]);
 
 const operations = { set: 0, delete: 1, append: 2, subtract: 3 };
 
@@ -58,8 +62,8 @@ export interface KafkaConfigChange {
 }
 
 /** Returns all settings, for AlterConfigs. A setting that the configs omit has no limit. @throws KafkaRefusal */
-export function allSettingsOf(configs: readonly KafkaConfigChange[]): KafkaSettings {
-  return { ...noLimits, ...newTopicSettingsOf(configs, noLimits) };
+export function allSettingsOf(configs: readonly KafkaConfigChange[], present: KafkaSettings): KafkaSettings {
+  return { ...noLimits, ...changeForPolicy(null, present), ...newTopicSettingsOf(configs, noLimits) };
 }
 
 /** Returns the settings of a new topic, whose local limits are left to the server's `defaults`. @throws KafkaRefusal */
@@ -69,36 +73,44 @@ export function newTopicSettingsOf(configs: readonly KafkaConfigChange[], defaul
 }
 
 /** Returns only the settings that the configs name. @throws KafkaRefusal */
-export function changedSettingsOf(configs: readonly KafkaConfigChange[], present: LocalLimitSettings): KafkaSettings {
+export function changedSettingsOf(configs: readonly KafkaConfigChange[], present: KafkaSettings): KafkaSettings {
   const change: Partial<Record<KafkaSettingName, number>> = {};
   let switchValue: string | null | undefined;
+  let policy: string | null | undefined;
   for (const config of configs) {
     const { name } = config;
-    const value = valueAfter(config);
+    const value = valueAfter(config, policy ?? policyOf(present));
     const setting = kafkaSettingNames.find((each) => topicSettings[each].kafkaConfig === name);
     if (setting !== undefined)
       change[setting] = isLocalLimit(setting) && value === `${asRetention}` ? 0 : limitOf(name, value);
     else if (name === switchName) switchValue = value;
+    else if (name === policyName) policy = value;
     else if (value !== null && !ignored.has(name) && fixed.get(name) !== value) throw unsupported(name);
   }
-  return { ...change, ...switched(switchValue, change, present) };
+  return { ...change, ...switched(switchValue, change, present), ...changeForPolicy(policy, present) };
 }
 
-/** The only list is `cleanup.policy`, which stays `delete`. */
-function valueAfter({ name, value, configOperation = operations.set }: KafkaConfigChange): string | null {
+/** @param policy the present `cleanup.policy`, which is the only list */
+function valueAfter(
+  { name, value, configOperation = operations.set }: KafkaConfigChange,
+  policy: string,
+): string | null {
   if (configOperation === operations.set) return value;
   if (configOperation === operations.delete) return null;
   if (configOperation !== operations.append && configOperation !== operations.subtract) {
     throw new KafkaRefusal(ErrorCode.invalidRequest, `there is no operation ${configOperation} on a config`);
   }
-  if (name !== 'cleanup.policy') {
+  if (name !== policyName) {
     throw new KafkaRefusal(
       ErrorCode.invalidConfig,
       `${JSON.stringify(name.slice(0, 100))} is not a list; set or delete it`,
     );
   }
-  if (configOperation === operations.append) return value;
-  return value?.includes('delete') ? '' : null;
+  if (value === null) return policy;
+  if (configOperation === operations.append) return `${policy},${value}`;
+  return itemsOf(policy)
+    .filter((item) => !itemsOf(value).includes(item))
+    .join(',');
 }
 
 function unsupported(name: string): KafkaRefusal {
@@ -159,7 +171,8 @@ export function configsOf({ limits }: Configuration, replicas: number, settings:
     entry('min.insync.replicas', Math.floor(replicas / 2) + 1, sources.default),
     entry(switchName, isTiered(settings), isTiered(settings) ? sources.topic : sources.default),
   ].sort((left, right) => (left.name < right.name ? -1 : 1));
-  return [...[...fixed].map(([name, value]) => entry(name, value, sources.default)), ...variable];
+  const policy = entry(policyName, policyOf(settings), settings.keepAll ? sources.topic : sources.default);
+  return [policy, ...[...fixed].map(([name, value]) => entry(name, value, sources.default)), ...variable];
 }
 
 function settingEntry(name: KafkaSettingName, settings: KafkaSettings): ConfigEntry {

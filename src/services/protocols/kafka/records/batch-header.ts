@@ -102,20 +102,23 @@ function readSequence(batch: Buffer): Sequence | undefined {
 export interface WrittenBatch {
   readonly baseOffset: number;
   readonly leaderEpoch: number;
+  readonly codec: number;
   readonly recordCount: number;
+  /** The offsets that the batch covers, with those of omitted records. The client fetches on after them. */
+  readonly offsetCount: number;
   readonly baseTimestamp: number;
   readonly maxTimestamp: bigint;
 }
 
-/** Completes an uncompressed batch whose records are in place. The batch gets no producer id. */
+/** Completes a batch whose records are in place. The batch gets no producer id. */
 export function writeKafkaHeader(batch: Buffer, written: WrittenBatch): void {
   batch.fill(0xff, 0, kafkaHeaderBytes);
   batch.writeBigInt64BE(BigInt(written.baseOffset), at.baseOffset);
   batch.writeInt32BE(batch.length - at.leaderEpoch, at.length);
   batch.writeInt32BE(written.leaderEpoch, at.leaderEpoch);
   batch.writeUInt8(magic, at.magic);
-  batch.writeInt16BE(0, at.attributes);
-  batch.writeInt32BE(written.recordCount - 1, at.lastOffsetDelta);
+  batch.writeInt16BE(written.codec, at.attributes);
+  batch.writeInt32BE(written.offsetCount - 1, at.lastOffsetDelta);
   batch.writeBigInt64BE(BigInt(written.baseTimestamp), at.baseTimestamp);
   batch.writeBigInt64BE(written.maxTimestamp, at.maxTimestamp);
   batch.writeInt32BE(written.recordCount, at.recordCount);

@@ -13,7 +13,10 @@ export function deleteRecordsHandler(parts: KafkaParts): Handler {
   return handler(deleteRecordsApi, async (request, call) => ({
     topics: await eachPartition(parts, call, request.topics, async (name, { offset }, context) => {
       if (offset < highWatermark) throw new KafkaRefusal(ErrorCode.offsetOutOfRange);
-      const deleteBeforeSeq = offset === highWatermark ? (await currentState(api, name, context)).nextSeq : offset;
+      const { nextSeq, keepsAll } = await currentState(api, name, context);
+      // Kafka refuses this too, because the oldest record may hold the present value of its key.
+      if (keepsAll) throw new KafkaRefusal(ErrorCode.policyViolation);
+      const deleteBeforeSeq = offset === highWatermark ? nextSeq : offset;
       return { lowWatermark: (await api.call('UpdateStream', { name, deleteBeforeSeq }, context)).stream?.firstSeq };
     }),
   }));

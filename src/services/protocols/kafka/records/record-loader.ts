@@ -39,6 +39,8 @@ export const shardTimeoutMs = 5000;
 const usualCompression = 4;
 const sizesMax = 20_000;
 const damageLogMs = 60_000;
+/** With this version of Fetch, a client declares that it can read zstd. */
+const zstdVersion = 10;
 
 export class RecordLoader {
   readonly #parts: KafkaParts;
@@ -117,9 +119,10 @@ export class RecordLoader {
       loaded = await this.#readAll(ready, attempt, reserved, call);
       if (loaded.length === 0) return undefined;
       const partitions = loaded.map(({ partition }) => partition);
+      const compresses = this.#parts.configuration.kafka.compressFetches && call.version >= zstdVersion;
       batches = await this.#parts.workers.run<FetchJob, KafkaBatches>(
         { name: 'kafka-fetch' },
-        { partitions, bytesMax: attempt.bytesMax, firstBatchBytesMax: attempt.firstBatchBytesMax },
+        { partitions, bytesMax: attempt.bytesMax, firstBatchBytesMax: attempt.firstBatchBytesMax, compresses },
         partitions.map(({ payloads }) => payloads.buffer),
       );
     } finally {
@@ -190,13 +193,13 @@ export class RecordLoader {
 
   #handOut(loaded: readonly Loaded[], { bytes, partitions: ranges }: KafkaBatches, call: KafkaCall): void {
     if (this.#recordBytes.size >= sizesMax) this.#recordBytes.clear();
-    ranges.forEach(({ start, end, recordCount, damage }, index) => {
+    ranges.forEach(({ start, end, recordCount, offsetCount, uncompressedBytes, damage }, index) => {
       const { wanted, shard, page } = loaded[index] as Loaded;
       const { stream } = shard;
       if (damage !== undefined) return this.#failDamaged(wanted, stream, new LogboomError('DATA_CORRUPT', damage));
       wanted.records = bytes.subarray(start, end);
-      this.#prefetched.keep(call, shard, page, wanted.offset + recordCount);
-      if (recordCount > 0) this.#recordBytes.set(stream, (end - start) / recordCount);
+      this.#prefetched.keep(call, shard, page, wanted.offset + offsetCount);
+      if (recordCount > 0) this.#recordBytes.set(stream, uncompressedBytes / recordCount);
     });
   }
 
@@ -263,5 +266,12 @@ function pack(
   }
   const payloads = Buffer.allocUnsafeSlow(end);
   pieces.forEach((piece, index) => payloads.set(piece, batches[index - 1]?.end ?? 0));
-  return { offset, leaderEpoch: currentEpoch(shard.leaderEpochs), bytesMax, batches, payloads };
+  return {
+    offset,
+    leaderEpoch: currentEpoch(shard.leaderEpochs),
+    bytesMax,
+    omitsErased: shard.keepsAll,
+    batches,
+    payloads,
+  };
 }

@@ -23,6 +23,8 @@ export interface KafkaShardState {
   readonly storedBytes: number;
   /** The LSN of the shard's last erasure. */
   readonly erasedLsn: number | undefined;
+  /** Kafka clients know the topic as compacted. */
+  readonly keepsAll: boolean;
   /** A replica that has applied this LSN is at least as new as this state. */
   readonly lsn: number;
 }
@@ -52,6 +54,7 @@ export async function currentState(
     nextSeq,
     storedBytes,
     erasedLsn,
+    keepsAll: stream.config?.keepAll === true,
     lsn: appliedLsn,
   };
 }

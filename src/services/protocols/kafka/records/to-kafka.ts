@@ -1,12 +1,13 @@
-/** Turns stored batches into one uncompressed Kafka batch for each partition, in a worker thread. from-kafka.ts has the layout. */
+/** Turns stored batches into one Kafka batch for each partition, in a worker thread. from-kafka.ts has the layout. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from '../../../../lib/base/varint.js';
 import { ByteBuffer, scratchAllocator } from '../../../../lib/base/byte-buffer.js';
 import { Codec } from '../../../../lib/base/ports/compressor.js';
 import { isErasedRecord } from '../../../../lib/records/erased.js';
 import { RecordReader, visitAttributes, type AttributeVisitor } from '../../../../lib/records/reader.js';
-import { decompressRecordSet } from '../../../../lib/zstd/sync.js';
+import { compressZstd, decompressRecordSet } from '../../../../lib/zstd/sync.js';
 import { kafkaHeaderBytes, writeKafkaHeader } from './batch-header.js';
+import { zstdCodec } from './codecs.js';
 import { isSame, reserved, reservedOf, trueText } from './reserved-names.js';
 
 export interface FetchedBatch {
@@ -26,6 +27,8 @@ export interface FetchedPartition {
   /** The shard's current leader epoch. Records from before a restore get it too, because they are valid in it. */
   readonly leaderEpoch: number;
   readonly bytesMax: number;
+  /** Readers of a compacted topic expect gaps, and fail on a record without a key. */
+  readonly omitsErased?: boolean;
   readonly batches: readonly FetchedBatch[];
   readonly payloads: Uint8Array<ArrayBuffer>;
 }
@@ -38,6 +41,8 @@ export interface FetchJob {
    * decompress all of it. Only the first record may exceed this limit too.
    */
   readonly firstBatchBytesMax: number;
+  /** Whether batches are compressed with zstd, where that makes them smaller. */
+  readonly compresses?: boolean;
 }
 
 /** A range of `bytes`, which is empty if no record fits. */
@@ -45,6 +50,9 @@ interface Written {
   readonly start: number;
   readonly end: number;
   readonly recordCount: number;
+  /** The offsets that the range covers, with those of omitted records. */
+  readonly offsetCount: number;
+  readonly uncompressedBytes: number;
   /** The error message, if the batch at the fetch offset is damaged. */
   readonly damage: string | undefined;
 }
@@ -63,13 +71,13 @@ export function toKafka(job: FetchJob): KafkaBatches {
   return { bytes: out.written, partitions: written };
 }
 
-/** Writes the records that fit. They have no gap, so the next fetch goes on with the rest. */
+/** Writes the records that fit. The next fetch goes on with the rest. */
 function writePartition(
   out: ByteBuffer,
-  { offset, leaderEpoch, bytesMax, batches, payloads }: FetchedPartition,
+  { offset, leaderEpoch, bytesMax, omitsErased = false, batches, payloads }: FetchedPartition,
   job: FetchJob,
 ): Written {
-  const writer = new BatchWriter(out);
+  const writer = new BatchWriter(out, omitsErased);
   const endMax = Math.min(writer.start + bytesMax, job.bytesMax);
   let damage: string | undefined;
   let start = 0;
@@ -84,10 +92,12 @@ function writePartition(
   } catch (error) {
     if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
     // The records before a damaged batch are returned, and the next fetch begins with that batch.
-    if (writer.recordCount === 0) damage = error.message;
+    if (writer.offsetCount === 0) damage = error.message;
   }
-  const recordCount = writer.finish(offset, leaderEpoch);
-  return { start: writer.start, end: out.length, recordCount, damage };
+  const uncompressedBytes = out.length - writer.start;
+  writer.finish(offset, leaderEpoch, job.compresses === true);
+  const { recordCount, offsetCount } = writer;
+  return { start: writer.start, end: out.length, recordCount, offsetCount, uncompressedBytes, damage };
 }
 
 // These buffers can be shared, because a thread has one batch open at a time.
@@ -104,11 +114,14 @@ const erasedHeader = Buffer.from('logboom.erased');
 const zigzag = (value: number): number => (value < 0 ? -2 * value - 1 : 2 * value);
 const nullLength = zigzag(-1);
 const lengthBytesMax = 5;
+const noTimestamp = -1;
 
 class BatchWriter implements AttributeVisitor {
   readonly start: number;
   recordCount = 0;
+  offsetCount = 0;
   readonly #out: ByteBuffer;
+  readonly #omitsErased: boolean;
   #baseMs = 0;
   #maxMs = -Infinity;
   /** The greatest of the timestamps that are stored in attributes. */
@@ -119,8 +132,9 @@ class BatchWriter implements AttributeVisitor {
   #isValueNull = false;
   #exactMs: bigint | undefined;
 
-  constructor(out: ByteBuffer) {
+  constructor(out: ByteBuffer, omitsErased: boolean) {
     this.#out = out;
+    this.#omitsErased = omitsErased;
     this.start = out.length;
     out.reserve(kafkaHeaderBytes);
     out.length += kafkaHeaderBytes;
@@ -129,22 +143,36 @@ class BatchWriter implements AttributeVisitor {
   /** Returns false if a record did not fit. */
   addAll(batch: FetchedBatch, recordSet: Buffer, endMax: number): boolean {
     records.open(recordSet, batch.codec === Codec.zstdLabels, batch.recordCount);
-    while (records.next(batch.skip)) if (!this.#add(batch, recordSet, endMax)) return false;
+    while (records.next(batch.skip)) {
+      const isOmitted = this.#omitsErased && isErasedRecord(recordSet, records.start, records.end);
+      if (!isOmitted && !this.#add(batch, recordSet, endMax)) return false;
+      this.offsetCount += 1;
+    }
     return true;
   }
 
-  finish(baseOffset: number, leaderEpoch: number): number {
-    const { recordCount } = this;
+  /** A batch of omitted records is sent empty, as after Kafka's compaction, so that the client moves past them. */
+  finish(baseOffset: number, leaderEpoch: number, compresses: boolean): void {
+    const { recordCount, offsetCount } = this;
     const out = this.#out;
-    if (recordCount === 0) {
+    if (offsetCount === 0) {
       out.length = this.start;
-      return 0;
+      return;
     }
+    if (recordCount === 0) this.#baseMs = this.#maxMs = noTimestamp;
+    const codec = compresses && this.#compress() ? zstdCodec : 0;
     const exact = this.#maxExactMs;
     const maxTimestamp = exact !== undefined && exact > this.#maxMs ? exact : BigInt(this.#maxMs);
     const batch = out.bytes.subarray(this.start, out.length);
-    writeKafkaHeader(batch, { baseOffset, leaderEpoch, recordCount, baseTimestamp: this.#baseMs, maxTimestamp });
-    return recordCount;
+    writeKafkaHeader(batch, {
+      baseOffset,
+      leaderEpoch,
+      codec,
+      recordCount,
+      offsetCount,
+      baseTimestamp: this.#baseMs,
+      maxTimestamp,
+    });
   }
 
   attribute(bytes: Buffer, nameStart: number, nameEnd: number, start: number, end: number): void {
@@ -152,6 +180,17 @@ class BatchWriter implements AttributeVisitor {
     if (name !== undefined && this.#takeReserved(name, bytes, nameStart + name.length, nameEnd, start, end)) return;
     this.#beginHeader(bytes, nameStart, nameEnd);
     writeBytes(headers, bytes, start, end);
+  }
+
+  /** Replaces the records by their compressed form, and returns true, if that is smaller. */
+  #compress(): boolean {
+    const out = this.#out;
+    const start = this.start + kafkaHeaderBytes;
+    const compressed = compressZstd(out.bytes.subarray(start, out.length));
+    if (start + compressed.length >= out.length) return false;
+    out.bytes.set(compressed, start);
+    out.length = start + compressed.length;
+    return true;
   }
 
   #add(batch: FetchedBatch, recordSet: Buffer, endMax: number): boolean {
@@ -167,7 +206,7 @@ class BatchWriter implements AttributeVisitor {
     const length =
       1 +
       (typeof timeDelta === 'number' ? varintBytes(timeDelta) : bigVarintBytes(timeDelta)) +
-      varintBytes(zigzag(this.recordCount)) +
+      varintBytes(zigzag(this.offsetCount)) +
       key.length +
       varintBytes(valueLength) +
       valueBytes +
@@ -182,7 +221,7 @@ class BatchWriter implements AttributeVisitor {
     let at = writeVarint(bytes, out.length, zigzag(length));
     bytes[at++] = 0;
     at = typeof timeDelta === 'number' ? writeVarint(bytes, at, timeDelta) : writeBigVarint(bytes, at, timeDelta);
-    out.length = writeVarint(bytes, at, zigzag(this.recordCount));
+    out.length = writeVarint(bytes, at, zigzag(this.offsetCount));
     out.append(key);
     out.length = writeVarint(bytes, out.length, valueLength);
     out.copy(recordSet, valueStart, valueEnd);

@@ -1,6 +1,6 @@
 /** Kafka's record batches, written and read in the plainest way. It shares no code with the listener. */
 import { gzipSync } from 'node:zlib';
-import { compress as zstd } from '@cloudpss/zstd/wasm';
+import { compress as zstd, decompress as unzstd } from '@cloudpss/zstd/wasm';
 import { crc32c } from '@node-rs/crc32';
 import { compressFrameSync } from 'lz4-napi';
 import { compressSync as snappy } from 'snappy';
@@ -103,23 +103,30 @@ export interface ReadRecord extends KafkaRecord {
   readonly offset: number;
 }
 
-/** Of uncompressed batches. Throws where a strict client would. */
-export function decodeBatches(bytes: Buffer | null): ReadRecord[] {
+/** By default, a batch must be uncompressed, and have a record at each offset. */
+export interface BatchShape {
+  readonly isZstd?: boolean;
+  readonly mayHaveGaps?: boolean;
+}
+
+/** Throws where a strict client would. */
+export function decodeBatches(bytes: Buffer | null, shape: BatchShape = {}): ReadRecord[] {
   const records: ReadRecord[] = [];
   for (let rest = bytes ?? Buffer.alloc(0); rest.length > 0;) {
     const end = 12 + rest.readInt32BE(8);
-    records.push(...decodeBatch(rest.subarray(0, end)));
+    records.push(...decodeBatch(rest.subarray(0, end), shape));
     rest = rest.subarray(end);
   }
   return records;
 }
 
-function decodeBatch(batch: Buffer): ReadRecord[] {
+function decodeBatch(sent: Buffer, { isZstd, mayHaveGaps }: BatchShape): ReadRecord[] {
   const check = (isRight: boolean, what: string): void => {
     if (!isRight) throw new Error(`the batch has a wrong ${what}`);
   };
-  check(batch.readUInt32BE(17) === crc32c(batch.subarray(21)), 'checksum');
-  check(batch[16] === 2 && batch.readInt16BE(21) === 0, 'format');
+  check(sent.readUInt32BE(17) === crc32c(sent.subarray(21)), 'checksum');
+  check(sent[16] === 2 && sent.readInt16BE(21) === (isZstd ? 4 : 0), 'format');
+  const batch = isZstd ? Buffer.concat([sent.subarray(0, 61), unzstd(sent.subarray(61))]) : sent;
   // Release 0.2.0 has no epochs.
   check(batch.readInt32BE(12) > 0 || batch.readInt32BE(12) === -1, 'leader epoch');
   let at = 61;
@@ -145,8 +152,8 @@ function decodeBatch(batch: Buffer): ReadRecord[] {
     return { offset, key, value, timestamp, headers };
   });
   check(at === batch.length, 'length');
-  check(batch.readInt32BE(23) === records.length - 1, 'last offset delta');
+  check(mayHaveGaps === true || batch.readInt32BE(23) === records.length - 1, 'last offset delta');
   const latest = records.reduce((max, { timestamp }) => (timestamp > max ? timestamp : max), -(2n ** 63n));
-  check(batch.readBigInt64BE(35) === latest, 'greatest timestamp');
+  check(batch.readBigInt64BE(35) === (records.length === 0 ? -1n : latest), 'greatest timestamp');
   return records;
 }

@@ -3,7 +3,7 @@ import { fetchApi, listOffsetsApi, produceApi } from '../../../../../src/service
 import { ErrorCode } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { isSealedRun } from '../../../../support/sealing/sealed-run.js';
 import { decodeBatches, encodeBatch, recordOf } from './batches.js';
-import type { BatchOptions, ReadRecord } from './batches.js';
+import type { BatchOptions, BatchShape, ReadRecord } from './batches.js';
 import type { KafkaClient, RequestInit, ResponseOf } from './kafka-client.js';
 
 type Produced = ResponseOf<typeof produceApi>['responses'][number]['partitionResponses'][number];
@@ -37,6 +37,7 @@ export async function produce(
 export interface FetchOptions extends Omit<RequestInit<typeof fetchApi>, 'topics'> {
   readonly partitionMaxBytes?: number;
   readonly version?: number;
+  readonly shape?: BatchShape;
 }
 
 /** @param offsets by partition */
@@ -44,7 +45,7 @@ export async function fetchAll(
   client: KafkaClient,
   topic: string,
   offsets: readonly number[],
-  { partitionMaxBytes = 2 ** 20, version, ...more }: FetchOptions = {},
+  { partitionMaxBytes = 2 ** 20, version, shape, ...more }: FetchOptions = {},
 ): Promise<Fetched[]> {
   const partitions = offsets.map((fetchOffset, partition) => ({ partition, fetchOffset, partitionMaxBytes }));
   const request = { minBytes: 1, ...more, topics: [{ topic, partitions }] };
@@ -54,7 +55,7 @@ export async function fetchAll(
   // That run holds a read until its records are sealed. On a busy machine the node then tells the client to ask again.
   for (let tries = 0; isSealedRun && tries < 5 && answers.some(isLate); tries += 1) answers = await send();
   return answers.map((answer) => {
-    const read = decodeBatches(answer.records);
+    const read = decodeBatches(answer.records, shape);
     return { ...answer, read, values: read.map(({ value }) => String(value)) };
   });
 }

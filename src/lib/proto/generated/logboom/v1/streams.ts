@@ -171,7 +171,14 @@ export interface StreamConfig {
     | number
     | undefined;
   /** Deleting the topic or its records, and shortening its retention, fail with TOPIC_PROTECTED. Needs feature level 5. */
-  readonly protected?: boolean | undefined;
+  readonly protected?:
+    | boolean
+    | undefined;
+  /**
+   * No retention deletes records, not even that by disk share, and setting one fails with INVALID_ARGUMENT. Kafka clients see this
+   * as cleanup.policy=compact, although nothing is compacted. Needs feature level 5.
+   */
+  readonly keepAll?: boolean | undefined;
 }
 
 export interface Stream {
@@ -1219,6 +1226,7 @@ function createBaseStreamConfig(): StreamConfig {
     localBytes: undefined,
     rateLimit: undefined,
     protected: undefined,
+    keepAll: undefined,
   };
 }
 
@@ -1250,6 +1258,9 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     }
     if (message.protected !== undefined) {
       writer.uint32(72).bool(message.protected);
+    }
+    if (message.keepAll !== undefined) {
+      writer.uint32(80).bool(message.keepAll);
     }
     return writer;
   },
@@ -1339,6 +1350,14 @@ export const StreamConfig: MessageFns<StreamConfig> = {
             message.protected = reader.bool();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.keepAll = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1365,6 +1384,7 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     message.localBytes = object.localBytes ?? undefined;
     message.rateLimit = object.rateLimit ?? undefined;
     message.protected = object.protected ?? undefined;
+    message.keepAll = object.keepAll ?? undefined;
     return message;
   },
 };

@@ -98,7 +98,11 @@ export interface UpdateTopicRequest {
     | number
     | undefined;
   /** As in StreamConfig. The request that lifts the protection cannot also shorten the retention. */
-  readonly protected?: boolean | undefined;
+  readonly protected?:
+    | boolean
+    | undefined;
+  /** As in StreamConfig. To set it on a topic with a retention, set that to 0 in the same request. */
+  readonly keepAll?: boolean | undefined;
 }
 
 export interface UpdateTopicResponse {
@@ -956,6 +960,7 @@ function createBaseUpdateTopicRequest(): UpdateTopicRequest {
     localBytes: undefined,
     rateLimit: undefined,
     protected: undefined,
+    keepAll: undefined,
   };
 }
 
@@ -993,6 +998,9 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     }
     if (message.protected !== undefined) {
       writer.uint32(88).bool(message.protected);
+    }
+    if (message.keepAll !== undefined) {
+      writer.uint32(96).bool(message.keepAll);
     }
     return writer;
   },
@@ -1098,6 +1106,14 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
             message.protected = reader.bool();
             continue;
           }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.keepAll = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1126,6 +1142,7 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     message.localBytes = object.localBytes ?? undefined;
     message.rateLimit = object.rateLimit ?? undefined;
     message.protected = object.protected ?? undefined;
+    message.keepAll = object.keepAll ?? undefined;
     return message;
   },
 };
