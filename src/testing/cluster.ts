@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { LogboomClient } from '../client/index.js';
 import { freePorts } from './free-ports.js';
 import { leaderOf } from './leader.js';
@@ -14,6 +15,7 @@ export interface TestClusterOptions {
 }
 
 const nodesMax = 9;
+const closeWaitMs = 2000;
 
 const directories = new Set<string>();
 // The launcher's handler comes first, and kills the nodes.
@@ -49,10 +51,10 @@ export class TestCluster {
     return node;
   }
 
-  /** Kills the nodes and removes their data. Records that are still pending in `client` are lost. */
+  /** Kills the nodes and removes their data. It closes `client` first. */
   async stop(): Promise<void> {
-    // Closing is not awaited, because pending records would wait for nodes that the test has killed.
-    this.client.close().catch(() => {});
+    // The wait is short, because pending records may wait for nodes that the test has killed.
+    await Promise.race([this.client.close().catch(() => {}), delay(closeWaitMs, undefined, { ref: false })]);
     await Promise.all(this.nodes.map((node) => node.kill()));
     remove(this.directory);
   }

@@ -1,7 +1,9 @@
 /** A test's node loads this first. Test runners end their workers with a signal, which runs no handler that could stop the node. */
 import { isMainThread } from 'node:worker_threads';
 
-const parent = process.ppid;
+// The test names itself, because it may be gone before the node has started. The node's own children watch the node.
+const parent = Number(process.env['LOGBOOM_TEST_PARENT'] ?? process.ppid);
+delete process.env['LOGBOOM_TEST_PARENT'];
 
 if (isMainThread)
   setInterval(() => {

@@ -52,7 +52,7 @@ export class TestNode {
       const nodeFlags = [`--import=${packageFile('dist/testing/end-with-parent.js').href}`];
       this.#process = new LaunchedProcess(logboomCommand(['server', ...this.#flags], nodeFlags), {
         // The import starts the thread pool before bin/logboom.cjs can size it.
-        env: { UV_THREADPOOL_SIZE: '16', ...Object.fromEntries(inherited) },
+        env: { UV_THREADPOOL_SIZE: '16', ...Object.fromEntries(inherited), LOGBOOM_TEST_PARENT: `${process.pid}` },
       });
     }
     await this.#process.untilReady(this.#readyUrl);

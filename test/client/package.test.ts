@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
@@ -99,6 +100,14 @@ test("import and require give the same classes, and all that 'logboom' exports",
   const script = `import('logboom-client').then((imported) => console.log(JSON.stringify(
     Object.keys(imported).filter((name) => imported[name] === require('logboom-client')[name]))))`;
   expect(JSON.parse(await run(project, process.execPath, '-e', script))).toEqual(Object.keys(library).toSorted());
+});
+
+test("its errors are recognized by the copy in 'logboom', which a test's cluster uses", () => {
+  const packed = createRequire(path.join(project, 'any.cjs'))('logboom-client') as typeof library;
+  expect(packed.LogboomError).not.toBe(library.LogboomError);
+  expect(library.isLogboomError(new packed.LogboomError('SEQ_MISMATCH', ''), 'SEQ_MISMATCH')).toBe(true);
+  expect(packed.isClientError(new library.ClientError('CLOSED', ''), 'CLOSED')).toBe(true);
+  expect(packed.isLogboomError(new library.ClientError('CLOSED', ''))).toBe(false);
 });
 
 test.each(['esm.mjs', 'cjs.cjs'])('%s reads and appends compressed batches', (file) => expectCopy(project, file, file));

@@ -7,7 +7,7 @@ import { copyOfLabels, SharedLabels } from './labels.js';
 import type { Labelling, Labels } from './labels.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError, isClientError, decodeResponse } from '../common/errors.js';
-import { bytesOrTextOf, pairsOf, positionOf, wrongType } from '../wire/input.js';
+import { bytesOrTextOf, listOf, pairsOf, positionOf } from '../wire/input.js';
 import { HeaderWriter } from '../wire/request-header.js';
 import { changeMessage } from '../wire/checkpoint-change.js';
 import type { CheckpointChange, CheckpointChangeMessage } from '../wire/checkpoint-change.js';
@@ -56,10 +56,10 @@ const compressBytesMin = 512;
 export async function appendBatch(
   setup: AppendSetup,
   stream: string,
-  records: readonly RecordInput[],
+  given: readonly RecordInput[],
   options: AppendBatchOptions,
 ): Promise<AppendBatchResult> {
-  if (!Array.isArray(records)) throw wrongType('records', 'an array', records);
+  const records = listOf(given, 'records');
   const shared = new SharedLabels(options.labels);
   if (options.checkpoint !== undefined) {
     const kept = records.map(copyOf);

@@ -17,6 +17,9 @@ import type { Reason } from '../../lib/base/errors.js';
 export type ClientErrorCode =
   'UNREACHABLE' | 'CONNECTION_LOST' | 'OUTCOME_UNKNOWN' | 'APPENDER_FULL' | 'CLOSED' | 'PROTOCOL' | 'REFUSED';
 
+/** Like a LogboomError, an error of another copy of the client is recognized by this. */
+const brand: unique symbol = Symbol.for('logboom.ClientError');
+
 /** A failure on the client's side of the API. */
 export class ClientError extends Error {
   override readonly name = 'ClientError';
@@ -26,10 +29,15 @@ export class ClientError extends Error {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
   }
+
+  static {
+    Object.defineProperty(this.prototype, brand, { value: true });
+  }
 }
 
 export function isClientError(error: unknown, code?: ClientErrorCode): error is ClientError {
-  return error instanceof ClientError && (code === undefined || error.code === code);
+  if (typeof error !== 'object' || error === null || !(brand in error)) return false;
+  return code === undefined || (error as Partial<ClientError>).code === code;
 }
 
 /** gRPC itself refuses a method that the server lacks, so the error has a status and no reason. */

@@ -36,10 +36,12 @@ export function bytesOf(value: unknown, field: string): Buffer {
   throw wrongType(field, 'a string or a Uint8Array', value, ArrayBuffer.isView(value) ? undefined : advice);
 }
 
-/** Works like `bytesOf`, but also takes an object that defines its own text, as a Date does. */
+/** Works like `bytesOf`, but also takes an object that defines its own text, as a Date or a database's id does. */
 export function bytesOrTextOf(value: unknown, field: string): Buffer {
-  const hasText: boolean = typeof value === 'object' && value !== null && Symbol.toPrimitive in value;
-  return bytesOf(hasText ? String(value) : value, field);
+  if (typeof value !== 'object' || value === null) return bytesOf(value, field);
+  const inner: unknown = typeof value.valueOf === 'function' ? value.valueOf() : value;
+  if (typeof inner === 'string') return Buffer.from(inner);
+  return bytesOf(Symbol.toPrimitive in value ? Buffer.from(value as string) : value, field);
 }
 
 /** Returns the usual forms as they are, without a copy. @throws TypeError */
@@ -47,9 +49,19 @@ export function textOrBytes(value: unknown, field: string): string | Uint8Array 
   return typeof value === 'string' || value instanceof Uint8Array ? value : bytesOf(value, field);
 }
 
-/** @throws TypeError */
+/** A number counts as its digits, because released clients took an id as a key. @throws TypeError */
 export function keyOf(key: unknown): string | Uint8Array | undefined {
+  if (typeof key === 'number' || typeof key === 'bigint') return String(key);
   return key === undefined || key === null ? undefined : textOrBytes(key, 'key');
+}
+
+/** Takes a Set or a generator too, but no text or bytes, whose items are not meant one by one. @throws TypeError */
+export function listOf<Item>(items: readonly Item[], field: string): readonly Item[] {
+  const given: unknown = items;
+  if (Array.isArray(given)) return items;
+  if (types.isSet(given) || types.isSetIterator(given) || types.isMapIterator(given) || types.isGeneratorObject(given))
+    return [...items];
+  throw wrongType(field, 'an array', given);
 }
 
 /** @throws TypeError for a Map or a list, whose items `Object.entries` would lose or number */

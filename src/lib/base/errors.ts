@@ -15,6 +15,9 @@ export type Reason = keyof typeof errorRegistry;
 /** The details needed to act on an error, which are sent as the metadata of `google.rpc.ErrorInfo`. */
 export type ErrorFacts = Readonly<Record<string, string | number>>;
 
+/** A program can load two copies of the class, from `logboom` and `logboom-client`, so `instanceof` would miss some errors. */
+const brand: unique symbol = Symbol.for('logboom.LogboomError');
+
 /** The class of every expected failure. `message` names the field, the value and the limit, and says what to do next. */
 export class LogboomError extends Error {
   override readonly name = 'LogboomError';
@@ -41,10 +44,15 @@ export class LogboomError extends Error {
   get retryable(): boolean {
     return errorRegistry[this.reason].retryable;
   }
+
+  static {
+    Object.defineProperty(this.prototype, brand, { value: true });
+  }
 }
 
 export function isLogboomError(error: unknown, reason?: Reason): error is LogboomError {
-  return error instanceof LogboomError && (reason === undefined || error.reason === reason);
+  if (typeof error !== 'object' || error === null || !(brand in error)) return false;
+  return reason === undefined || (error as Partial<LogboomError>).reason === reason;
 }
 
 /** Marks an error to say that the request may have been executed, so the caller must not treat it as a refusal. */

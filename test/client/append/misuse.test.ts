@@ -4,6 +4,7 @@ import { runInNewContext } from 'node:vm';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomClient, noLogger } from '../../../src/client/index.js';
 import type { LogRecord } from '../../../src/client/index.js';
+import { keyOf } from '../../../src/client/wire/input.js';
 import { ServedCommands } from '../../cli/served-commands.js';
 
 const served = new ServedCommands(['--partitions=1']);
@@ -76,7 +77,7 @@ describe('a wrong type', () => {
   test('of a key or of shared labels is refused also while the topic has one shard', async () => {
     const { client } = served;
     await client.topics.create('keys');
-    const key = 17 as never;
+    const key = { id: 17 } as never;
     const appender = await client.topicAppender('keys');
     await expect(appender.append({ value: 'x', key })).rejects.toThrow('key must be a string or a Uint8Array');
     await expect(client.topicAppender('keys', { key })).rejects.toThrow('key must be');
@@ -84,6 +85,19 @@ describe('a wrong type', () => {
     const labels = new Map([['a', 'b']]) as never;
     await expect(client.topicAppender('keys', { labels })).rejects.toThrow('labels must be');
     await expect(client.appender('keys', { labels })).rejects.toThrow('labels must be');
+  });
+
+  test('is not what released clients took: a numeric key, an id as an attribute, a Set of records', async () => {
+    const { client } = served;
+    await client.topics.create('taken');
+    const id = { valueOf: () => '65a1' };
+    await client.append('taken', new Set([{ value: 'a', attributes: { id } }, 'b']) as never);
+    const [first, second] = await all(client.readTopic('taken'));
+    expect(JSON.parse(JSON.stringify([first, second]))).toMatchObject([
+      { text: 'a', attributes: [{ key: 'id', value: '65a1' }] },
+      { text: 'b' },
+    ]);
+    expect(keyOf(17)).toBe('17');
   });
 
   test("leaves a checkpoint's writer usable", async () => {
