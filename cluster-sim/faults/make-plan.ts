@@ -274,7 +274,7 @@ function withGrowth(plan: Plan): Plan {
   const maxShards = 3;
   const mayGrow = plan.nodes > 1 && plan.partitions > shards;
   // A draw could leave a long range of seeds without a keyed writer.
-  const growth = { maxShards, ...(mayGrow && plan.seed % 8 === 3 && { keyedAfterMs: random.between(0, 5000) }) };
+  const growth = { maxShards, ...(mayGrow && plan.seed % 8 === 7 && { keyedAfterMs: random.between(0, 5000) }) };
   return {
     ...plan,
     newTopics: { shards, maxShards },

@@ -274,7 +274,6 @@ const refusals: readonly GrpcStatus[] = [
   GrpcStatus.notFound,
   GrpcStatus.failedPrecondition,
   GrpcStatus.permissionDenied,
-  GrpcStatus.unauthenticated,
 ];
 
 /** The client retries an append that has a producer, so any other failure of the last attempt says nothing of earlier ones. */

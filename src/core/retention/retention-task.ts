@@ -227,6 +227,8 @@ export class RetentionTask {
     if (stream === undefined || (await this.isExemptFromShare(stream)) !== false) return undefined;
     const firstSeq = await firstSeqAtCutoff(this.#history, stream, machine.segments.of(streamId), cutoffMs);
     if (firstSeq <= stream.firstSeq || (await this.#keepsRestored(stream))) return undefined;
+    // The setting may have changed during the reads.
+    if (machine.streamById(streamId)?.config.keepAll) return undefined;
     const deletion = { stream: stream.name, firstSeq, records: firstSeq - stream.firstSeq };
     try {
       const proposal = this.#propose({ type: 'set-first-seq', streamId, firstSeq, unlessProtected: true });

@@ -59,6 +59,8 @@ async function deleteRecords(
     throw new LogboomError('SEQ_BEYOND_END', `${name} ends at ${info.nextSeq}, and has no position ${beforeSeq}`);
   const deletes = beforeSeq > info.firstSeq && !info.protected;
   const question = `Delete up to ${formatCount(beforeSeq - info.firstSeq)} of ${plural(recordsIn([info]), 'record')} of ${name}?`;
+  if (deletes && info.keepAll)
+    context.note(`${name} keeps every record, so those before ${beforeSeq} may hold the present value of a key`);
   const notes = deletes ? await prepareDeletion(client, context, options, { question, shards: [info] }) : [];
   const { firstSeq, nextSeq } = await client.streams.deleteBefore(name, beforeSeq, {
     signal,
