@@ -41,7 +41,8 @@ export function bytesOrTextOf(value: unknown, field: string): Buffer {
   if (typeof value !== 'object' || value === null) return bytesOf(value, field);
   const inner: unknown = typeof value.valueOf === 'function' ? value.valueOf() : value;
   if (typeof inner === 'string') return Buffer.from(inner);
-  return bytesOf(Symbol.toPrimitive in value ? Buffer.from(value as string) : value, field);
+  const toPrimitive = (value as { [Symbol.toPrimitive]?: unknown })[Symbol.toPrimitive];
+  return bytesOf(typeof toPrimitive === 'function' ? toPrimitive.call(value, 'string') : value, field);
 }
 
 /** Returns the usual forms as they are, without a copy. @throws TypeError */
