@@ -145,9 +145,11 @@ function calmPlan(seed: number, durationMs: number): Plan {
 function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, 'calm' | 'cluster'>): Plan {
   const random = new RandomStream(seed, 'plan');
   const hasSpares = profile === 'churn' || profile === 'bootstrap' || isAboutSegments(profile);
-  const nodes = nodesOf(random, profile);
+  // A topic grows by itself only where further nodes and partitions can take its shards.
+  const room = profile === 'groups' && hasAutomaticTopic(seed) ? 3 : 1;
+  const nodes = Math.max(room, nodesOf(random, profile));
   const spares = nodes >= 4 && (hasSpares || random.chance(0.5)) ? nodes - 3 : 0;
-  const partitions = random.integer(1, isAboutSegments(profile) ? 2 : 3);
+  const partitions = Math.max(room, random.integer(1, isAboutSegments(profile) ? 2 : 3));
   const lulls = drawLulls(new RandomStream(seed, 'lulls'));
   const all = Array.from({ length: nodes }, (_, index) => index + 1);
   const drawn = {
@@ -266,15 +268,16 @@ function withGroup(plan: Plan): Plan {
   };
 }
 
-/** In odd seeds the group's topic is automatic. Such a topic does not grow with a limit in bytes. */
+const hasAutomaticTopic = (seed: number): boolean => seed % 2 === 1;
+
+/** Makes the group's topic automatic. Such a topic does not grow with a limit in bytes. */
 function withGrowth(plan: Plan): Plan {
-  if (plan.seed % 2 === 0 || plan.group === undefined) return plan;
+  if (!hasAutomaticTopic(plan.seed) || plan.group === undefined) return plan;
   const random = new RandomStream(plan.seed, 'growth plan');
   const shards = random.pick([1, 1, 1, 2]);
   const maxShards = 3;
-  const mayGrow = plan.nodes > 1 && plan.partitions > shards;
   // A draw could leave a long range of seeds without a keyed writer.
-  const growth = { maxShards, ...(mayGrow && plan.seed % 8 === 7 && { keyedAfterMs: random.between(0, 5000) }) };
+  const growth = { maxShards, ...(plan.seed % 8 === 7 && { keyedAfterMs: random.between(0, 5000) }) };
   return {
     ...plan,
     newTopics: { shards, maxShards },
