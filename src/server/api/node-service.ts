@@ -4,6 +4,7 @@ import { ifInTime } from '../../lib/async/if-in-time.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { SystemStream } from '../../lib/base/shards.js';
 import type { DiskSpace } from '../../core/disk-space/disk-space.js';
+import { mayWatch, type Watched } from '../auth/watching.js';
 import type { Configuration } from '../config/index.js';
 import type { Api } from './api.js';
 import type { CallContext } from './common/context.js';
@@ -36,6 +37,11 @@ export interface NodeService<Name extends NodeServiceName> {
   stop(): Promise<void> | void;
 }
 
+/** A finding that names rules or exports. A caller that may not read what they watch gets the fields of `unnamed` instead. */
+export interface NamingFinding extends Finding {
+  readonly naming?: { readonly watched: readonly Watched[]; readonly unnamed: Partial<Finding> };
+}
+
 interface LeaderFindings {
   readonly stream: SystemStream;
   /** The name of the call between nodes. */
@@ -62,13 +68,17 @@ export function serveLeaderFindings(
   const call = serveLeaderCall(cluster, {
     name,
     request: z.null().optional(),
-    answer: z.array(z.custom<Finding>()),
+    answer: z.array(z.custom<NamingFinding>()),
     handle: async () => collect(),
   });
-  return async ({ signal, deadlineUnixMs }) => {
+  return async ({ signal, deadlineUnixMs, caller }) => {
     const partitionId = services.router.partitionOf(stream);
     if (cluster.featureLevel() < featureLevel || cluster.leaders.routeOf(partitionId) === undefined) return [];
     const ms = Math.min(findingsTimeoutMs, Math.max(0, deadlineUnixMs - clock.wallMs()) / 2);
-    return (await ifInTime(clock, { ms, signal }, (limited) => call(partitionId, request, limited))) ?? [];
+    const ask = (limited: AbortSignal): Promise<NamingFinding[]> => call(partitionId, request, limited);
+    const found = await ifInTime(clock, { ms, signal }, ask);
+    return (found ?? []).map(({ naming, ...whole }) =>
+      naming?.watched.some((each) => !mayWatch(caller, each)) ? { ...whole, ...naming.unnamed } : whole,
+    );
   };
 }

@@ -32,6 +32,8 @@ export interface Caller {
   /** Whether the caller has one of the permissions on the stream. A shard has the permissions of its topic. */
   mayOn(stream: string, anyOf: readonly StreamPermission[]): boolean;
   mayOnCluster(anyOf: readonly ClusterPermission[]): boolean;
+  /** Whether the caller may read all that the named token or user may. It is false for one who has left. */
+  readsAllOf?(name: string): boolean;
   /** Call this when the call has completely ended. */
   leave(): void;
 }
@@ -135,6 +137,7 @@ export class TokenAuthenticator implements Authenticator {
       end,
       refuse: (error) => this.#refuse(error, method),
       leave: () => void this.#callers.delete(caller),
+      holdersOf: (name) => this.#holdersOf(name),
     });
     this.#callers.add(caller);
     return caller;
@@ -142,10 +145,16 @@ export class TokenAuthenticator implements Authenticator {
 
   readRightsOf(name: string): ((topic: string) => boolean) | undefined {
     if (this.#table.named(name) === undefined && this.#cluster?.isStale) throw accessUnavailable();
-    const holders = [this.#table.named(name), this.#cluster?.named(name)].filter((holder) => holder !== undefined);
-    if (holders.length === 0 || holders.some((holder) => this.#hasExpired(holder))) return undefined;
+    const holders = this.#holdersOf(name);
     // If the file and the cluster both have the name, neither token may borrow the other's rights.
-    return (topic) => holders.every((holder) => isGranted(holder, topic, ['read']));
+    return holders && ((topic) => holders.every((holder) => isGranted(holder, topic, ['read'])));
+  }
+
+  /** Returns undefined if the name is unknown or has expired, or if only a stale copy has it. */
+  #holdersOf(name: string): Rights[] | undefined {
+    if (this.#table.named(name) === undefined && this.#cluster?.isStale) return undefined;
+    const holders = [this.#table.named(name), this.#cluster?.named(name)].filter((holder) => holder !== undefined);
+    return holders.length === 0 || holders.some((holder) => this.#hasExpired(holder)) ? undefined : holders;
   }
 
   refusalOf(method: string, authorization: string | undefined): LogboomError | undefined {
@@ -236,6 +245,7 @@ interface CallerParts {
   readonly end: (error: LogboomError) => void;
   readonly refuse: (error: LogboomError) => LogboomError;
   readonly leave: () => void;
+  readonly holdersOf: (name: string) => readonly Rights[] | undefined;
 }
 
 /**
@@ -249,12 +259,14 @@ class TokenCaller implements Caller {
   readonly refused: (error: LogboomError) => LogboomError;
   readonly leave: () => void;
   entry: TokenEntry;
+  readonly #holdersOf: CallerParts['holdersOf'];
   /** The permission that the whole call depends on. */
   #condition: { readonly requirement: Requirement; readonly stream: string } | undefined;
   /** Streams on which messages of the session were allowed. */
   readonly #allowed = new Set<string>();
 
-  constructor(digest: Buffer, entry: TokenEntry, { end, refuse, leave }: CallerParts) {
+  constructor(digest: Buffer, entry: TokenEntry, { end, refuse, leave, holdersOf }: CallerParts) {
+    this.#holdersOf = holdersOf;
     this.digest = digest;
     this.entry = entry;
     this.end = end;
@@ -296,6 +308,12 @@ class TokenCaller implements Caller {
 
   mayOnCluster(anyOf: readonly ClusterPermission[]): boolean {
     return this.entry.cluster.some((right) => anyOf.includes(right));
+  }
+
+  readsAllOf(name: string): boolean {
+    const isCovered = ({ streams, rights }: Rights['grants'][number]): boolean =>
+      !rights.includes('read') || streams.every((pattern) => isGranted(this.entry, pattern, ['read']));
+    return name === this.name || (this.#holdersOf(name)?.some(({ grants }) => grants.every(isCovered)) ?? false);
   }
 
   /** Switches to the token's current entry. Returns an error if the call is no longer allowed. */

@@ -7,14 +7,16 @@ import type { CallContext } from '../../server/api/common/context.js';
 import { serveLeaderCall } from '../../server/api/common/leader-call.js';
 import type { OwnedItem, OwnedItems } from '../../server/api/common/owned-items.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
-import { finding, type Finding } from '../../server/api/diagnosis/finding.js';
+import { finding } from '../../server/api/diagnosis/finding.js';
 import {
   serveLeaderFindings,
   type FetchFindings,
+  type NamingFinding,
   type NodeService,
   type NodeServiceParts,
 } from '../../server/api/node-service.js';
 import type { Authenticator, Caller } from '../../server/auth/authenticator.js';
+import { mayWatch, type Watched } from '../../server/auth/watching.js';
 
 const itemSchema = z.object({
   kind: z.string(),
@@ -47,7 +49,11 @@ const invalid = (field: string, message: string): LogboomError =>
 
 export class OwnerService implements NodeService<'OwnerService'> {
   readonly methods: ServiceMethods<'OwnerService'> = {
-    listOwned: async (_, { signal }) => ({ items: (await this.#list(signal)).map(({ item }) => this.#shown(item)) }),
+    listOwned: async (_, { signal, caller }) => ({
+      items: (await this.#list(signal))
+        .filter(({ item }) => mayWatch(caller, this.#watchedBy(item)))
+        .map(({ item }) => this.#shown(item)),
+    }),
     changeOwner: async (...call) => ({ items: await this.#change(...call) }),
   };
 
@@ -95,7 +101,7 @@ export class OwnerService implements NodeService<'OwnerService'> {
         stream,
         name: `${prefix}-owner-findings`,
         featureLevel: fourthFeatureLevel,
-        collect: async () => findingsOf((await items.list(drain)).map((item) => this.#shown(item))),
+        collect: async () => findingsOf((await items.list(drain)).filter((item) => this.#shown(item).ownerLeft)),
       }),
     };
   }
@@ -114,6 +120,15 @@ export class OwnerService implements NodeService<'OwnerService'> {
     return { kind, name, owner, ownerLeft: needsOwner && this.#authenticator.readRightsOf?.(owner) === undefined };
   }
 
+  /** Rules that name no topic read nothing once their owner has left, so an administrator of a few topics may adopt them. */
+  #watchedBy(item: OwnedItem): Watched {
+    return {
+      topics: item.topics,
+      patterns: item.isOpen && !this.#shown(item).ownerLeft ? ['*'] : [],
+      author: item.owner,
+    };
+  }
+
   async #change(
     { owner, newOwner, kind, name }: ChangeOwnerRequest,
     { caller, signal }: CallContext,
@@ -130,14 +145,20 @@ export class OwnerService implements NodeService<'OwnerService'> {
     const chosen = (await this.#list(signal)).filter(
       ({ item }) => item.owner === owner && item.kind === (kind || item.kind) && item.name === (name || item.name),
     );
-    for (const { item } of chosen) requireGivable(item, caller, to, mayRead);
+    for (const { item } of chosen) requireGivable(item, this.#watchedBy(item), caller, to, mayRead);
     for (const { item, source } of to === owner ? [] : chosen) await source.give({ item, to, by: caller.name }, signal);
     return chosen.map(({ item }) => ({ kind: item.kind, name: item.name, owner: to, ownerLeft: false }));
   }
 }
 
 /** The caller must be allowed all that the item will do. Otherwise it could write a rule, and have it read with another's rights. */
-function requireGivable(item: OwnedItem, caller: Caller, to: string, mayRead: (topic: string) => boolean): void {
+function requireGivable(
+  item: OwnedItem,
+  watched: Watched,
+  caller: Caller,
+  to: string,
+  mayRead: (topic: string) => boolean,
+): void {
   const what = `${item.kind} ${JSON.stringify(item.name)}`;
   for (const topic of item.topics) {
     caller.require({ on: 'stream', anyOf: ['read'] }, topic);
@@ -145,23 +166,28 @@ function requireGivable(item: OwnedItem, caller: Caller, to: string, mayRead: (t
     if (!mayRead(topic)) throw invalid('new_owner', `${to} cannot own the ${what} without the read right on ${topic}`);
   }
   // Only a pattern that matches every topic matches `*`.
-  if (!item.isOpen || to === caller.name || caller.mayOn('*', ['read'])) return;
-  const message = `the ${what} read every topic that their owner may, so giving them to another needs the read right on *`;
+  if (!item.isOpen || (to === caller.name && mayWatch(caller, watched)) || caller.mayOn('*', ['read'])) return;
+  const message = `the ${what} read every topic that their owner may, so this change needs the read right on *`;
   throw new LogboomError('PERMISSION_DENIED', message, {
     facts: { token: caller.name ?? '', right: 'read', stream: '*' },
   });
 }
 
-function findingsOf(items: readonly Owned[]): Finding[] {
+function findingsOf(left: readonly OwnedItem[]): NamingFinding[] {
   return consequences.flatMap(({ kind, severity, what }) => {
-    const names = items.filter((item) => item.ownerLeft && item.kind === kind).map(({ name }) => name);
+    const items = left.filter((item) => item.kind === kind);
+    const names = items.map(({ name }) => name);
     if (names.length === 0) return [];
-    return finding({
+    const whole = finding({
       code: 'OWNER_LEFT',
       severity,
       what: `${what}: ${names.slice(0, namedMax).join(', ')}${names.length > namedMax ? ', ...' : ''}`,
       action: '`logboom owner list` shows them, and `logboom owner change OLD NEW` gives them to another.',
       details: { kind, count: String(names.length) },
     });
+    return {
+      ...whole,
+      naming: { watched: items.slice(0, namedMax).map(({ topics }) => ({ topics })), unnamed: { what } },
+    };
   });
 }

@@ -51,7 +51,6 @@ const hec = (...paths: string[]): string[] =>
 const group = { name, rules: [{ alert: 'Seen', expr: selector }] };
 const view = { kind: 'dashboard', name, panels: [{ title: 'Seen', topic: name }] };
 const viewName = `kind=dashboard&name=${name}`;
-const seesRules = ['read', 'cluster-read', 'cluster-admin', 'cluster-alerts'];
 const changesRules = ['cluster-alerts', 'cluster-admin'];
 
 /** The rows run in this order, so a deletion comes after whatever needs the thing. */
@@ -147,15 +146,11 @@ const rows: readonly Row[] = [
     },
   ],
 
-  [
-    'GET',
-    ['/v1/groups', '/v1/groups/:name', '/v1/exports', '/v1/exports/:name'],
-    ['read', 'admin'],
-    { shows: 'web-1"' },
-  ],
+  ['GET', ['/v1/groups', '/v1/groups/:name'], ['read', 'admin'], { shows: 'web-1"' }],
+  ['GET', ['/v1/exports', '/v1/exports/:name'], ['read'], { shows: 'web-1"' }],
   ['POST', '/v1/exports', ['admin'], { also: 'read', body: { name: 'new', topic: name, location: `${lake}/new` } }],
-  ['POST', ['pause', 'resume', 'flush'].map((action) => `/v1/exports/:name/${action}`), ['admin']],
-  ['DELETE', '/v1/exports/:name', ['admin']],
+  ['POST', ['pause', 'resume', 'flush'].map((action) => `/v1/exports/:name/${action}`), ['admin'], { also: 'read' }],
+  ['DELETE', '/v1/exports/:name', ['admin'], { also: 'read' }],
 
   ['GET', ['/v1/alerts', '/prometheus/api/v1/alerts'], ['read'], { shows: 'Seen' }],
   ['POST', '/v1/rules/test', ['read'], { body: { group, start_unix_ms: Date.now() - 60_000 } }],
@@ -164,10 +159,10 @@ const rows: readonly Row[] = [
   [
     'GET',
     ['/v1/rules', '/prometheus/api/v1/rules', ...['', '/:namespace', '/:namespace/:group'].flatMap(ruler)],
-    seesRules,
+    ['read'],
     { shows: 'Seen' },
   ],
-  ['DELETE', '/v1/rules', changesRules, { query: `namespace=${name}` }],
+  ['DELETE', '/v1/rules', changesRules, { also: 'read', query: `namespace=${name}` }],
   ['DELETE', ['/:namespace', '/:namespace/:group'].flatMap(ruler), changesRules, { status: 404 }],
 
   ['POST', '/v1/views', ['read', 'cluster-admin'], { body: { views: [view] } }],

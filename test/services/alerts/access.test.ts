@@ -1,6 +1,7 @@
 /** What rules read and who sees their alerts, on a node with tokens; and the same methods over HTTP and the client library. */
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomClient } from '../../../src/client/index.js';
+import { RuleHealthTracker } from '../../../src/services/alerts/evaluation/health.js';
 import { eventually } from '../../support/patience.js';
 import { startSecuredNode, type TestToken } from '../../support/secured-node.js';
 import { startTestNode } from '../../support/test-node.js';
@@ -42,9 +43,7 @@ test('a rule reads what its author may read now, and its alerts are shown to tho
   const test = await as('author')('TestRule', { group: { rules: [rules[2]!] }, startUnixMs: Date.now() - 60_000 });
   expect(test.firings.map(linesOf)).toEqual([['boom web']]);
   expect(await as('viewer')('ListAlerts', {})).toEqual({ alerts: [], hiddenAlerts: 3 });
-  expect(await statusesOf(as('viewer'))).toMatchObject(
-    rules.map(() => ({ state: 'firing', alerts: [], hiddenAlerts: 1 })),
-  );
+  expect((await as('viewer')('ListRuleGroups', {})).groups).toEqual([]);
   expect(await as('stranger')('ListRuleGroups', {})).toEqual({ groups: [], receivers: [], hiddenReceivers: 0 });
 
   const errors = async (): Promise<string[]> => (await statusesOf(owner)).map(({ lastError }) => lastError);
@@ -53,11 +52,21 @@ test('a rule reads what its author may read now, and its alerts are shown to tho
     expect(await errors()).toEqual(['', expect.stringContaining('may not read the topic web'), '']),
   );
   expect((await alertsOf(owner, 'Named')).map(linesOf)).toEqual([['']]);
+  expect(await as('author')('ListRuleGroups', {})).toMatchObject({ groups: [] });
   await setTokens(others);
   await eventually(async () =>
     expect(await errors()).toEqual(rules.map(() => expect.stringContaining('withdrawn') as string)),
   );
   await append(owner, 'web', ['boom meanwhile']);
+  // A failure becomes a finding only after half a minute.
+  const lasting = vi.spyOn(RuleHealthTracker.prototype, 'lastingProblem').mockReturnValue('It fails.');
+  onTestFinished(() => lasting.mockRestore());
+  const failing = async (call: Call): Promise<string | undefined> =>
+    (await call('Diagnose', {})).findings.find(({ code }) => code === 'ALERT_RULE_FAILING')?.what;
+  await eventually(async () => expect(await failing(owner)).toContain('Named'));
+  expect(await failing(as('viewer'))).toMatch(/^evaluation fails for \d alerting rules?; the token may not read/);
+  expect(JSON.stringify(await as('viewer')('Diagnose', {}))).not.toMatch(/Named|ops\/g/);
+  lasting.mockRestore();
 
   // The rules go on where they stood.
   await setTokens({ ...others, author: reading('renewed', ['web'], 'alerts') });

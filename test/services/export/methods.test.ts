@@ -16,6 +16,7 @@ test("the rights on an export's topic decide, and its group is out of reach", as
       owner: { token: 'owner', grants: [{ streams: '*', rights: ['read', 'admin'] }], cluster: ['admin'] },
       reader: { token: 'reader', grants: [{ streams: 't', rights: ['read'] }] },
       admin: { token: 'admin', grants: [{ streams: 't', rights: ['admin'] }] },
+      both: { token: 'both', grants: [{ streams: 't', rights: ['read', 'admin'] }] },
       other: { token: 'other', grants: [{ streams: 'u', rights: ['read', 'admin'] }], cluster: ['admin'] },
     },
     [`--export-allowed-locations=${root}`],
@@ -39,8 +40,9 @@ test("the rights on an export's topic decide, and its group is out of reach", as
 
   for (const method of ['PauseExport', 'ResumeExport', 'FlushExport', 'DeleteExport'] as const) {
     const reasons = [];
-    for (const token of ['other', 'reader', 'admin']) reasons.push(await reasonOf(as(token)(method, { name: 'e' })));
-    expect(reasons, method).toEqual(['EXPORT_NOT_FOUND', 'PERMISSION_DENIED', 'OK']);
+    for (const token of ['other', 'admin', 'reader', 'both'])
+      reasons.push(await reasonOf(as(token)(method, { name: 'e' })));
+    expect(reasons, method).toEqual(['EXPORT_NOT_FOUND', 'EXPORT_NOT_FOUND', 'PERMISSION_DENIED', 'OK']);
   }
   expect((await as('owner')('ListExports', {})).exports).toEqual([]);
 });

@@ -9,6 +9,7 @@ import { ruleWarnings } from '../evaluation/warnings.js';
 import {
   applyGroups,
   removeRuleGroups,
+  ruleGroupsOf,
   type Application,
   type GroupChange,
   type PlannedGroup,
@@ -17,6 +18,7 @@ import { AlertDraft } from '../state/draft.js';
 import { keys } from '../state/entries.js';
 import type { Starts } from '../state/positions.js';
 import { storeEvaluated } from '../state/ticks.js';
+import { requireToChange } from './access.js';
 import { planGroups, requireNamespace, unstoredRules } from './validation.js';
 
 export async function applyRuleGroups(
@@ -40,7 +42,7 @@ export async function applyRuleGroups(
   const warnings = rules.map((own) =>
     own.flatMap(({ rule }) => (texts.shift() ?? []).map((text) => `${rule.name}: ${text}`)),
   );
-  const changes = await stoppingIfBroken(parts, store(parts, application, dryRun, signal));
+  const changes = await stoppingIfBroken(parts, store(parts, application, dryRun, context));
   return { changes: changes.map((each, index) => ({ ...each, warnings: warnings[index] ?? [] })) };
 }
 
@@ -48,18 +50,26 @@ async function store(
   parts: EngineParts,
   application: Application,
   dryRun: boolean,
-  signal: AbortSignal,
+  { signal, caller }: CallContext,
 ): Promise<GroupChange[]> {
-  const { groups } = application;
+  const { namespace, groups, replace } = application;
+  const names = new Set(groups.map(({ group }) => group.name));
+  const applyTo = (draft: AlertDraft, starts: Starts = {}): GroupChange[] => {
+    for (const stored of ruleGroupsOf(draft.entries, namespace)) {
+      const isNamed = names.has(stored.group.name);
+      if (isNamed || replace) requireToChange(caller, stored, isNamed);
+    }
+    return applyGroups(draft, { ...application, starts });
+  };
   const trial = new AlertDraft(await parts.table.read(signal), nowMsOf(parts), []);
-  const changes = applyGroups(trial, application);
+  const changes = applyTo(trial);
   if (dryRun || trial.isEmpty) return changes;
   // Existing rules need no listing, so they can be edited while a shard is unavailable.
   const hasStarts = (draft: AlertDraft): boolean => draft.finish().has(keys.starts(draft.entries.lastId + 1));
   const hasTicks = hasFourthLevel(parts) && groups.some(({ plans }) => plans.some(({ kind }) => kind === 'metric'));
   for (let starts = hasStarts(trial) ? await startsOf(parts, groups, signal) : undefined; ;) {
     const stored = await change({ ...parts, signal }, (draft) => {
-      const planned = applyGroups(draft, { ...application, starts: starts ?? {} });
+      const planned = applyTo(draft, starts);
       // Without this entry, the first ticks would be lost if this node failed before it stores its progress.
       if (hasTicks && draft.entries.evaluated === undefined) storeEvaluated(draft, () => undefined);
       if (starts !== undefined || !hasStarts(draft)) return planned;
@@ -96,10 +106,14 @@ async function startsOf(
 export async function deleteRuleGroups(
   parts: EngineParts,
   { namespace, group }: messages.DeleteRuleGroupsRequest,
-  { signal }: CallContext,
+  { signal, caller }: CallContext,
 ): Promise<messages.DeleteRuleGroupsResponse> {
   requireNamespace(namespace);
-  const deleted = change({ ...parts, signal }, (draft) => removeRuleGroups(draft, namespace, group));
+  const deleted = change({ ...parts, signal }, (draft) => {
+    for (const stored of ruleGroupsOf(draft.entries, namespace))
+      if (group === '' || group === stored.group.name) requireToChange(caller, stored, group !== '');
+    return removeRuleGroups(draft, namespace, group);
+  });
   return { groups: await stoppingIfBroken(parts, deleted) };
 }
 

@@ -2,17 +2,26 @@
 import { plural } from '../../../lib/base/format.js';
 import { sampleTopic } from '../../../lib/base/shards.js';
 import { finding, type Finding } from '../../../server/api/diagnosis/finding.js';
+import type { NamingFinding } from '../../../server/api/node-service.js';
 import type { AlertEngine } from '../evaluation/engine.js';
 import { isActive, type AlertEntries } from '../state/entries.js';
 import type { Rule } from '../state/rule.js';
+import { watchedBy } from './access.js';
 
 const namedMax = 3;
 
-function about(rules: readonly Rule[], { code, what, action }: Pick<Finding, 'code' | 'what' | 'action'>): Finding[] {
+function about(
+  rules: readonly Rule[],
+  { code, what, action }: Pick<Finding, 'code' | 'what' | 'action'>,
+): NamingFinding[] {
   if (rules.length === 0) return [];
-  const names = [...rules.slice(0, namedMax).map(({ name }) => name), ...(rules.length > namedMax ? ['...'] : [])];
-  const text = `${what} ${plural(rules.length, rules.some(({ isRecording }) => isRecording) ? 'rule' : 'alerting rule')}: ${names.join(', ')}`;
-  return [finding({ code, severity: 'degraded', what: text, action, details: { rules: String(rules.length) } })];
+  const named = rules.slice(0, namedMax);
+  const names = [...named.map(({ name }) => name), ...(rules.length > namedMax ? ['...'] : [])];
+  const text = `${what} ${plural(rules.length, rules.some(({ isRecording }) => isRecording) ? 'rule' : 'alerting rule')}`;
+  const details = { rules: String(rules.length) };
+  const whole = finding({ code, severity: 'degraded', what: `${text}: ${names.join(', ')}`, action, details });
+  const unnamed = { what: `${text}; the token may not read all of their topics` };
+  return [{ ...whole, naming: { watched: named.map(watchedBy), unnamed } }];
 }
 
 export function sampleFindings({ sampleSender }: AlertEngine, { recordings }: AlertEntries): Finding[] {

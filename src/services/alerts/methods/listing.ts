@@ -2,40 +2,23 @@
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
+import { mayWatch } from '../../../server/auth/watching.js';
 import { fitting, type RuleAlert } from '../evaluation/presenter.js';
 import type { AlertEngine } from '../evaluation/engine.js';
 import { defaultIntervalMs } from '../common/limits.js';
 import { ruleNameOf } from '../rules/names.js';
 import { isActive, stateOf, type AlertEntries, type StoredAlert } from '../state/entries.js';
 import { rulesOf, type Rule, type StoredRuleGroup } from '../state/rule.js';
+import { maySeeAny, maySeeGroup } from './access.js';
 import { sampleFindings } from './findings.js';
 
 const shownMax = 2000;
 const withLinesMax = 100;
 
-const mayRead = (caller: Caller, topics: readonly string[]): boolean =>
-  topics.every((topic) => caller.mayOn(topic, ['read']));
-
-/** Only a pattern that matches every topic matches `*`. */
-const mayReadAllOf = (caller: Caller, { plan, author }: Rule): boolean =>
-  mayRead(caller, plan.topics) && (!plan.isOpen || caller.name === author || mayRead(caller, ['*']));
-
-const maySeeAny = (caller: Caller): boolean => caller.mayOnCluster(['read', 'admin', 'alerts']);
-
-const maySeeGroup = (caller: Caller, stored: StoredRuleGroup): boolean =>
-  maySeeAny(caller) ||
-  (stored.rules.some(({ plan }) => plan.isOpen || plan.topics.length > 0) &&
-    rulesOf(stored).every((rule) => mayReadAllOf(caller, rule)));
-
-/**
- * An alert about a failing rule needs permission on all of the rule's topics, because the query's error may name a
- * series of any.
- */
+/** The author's rights may have been wider when the alerts were raised. */
 function shownOf(caller: Caller, entries: AlertEntries, rule: Rule, alerts: readonly StoredAlert[]): RuleAlert[] {
-  if (alerts.length === 0 || !mayRead(caller, entries.stateOf(rule.id)?.topics ?? [])) return [];
-  return alerts
-    .filter(({ trouble }) => trouble !== 'failing' || mayReadAllOf(caller, rule))
-    .map((alert) => ({ rule, alert }));
+  if (alerts.length === 0 || !mayWatch(caller, { topics: entries.stateOf(rule.id)?.topics ?? [] })) return [];
+  return alerts.map((alert) => ({ rule, alert }));
 }
 
 /** An alert's labels and annotations are made of records. */
@@ -72,13 +55,22 @@ async function present(
   return alerts.map((alert, index) => [newest[index] as RuleAlert, alert]);
 }
 
+/** Those who look after the cluster must not take it for quiet. A count by a filter would confirm the guess of a name. */
+function countInHiddenGroups(caller: Caller, entries: AlertEntries, request: messages.ListAlertsRequest): number {
+  if (!maySeeAny(caller) || request.namespace + request.group + request.rule + request.fingerprint !== '') return 0;
+  return [...entries.groups.values()]
+    .filter((stored) => !maySeeGroup(caller, stored))
+    .flatMap(rulesOf)
+    .reduce((sum, { id }) => sum + [...entries.alertsOf(id).values()].filter(isActive).length, 0);
+}
+
 export async function listAlerts(
   engine: AlertEngine,
   request: messages.ListAlertsRequest,
   { caller, signal, onRead }: CallContext,
 ): Promise<messages.ListAlertsResponse> {
   const { entries } = await engine.parts.table.read(signal);
-  let count = 0;
+  let count = countInHiddenGroups(caller, entries, request);
   const shown = groupsFor(caller, entries, request)
     .flatMap(rulesOf)
     .filter(({ name }) => fits(request.rule, name))
@@ -121,13 +113,11 @@ export async function listRuleGroups(
       ...engine.warnings.of(rule),
       ...(rule.isRecording && maySeeAny(caller) ? sampleFindings(engine, entries).map(({ what }) => what) : []),
     ];
-    const isHidden = health.lastError !== '' && !mayReadAllOf(caller, rule);
     return {
       ...{ rule: definition, kind: rule.plan.kind, alerts, hiddenAlerts: states.length - alerts.length, ...health },
       state: states.includes('firing') ? 'firing' : (states[0] ?? 'inactive'),
-      warnings: mayReadAllOf(caller, rule) ? warnings : [],
+      warnings,
       ...(rule.isRecording && { series: entries.recordings.liveOf(rule.id).length }),
-      ...(isHidden && { lastError: "Only a token that may read the rule's topics is shown the error." }),
     };
   };
   return {

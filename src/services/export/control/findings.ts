@@ -1,5 +1,6 @@
 /** The findings of `logboom status` about exports. docs/reference/api.md describes the codes. */
 import { finding, type Finding } from '../../../server/api/diagnosis/finding.js';
+import type { NamingFinding } from '../../../server/api/node-service.js';
 import { plural } from '../../../lib/base/format.js';
 import type { DescribedExport } from './shard-poller.js';
 
@@ -7,15 +8,22 @@ import type { DescribedExport } from './shard-poller.js';
 const lagToleranceMs = 5 * 60_000;
 const gapShownMs = 24 * 3_600_000;
 
+const unnamed = {
+  what: 'this is about an export whose topic the token may not read',
+  action: 'Run `logboom status` with a token that may.',
+  details: {},
+};
+
 export function exportFindings({ export: summary, shards }: DescribedExport, nowMs: number): Finding[] {
   const { name = '', topic = '', fileAgeMs = 0 } = summary.definition ?? {};
   const { state, error, lagRecords, lagMs = 0, lostRecords, undoneRecords } = summary;
   const lag = lagRecords === undefined ? {} : { lag_records: String(lagRecords), lag_ms: String(lagMs) };
   const waiting = lagRecords === undefined ? '' : `, with ${plural(lagRecords, 'record')} waiting`;
-  const found: Finding[] = [];
+  const found: NamingFinding[] = [];
   const add = (code: Finding['code'], severity: Finding['severity'], what: string, action: string): void => {
     const details = { export: name, topic, lost_records: String(lostRecords), ...lag };
-    found.push(finding({ code, severity, what: `export ${name} ${what}`, action, details }));
+    const whole = finding({ code, severity, what: `export ${name} ${what}`, action, details });
+    found.push({ ...whole, naming: { watched: [{ topics: [topic] }], unnamed } });
   };
   if (state === 'paused') {
     add('EXPORT_PAUSED', 'note', `is paused${waiting}`, `\`logboom export resume ${name}\` continues it.`);

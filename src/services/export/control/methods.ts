@@ -2,10 +2,11 @@
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
+import { mayWatch } from '../../../server/auth/watching.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { fourthFeatureLevel, requireFeatureLevel, secondFeatureLevel } from '../../../lib/base/feature-level.js';
 import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
-import { requireOnTopics, rightsToSee } from '../../groups/access.js';
+import { requireOnTopics } from '../../groups/access.js';
 import { seqIn } from '../../groups/shards/positions.js';
 import type { GroupsState, GroupTable } from '../../groups/table/draft.js';
 import { invalid } from '../../groups/table/limits.js';
@@ -43,9 +44,11 @@ export const exportNotFound = (name: string): LogboomError =>
     facts: { export: name.slice(0, 128) },
   });
 
+const maySee = (caller: Caller, { topic }: Definition): boolean => mayWatch(caller, { topics: [topic] });
+
 function requireVisible(table: GroupsState, name: string, caller: Caller): Definition {
   const definition = definitionOf(table, name);
-  if (definition === undefined || !caller.mayOn(definition.topic, rightsToSee)) throw exportNotFound(name);
+  if (definition === undefined || !maySee(caller, definition)) throw exportNotFound(name);
   return definition;
 }
 
@@ -86,7 +89,7 @@ export class ExportMethods implements ServiceMethods<'ExportService'> {
     const { poller, clock } = this.#parts;
     const table = await this.#read(context);
     const polls = exportDefinitionsOf(table)
-      .filter((each) => (topic === '' || each.topic === topic) && context.caller.mayOn(each.topic, rightsToSee))
+      .filter((each) => (topic === '' || each.topic === topic) && maySee(context.caller, each))
       .map(({ name }) => poller.poll(table, name, { signal: context.signal, isConfirmed: true }));
     const found = (await Promise.all(polls)).filter((polled) => polled !== undefined);
     return { exports: found.map((polled) => describe(polled, clock.wallMs()).export) };

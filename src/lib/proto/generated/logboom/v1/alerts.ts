@@ -2643,8 +2643,8 @@ export const RecordedSeries_LabelsEntry: MessageFns<RecordedSeries_LabelsEntry> 
 /**
  * Rules that watch the logs, and their alerts. Any node answers. Changes need feature level 3.
  *
- * A caller sees a group if it has a right to look at the cluster or its alerts, or may read all topics that the group reads. It sees an
- * alert only if it may read all topics that the alert comes from.
+ * A caller sees, changes or deletes a group only if it may read all topics that the group reads. It sees an alert only if it may also
+ * read all topics that the alert comes from.
  */
 export type AlertServiceDefinition = typeof AlertServiceDefinition;
 export const AlertServiceDefinition = {

@@ -1,0 +1,39 @@
+/** Decides who sees and changes a group of rules. */
+import { LogboomError } from '../../../lib/base/errors.js';
+import type { Caller } from '../../../server/auth/authenticator.js';
+import { mayWatch, type Watched } from '../../../server/auth/watching.js';
+import { rulesOf, type Rule, type StoredRuleGroup } from '../state/rule.js';
+
+export const watchedBy = ({ plan, author }: Rule): Watched => ({
+  topics: plan.topics,
+  patterns: plan.isOpen ? ['*'] : [],
+  author,
+});
+
+export const maySeeAny = (caller: Caller): boolean => caller.mayOnCluster(['read', 'admin', 'alerts']);
+
+/** A group that watches nothing, such as one with `vector(1)`, belongs to the cluster. */
+export const maySeeGroup = (caller: Caller, stored: StoredRuleGroup): boolean =>
+  rulesOf(stored).every((rule) => mayWatch(caller, watchedBy(rule))) &&
+  (maySeeAny(caller) ||
+    (caller.mayReadSome === true && stored.rules.some(({ plan }) => plan.isOpen || plan.topics.length > 0)));
+
+/** Whoever passes reads all that the group reads now, so the group loses no topic by getting that caller as its author. */
+export const mayChangeGroup = (caller: Caller, stored: StoredRuleGroup): boolean =>
+  caller.mayOnCluster(['admin', 'alerts']) && maySeeGroup(caller, stored);
+
+/**
+ * The error names neither the group's topics nor a group that the request has not named.
+ * @throws LogboomError PERMISSION_DENIED
+ */
+export function requireToChange(caller: Caller, stored: StoredRuleGroup, isNamed: boolean): void {
+  if (mayChangeGroup(caller, stored)) return;
+  const { name: token = '' } = caller;
+  const { namespace, group } = stored;
+  const what = `${isNamed ? `the group ${JSON.stringify(group.name)}` : 'every group'} of the namespace ${JSON.stringify(namespace)}`;
+  const message =
+    `token ${token} may not change or delete ${what}, because it may not read all topics that the stored rules watch. ` +
+    'A rule that names no topic watches all that its owner may read; if the owner has left, see `logboom owner list`. ' +
+    'For rules of your own, choose another namespace.';
+  throw new LogboomError('PERMISSION_DENIED', message, { facts: { token, right: 'read', namespace } });
+}
