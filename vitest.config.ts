@@ -7,6 +7,8 @@ import { patienceMs } from './test/support/patience.js';
 
 // Workers inherit it, as a real node gets it from bin/logboom.cjs.
 process.env['UV_THREADPOOL_SIZE'] ??= '16';
+// The machine's proxy must not get the tests' requests. Its other variables stay, for the package managers that tests run.
+for (const name of ['LOGBOOM_USE_PROXY', 'NODE_USE_ENV_PROXY']) delete process.env[name];
 
 /** More than what a test waits for one thing, so that it is that wait which tells what did not come. */
 const testTimeout = 5 * patienceMs;

@@ -21,6 +21,7 @@ import {
   psql,
   rsyslog,
   syslogNg,
+  tinyproxy,
 } from './services/debian-daemons.mjs';
 import * as exportReaders from './services/export-readers.mjs';
 import * as faultTools from './services/fault-tools.mjs';
@@ -58,6 +59,7 @@ const services = new Map([
   ['rsyslog', rsyslog],
   ['syslogng', syslogNg],
   ['nginx', nginx],
+  ['tinyproxy', tinyproxy],
   ['journal', journal],
   ['lumber', goLumber],
   ['goexample', goExample],

@@ -1,4 +1,4 @@
-// rsyslog, syslog-ng, nginx, kcat, PostgreSQL, Alertmanager and the journal's tools from Debian's packages. They are unpacked into the
+// rsyslog, syslog-ng, nginx, kcat, tinyproxy, PostgreSQL, Alertmanager and the journal's tools from Debian's packages. They are unpacked into the
 // cache, not installed: each daemon would become a service of the system, and the first two exclude each other.
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
@@ -54,6 +54,14 @@ export const syslogNg = unpackedDaemon(
 export const nginx = unpackedDaemon('nginx', 'the agent', ['nginx'], '"$root/usr/sbin/nginx"');
 
 export const kcat = unpackedDaemon('kcat', 'the Kafka listener', ['kcat'], '"$root/usr/bin/kcat"');
+
+/** It also knows the host names of the file in `NSS_WRAPPER_HOSTS`, which the program under test does not. */
+export const tinyproxy = unpackedDaemon(
+  'tinyproxy',
+  'outgoing HTTP',
+  ['tinyproxy-bin', 'libnss-wrapper'],
+  'env LD_PRELOAD=libnss_wrapper.so "$root/usr/bin/tinyproxy"',
+);
 
 const unpackedAlertmanager = unpackedDaemon(
   'alertmanager',

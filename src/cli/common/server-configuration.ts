@@ -2,6 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { decodeTextFile } from '../../lib/base/text-file.js';
 import { thisMachine } from '../../lib/platform/container.js';
+import { checkProxyVariables } from '../../lib/platform/outgoing/proxy-rule.js';
 import { describeFileProblem, UsageError } from './failure.js';
 import { expandHome } from './home-paths.js';
 import type { CommandIo } from './io.js';
@@ -16,6 +17,7 @@ export async function readServerConfiguration(
   configPath: string | undefined,
   flags: readonly string[],
 ): Promise<Configuration> {
+  checkProxyVariables(io.env);
   const expandPath = (given: string): string => expandHome(given, io.env);
   const path = configPath === undefined ? undefined : expandPath(configPath);
   const file = path === undefined ? undefined : { path, text: await readConfiguration(path) };

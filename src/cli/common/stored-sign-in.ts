@@ -52,9 +52,12 @@ const isEnded = (error: unknown): boolean => error instanceof CommandError && er
 
 /** @throws CommandError with the node's reason, or UNREACHABLE */
 export async function signInStep<Answer>(url: string, files: TlsFiles, step: string, fields: object): Promise<Answer> {
-  const { smallFetch } = await import('../../lib/platform/small-fetch.js');
-  const [ca, cert, key] = await Promise.all(
-    [files.tlsCa, files.tlsCert, files.tlsKey].map(async (file) => (file === undefined ? undefined : readFile(file))),
+  const { smallFetch } = await import('../../lib/platform/outgoing/small-fetch.js');
+  const { proxyNote, throughProxy } = await import('../../lib/platform/outgoing/proxy-rule.js');
+  const [extraCa, cert, key] = await Promise.all(
+    [files.tlsCa, files.tlsCert, files.tlsKey].map(async (file) =>
+      file === undefined ? undefined : readFile(file, 'utf8'),
+    ),
   );
   const hint =
     "Check the console's address (port 7403 by default). A private CA needs --tls-ca FILE at `logboom login`. `logboom logout` forgets a sign-in.";
@@ -63,16 +66,20 @@ export async function signInStep<Answer>(url: string, files: TlsFiles, step: str
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ console_url: url, ...fields }),
     signal: AbortSignal.timeout(requestTimeoutMs),
-    // A proxy in front of the console often has a public certificate, while the nodes have private ones.
-    tls: { ca: ca && [ca, ...(await import('node:tls')).rootCertificates], cert, key },
-  }).catch(({ message, code }: NodeJS.ErrnoException) => {
-    throw new CommandError('UNREACHABLE', `the sign-in cannot reach ${url}: ${message || code}`, hint);
+    tls: { extraCa, cert, key },
+  }).catch((error: NodeJS.ErrnoException) => {
+    const cause = `${error.message || error.code}${proxyNote(new URL(url), error)}`;
+    throw new CommandError('UNREACHABLE', `the sign-in cannot reach ${url}: ${cause}`, hint);
   });
   const answer = (await response.json().catch(() => null)) as { error?: { reason?: string; message: string } } | null;
   if (response.ok && answer !== null) return answer as Answer;
   const { reason, message = '' } = answer?.error ?? {};
   if (reason === undefined)
-    throw new CommandError('UNREACHABLE', `${url} does not answer as a node does (status ${response.status})`, hint);
+    throw new CommandError(
+      'UNREACHABLE',
+      `${url} does not answer as a node does (status ${response.status})${throughProxy(new URL(url))}`,
+      hint,
+    );
   throw new CommandError(reason, message, reason === 'SIGN_IN_REFUSED' ? `Run \`logboom login ${url}\`.` : undefined);
 }
 

@@ -104,8 +104,9 @@ export async function spawnNode(
 
 export async function isReady(entry: NodeEntry): Promise<boolean> {
   try {
-    const response = await fetch(`${entry.http}/readyz`, { signal: AbortSignal.timeout(2000) });
-    await response.arrayBuffer();
+    const { smallFetch } = await import('../../lib/platform/outgoing/small-fetch.js');
+    const signal = AbortSignal.timeout(2000);
+    const response = await smallFetch(new URL('/readyz', entry.http), { method: 'GET', headers: {}, signal });
     return response.status === 200;
   } catch {
     return false;

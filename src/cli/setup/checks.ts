@@ -5,7 +5,8 @@ import { parseEnv } from 'node:util';
 import { secureBaseUrl } from '../../lib/base/address.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { decodeTextFile } from '../../lib/base/text-file.js';
-import { smallFetch } from '../../lib/platform/small-fetch.js';
+import { proxyNote } from '../../lib/platform/outgoing/proxy-rule.js';
+import { smallFetch } from '../../lib/platform/outgoing/small-fetch.js';
 import type { CommandContext } from '../common/context.js';
 import { setHint, UsageError } from '../common/failure.js';
 import type { Plan } from './contents.js';
@@ -95,7 +96,7 @@ export async function checkIssuer(context: CommandContext, issuer: string | unde
   const url = new URL('.well-known/openid-configuration', secureBaseUrl(issuer));
   const signal = AbortSignal.timeout(issuerTimeoutMs);
   try {
-    const response = await smallFetch(url, { method: 'GET', headers: {}, signal, tls: {} });
+    const response = await smallFetch(url, { method: 'GET', headers: {}, signal });
     if (!response.ok) throw new Error(`status ${response.status}`);
     const { issuer: named } = (await response.json()) as { readonly issuer: string };
     if (secureBaseUrl(named) !== secureBaseUrl(issuer)) throw new Error(`it calls itself ${JSON.stringify(named)}`);
@@ -103,7 +104,7 @@ export async function checkIssuer(context: CommandContext, issuer: string | unde
   } catch (error) {
     const { message, code } = error as NodeJS.ErrnoException;
     return [
-      `${url.href}: ${signal.aborted ? 'no answer in time' : message || code}. Check oidc.issuer, and for a private CA oidc.caFile, in each node's logboom.yaml`,
+      `${url.href}: ${signal.aborted ? 'no answer in time' : message || code}${proxyNote(url, error)}. Check oidc.issuer, and for a private CA oidc.caFile, in each node's logboom.yaml`,
     ];
   }
 }

@@ -1,5 +1,6 @@
 /** Gets an OAuth access token for a store, and keeps it until shortly before it expires. */
 import type { Clock } from '../../lib/base/ports/clock.js';
+import { proxyNote, throughProxy } from '../../lib/platform/outgoing/proxy-rule.js';
 import { documentOf, type HttpClient, type HttpRequest } from './http.js';
 import { ObjectStoreError } from './types.js';
 
@@ -39,15 +40,19 @@ export class AccessTokens {
     const askedMs = this.#clock.monotonicMs();
     if (this.#current !== undefined && askedMs < this.#current.untilMs) return this.#current.token;
     const { advice, ...request } = await this.#request();
+    const url = new URL(request.url);
     const failure = (code: 'DENIED' | 'UNAVAILABLE', cause: string): ObjectStoreError =>
-      new ObjectStoreError(code, `${new URL(request.url).host} gave no access token (${cause}); ${advice}`);
+      new ObjectStoreError(code, `${url.host} gave no access token (${cause}); ${advice}`);
     const response = await this.#http.send(request, signal).catch((error: Error) => {
-      throw failure('UNAVAILABLE', error.message);
+      throw failure('UNAVAILABLE', error.message + proxyNote(url, error));
     });
     const said = documentOf<{ access_token: string; expires_in: number; error_description: string }>(response);
     const { access_token: token, expires_in: seconds = 0, error_description: cause = `HTTP ${response.status}` } = said;
     if (typeof token !== 'string')
-      throw failure(response.status >= 500 || response.status === 429 ? 'UNAVAILABLE' : 'DENIED', cause);
+      throw failure(
+        response.status >= 500 || response.status === 429 ? 'UNAVAILABLE' : 'DENIED',
+        cause + throughProxy(url),
+      );
     this.#current = { token, untilMs: askedMs + seconds * 1000 - renewBeforeMs };
     return token;
   }

@@ -49,6 +49,7 @@ export class AzureObjectStore implements ObjectStore {
     this.#clock = options.clock;
     this.#bucket = new HttpBucket(options, {
       description,
+      endpoint: new URL(endpoint),
       http: this.#http,
       credentials,
       refusalOf: azureRefusal,

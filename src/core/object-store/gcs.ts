@@ -62,6 +62,7 @@ export class GcsObjectStore implements ObjectStore {
     this.#random = options.random;
     this.#bucket = new HttpBucket(options, {
       description: this.description,
+      endpoint: new URL(endpoint),
       http: this.#http,
       credentials: new AccessTokens(this.#http, options.clock, () =>
         googleTokenRequest(options.clock, options.variables),

@@ -2,6 +2,7 @@
 import { inParallel } from '../../lib/async/in-parallel.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
 import type { Random } from '../../lib/base/ports/random.js';
+import { proxyNote, throughProxy } from '../../lib/platform/outgoing/proxy-rule.js';
 import type { Variables } from './access-tokens.js';
 import { Attempts, defaultAttemptLimits, type AttemptFailure, type AttemptLimits } from './attempts.js';
 import type { HttpClient, HttpRequest, HttpResponse } from './http.js';
@@ -49,6 +50,7 @@ export class Refusal extends Error {
 
 interface Provider {
   readonly description: string;
+  readonly endpoint: URL;
   readonly http: HttpClient;
   readonly credentials: Credentials;
   readonly refusalOf: (response: HttpResponse) => Refusal;
@@ -125,8 +127,10 @@ export class HttpBucket {
   }
 
   judge(what: string, error: unknown): AttemptFailure {
-    const { description, credentials } = this.#provider;
-    const text = `${description}: ${what}: ${(error as Error).message}`;
+    const { description, endpoint, credentials } = this.#provider;
+    const note =
+      error instanceof Refusal ? throughProxy(endpoint) : isObjectStoreError(error) ? '' : proxyNote(endpoint, error);
+    const text = `${description}: ${what}: ${(error as Error).message}${note}`;
     if (!(error instanceof Refusal)) {
       const code = isObjectStoreError(error) ? error.code : 'UNAVAILABLE';
       return { error: new ObjectStoreError(code, text), isTransient: code === 'UNAVAILABLE' || code === 'CORRUPT' };

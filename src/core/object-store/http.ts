@@ -1,8 +1,7 @@
 /** The HTTP client for the stores of Google and Azure, and for the servers that issue their access tokens. */
-import http from 'node:http';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import https from 'node:https';
-import { readChunks, sendRequest } from '../../lib/platform/http-request.js';
+import { Connections } from '../../lib/platform/outgoing/connections.js';
+import { readChunks, sendRequest } from '../../lib/platform/outgoing/request.js';
 import { joined, totalBytes } from './parts.js';
 
 export interface HttpRequest {
@@ -27,8 +26,7 @@ export interface HttpResponse {
 const documentBytesMax = 4 * 1024 * 1024;
 
 export class HttpClient {
-  readonly #plain = new http.Agent({ keepAlive: true });
-  readonly #secure = new https.Agent({ keepAlive: true });
+  readonly #connections = new Connections({ keepAlive: true });
 
   async send(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     const response = await this.#open(request, signal);
@@ -49,8 +47,7 @@ export class HttpClient {
   }
 
   close(): void {
-    this.#plain.destroy();
-    this.#secure.destroy();
+    this.#connections.close();
   }
 
   async #open({ method, url, headers, body = [] }: HttpRequest, signal: AbortSignal): Promise<IncomingMessage> {
@@ -61,7 +58,7 @@ export class HttpClient {
       headers: { ...headers, ...length },
       body,
       signal,
-      agent: url.startsWith('https:') ? this.#secure : this.#plain,
+      connections: this.#connections,
     });
     const response = await responded;
     // A response may arrive before the whole request body is sent. The upload must then stop, because the caller

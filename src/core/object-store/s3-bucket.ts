@@ -3,6 +3,8 @@ import { S3Client, type S3ClientConfig } from '@aws-sdk/client-s3';
 import type { Clock } from '../../lib/base/ports/clock.js';
 import type { Crc32 } from '../../lib/base/ports/environment.js';
 import type { Random } from '../../lib/base/ports/random.js';
+import { ChoosingAgent } from '../../lib/platform/outgoing/connections.js';
+import { proxyNote, throughProxy, usesProxy } from '../../lib/platform/outgoing/proxy-rule.js';
 import { Attempts, defaultAttemptLimits, type AttemptLimits, type AttemptFailure } from './attempts.js';
 import type { S3Location } from './location.js';
 import {
@@ -51,6 +53,7 @@ export class S3Bucket {
   readonly limits: S3Limits;
   readonly client: S3Client;
   readonly #options: S3Options;
+  readonly #origin: URL;
 
   constructor(options: S3Options) {
     const { bucket, prefix } = options.location;
@@ -62,6 +65,7 @@ export class S3Bucket {
     this.keyPrefix = prefix === '' ? '' : `${prefix}/`;
     this.client = makeClient(options);
     this.#options = options;
+    this.#origin = originOf(options.location);
   }
 
   begin(signal: AbortSignal | undefined, limits: AttemptLimits = this.limits): Attempts {
@@ -93,7 +97,8 @@ export class S3Bucket {
       advice = adviceOnMissingFeature(error, features) ?? adviceOnScheme(error, this.#options.location.endpoint),
     } = meaningOf(error);
     const said = [...codes, ...(status === undefined ? [] : [`HTTP ${status}`])].join(', ');
-    const text = `${this.description}: ${what}: ${message}${said === '' ? '' : ` (${said})`}`;
+    const note = status === undefined ? proxyNote(this.#origin, error) : throughProxy(this.#origin);
+    const text = `${this.description}: ${what}: ${message}${said === '' ? '' : ` (${said})`}${note}`;
     const failure = {
       error: new ObjectStoreError(code, advice === undefined ? text : `${text}; ${advice}`),
       isTransient,
@@ -132,6 +137,22 @@ const uncachedCredentialFiles = { ignoreCache: true };
  */
 const sockets = { maxSockets: 256 };
 
+/** Only messages use this. The SDK may also take a region or an endpoint from its own settings. */
+function originOf({ bucket, region, endpoint, pathStyle }: S3Location): URL {
+  const url = new URL(endpoint ?? 'https://s3.amazonaws.com');
+  if (endpoint === undefined && region !== undefined) url.hostname = `s3.${region}.amazonaws.com`;
+  if (!pathStyle) url.hostname = `${bucket}.${url.hostname}`;
+  return url;
+}
+
+/** The SDK also asks STS and SSO with these agents. It asks the metadata servers directly. */
+function agents(): { readonly httpAgent: object; readonly httpsAgent: object } {
+  // With agents that are not its own, the SDK sends a large body without waiting for 100 Continue.
+  if (!usesProxy()) return { httpAgent: sockets, httpsAgent: sockets };
+  const options = { ...sockets, keepAlive: true };
+  return { httpAgent: new ChoosingAgent('http:', options), httpsAgent: new ChoosingAgent('https:', options) };
+}
+
 function makeClient({ location, limits, client }: S3Options): S3Client {
   const { region, endpoint, pathStyle } = location;
   const connectionTimeout = limits?.connectTimeoutMs ?? defaultS3Limits.connectTimeoutMs;
@@ -143,7 +164,7 @@ function makeClient({ location, limits, client }: S3Options): S3Client {
     forcePathStyle: pathStyle,
     // The SDK must not retry, because `Attempts` handles retries, timeouts and jitter.
     maxAttempts: 1,
-    requestHandler: { connectionTimeout, httpAgent: sockets, httpsAgent: sockets },
+    requestHandler: { connectionTimeout, ...agents() },
     // This store verifies content itself. The SDK's validation would put another stream between the body and the
     // socket.
     responseChecksumValidation: 'WHEN_REQUIRED',

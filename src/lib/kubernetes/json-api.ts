@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { linkAbort } from '../async/abort.js';
 import { backoffMs, withJitter } from '../async/backoff.js';
 import { sleep } from '../base/ports/clock.js';
-import { readChunks, sendRequest, type HttpRequestOptions } from '../platform/http-request.js';
+import { readChunks, sendRequest, type HttpRequestOptions } from '../platform/outgoing/request.js';
 import { nodeClock } from '../platform/node-clock.js';
 import { LineSplitter } from '../content/line-splitter.js';
 
@@ -60,6 +60,8 @@ export class JsonApi {
     const target = await this.#target();
     const { request, responded } = sendRequest({
       ...target,
+      // These servers are on this machine or in its cluster.
+      isDirect: true,
       method,
       path,
       headers: { ...target.headers, ...(patch && { 'content-type': 'application/merge-patch+json' }) },

@@ -42,6 +42,7 @@ const otherVariables = [
   'LOGBOOM_TLS_KEY',
   'LOGBOOM_TOKEN',
   'LOGBOOM_TOKEN_FILE',
+  'LOGBOOM_USE_PROXY',
 ];
 const otherPrefixes = ['LOGBOOM_CI_', 'LOGBOOM_TEST_', 'LOGBOOM_BENCH_'];
 

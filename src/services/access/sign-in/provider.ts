@@ -6,7 +6,8 @@ import { secureBaseUrl } from '../../../lib/base/address.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { decodeTextFile } from '../../../lib/base/text-file.js';
-import { smallFetch } from '../../../lib/platform/small-fetch.js';
+import { proxyNote } from '../../../lib/platform/outgoing/proxy-rule.js';
+import { smallFetch } from '../../../lib/platform/outgoing/small-fetch.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { Identity } from '../common/sign-ins.js';
 import { groupsIn, hasOverage, nameIn, refused, type Claims, type Membership } from './claims.js';
@@ -172,7 +173,7 @@ export class Provider {
   async #fetch(url: string, method: string, headers: Record<string, string>, body?: string): Promise<Response> {
     const signal = AbortSignal.timeout(requestTimeoutMs);
     try {
-      const tls = { ca: this.#read('caFile') };
+      const tls = { extraCa: this.#read('caFile') };
       const response = await smallFetch(new URL(url), { method, headers, body, signal, tls });
       // Other answers come from an outage or a proxy, and must not end anybody's sign-in.
       const type = response.headers.get('content-type') ?? 'no content';
@@ -183,7 +184,8 @@ export class Provider {
     } catch (error) {
       const { message, code } = error as NodeJS.ErrnoException;
       const advice = message.includes('certificate') ? '; check oidc.caFile' : '';
-      throw unavailable(`${url}: ${signal.aborted ? 'no answer in time' : message || code}${advice}`);
+      const note = proxyNote(new URL(url), error);
+      throw unavailable(`${url}: ${signal.aborted ? 'no answer in time' : message || code}${advice}${note}`);
     }
   }
 

@@ -5,11 +5,11 @@
 import { readFile } from 'node:fs/promises';
 import { STATUS_CODES } from 'node:http';
 import { unescape } from 'node:querystring';
-import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
 import { messageOf } from '../../../lib/base/problem.js';
 import { decodeTextFile } from '../../../lib/base/text-file.js';
 import { formatDurationMs } from '../../../lib/base/units.js';
-import { sendRequest } from '../../../lib/platform/http-request.js';
+import { ProxyError, proxyNote, throughProxy } from '../../../lib/platform/outgoing/proxy-rule.js';
+import { sendRequest } from '../../../lib/platform/outgoing/request.js';
 
 export interface EndpointOptions {
   readonly kind: 'alertmanager' | 'webhook' | 'remoteWrite';
@@ -37,8 +37,6 @@ export class Endpoint {
   readonly #options: EndpointOptions;
   readonly #urlSetting: string;
   readonly #secretSetting: string;
-  /** The context is cached until the file changes, because creating one blocks the thread for tens of milliseconds. */
-  #trust: { readonly pem: string; readonly context: SecureContext } | undefined;
 
   constructor(options: EndpointOptions) {
     this.#options = options;
@@ -61,7 +59,7 @@ export class Endpoint {
       ...this.#options.headers,
       ...(await this.#authorization()),
     };
-    const trust = url.protocol === 'https:' ? await this.#secureContext() : {};
+    const extraCa = url.protocol === 'https:' ? await this.#extraCa() : undefined;
     signal.throwIfAborted();
     const target = new URL(`${url.origin}${url.pathname}${url.search}`);
     const { request, responded } = sendRequest({
@@ -70,7 +68,7 @@ export class Endpoint {
       headers,
       body: [body],
       signal,
-      ...trust,
+      tls: { extraCa },
     });
     const late = new Error(
       `it did not answer within ${formatDurationMs(timeoutMs)}; check it, or raise alerts.sendTimeoutMs`,
@@ -85,12 +83,14 @@ export class Endpoint {
       if (kind === 'remoteWrite') answer = String((await response[Symbol.asyncIterator]().next()).value ?? '');
     } catch (error) {
       signal.throwIfAborted();
-      throw error === late ? late : new Error(this.#connectionProblem(error as NodeJS.ErrnoException));
+      if (error instanceof ProxyError) throw error;
+      const problem = error === late ? late.message : this.#connectionProblem(error as NodeJS.ErrnoException);
+      throw new Error(problem + proxyNote(url));
     } finally {
       clearTimeout(timer);
       request.destroy();
     }
-    throw new StatusError(status, this.#adviceFor(status), answer);
+    throw new StatusError(status, this.#adviceFor(status) + throughProxy(url), answer);
   }
 
   async #authorization(): Promise<{ authorization?: string }> {
@@ -103,14 +103,12 @@ export class Endpoint {
     throw new Error(`${this.#secretSetting} must hold only the token: one word of ASCII, without "Bearer"`);
   }
 
-  async #secureContext(): Promise<{ secureContext?: SecureContext }> {
+  async #extraCa(): Promise<string | undefined> {
     const { caFile } = this.#options;
-    if (caFile === '') return {};
+    if (caFile === '') return undefined;
     const pem = await readText(caFile, 'alerts.caFile');
     if (!pem.includes('-----BEGIN CERTIFICATE-----')) throw new Error('alerts.caFile has no certificate in PEM format');
-    if (this.#trust?.pem !== pem)
-      this.#trust = { pem, context: createSecureContext({ ca: [...rootCertificates, pem] }) };
-    return { secureContext: this.#trust.context };
+    return pem;
   }
 
   #connectionProblem({ code = 'no answer' }: NodeJS.ErrnoException): string {
@@ -138,6 +136,7 @@ export class Endpoint {
     if (this.#options.kind === 'remoteWrite' && [400, 404, 405].includes(status))
       return `check ${this.#urlSetting}; Prometheus has the path /api/v1/write, and needs --web.enable-remote-write-receiver`;
     if (status === 404 || status === 405 || status === 410) return `check the path in ${this.#urlSetting}`;
+    if (status === 407) return 'check the user and the password in HTTP_PROXY';
     if (status === 413) return 'raise its limit on the size of requests';
     return 'see its log';
   }

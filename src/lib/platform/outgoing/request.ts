@@ -1,9 +1,17 @@
-/** Sends outgoing HTTP requests. It follows no redirect, and leaves timeouts, retries and error texts to its callers. */
+/** Sends all outgoing HTTP requests. It follows no redirect, and leaves timeouts, retries and error texts to its callers. */
 import http, { type ClientRequest, type IncomingMessage } from 'node:http';
 import https from 'node:https';
+import { Connections } from './connections.js';
+import { secureContextOf, type TlsOptions } from './trust.js';
 
-export interface HttpRequestOptions extends https.RequestOptions {
+export interface HttpRequestOptions extends Omit<https.RequestOptions, 'agent' | 'cert' | 'key'> {
   readonly url: URL;
+  /** Without it, each request opens a new connection, because a pooled one may have gone stale. */
+  readonly connections?: Connections;
+  /** Whether the request avoids any proxy. */
+  readonly isDirect?: boolean;
+  /** A pool does not tell these apart, so they are for requests without `connections`. */
+  readonly tls?: TlsOptions;
   /** A list of parts is sent chunked, unless the headers give its length. */
   readonly body?: string | readonly Uint8Array[] | undefined;
 }
@@ -14,9 +22,12 @@ export interface SentRequest {
   readonly responded: Promise<IncomingMessage>;
 }
 
-/** Without an `agent`, each request opens a new connection, because a pooled one may have gone stale. */
-export function sendRequest({ url, body = [], ...options }: HttpRequestOptions): SentRequest {
-  const request = (url.protocol === 'https:' ? https : http).request(url, { agent: false, ...options });
+/** A message about a failure should end with `proxyNote`. @throws LogboomError CONFIGURATION_INVALID */
+export function sendRequest(given: HttpRequestOptions): SentRequest {
+  const { url, body = [], connections = new Connections(), isDirect = false, tls = {}, ...options } = given;
+  const agent = !isDirect && connections.agentFor(url);
+  const secure = url.protocol === 'https:' && { secureContext: secureContextOf(tls) };
+  const request = (secure ? https : http).request(url, { ...options, ...secure, agent });
   const responded = new Promise<IncomingMessage>((resolve, reject) => {
     request.on('error', reject);
     // With a listener, the response keeps its error for a reader that starts later.
