@@ -74,7 +74,7 @@ wal:
 \`LOGBOOM_\` variables are refused by name, and so are settings that contradict each other. The variables that Kubernetes
 adds for a Service named \`logboom\` or \`logboom-*\`, such as \`LOGBOOM_PORT=tcp://...\`, are ignored.
 
-One switch is only a variable, because it is read before the configuration: [\`LOGBOOM_RUNTIME_TUNING\`](../internals/workarounds.md#turning-the-tuning-off).
+Two switches are only variables, because client commands read them too: [\`LOGBOOM_USE_PROXY\`](../operate/proxy.md) and [\`LOGBOOM_RUNTIME_TUNING\`](../internals/workarounds.md#turning-the-tuning-off).
 `;
 
 function row({ key, flag, shortFlag, variable, setting }: SettingEntry): string {

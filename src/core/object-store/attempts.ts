@@ -5,6 +5,9 @@ import { sleep, type Clock } from '../../lib/base/ports/clock.js';
 import { nextInteger, type Random } from '../../lib/base/ports/random.js';
 import { ObjectStoreError } from './types.js';
 
+/** An attempt has got no answer in time. */
+export class AttemptTimeout extends ObjectStoreError {}
+
 export interface AttemptLimits {
   /** The timeout of one attempt, including its response. The time allowed for transferring content is added to it. */
   readonly attemptTimeoutMs: number;
@@ -143,7 +146,7 @@ export class Attempts {
       this.#signal?.throwIfAborted();
       if (!timedOut) return judge(error);
       const message = `there was no answer within ${Math.round(timeoutMs)} ms`;
-      return judge(new ObjectStoreError('UNAVAILABLE', message));
+      return judge(new AttemptTimeout('UNAVAILABLE', message));
     } finally {
       timer.cancel();
       unlink();

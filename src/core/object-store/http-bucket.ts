@@ -4,7 +4,7 @@ import type { Clock } from '../../lib/base/ports/clock.js';
 import type { Random } from '../../lib/base/ports/random.js';
 import { proxyNote, throughProxy } from '../../lib/platform/outgoing/proxy-rule.js';
 import type { Variables } from './access-tokens.js';
-import { Attempts, defaultAttemptLimits, type AttemptFailure, type AttemptLimits } from './attempts.js';
+import { Attempts, AttemptTimeout, defaultAttemptLimits, type AttemptFailure, type AttemptLimits } from './attempts.js';
 import type { HttpClient, HttpRequest, HttpResponse } from './http.js';
 import { checkObjectName } from './names.js';
 import { isObjectStoreError, ObjectStoreError, type GetOptions, type ObjectStoreErrorCode } from './types.js';
@@ -128,8 +128,8 @@ export class HttpBucket {
 
   judge(what: string, error: unknown): AttemptFailure {
     const { description, endpoint, credentials } = this.#provider;
-    const note =
-      error instanceof Refusal ? throughProxy(endpoint) : isObjectStoreError(error) ? '' : proxyNote(endpoint, error);
+    const isUnanswered = error instanceof AttemptTimeout || !isObjectStoreError(error);
+    const note = error instanceof Refusal ? throughProxy(endpoint) : isUnanswered ? proxyNote(endpoint, error) : '';
     const text = `${description}: ${what}: ${(error as Error).message}${note}`;
     if (!(error instanceof Refusal)) {
       const code = isObjectStoreError(error) ? error.code : 'UNAVAILABLE';

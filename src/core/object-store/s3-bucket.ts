@@ -5,7 +5,7 @@ import type { Crc32 } from '../../lib/base/ports/environment.js';
 import type { Random } from '../../lib/base/ports/random.js';
 import { ChoosingAgent } from '../../lib/platform/outgoing/connections.js';
 import { proxyNote, throughProxy, usesProxy } from '../../lib/platform/outgoing/proxy-rule.js';
-import { Attempts, defaultAttemptLimits, type AttemptLimits, type AttemptFailure } from './attempts.js';
+import { Attempts, AttemptTimeout, defaultAttemptLimits, type AttemptLimits, type AttemptFailure } from './attempts.js';
 import type { S3Location } from './location.js';
 import {
   adviceOnMissingFeature,
@@ -86,7 +86,8 @@ export class S3Bucket {
     if (isObjectStoreError(error)) {
       const isTransient = error.code === 'UNAVAILABLE' || error.code === 'CORRUPT';
       if (!isTransient) return { error, isTransient };
-      return { error: new ObjectStoreError(error.code, `${this.description}: ${what}: ${error.message}`), isTransient };
+      const text = error.message + (error instanceof AttemptTimeout ? proxyNote(this.#origin) : '');
+      return { error: new ObjectStoreError(error.code, `${this.description}: ${what}: ${text}`), isTransient };
     }
     const { codes, status, message } = describeS3Error(error);
     const {
@@ -145,12 +146,14 @@ function originOf({ bucket, region, endpoint, pathStyle }: S3Location): URL {
   return url;
 }
 
-/** The SDK also asks STS and SSO with these agents. It asks the metadata servers directly. */
-function agents(): { readonly httpAgent: object; readonly httpsAgent: object } {
-  // With agents that are not its own, the SDK sends a large body without waiting for 100 Continue.
-  if (!usesProxy()) return { httpAgent: sockets, httpsAgent: sockets };
+/** The credential chain asks STS and SSO with `clientConfig`, and the metadata servers directly. */
+function requestHandlers(connectionTimeout: number): { requestHandler: object; clientConfig?: object } {
+  // The SDK keeps its own agents where it can, because only with them does a large body wait for 100 Continue.
+  if (!usesProxy()) return { requestHandler: { connectionTimeout, httpAgent: sockets, httpsAgent: sockets } };
   const options = { ...sockets, keepAlive: true };
-  return { httpAgent: new ChoosingAgent('http:', options), httpsAgent: new ChoosingAgent('https:', options) };
+  const [httpAgent, httpsAgent] = [new ChoosingAgent('http:', options), new ChoosingAgent('https:', options)];
+  const requestHandler = { connectionTimeout, httpAgent, httpsAgent };
+  return { requestHandler, clientConfig: { requestHandler } };
 }
 
 function makeClient({ location, limits, client }: S3Options): S3Client {
@@ -164,7 +167,7 @@ function makeClient({ location, limits, client }: S3Options): S3Client {
     forcePathStyle: pathStyle,
     // The SDK must not retry, because `Attempts` handles retries, timeouts and jitter.
     maxAttempts: 1,
-    requestHandler: { connectionTimeout, ...agents() },
+    ...requestHandlers(connectionTimeout),
     // This store verifies content itself. The SDK's validation would put another stream between the body and the
     // socket.
     responseChecksumValidation: 'WHEN_REQUIRED',

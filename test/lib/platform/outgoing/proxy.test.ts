@@ -1,4 +1,5 @@
-import { writeFileSync } from 'node:fs';
+import { hash } from 'node:crypto';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { openObjectStore, parseObjectStoreLocation } from '../../../../src/core/object-store/index.js';
@@ -110,6 +111,24 @@ test("Google's store and its tokens pass the proxy, and the Kubernetes API does 
   // The socket does not exist, so only the proxy could answer.
   const api = new JsonApi(() => ({ url: new URL('http://api.test'), socketPath: `${file}.sock` }));
   await expect(api.get('/', signal)).rejects.toThrow('ENOENT');
+});
+
+test.each(['sts', 'sso'])('the AWS SDK asks %s for credentials through the proxy', async (service) => {
+  const [proxy, home, url] = [await useProxy(), await temporaryDirectory(), `http://aws.test:${await freePorts(1)}`];
+  mkdirSync(path.join(home, '.aws/sso/cache'), { recursive: true });
+  const token = path.join(home, '.aws/sso/cache', `${hash('sha1', url)}.json`);
+  writeFileSync(token, JSON.stringify({ accessToken: 'a', expiresAt: '2100-01-01T00:00:00Z' }));
+  const profile =
+    service === 'sts'
+      ? `role_arn=arn:aws:iam::123456789012:role/a\nweb_identity_token_file=${token}`
+      : `sso_start_url=${url}\nsso_region=us-east-1\nsso_account_id=1\nsso_role_name=a`;
+  writeFileSync(path.join(home, '.aws/config'), `[default]\n${profile}\n`);
+  for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) vi.stubEnv(name, undefined);
+  const variables = { HOME: home, AWS_ENDPOINT_URL: url, AWS_MAX_ATTEMPTS: '1', AWS_EC2_METADATA_DISABLED: 'true' };
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+  const location = parseObjectStoreLocation('repository', `s3://bucket?endpoint=${url.replace('aws', 's3')}`, '/');
+  await expect(openObjectStore(location, nodeEnvironmentParts, { s3: { limits: { attemptsMax: 1 } } })).rejects.toThrow();
+  expect(proxy.seen).toContain(`${service === 'sts' ? 'POST' : 'GET'} aws.test`);
 });
 
 test('each client names a proxy that fails, and never its password', async () => {
