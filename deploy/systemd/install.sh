@@ -68,6 +68,10 @@ for file in ca.pem node.key; do
 done
 
 id $user >/dev/null 2>&1 || useradd --system --user-group --home-dir /var/lib/$name --shell /usr/sbin/nologin $user
+# This group reads /var/log on Debian and Ubuntu. Some systems lack it. A unit that is kept may leave it out on purpose.
+if [ $user = logboom-agent ] && { [ $replace = yes ] || [ ! -e "$units/$name.service" ]; } && getent group adm >/dev/null; then
+  usermod -aG adm $user
+fi
 # A service has this PATH, which lacks a Node.js in someone's home directory.
 (cd / && runuser -u $user -- env PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin logboom --version >/dev/null) ||
   fail "the user $user cannot run logboom: install Node.js and the package below /usr or /usr/local"
