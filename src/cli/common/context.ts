@@ -150,16 +150,30 @@ export async function withClient<Result>(
   ports?: ClientPorts,
 ): Promise<Result> {
   const { token, tokenFile, signInDirectory = '' } = options;
-  if ((token ?? tokenFile) === undefined && existsSync(signInDirectory)) {
-    const { StoredSignIn } = await import('./stored-sign-in.js');
-    const signIn = (await StoredSignIn.list(signInDirectory)).find((each) => each.covers(options.address));
-    if (signIn !== undefined) {
-      optionsWithSignIn.add(options);
-      const { tls, tlsFiles } = signIn.cluster;
-      const signedIn = { ...(tls && tlsFiles), ...options, ...(tls && { tls }), tokenFile: signIn.tokenFile };
-      return signIn.renewDuring(() => withClient(signedIn, action, more, ports));
-    }
+  const run = (chosen: CommonOptions): Promise<Result> => runWithClient(chosen, action, more, ports);
+  if ((token ?? tokenFile) !== undefined || !existsSync(signInDirectory)) return run(options);
+  const { adviseOnSignIns, StoredSignIn } = await import('./stored-sign-in.js');
+  const all = await StoredSignIn.list(signInDirectory);
+  const signIn = all.find((each) => each.covers(options.address));
+  try {
+    // A sign-in does not choose the address, or a script for the local node would change another cluster.
+    if (signIn === undefined) return await run(options);
+    optionsWithSignIn.add(options);
+    const { tls, tlsFiles } = signIn.cluster;
+    const signedIn = { ...(tls && tlsFiles), ...options, ...(tls && { tls }), tokenFile: signIn.tokenFile };
+    return await signIn.renewDuring(() => run(signedIn));
+  } catch (error) {
+    adviseOnSignIns(error, signIn, all);
+    throw error;
   }
+}
+
+async function runWithClient<Result>(
+  options: CommonOptions,
+  action: (client: LogboomClient) => Promise<Result>,
+  more: ClientOptions,
+  ports: ClientPorts | undefined,
+): Promise<Result> {
   // The import is lazy, because the help does not need gRPC.
   const { isLogboomError, LogboomClient, noLogger } = await import('../../client/index.js');
   const open = (): LogboomClient => {

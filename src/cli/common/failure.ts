@@ -51,6 +51,10 @@ export function isWrongUsage(error: unknown): boolean {
   return error instanceof UsageError || (isLogboomError(error) && reasons.includes(error.reason));
 }
 
+/** Returns whether the node has refused the token itself, whatever was asked. */
+export const isTokenRefusal = (error: unknown): boolean =>
+  isLogboomError(error) && ['TOKEN_MISSING', 'TOKEN_INVALID', 'TOKEN_EXPIRED'].includes(error.reason);
+
 /** The default advice for each error reason. */
 const hints: Readonly<Record<string, string>> = {
   STREAM_NOT_FOUND: 'See `logboom stream list`, or create it with `logboom stream create NAME`.',
@@ -139,15 +143,14 @@ const hints: Readonly<Record<string, string>> = {
   TOKEN_MISSING:
     'Give a token with --token-file FILE or LOGBOOM_TOKEN; `logboom token create` creates one. Or run `logboom login URL`.',
   TOKEN_INVALID:
-    'Check the token, or ask for a new one; `logboom token list` shows those that exist. If you have signed in, see `logboom whoami`.',
+    'Check the token, or ask for a new one; `logboom token list` shows those that exist. Or sign in with `logboom login URL`.',
   TOKEN_NAME_TAKEN:
     'See `logboom token list`. If an earlier attempt failed without showing the token, `logboom token revoke NAME` frees the name.',
   TOKENS_OFF: 'Make the first token with `logboom token create --name admin --cluster admin,access --add-to FILE`.',
   ACCESS_UNAVAILABLE: 'Try another node, or run `logboom status` with a token of the tokens file.',
   ACCESS_NOT_FOUND: 'See `logboom token list`, `logboom role list` or `logboom user list`.',
   ACCESS_LIMIT_REACHED: 'See `logboom token list` and `logboom role list` for what is no longer needed.',
-  TOKEN_EXPIRED:
-    'Ask for a new token; `logboom token create` creates one. If you have signed in, see `logboom whoami`.',
+  TOKEN_EXPIRED: 'Ask for a new token; `logboom token create` creates one. Or sign in with `logboom login URL`.',
   PERMISSION_DENIED:
     'Ask for a token with that right (`logboom token create`), or if you have signed in, for a role (`logboom role set`).',
   DEADLINE_EXCEEDED: 'The server is slow or stuck: see `logboom status`, or raise --deadline.',
@@ -179,10 +182,10 @@ interface Failure {
   readonly hint: string | undefined;
 }
 
-const ownHints = new WeakMap<LogboomError, string>();
+const ownHints = new WeakMap<Error, string>();
 
 /** Replaces the usual hint of an error's reason, where a command knows better. */
-export function setHint(error: LogboomError, hint: string): void {
+export function setHint(error: Error, hint: string): void {
   ownHints.set(error, hint);
 }
 
@@ -226,7 +229,7 @@ export function describeFailure(error: unknown): Failure {
     // Only the message identifies a TLS failure, or a peer that does not speak HTTP/2 ("protocol error").
     const isTls = /certificate|\bssl|\btls|wrong version number|alert/i.test(error.message);
     const code = /protocol error/i.test(error.message) ? 'PROTOCOL' : isTls ? 'CERTIFICATE' : error.code;
-    return { reason: error.code, message: error.message, facts: {}, hint: hints[code] };
+    return { reason: error.code, message: error.message, facts: {}, hint: ownHints.get(error) ?? hints[code] };
   }
   if (error instanceof UsageError) return { reason: 'USAGE', message: error.message, facts: {}, hint: error.hint };
   if (error instanceof CommandError)

@@ -7,7 +7,8 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promise
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { completeAddresses } from './address.js';
-import { CommandError } from './failure.js';
+import { CommandError, describeFailure, isTokenRefusal, setHint } from './failure.js';
+import { escapeControls } from './format.js';
 
 export interface TlsFiles {
   readonly tlsCa?: string;
@@ -204,6 +205,22 @@ export class StoredSignIn {
   async #delete(): Promise<void> {
     for (const file of [this.#file, this.tokenFile]) await rm(file, { force: true });
   }
+}
+
+/** Advises on a command's failure that the sign-in it `used`, or one for another address, may explain. */
+export function adviseOnSignIns(error: unknown, used: StoredSignIn | undefined, all: readonly StoredSignIn[]): void {
+  if (used !== undefined) {
+    if (isTokenRefusal(error)) setHint(error as Error, `Sign in again: \`logboom login ${used.cluster.url}\`.`);
+    return;
+  }
+  const { reason, hint = '' } = describeFailure(error);
+  if (reason !== 'UNREACHABLE' && reason !== 'TOKEN_MISSING') return;
+  const offers = all.map(({ cluster: { url, addresses } }) =>
+    addresses.length === 0
+      ? `To use your sign-in to ${url}, repeat \`logboom login\` with --address HOST:PORT.`
+      : `To use your sign-in to ${url}: export LOGBOOM_ADDRESS=${addresses.join(',')}`,
+  );
+  setHint(error as Error, [...offers.map((offer) => escapeControls(offer)), hint].join('\n'));
 }
 
 /** A damaged file counts as missing, because signing in again replaces it. */

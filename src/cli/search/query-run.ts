@@ -5,7 +5,7 @@ import type { LogboomError } from '../../lib/base/errors.js';
 import type { EmptySearchCause, Gap, LogboomClient, QueryOptions, QueryStats, Searched } from '../../client/index.js';
 import { makeContext } from '../common/context.js';
 import type { CommandContext } from '../common/context.js';
-import { CommandError, hasOwnHint, setHint, UsageError } from '../common/failure.js';
+import { CommandError, hasOwnHint, isTokenRefusal, setHint, UsageError } from '../common/failure.js';
 import {
   displayWidthOf,
   escapeControls,
@@ -291,6 +291,8 @@ async function hintOf(
 ): Promise<string | undefined> {
   const { reason, facts } = error;
   if ('line' in facts && 'column' in facts) return pointAt(lastQuery, Number(facts['line']), Number(facts['column']));
+  // Partial results do not help a caller who may no longer read.
+  if (isTokenRefusal(error) || reason === 'PERMISSION_DENIED') return undefined;
   if ('shard' in facts && !options.partial && facts['no_majority'] !== 'all') {
     const partial = 'Give --partial to see the remaining results and a list of what is missing.';
     return 'no_majority' in facts ? `${partial}\n${staleOffer}` : partial;

@@ -216,6 +216,9 @@ class FilteredTail {
       this.#positions.set(stream, { stream, epoch, seq: Number(facts['fork_seq'] ?? 0) });
     } else if (reason === 'STREAM_NOT_FOUND') {
       this.#positions.delete(stream);
+    } else if (reason === 'TOKEN_INVALID' || reason === 'TOKEN_EXPIRED') {
+      // The shard is not at fault.
+      throw error;
     } else {
       // The error omits the hint of this shard's leader, because no other node would do better.
       const where = { topic: shard.topic, shard: shard.index };

@@ -2,7 +2,7 @@ import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { exitOf, runHere, runProcess, startProcess } from '../../../cli/command-runner.js';
-import { freeDevPorts } from '../../../integration/support/free-ports.js';
+import { freeDevPorts, freePorts } from '../../../integration/support/free-ports.js';
 import { TestAuthority } from '../../../support/certificates.js';
 import { eventually } from '../../../support/patience.js';
 import { isSoak } from '../../../support/rounds.js';
@@ -34,6 +34,10 @@ test('commands use and renew a sign-in made over SSH, for its cluster only', asy
   expect((await run('read billing')).errors).toContain('PERMISSION_DENIED');
   expect((await run('topic list bill')).errors).toContain('that this token may see');
   expect((await run(`read web --address ${port},localhost:${port}`)).errors).toContain('TOKEN_MISSING');
+  const elsewhere = await run('topic list', { LOGBOOM_ADDRESS: `127.0.0.1:${await freePorts(1)}` });
+  expect(elsewhere.errors).toContain(
+    `(UNREACHABLE)\nTo use your sign-in to ${url}/: export LOGBOOM_ADDRESS=${env.LOGBOOM_ADDRESS}\n`,
+  );
   expect((await run('whoami', { LOGBOOM_TOKEN: 'ops-secret' })).text).toBe('using the token ops\n');
 
   const dashboards = path.join(env.XDG_STATE_HOME, 'dashboards.yaml');
@@ -68,7 +72,24 @@ test('commands use and renew a sign-in made over SSH, for its cluster only', asy
   expect(await statusOfRead(url, last)).toBe(401);
   expect(readdirSync(directory)).toEqual([]);
   await signIn();
-  await administer(node, 'user sign-out dev@example.com');
+  const follow = async (withdrawal: string, more = {}): Promise<string> => {
+    let shown = '';
+    const following = runHere(['query', '{topic="web"}', '-f'], {
+      env: { ...env, ...more },
+      onOutput: (text) => (shown += text),
+    });
+    await eventually(async () => {
+      await administer(node, 'append web', 'followed\n');
+      expect(shown).toContain('followed');
+    });
+    await administer(node, withdrawal);
+    const { errors } = await following;
+    expect(errors).not.toMatch(/Shard|--partial/);
+    return errors;
+  };
+  const LOGBOOM_TOKEN = (await administer(node, 'token create script --grant read:web')).trim();
+  expect(await follow('token revoke script', { LOGBOOM_TOKEN })).toContain('sign in with `logboom login URL`');
+  expect(await follow('user sign-out dev@example.com')).toContain(`Sign in again: \`logboom login ${url}/\``);
   expect((await run('whoami')).errors).toContain(`Run \`logboom login ${url}/\``);
   await expect.poll(async () => (await run('read web')).errors, { interval: 500 }).toContain('the sign-in has ended');
   expect((await run('logout')).code).toBe(0);
