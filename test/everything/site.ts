@@ -108,6 +108,8 @@ export async function startSite(plan: Plan): Promise<Site> {
       clientId: 'logboom',
       clientSecretFile: provider.secretFile,
       consoleUrls: [consoleUrl],
+      scopes: 'email profile offline_access',
+      parameters: { prompt: 'consent' },
       tokenLifetimeMs: '30s',
     },
     elasticsearch: { enabled: true },

@@ -64,7 +64,8 @@ export function addSetupCommand(cluster: Command, io: CommandIo): void {
     .option('--oidc-issuer <url>', 'OpenID Connect provider at which people sign in')
     .option('--oidc-client-id <id>', 'client id at that provider')
     .option('--oidc-client-secret-file <file>', "file with the client's secret")
-    .option('--oidc-scopes <scopes>', "many providers need 'openid email profile groups offline_access'")
+    .option('--oidc-scopes <scopes>', 'scopes to request; docs/operate/sign-in.md has those of each provider')
+    .option('--oidc-parameters <name=value,...>', 'further parameters for the provider, such as prompt=consent')
     .option('--oidc-groups-claim <claim>', "claim with a person's groups, if it is not groups")
     .option('--in-place', 'for a trial on this machine: run from the folders, without systemd');
   const ofNewCluster = command.options.map((option) => option.attributeName());

@@ -69,7 +69,7 @@ export function nodeConfiguration(plan: Plan, machine: Machine): string {
   issuer: ${quote(options.oidcIssuer)}
   clientId: ${quote(options.oidcClientId)}
   scopes: ${quote(options.oidcScopes ?? settings.oidc.scopes.default)}
-  groupsClaim: ${quote(options.oidcGroupsClaim ?? settings.oidc.groupsClaim.default)}
+${options.oidcParameters === undefined ? '' : `  parameters: ${quote(options.oidcParameters)}\n`}  groupsClaim: ${quote(options.oidcGroupsClaim ?? settings.oidc.groupsClaim.default)}
   consoleUrls: ${quote(consoleUrls(plan))}
 ${options.oidcClientSecretFile === undefined ? '' : `  clientSecretFile: ${file('oidc.secret')}\n`}`;
   return validated(`# \`logboom server --help\` and docs/reference/configuration.md describe all settings.

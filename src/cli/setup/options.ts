@@ -18,6 +18,7 @@ export interface ClusterOptions {
   readonly oidcClientId?: string;
   readonly oidcClientSecretFile?: string;
   readonly oidcScopes?: string;
+  readonly oidcParameters?: string;
   readonly oidcGroupsClaim?: string;
   readonly inPlace?: boolean;
 }

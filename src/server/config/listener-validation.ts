@@ -73,6 +73,9 @@ function kafkaViolations({ kafka: { advertisedAddress } }: Configuration): Viola
   return [{ keys: ['kafka.advertisedAddress'], message }];
 }
 
+const flowParameters =
+  /^(client_.*|code_challenge.*|nonce|redirect_uri|request(_uri)?|response_(mode|type)|scope|state)$/;
+
 function signInViolations({ oidc, security, api }: Configuration): Violation[] {
   if (oidc.issuer === '' && oidc.clientId === '') return [];
   const isSet = {
@@ -85,6 +88,9 @@ function signInViolations({ oidc, security, api }: Configuration): Violation[] {
   const keys = Object.entries(isSet).flatMap(([key, value]) => (value ? [] : [key]));
   if (keys.length > 0)
     return [{ keys, message: `sign-in also needs ${keys.join(' and ')}; see docs/operate/sign-in.md` }];
+  const own = Object.keys(oidc.parameters).find((name) => flowParameters.test(name));
+  if (own !== undefined)
+    return [{ keys: ['oidc.parameters'], message: `oidc.parameters must not set ${own}, which the sign-in controls` }];
   return Object.entries({ 'oidc.issuer': [oidc.issuer], 'oidc.consoleUrls': oidc.consoleUrls })
     .filter(([, urls]) => urls.some((url) => secureBaseUrl(url) === undefined))
     .map(([key]) => ({ keys: [key], message: `${key}: write https://HOST[:PORT][/PATH]; http is only for loopback` }));

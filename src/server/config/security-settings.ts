@@ -1,5 +1,5 @@
 /** The settings of tokens, TLS and sign-in. */
-import { durationMs, file, flag, locations, someOf, text } from './setting-kinds.js';
+import { durationMs, file, flag, labelPairs, locations, someOf, text } from './setting-kinds.js';
 
 export const securitySettings = {
   security: {
@@ -54,7 +54,7 @@ export const securitySettings = {
     clientSecretFile: file({ description: 'File with the client secret. Changes take effect at once.' }),
     caFile: file({
       defaultText: 'the CAs that Node.js trusts',
-      description: 'PEM CA certificates for verifying the provider.',
+      description: 'PEM CA certificates for verifying the provider, besides the CAs that Node.js trusts.',
     }),
     consoleUrls: locations({
       default: [],
@@ -64,6 +64,11 @@ export const securitySettings = {
       default: 'openid email profile',
       lengthMax: 1024,
       description: 'Scopes to request. Some providers need groups, or offline_access for a refresh token.',
+    }),
+    parameters: labelPairs({
+      default: {},
+      description:
+        'Further parameters of the authorization request. Some providers need prompt=consent for a refresh token.',
     }),
     groupsClaim: text({
       default: 'groups',

@@ -103,11 +103,11 @@ test.each([
   [' --load-balancer logs.localhost', 'https://logs.localhost:7403'],
 ])('people can sign in at an added node:%s', async (balancer, url) => {
   const { create, run, settingsOf } = await makePlace();
-  const flags = `--oidc-issuer https://localhost --oidc-client-id logs --oidc-scopes email,groups --oidc-groups-claim roles${balancer}`;
+  const flags = `--oidc-issuer https://localhost --oidc-client-id logs --oidc-scopes email,groups --oidc-parameters prompt=consent --oidc-groups-claim roles${balancer}`;
   expect((await create(three, ...flags.split(' '))).text).toContain('can pose as any website');
   const { text } = await run('--add-node', '127.0.0.4');
   expect(text.includes('https://127.0.0.4:7403/v1/sign-in/callback')).toBe(balancer === '');
-  expect(settingsOf(4).oidc).toMatchObject({ scopes: 'email,groups', groupsClaim: 'roles' });
+  expect(settingsOf(4).oidc).toMatchObject({ scopes: 'email,groups', parameters: { prompt: 'consent' }, groupsClaim: 'roles' });
   expect(settingsOf(4).oidc.consoleUrls.at(-1)).toContain(url);
 });
 

@@ -27,7 +27,12 @@ export interface Grant {
   readonly areGroupsInIdToken: boolean;
 }
 
-export interface Authentication extends Membership, Omit<Identity, 'groups'> {
+export interface Confirmation extends Membership {
+  /** How long the refresh token lasts, if the provider says. Each renewal may extend it. */
+  readonly refreshLifetimeMs?: number | undefined;
+}
+
+export interface Authentication extends Confirmation, Omit<Identity, 'groups'> {
   readonly grant: Grant;
   /** How long the grant can be used, as far as is known. */
   readonly grantLifetimeMs: number;
@@ -60,6 +65,7 @@ export class Provider {
   async authorizationUrl({ redirectUri, state, nonce, verifier }: FlowChecks): Promise<string> {
     const { config } = await this.#discovered();
     return client.buildAuthorizationUrl(config, {
+      ...this.#settings.parameters,
       redirect_uri: redirectUri,
       scope: [...new Set(['openid', ...(this.#settings.scopes.match(/[^\s,]+/g) ?? [])])].join(' '),
       state,
@@ -94,6 +100,7 @@ export class Provider {
         hasOverage: hasOverage(claims, groupsClaim),
         grant: { kind: refreshToken ? 'refresh' : 'access', token: refreshToken ?? accessToken, areGroupsInIdToken },
         grantLifetimeMs: refreshToken ? Infinity : accessLifetimeMs,
+        refreshLifetimeMs: refreshToken ? refreshLifetimeOf(tokens) : undefined,
       };
     } catch (error) {
       throw failureOf(error);
@@ -110,7 +117,7 @@ export class Provider {
     { issuer, subject }: Pick<Identity, 'issuer' | 'subject'>,
     grant: Grant,
     onRotation: (grant: Grant) => void,
-  ): Promise<Membership> {
+  ): Promise<Confirmation> {
     const { config, keys } = await this.#discovered();
     const { groupsClaim } = this.#settings;
     // One provider's token must not be sent to the next.
@@ -125,7 +132,11 @@ export class Provider {
         groupsIn(await userInfo(config, tokens?.access_token ?? grant.token, subject), groupsClaim);
       // Providers omit an empty claim, so a missing one means no groups, unless its ID token is missing too.
       const isUnknown = id === undefined && grant.areGroupsInIdToken;
-      return { groups: groups ?? (isUnknown ? undefined : []), hasOverage: hasOverage(id ?? {}, groupsClaim) };
+      return {
+        groups: groups ?? (isUnknown ? undefined : []),
+        hasOverage: hasOverage(id ?? {}, groupsClaim),
+        refreshLifetimeMs: tokens && refreshLifetimeOf(tokens),
+      };
     } catch (error) {
       throw failureOf(error);
     }
@@ -207,6 +218,12 @@ export class Provider {
 async function verifiedClaims(tokens: Tokens, keys: jose.RemoteJWKSet): Promise<client.IDToken | undefined> {
   if (tokens.id_token !== undefined) await jose.compactVerify(tokens.id_token, keys);
   return tokens.claims();
+}
+
+/** Keycloak sends this field, and 0 for a token that does not expire. */
+function refreshLifetimeOf({ refresh_expires_in: given }: Tokens): number | undefined {
+  const seconds = Math.floor(Number(given));
+  return seconds > 0 ? seconds * 1000 : undefined;
 }
 
 async function userInfo(config: client.Configuration, accessToken: string, subject: string): Promise<Claims> {

@@ -29,6 +29,7 @@ export interface Session {
   readonly token: string;
   readonly renewInMs: number;
   readonly expiresInMs: number;
+  /** A renewal moves the end if the provider ends idle sessions. */
   readonly endsInMs: number;
   /** This is absent while the client's stays valid, so that a late answer cannot bring back an old one. */
   readonly renewalToken?: string;
@@ -48,6 +49,8 @@ interface Secrets {
   readonly grant: Grant;
   readonly token: string;
   readonly expiresUnixMs: number;
+  /** When the provider's refresh token was issued, and how long it lasts. */
+  readonly refresh?: { readonly fromUnixMs: number; readonly lifetimeMs: number };
 }
 
 interface Opened {
@@ -85,13 +88,13 @@ export class Sessions {
 
   /** @throws LogboomError SIGN_IN_REFUSED */
   async begin(person: Authentication, via: 'console' | 'cli', signal: AbortSignal): Promise<Session> {
-    const { settings, signIns, audit } = this.#parts;
-    const { issuer, subject, name, groups = [], grant, grantLifetimeMs } = person;
+    const { environment, settings, signIns, audit } = this.#parts;
+    const { issuer, subject, name, groups = [], grant, grantLifetimeMs, refreshLifetimeMs } = person;
     const handle = newSecret();
     const secret = newSecret();
     const ageMsMax = Math.min(settings.maxAgeMs, Math.max(settings.tokenLifetimeMs, Math.floor(grantLifetimeMs)));
     const endsUnixMs = this.#nowMs + ageMsMax;
-    const secrets = this.#newSecrets(grant, endsUnixMs);
+    const secrets = this.#newSecrets(grant, endsUnixMs, refreshLifetimeMs);
     const state = JSON.stringify({ secrets: await encrypt(secret, secrets) } satisfies State);
     const identity = { issuer, subject, name, groups };
     const signIn = await signIns
@@ -102,6 +105,11 @@ export class Sessions {
         const event = { reason: refusal.facts['cause'], via, person: name, subject };
         await audit.record({ action: 'refuse-sign-in', ...event }, { caller: {} });
         throw refusal;
+      });
+    if (ageMsMax < settings.maxAgeMs)
+      environment.logger.warn('a sign-in ends before oidc.maxAgeMs, because the provider gave no refresh token', {
+        lifetimeMs: ageMsMax,
+        advice: 'check oidc.scopes and oidc.parameters; see docs/operate/sign-in.md',
       });
     await audit.record({ action: 'sign-in', via, subject, roles: signIn.roles }, { caller: signIn });
     return { ...this.#sessionOf(signIn, secrets), renewalToken: `${handle}.${secret}` };
@@ -186,7 +194,7 @@ export class Sessions {
         throw error;
       });
     const nextSecret = newSecret();
-    const next = this.#newSecrets(grant, signIn.endsUnixMs);
+    const next = this.#newSecrets(grant, signIn.endsUnixMs, membership.refreshLifetimeMs);
     const successor = { secret: await encrypt(secret, nextSecret), untilUnixMs: this.#nowMs + graceMs };
     const change = { groups: membership.groups, token: storedToken(next) };
     const renewed = await this.#store(leased, { secrets: await encrypt(nextSecret, next), successor }, signal, change);
@@ -228,18 +236,26 @@ export class Sessions {
     throw refusal;
   }
 
-  #newSecrets(grant: Grant, endsUnixMs: number): Secrets {
-    const expiresUnixMs = Math.min(endsUnixMs, this.#nowMs + this.#parts.settings.tokenLifetimeMs);
-    return { grant, token: newToken(clusterTokenPrefix), expiresUnixMs };
+  /** A token does not outlast the refresh token, so that it is renewed while that is still possible. */
+  #newSecrets(grant: Grant, endsUnixMs: number, lifetimeMs: number | undefined): Secrets {
+    const fromUnixMs = this.#nowMs;
+    const expiresUnixMs = Math.min(endsUnixMs, fromUnixMs + this.#tokenLifetimeMs(lifetimeMs));
+    const refresh = lifetimeMs !== undefined && { refresh: { fromUnixMs, lifetimeMs } };
+    return { grant, token: newToken(clusterTokenPrefix), expiresUnixMs, ...refresh };
   }
 
-  #dueUnixMs({ endsUnixMs }: SignIn, { expiresUnixMs }: Secrets): number {
-    const halfLifeMs = Math.floor(this.#parts.settings.tokenLifetimeMs / 2);
+  #tokenLifetimeMs(refreshLifetimeMs = Infinity): number {
+    return Math.min(this.#parts.settings.tokenLifetimeMs, refreshLifetimeMs);
+  }
+
+  #dueUnixMs({ endsUnixMs }: SignIn, { expiresUnixMs, refresh }: Secrets): number {
+    const halfLifeMs = Math.floor(this.#tokenLifetimeMs(refresh?.lifetimeMs) / 2);
     return expiresUnixMs < endsUnixMs ? expiresUnixMs - halfLifeMs : endsUnixMs;
   }
 
   #sessionOf(signIn: SignIn, secrets: Secrets): Session {
     const nowMs = this.#nowMs;
+    const { fromUnixMs = 0, lifetimeMs = Infinity } = secrets.refresh ?? {};
     const dueInMs = this.#dueUnixMs(signIn, secrets) - nowMs;
     const expiresInMs = secrets.expiresUnixMs - nowMs;
     return {
@@ -248,7 +264,7 @@ export class Sessions {
       token: secrets.token,
       renewInMs: dueInMs > 0 ? dueInMs : Math.min(retryMs, expiresInMs),
       expiresInMs,
-      endsInMs: signIn.endsUnixMs - nowMs,
+      endsInMs: Math.min(signIn.endsUnixMs, fromUnixMs + lifetimeMs) - nowMs,
     };
   }
 }

@@ -223,6 +223,23 @@ test('a sign-in follows the provider, with and without a refresh token, up to it
     expect(await renew(last)).toMatchObject(refusal('ended'));
     expect(await read(last)).toBe(401);
   }
+
+  const minutesOf = (renew_in_ms: number, expires_in_ms: number, ends_in_ms: number) =>
+    Object.fromEntries(
+      Object.entries({ renew_in_ms, expires_in_ms, ends_in_ms }).map(([name, n]) => [name, n * 60_000]),
+    );
+  const expiringIn = (minutes: number) => (provider.alter = () => ({ refresh_expires_in: minutes * 60 }));
+  expiringIn(30);
+  let session = await signIn();
+  expect(session).toMatchObject(minutesOf(7.5, 15, 30));
+  passMinutes(20);
+  expect((session = await renew(session))).toMatchObject(minutesOf(7.5, 15, 30));
+  expiringIn(4);
+  passMinutes(8);
+  expect((session = await renew(session))).toMatchObject(minutesOf(2, 4, 4));
+  expiringIn(0);
+  passMinutes(2);
+  expect(await renew(session)).toMatchObject(minutesOf(7.5, 15, 690));
 });
 
 test('a sign-in holds on every node and protocol, through a failover, until an administrator ends it', async () => {
@@ -274,6 +291,9 @@ test('the settings must be whole and secure, and may name a private CA', async (
   expect(() => load(...flags)).toThrow('also needs security.tokensFile');
   flags.push('--security-tokens-file=tokens');
   expect(() => load(...flags.slice(1), '--oidc-issuer=http://id.test')).toThrow('http is only for loopback');
+  expect(() => load(...flags.filter((flag) => !flag.includes('prompt')), '--oidc-parameters=state=a')).toThrow(
+    'must not set state',
+  );
   const caFile = path.join(await temporaryDirectory(), 'ca.pem');
   const checks = { redirectUri: consoleUrl, state: 's', nonce: 'n', verifier: 'v' };
   const start = (...more: string[]) => new Provider(load(...flags, ...more), nodeClock).authorizationUrl(checks);

@@ -15,6 +15,7 @@ import { temporaryDirectory } from '../../../support/temporary-directory.js';
 export interface TokenAnswer {
   id_token?: string | undefined;
   refresh_token?: string | undefined;
+  refresh_expires_in?: number;
 }
 
 /** The package has no types. */
@@ -26,6 +27,7 @@ interface Library {
 }
 
 const { Provider } = library as { Provider: new (issuer: string, configuration: object) => Library };
+const scopes = 'openid email profile offline_access';
 const clientSecret = 'the client: 100% secret';
 
 export function newKey(): JWK {
@@ -48,13 +50,17 @@ export class TestProvider {
   #consoleUrls: readonly string[] = [];
   #library!: Library;
 
-  static async start(consoleUrls: readonly string[], tls?: IssuedCertificate): Promise<TestProvider> {
+  static async start(
+    consoleUrls: readonly string[],
+    tls?: IssuedCertificate,
+    host = '127.0.0.1',
+  ): Promise<TestProvider> {
     const provider = new TestProvider();
     const server = tls ? https.createServer({ cert: tls.certificate, key: tls.key }) : http.createServer();
     server.on('request', provider.#serve).listen(0, '127.0.0.1');
     onTestFinished(() => server.close().closeAllConnections());
     await once(server, 'listening');
-    provider.issuer = `${tls ? 'https' : 'http'}://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    provider.issuer = `${tls ? 'https' : 'http'}://${host}:${(server.address() as AddressInfo).port}`;
     provider.secretFile = path.join(await temporaryDirectory(), 'secret');
     await writeFile(provider.secretFile, `${clientSecret}\n`);
     provider.#consoleUrls = consoleUrls;
@@ -62,13 +68,15 @@ export class TestProvider {
     return provider;
   }
 
-  /** The flags of a node that uses this provider. */
+  /** The flags of a node that uses this provider, as the manual gives them. */
   get flags(): string[] {
     return [
       `--oidc-issuer=${this.issuer}`,
       '--oidc-client-id=logboom',
       `--oidc-client-secret-file=${this.secretFile}`,
       `--oidc-console-urls=${this.#consoleUrls.join(',')}`,
+      `--oidc-scopes=${scopes}`,
+      '--oidc-parameters=prompt=consent',
     ];
   }
 
@@ -91,7 +99,6 @@ export class TestProvider {
       claims: { email: ['email'], profile: ['groups'] },
       features: { devInteractions: { enabled: false } },
       pkce: { required: () => true },
-      issueRefreshToken: () => true,
       rotateRefreshToken: true,
       ttl: Object.fromEntries(kinds.map((kind) => [kind, 3600])),
       findAccount: (_: unknown, sub: string) => {
@@ -143,7 +150,7 @@ export class TestProvider {
   async #admit(request: unknown, response: unknown): Promise<void> {
     const login = { accountId: this.account };
     const grant = new this.#library.Grant({ ...login, clientId: 'logboom' });
-    grant.addOIDCScope('openid email profile');
+    grant.addOIDCScope(scopes);
     await this.#library.interactionFinished(request, response, { login, consent: { grantId: await grant.save() } });
   }
 }
