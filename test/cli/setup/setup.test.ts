@@ -107,7 +107,11 @@ test.each([
   expect((await create(three, ...flags.split(' '))).text).toContain('can pose as any website');
   const { text } = await run('--add-node', '127.0.0.4');
   expect(text.includes('https://127.0.0.4:7403/v1/sign-in/callback')).toBe(balancer === '');
-  expect(settingsOf(4).oidc).toMatchObject({ scopes: 'email,groups', parameters: { prompt: 'consent' }, groupsClaim: 'roles' });
+  expect(settingsOf(4).oidc).toMatchObject({
+    scopes: 'email,groups',
+    parameters: { prompt: 'consent' },
+    groupsClaim: 'roles',
+  });
   expect(settingsOf(4).oidc.consoleUrls.at(-1)).toContain(url);
 });
 

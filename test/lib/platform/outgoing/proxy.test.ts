@@ -127,7 +127,9 @@ test.each(['sts', 'sso'])('the AWS SDK asks %s for credentials through the proxy
   const variables = { HOME: home, AWS_ENDPOINT_URL: url, AWS_MAX_ATTEMPTS: '1', AWS_EC2_METADATA_DISABLED: 'true' };
   for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
   const location = parseObjectStoreLocation('repository', `s3://bucket?endpoint=${url.replace('aws', 's3')}`, '/');
-  await expect(openObjectStore(location, nodeEnvironmentParts, { s3: { limits: { attemptsMax: 1 } } })).rejects.toThrow();
+  await expect(
+    openObjectStore(location, nodeEnvironmentParts, { s3: { limits: { attemptsMax: 1 } } }),
+  ).rejects.toThrow();
   expect(proxy.seen).toContain(`${service === 'sts' ? 'POST' : 'GET'} aws.test`);
 });
 
