@@ -300,6 +300,7 @@ function pathOf(entry) {
  */
 const rooms = {
   base: ['reasons', 'ports', 'caching', 'search'],
+  platform: ['outgoing'],
   parsers: ['common', 'time', 'event-time', 'syslog'],
   streams: ['common', 'format', 'state', 'commands', 'read', 'retention'],
   metadata: ['common', 'commands', 'placement'],
