@@ -32,6 +32,8 @@ test('a person signs in, stays signed in, signs the command line in, and signs o
   await screenshot(page, 'sign-in-refused');
   provider.groups.set('dev', ['developers']);
   await button(page, 'Continue with single sign-on').click();
+  // With prompt=consent, the provider asks each time.
+  await button(page, 'Allow').click();
   await expect.poll(() => linesOf(page)).toEqual(['line of web']);
   expect(page.url()).toBe(view);
   const readable = await page.evaluate(() => [document.cookie, JSON.stringify([localStorage, sessionStorage])]);
@@ -40,6 +42,7 @@ test('a person signs in, stays signed in, signs the command line in, and signs o
   const other = await page.context().newPage();
   const { text } = await login(url, {}, async (link) => {
     await other.goto(link);
+    await button(other, 'Allow').click();
     await button(other, 'Continue').waitFor();
     await screenshot(other, 'sign-in-command');
     await button(other, 'Continue').click();
