@@ -1118,6 +1118,56 @@ paths:
                   hidden_alerts: { type: integer }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/silences:
+    post:
+      operationId: silenceAlerts
+      summary: Hold back the notifications of a rule, or of one of its alerts
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              description: The message SilenceAlertsRequest of alerts.proto, which explains its fields.
+              required: [namespace, group, rule, duration_ms]
+              properties:
+                namespace: { type: string }
+                group: { type: string }
+                rule: { type: string }
+                fingerprint: { type: string }
+                duration_ms: { type: integer, format: int64 }
+      responses:
+        '200':
+          description: The silence.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [silence]
+                properties:
+                  silence: { $ref: '#/components/schemas/Silence' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    delete:
+      operationId: endSilence
+      summary: End a silence early
+      parameters:
+        - { name: namespace, in: query, required: true, description: The namespace., schema: { type: string } }
+        - { name: group, in: query, required: true, description: The group., schema: { type: string } }
+        - { name: rule, in: query, required: true, description: The name of the rule., schema: { type: string } }
+        - { name: fingerprint, in: query, description: If one alert was silenced., schema: { type: string } }
+      responses:
+        '200':
+          description: Whether the silence was in force.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [ended]
+                properties:
+                  ended: { type: boolean }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/erasures:
     get:
       operationId: listErasures
@@ -2175,6 +2225,16 @@ components:
         value: { type: [number, 'null'], description: Null if it is not finite. }
         samples: { type: array, items: { $ref: '#/components/schemas/AlertSample' } }
         link: { type: string }
+        silence: { $ref: '#/components/schemas/Silence' }
+    Silence:
+      type: object
+      description: The message Silence of alerts.proto, which explains its fields.
+      required: [until_unix_ms]
+      properties:
+        fingerprint: { type: string }
+        author: { type: string }
+        from_unix_ms: { type: integer, format: int64 }
+        until_unix_ms: { type: integer, format: int64 }
     RuleStatus:
       type: object
       description: The message RuleStatus of alerts.proto, which explains its fields.
@@ -2191,6 +2251,7 @@ components:
         alerts: { type: array, items: { $ref: '#/components/schemas/Alert' } }
         hidden_alerts: { type: integer }
         warnings: { type: array, items: { type: string } }
+        silences: { type: array, items: { $ref: '#/components/schemas/Silence' } }
     RuleGroupStatus:
       type: object
       description: The message RuleGroupStatus of alerts.proto, which explains its fields.

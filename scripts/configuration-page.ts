@@ -39,7 +39,7 @@ const isSetup = picomatch([
   '{api,kafka,postgres,syslog}.{enabled,host,port}',
   '{api.allowedHosts,api.traceUrl,kafka.advertisedAddress,kafka.compressFetches,security.auditReads,export.allowedLocations}',
   'syslog.{tls,udp,timeZone}',
-  'alerts.*{Url,Urls,Headers,Labels}',
+  'alerts.{receivers,*Url,*Urls,*Headers,*Labels}',
   'log.{level,format,file}',
   '*.{topic,*File}',
 ]);

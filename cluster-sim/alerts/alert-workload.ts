@@ -1,7 +1,7 @@
-/** Rules and what they watch: writers of lines and of levels, and an operator who adds rules, shards and a topic, and lists alerts. */
+/** Rules and what they watch: writers of lines and of levels, and an operator who adds rules, shards and a topic, and lists and silences alerts. */
 import { isLogboomError } from '../../src/lib/base/errors.js';
 import { shardName } from '../../src/lib/base/shards.js';
-import type { LogboomClient } from '../../src/client/index.js';
+import type { Alert, LogboomClient } from '../../src/client/index.js';
 import { Actor, type ActorPlace } from '../clients/actor.js';
 import type { AlertPlan } from '../plan.js';
 import type { AlertWorld } from './alert-world.js';
@@ -21,7 +21,7 @@ const levelShards = 2;
 
 export class AlertWorkload extends Actor {
   readonly #plan: AlertPlan;
-  readonly #books: Pick<AlertWorld, 'matches' | 'series'>;
+  readonly #books: Pick<AlertWorld, 'matches' | 'series' | 'isKnownToAll'>;
   readonly #client: LogboomClient;
   readonly #shardCounts = new Map<string, number>();
   readonly #rules = new Map<LogRule, 'sent' | 'in force'>();
@@ -150,8 +150,21 @@ export class AlertWorkload extends Actor {
         const { alerts } = await this.#client.alerts.list({ rule: metricRule.alert });
         check(alerts.filter(({ labels }) => labels['alertname'] === metricRule.alert));
         this.cluster.count('alerts listed', alerts.length);
+        const known = alerts.find(({ fingerprint }) => this.#books.isKnownToAll(fingerprint));
+        if (known !== undefined && this.random.chance(0.5)) await this.#toggleSilence(known);
       });
       await this.sleep(this.random.exponential(700));
+    }
+  }
+
+  async #toggleSilence(alert: Alert): Promise<void> {
+    const { alerts } = this.#client;
+    try {
+      await (alert.silence ? alerts.endSilence(alert) : alerts.silence(alert, this.random.integer(1000, 10_000)));
+      this.cluster.count(alert.silence ? 'silences ended early' : 'alerts silenced');
+    } catch (error) {
+      // The alert may have resolved meanwhile.
+      if (!isLogboomError(error, 'RULE_GROUP_NOT_FOUND')) throw error;
     }
   }
 

@@ -36,6 +36,8 @@ export class AlertWorld {
   readonly #seenSinceMs = new Map<string, number>();
   /** By series, the process that evaluated it last. */
   readonly #evaluators = new Map<string, Clock>();
+  /** By receiver and fingerprint, the alerts of the metric rule that have arrived. */
+  readonly #arrived = new Set<string>();
   /** It is of use only with true clocks. */
   #wallMsAtZero = 0;
 
@@ -69,6 +71,11 @@ export class AlertWorld {
           seen: (series, atMs) => this.#seen(clock, series, atMs),
         }),
     };
+  }
+
+  /** A silence of such an alert may hide nothing that the books expect, even where the sender has lost the answer. */
+  isKnownToAll(fingerprint: string): boolean {
+    return Object.keys(receivers).every((name) => this.#arrived.has(`${name} ${fingerprint}`));
   }
 
   /** After the faults, every receiver must come to know everything. @param until runs the world until something is so */
@@ -130,6 +137,7 @@ export class AlertWorld {
 
   #hear(receiver: string, notice: AlertNotification): void {
     const { alertname = '' } = notice.labels;
+    if (alertname === metricRule.alert) this.#arrived.add(`${receiver} ${notice.fingerprint}`);
     if (alertname in logRules) this.matches.heard(receiver, notice);
     else if (alertname === metricRule.alert) this.series.heard(receiver, notice);
     else this.#cluster.count('notifications about failing rules');

@@ -103,6 +103,8 @@ export type {
   RuleGroupStatus,
   RuleStatus,
   RuleTest,
+  Silence,
+  SilenceSubject,
   TestRuleOptions,
 } from './admin/alerts.js';
 export type { DivergedRange, DivergedStateName, DivergedStates } from './admin/diverged-states.js';

@@ -10,18 +10,22 @@ import type { TemplateGlobals } from '../services/alerts/rules/templates.js';
 import { nodeQueries } from '../services/alerts/search/node-queries.js';
 
 /** @param apiUrl of this node's HTTP API, if it listens */
-export function alertPortsOf(
+export async function alertPortsOf(
   { alerts }: Configuration,
   workers: Workers,
   apiUrl: () => string | undefined,
-): AlertPorts {
+): Promise<AlertPorts> {
   const surroundings = (): TemplateGlobals => ({
     externalLabels: alerts.externalLabels,
     externalUrl: (alerts.externalUrl || reachable(apiUrl() ?? 'http://localhost')).replace(/\/+$/, ''),
   });
+  const named =
+    Object.keys(alerts.receivers).length === 0
+      ? []
+      : (await import('../services/alerts/delivery/named-receivers.js')).namedReceivers(alerts, surroundings);
   return {
     language: ruleLanguage(workers, surroundings),
-    receivers: configuredReceivers(alerts, surroundings),
+    receivers: [...configuredReceivers(alerts, surroundings), ...named],
     destination: configuredDestination(alerts),
     queries: (parts) => nodeQueries({ ...parts, workers }),
   };

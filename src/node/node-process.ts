@@ -19,6 +19,7 @@ import { ReplayReporter } from './replay-reporter.js';
 import { GrpcServer } from '../services/protocols/grpc/grpc-server.js';
 import { ArchiveService } from '../services/export/archive/archive-service.js';
 import { nodeSearch } from '../services/erasure/search/node-search.js';
+import type { AlertPorts } from '../services/alerts/alerts.js';
 import { alertPortsOf } from './alert-ports.js';
 import { exportPortsOf } from './export-ports.js';
 import { kafkaCluster } from './kafka-cluster.js';
@@ -241,7 +242,12 @@ class NodeProcess implements RunningNode {
     this.#stops.push(() => security.stop());
     // Loading the SDK blocks this thread for long enough to cost an election later, on a busy machine.
     if (this.#configuration.export.allowedLocations.some((location) => /^s3:/i.test(location))) await loadS3();
-    const server = this.#makeServer(security);
+    const alertPorts = await alertPortsOf(
+      this.#configuration,
+      this.#queryWorkers,
+      () => this.#listeners?.addresses.api,
+    );
+    const server = this.#makeServer(security, alertPorts);
     this.#server = server;
     this.#stops.push(() => server.stop());
     const grpc = await server.start();
@@ -287,7 +293,7 @@ class NodeProcess implements RunningNode {
     return opened(this.#server);
   }
 
-  #makeServer(security: NodeSecurity): NodeServer {
+  #makeServer(security: NodeSecurity, alertPorts: AlertPorts): NodeServer {
     const environment = this.#environment;
     const configuration = this.#configuration;
     return new NodeServer({
@@ -315,7 +321,7 @@ class NodeProcess implements RunningNode {
       },
       startSearch: (parts) => startSearch({ ...parts, workers: this.#queryWorkers }, this.#indexWorkers),
       exportPorts: exportPortsOf(environment, this.#queryWorkers),
-      alertPorts: alertPortsOf(configuration, this.#queryWorkers, () => this.#listeners?.addresses.api),
+      alertPorts,
       erasureSearch: (parts, pass) => nodeSearch({ ...parts, workers: this.#queryWorkers }, pass),
       startArchives: (parts) => new ArchiveService({ ...parts, workers: this.#queryWorkers }),
       startSql: (parts, { index, peers }) => new SqlService({ ...parts, workers: this.#queryWorkers }, index, peers),

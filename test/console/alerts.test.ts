@@ -37,6 +37,7 @@ async function pictures(page: Page, name: string): Promise<void> {
     expect(await page.locator(part).evaluate(({ scrollWidth }) => scrollWidth)).toBeLessThanOrEqual(phone.width);
   await screenshot(page, `${name}-phone`);
   await page.setViewportSize(laptop);
+  await page.emulateMedia({ colorScheme: 'light' });
 }
 
 beforeAll(async () => {
@@ -114,6 +115,31 @@ test('firing alerts come first and stay text, a rule that fails says why, and on
   await full.getByTitle('Open the record').click();
   await page.getByRole('complementary', { name: 'Record' }).getByText(markup).waitFor();
   await expect.poll(() => linesOf(page)).toEqual([markup]);
+});
+
+test('one alert or a whole rule is silenced, and the silence is ended', async () => {
+  const page = await open(`${node.url}/#/alerts`);
+  const full = alertsOf(page).filter({ hasText: 'DiskFull' });
+  const silences = async (): Promise<object[]> =>
+    (
+      await node.call<{ groups: { rules: { silences: object[] }[] }[] }>('/v1/rules?namespace=ops')
+    ).groups[0]!.rules.flatMap((rule) => rule.silences);
+  await button(full, 'Silence').click();
+  await page.getByLabel('Duration').selectOption('1 day');
+  await pictures(page, 'silence-dialog');
+  await button(page, 'Start the silence').click();
+  await full.getByText('One alert, until').waitFor();
+  const [one] = (await silences()) as { from_unix_ms: number; until_unix_ms: number }[];
+  expect(one!.until_unix_ms - one!.from_unix_ms).toBeCloseTo(86_400_000, -1);
+
+  const row = page.getByRole('row', { name: /^StillFull/ });
+  await button(row, 'Silence').click();
+  await button(page, 'Start the silence').click();
+  await alertsOf(page).filter({ hasText: 'StillFull' }).getByText('The whole rule, until').waitFor();
+  await pictures(page, 'silenced');
+  for (const place of [full, row]) await button(place, 'End the silence').click();
+  await expect.poll(() => page.locator('.silence').count()).toBe(0);
+  expect(await silences()).toEqual([]);
 });
 
 test('an edit changes only what was edited, and not a rule that somebody else has changed', async () => {

@@ -360,6 +360,20 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
       expect(parseTokensFile('', secretOf(each, 'logboom-tokens', 'tokens.yaml'))[0]?.cluster).toContain('access');
   });
 
+  test('the receivers of alerts keep their templates, and find their secrets', async () => {
+    const chat = { type: 'slack', urlFile: '/etc/logboom/alerts/slack.url', body: { text: '{{ $title }}' } };
+    const server = { config: { alerts: { receivers: { chat } } } };
+    const chart = await renderChart({ ...ownTls, server, alerts: { existingSecret: 'hooks' } });
+    expect(configurationOf(chart, 1).alerts.receivers).toMatchObject({ chat });
+    const { volumes, containers } = serversOf(chart).spec.template.spec;
+    expect(volumes).toContainEqual({ name: 'alert-secrets', secret: { secretName: 'hooks' } });
+    expect(containers[0]).toMatchObject({
+      volumeMounts: expect.arrayContaining([
+        { name: 'alert-secrets', mountPath: '/etc/logboom/alerts', readOnly: true },
+      ]) as unknown,
+    });
+  });
+
   test('the servers take bulk requests and HEC, unless server.config turns one off', async () => {
     expect(configurationOf(await byDefault(), 1).hec.enabled).toBe(true);
     const config = { elasticsearch: { version: '9.0.0' }, hec: { enabled: false } };

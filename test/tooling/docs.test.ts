@@ -65,6 +65,7 @@ function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'ExecuteSql' || name === 'TestRule') return ['read'];
   if (name === 'ListRuleGroups' || name === 'ListAlerts') return ['read', 'cluster: read', 'cluster: alerts'];
   if (name === 'ApplyRuleGroups' || name === 'DeleteRuleGroups') return ['cluster: admin', 'cluster: alerts'];
+  if (name === 'SilenceAlerts' || name === 'EndSilence') return ['cluster: admin', 'cluster: alerts'];
   if (name === 'DescribeGrowth' || name === 'WhoAmI') return ['any valid token'];
   if (['ApplyViews', 'ListViews', 'GetView', 'DeleteView'].includes(name)) return ['read'];
   if (name === 'Erase') return ['erase'];

@@ -1,9 +1,11 @@
 /** One alert. Whoever writes a log line may have written any of its texts. */
 import type { JSX } from 'preact';
 import { counted, formatAgo, formatNumber, formatTime } from '../lib/format.js';
+import { Button } from '../ui/controls.js';
 import { Badge } from '../ui/layout.js';
 import { Text } from '../ui/text.js';
 import { linesHrefOf, stateTones, type Alert, type RuleStatus, type Sample } from './alerts.js';
+import { SilenceNote } from './silences.js';
 
 const annotationMax = 2000;
 /** Printable ASCII only, so that a link reads as where it leads. Punctuation at its end belongs to the sentence. */
@@ -18,9 +20,11 @@ interface AlertProps {
   readonly alert: Alert;
   /** Undefined for an alert about a rule that fails, which has no value. */
   readonly kind: RuleStatus['kind'] | undefined;
+  readonly onSilence: () => void;
+  readonly onChange: () => void;
 }
 
-export function AlertCard({ alert, kind }: AlertProps): JSX.Element {
+export function AlertCard({ alert, kind, onSilence, onChange }: AlertProps): JSX.Element {
   const { alertname = alert.rule, ...labels } = alert.labels;
   const sinceMs = alert.fired_unix_ms || alert.active_unix_ms;
   const href = linesHrefOf(alert);
@@ -39,7 +43,11 @@ export function AlertCard({ alert, kind }: AlertProps): JSX.Element {
             Show the lines
           </a>
         )}
+        <Button small onClick={onSilence}>
+          Silence
+        </Button>
       </header>
+      {alert.silence !== undefined && <SilenceNote of={alert} silence={alert.silence} onChange={onChange} />}
       {Object.keys(labels).length > 0 && (
         <ul class="alert-labels" aria-label="Labels">
           {Object.entries(labels).map(([name, value]) => (

@@ -13,6 +13,7 @@ import { Text } from '../ui/text.js';
 import { AlertCard } from './alert-card.js';
 import { loadRules, type Alert, type Alerts, type Rules, type RuleStatus } from './alerts.js';
 import { RulesCard } from './rules-card.js';
+import { SilenceDialog, type Subject } from './silences.js';
 
 const refreshMs = 3000;
 const shownStep = 25;
@@ -22,6 +23,11 @@ const loadAll = (signal: AbortSignal): Promise<[Rules, Alerts]> =>
 
 export function AlertsPage(): JSX.Element {
   const loaded = useLoad(loadAll, [], { refreshMs });
+  const [subject, setSubject] = useState<Subject>();
+  const close = (): void => {
+    setSubject(undefined);
+    loaded.reload();
+  };
   return (
     <Page title="Alerts">
       <Await loaded={loaded}>
@@ -32,13 +38,14 @@ export function AlertsPage(): JSX.Element {
               <NoRules />
             ) : (
               <>
-                <ActiveAlerts {...alerts} rules={rules} />
-                <RulesCard groups={rules.groups} onChange={loaded.reload} />
+                <ActiveAlerts {...alerts} rules={rules} onSilence={setSubject} onChange={loaded.reload} />
+                <RulesCard groups={rules.groups} onSilence={setSubject} onChange={loaded.reload} />
               </>
             )}
           </>
         )}
       </Await>
+      {subject !== undefined && <SilenceDialog subject={subject} onClose={close} />}
     </Page>
   );
 }
@@ -47,8 +54,8 @@ function Receivers({ receivers, hidden_receivers: hidden }: Rules): JSX.Element 
   if (receivers.length + hidden === 0)
     return (
       <Notice tone="info">
-        No receiver is configured, so alerts show here and nobody is notified. Set <code>alerts.alertmanagerUrls</code>{' '}
-        or <code>alerts.webhookUrls</code> on the nodes.
+        No receiver is configured, so alerts show here and nobody is notified. Set <code>alerts.receivers</code> on the
+        nodes for Slack, Teams, PagerDuty or a webhook, or <code>alerts.alertmanagerUrls</code>.
       </Notice>
     );
   const failing = receivers.filter(({ last_error: error }) => error !== '');
@@ -88,7 +95,13 @@ function kindOf(alert: Alert, { groups }: Rules): RuleStatus['kind'] | undefined
   return group?.rules.find(({ rule }) => rule.alert === alert.labels['alertname'])?.kind;
 }
 
-function ActiveAlerts({ alerts, hidden_alerts: hidden, rules }: Alerts & { readonly rules: Rules }): JSX.Element {
+interface ActiveProps extends Alerts {
+  readonly rules: Rules;
+  readonly onSilence: (subject: Subject) => void;
+  readonly onChange: () => void;
+}
+
+function ActiveAlerts({ alerts, hidden_alerts: hidden, rules, onSilence, onChange }: ActiveProps): JSX.Element {
   const [shown, setShown] = useState(shownStep);
   const firing = alerts.filter(({ state }) => state === 'firing');
   const pending = alerts.filter(({ state }) => state !== 'firing');
@@ -102,6 +115,8 @@ function ActiveAlerts({ alerts, hidden_alerts: hidden, rules }: Alerts & { reado
             key={JSON.stringify([alert.namespace, alert.group, alert.fingerprint])}
             alert={alert}
             kind={kindOf(alert, rules)}
+            onSilence={() => onSilence(alert)}
+            onChange={onChange}
           />
         ))}
       </ul>

@@ -27,6 +27,13 @@ export interface Sample {
   readonly line: string;
 }
 
+export interface Silence {
+  /** Empty if the whole rule is silenced. */
+  readonly fingerprint: string;
+  readonly author: string;
+  readonly until_unix_ms: number;
+}
+
 export interface Alert {
   readonly namespace: string;
   readonly group: string;
@@ -42,6 +49,7 @@ export interface Alert {
   readonly value: number | string;
   readonly samples: readonly Sample[];
   readonly link: string;
+  readonly silence?: Silence;
 }
 
 export interface RuleStatus {
@@ -53,6 +61,8 @@ export interface RuleStatus {
   /** A server before 0.4.0 has none. */
   readonly warnings?: readonly string[];
   readonly series?: number;
+  /** A server before 0.5.0 has none. */
+  readonly silences?: readonly Silence[];
   readonly last_evaluation_unix_ms: number;
 }
 

@@ -11,6 +11,7 @@ import { ErrorNotice } from '../ui/states.js';
 import { none, Table, type Column } from '../ui/table.js';
 import { Text } from '../ui/text.js';
 import { deleteRule, stateTones, type GroupStatus, type StoredRule } from './alerts.js';
+import { SilenceNote, type Subject } from './silences.js';
 
 const healths = {
   ok: <Badge tone="good">ok</Badge>,
@@ -21,42 +22,55 @@ const healths = {
 const urgencyOf = ({ health, state }: StoredRule): number =>
   (health === 'err' ? 3 : 0) + { inactive: 0, pending: 1, firing: 2 }[state];
 
-const columns: Column<StoredRule>[] = [
+const subjectOf = ({ of, rule }: StoredRule): Subject => ({
+  namespace: of.namespace,
+  group: of.group.name,
+  rule: rule.record ?? rule.alert,
+  fingerprint: '',
+});
+
+const columnsOf = (onChange: () => void): Column<StoredRule>[] => [
   {
     title: 'Rule',
     class: 'rule',
-    cell: ({ rule, last_error: error, warnings = [] }) => (
-      <>
-        <a href={hrefOf(['explore'], { q: rule.expr })} title="Run its query">
-          <Text value={rule.record ?? rule.alert} />
-        </a>
-        {(rule.for_ms ?? 0) > 0 && <span class="muted"> for {formatDuration(rule.for_ms ?? 0)}</span>}
-        <small class="mono">
-          <Text value={rule.expr} max={300} />
-        </small>
-        {Object.keys(rule.labels ?? {}).length > 0 && (
-          <small>
-            <Text
-              value={Object.entries(rule.labels ?? {})
-                .map((pair) => pair.join('='))
-                .join(', ')}
-              max={300}
-            />
+    cell: (item) => {
+      const { rule, last_error: error, warnings = [], silences = [] } = item;
+      return (
+        <>
+          <a href={hrefOf(['explore'], { q: rule.expr })} title="Run its query">
+            <Text value={rule.record ?? rule.alert} />
+          </a>
+          {(rule.for_ms ?? 0) > 0 && <span class="muted"> for {formatDuration(rule.for_ms ?? 0)}</span>}
+          <small class="mono">
+            <Text value={rule.expr} max={300} />
           </small>
-        )}
-        {error !== '' && (
-          <small class="bad">
-            <Text value={error} />{' '}
-            {!rule.record && <span class="muted">With Edit you can change it, or apply it again.</span>}
-          </small>
-        )}
-        {warnings.map((warning) => (
-          <small key={warning} class="warn">
-            <Text value={warning} />
-          </small>
-        ))}
-      </>
-    ),
+          {Object.keys(rule.labels ?? {}).length > 0 && (
+            <small>
+              <Text
+                value={Object.entries(rule.labels ?? {})
+                  .map((pair) => pair.join('='))
+                  .join(', ')}
+                max={300}
+              />
+            </small>
+          )}
+          {error !== '' && (
+            <small class="bad">
+              <Text value={error} />{' '}
+              {!rule.record && <span class="muted">With Edit you can change it, or apply it again.</span>}
+            </small>
+          )}
+          {warnings.map((warning) => (
+            <small key={warning} class="warn">
+              <Text value={warning} />
+            </small>
+          ))}
+          {silences.map((silence) => (
+            <SilenceNote key={silence.fingerprint} of={subjectOf(item)} silence={silence} onChange={onChange} />
+          ))}
+        </>
+      );
+    },
   },
   {
     title: 'Group',
@@ -80,10 +94,11 @@ const columns: Column<StoredRule>[] = [
 
 interface RulesProps {
   readonly groups: readonly GroupStatus[];
+  readonly onSilence: (subject: Subject) => void;
   readonly onChange: () => void;
 }
 
-export function RulesCard({ groups, onChange }: RulesProps): JSX.Element {
+export function RulesCard({ groups, onSilence, onChange }: RulesProps): JSX.Element {
   const [doomed, setDoomed] = useState<StoredRule>();
   const [edited, setEdited] = useState<StoredRule>();
   const items = groups
@@ -95,9 +110,14 @@ export function RulesCard({ groups, onChange }: RulesProps): JSX.Element {
     cell: (item) => (
       <span class="rule-actions">
         {!item.rule.record && (
-          <Button small onClick={() => setEdited(item)}>
-            Edit
-          </Button>
+          <>
+            <Button small onClick={() => onSilence(subjectOf(item))}>
+              Silence
+            </Button>
+            <Button small onClick={() => setEdited(item)}>
+              Edit
+            </Button>
+          </>
         )}
         <Button small onClick={() => setDoomed(item)}>
           Delete
@@ -113,7 +133,12 @@ export function RulesCard({ groups, onChange }: RulesProps): JSX.Element {
   return (
     <>
       <Card title="Rules" flush>
-        <Table label="Rules" items={items} columns={[...columns, actions]} empty="The groups have no rules." />
+        <Table
+          label="Rules"
+          items={items}
+          columns={[...columnsOf(onChange), actions]}
+          empty="The groups have no rules."
+        />
       </Card>
       {edited !== undefined && <EditDialog stored={edited} onClose={close} />}
       {doomed !== undefined && <DeleteDialog item={doomed} onClose={close} />}

@@ -53,6 +53,11 @@ signIn:
   # Where people open the console, such as https://logs.example.com.
   consoleUrls: []
 
+# The receivers of alerts go into server.config.alerts.receivers: docs/read/alerts.md.
+alerts:
+  # A Secret with their URLs and keys. Each of its keys is a file in /etc/logboom/alerts, for urlFile and secretFile.
+  existingSecret: ''
+
 # Without a repository, a cluster never trims its Raft log.
 snapshots:
   # s3://bucket/prefix?region=..., gs://bucket/prefix or azure://account/container/prefix

@@ -7,7 +7,15 @@ import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import { escapeControls, plural } from '../common/format.js';
 import { readRuleFiles } from './files.js';
-import { printEscaped, recordingTestLines, ruleLines, ruleTable, testLines, type RuleView } from './views.js';
+import {
+  printEscaped,
+  recordingTestLines,
+  ruleLines,
+  ruleTable,
+  silenceText,
+  testLines,
+  type RuleView,
+} from './views.js';
 
 export interface AlertOptions extends CommonOptions {
   readonly namespace?: string;
@@ -17,6 +25,8 @@ export interface AlertOptions extends CommonOptions {
   readonly dryRun?: boolean;
   readonly firing?: boolean;
   readonly yaml?: boolean;
+  readonly fingerprint?: string;
+  readonly for?: number;
   readonly since?: number;
   readonly until?: number;
   readonly testDeadlineMs?: number | undefined;
@@ -82,6 +92,45 @@ export const show: Action = async ({ alerts }, context, [rule], { namespace, gro
     await printEscaped(context, view, [...(index === 0 ? [] : ['']), ...ruleLines(view)]);
   noteReceivers(context, found);
 };
+
+export const silence: Action = async (client, context, [rule = ''], options) => {
+  const { namespace, group } = await onlyRule(client, context, rule, options);
+  const subject = { namespace, group, rule, fingerprint: options.fingerprint };
+  const made = await client.alerts.silence(subject, options.for ?? 0, { signal: context.signal });
+  await printEscaped(context, { ...subject, ...made }, [`${rule}: silenced ${silenceText(made)}`]);
+};
+
+export const unsilence: Action = async (client, context, [rule = ''], options) => {
+  const { namespace, group, silences } = await onlyRule(client, context, rule, options);
+  const chosen = silences.filter(({ fingerprint }) => fingerprint === (options.fingerprint ?? fingerprint));
+  for (const { fingerprint } of chosen) {
+    const subject = { namespace, group, rule, fingerprint };
+    await client.alerts.endSilence(subject, { signal: context.signal });
+    await printEscaped(context, subject, [
+      `${rule}: the silence${fingerprint && ` of alert ${fingerprint}`} has ended`,
+    ]);
+  }
+  if (chosen.length === 0) context.note(escapeControls(`${rule} has no such silence`));
+  if (options.fingerprint !== undefined && silences.some(({ fingerprint }) => fingerprint === ''))
+    context.note('the whole rule stays silenced; leave out --fingerprint to end that');
+};
+
+/** Finds the rule of this name, which must be in only one of the groups that the options allow. */
+async function onlyRule(
+  { alerts }: LogboomClient,
+  { signal }: CommandContext,
+  rule: string,
+  { namespace, group, fingerprint }: AlertOptions,
+): Promise<RuleView> {
+  // To the server, an empty text stands for all. In a script it is a variable that was not set.
+  if (rule === '' || fingerprint === '') throw new UsageError('a name is empty');
+  const found = await alerts.rules({ namespace, group, rule, withoutAlerts: true, signal });
+  const view = viewsOf(found).find(({ name }) => name === rule);
+  if (view === undefined) throw notFound({ namespace, group, rule });
+  if (found.groups.length === 1) return view;
+  const places = found.groups.map((each) => `--namespace ${each.namespace} --group ${each.group?.name}`);
+  throw new UsageError(escapeControls(`several groups have a rule ${rule}; add one of: ${places.join(', ')}`));
+}
 
 export const test: Action = async ({ alerts }, context, files, options) => {
   const { since, until, rule: only, testDeadlineMs: deadlineMs } = options;
@@ -155,7 +204,9 @@ function withLines(rules: readonly RuleView[], listed: readonly Alert[]): RuleVi
 
 function noteReceivers(context: CommandContext, { groups, receivers, hiddenReceivers }: RuleGroupList): void {
   if (groups.some(({ rules }) => rules.some(({ rule }) => !rule?.record)) && receivers.length + hiddenReceivers === 0)
-    context.note('alerts are sent nowhere: the server has neither alerts.alertmanagerUrls nor alerts.webhookUrls');
+    context.note(
+      'alerts are sent nowhere: the server has no alerts.receivers, alerts.alertmanagerUrls or alerts.webhookUrls',
+    );
   for (const { name, waiting, lastError } of receivers)
     if (lastError !== '')
       context.note(escapeControls(`${name} has not taken ${plural(waiting, 'alert')}: ${lastError}`));

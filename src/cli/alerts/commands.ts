@@ -1,6 +1,7 @@
 import { Option, type Command } from 'commander';
 import {
   describeDefaultDeadline,
+  durationArgument,
   givenDeadline,
   makeContext,
   timeArgument,
@@ -16,8 +17,9 @@ const examples = (...lines: string[]): string =>
 
 const overview = `
 A rule is a LogQL query that the cluster watches. Its alerts carry sample lines,
-and go to the Alertmanagers and webhooks in the server's configuration.
-${examples('test rules.yaml --since 7d', 'apply rules.yaml', 'list', 'show Panic')}`;
+and go to the receivers in the server's configuration: Slack, Teams, PagerDuty,
+Alertmanagers and webhooks.
+${examples('test rules.yaml --since 7d', 'apply rules.yaml', 'list', 'show Panic', 'silence Panic --for 2h')}`;
 
 const applyHelp = `
 The files are Loki's rule files. A group replaces the one of its name in its
@@ -39,7 +41,7 @@ ${examples('apply rules.yaml', 'apply rules/*.yaml --prune --dry-run', 'apply - 
 export function addAlertCommands(program: Command, io: CommandIo): void {
   const parent = program
     .command('alert')
-    .description('apply, test, list, show and delete alerting rules')
+    .description('apply, test, list, silence and delete alerting rules')
     .addHelpText('after', overview);
   const finish = (command: Command, name: keyof typeof actions, help: string): Command =>
     withCommonOptions(command, io, ['text', 'json'])
@@ -81,6 +83,20 @@ export function addAlertCommands(program: Command, io: CommandIo): void {
     .argument('[rule]', 'name of the rule (default: all)')
     .addOption(new Option('--yaml', 'print their whole groups in the form that apply takes'));
   finish(showing, 'show', examples('show Panic', 'show --group shop -o json', 'show --yaml > all-rules.yaml'));
+
+  const aboutSilence = (name: string, description: string): Command =>
+    filtered(parent.command(name).description(description))
+      .argument('<rule>', 'name of the rule')
+      .option('--fingerprint <hex>', 'only this alert, as `logboom alert show` names it');
+  const silencing = aboutSilence('silence', "hold back the notifications of a rule's alerts for a time");
+  silencing.requiredOption('--for <duration>', 'how long, such as 30m or 2d', durationArgument);
+  finish(
+    silencing,
+    'silence',
+    examples('silence Panic --for 2h', 'silence Panic --for 1d --fingerprint 9c2f01d4be7a3356'),
+  );
+  const unsilencing = aboutSilence('unsilence', "end a rule's silences early; alerts that still fire are sent");
+  finish(unsilencing, 'unsilence', examples('unsilence Panic', 'unsilence Panic --namespace shop'));
 
   const deleting = parent
     .command('delete')

@@ -2,7 +2,7 @@
  * Formats rules and alerts. Lines, labels and annotations come from logs, so all output must go through `printEscaped`
  * or `ruleTable`, which escape it.
  */
-import type { Alert, RuleStatus, RuleTest } from '../../client/index.js';
+import type { Alert, RuleStatus, RuleTest, Silence } from '../../client/index.js';
 import { durationText } from '../../services/alerts/rules/written.js';
 import { asData, toJsonLine, type CommandContext } from '../common/context.js';
 import {
@@ -46,14 +46,21 @@ function markLabels(value: unknown): void {
 const stateText = (state: string, series: number | undefined): string =>
   series === undefined ? state : `records ${series} series`;
 
+export function silenceText({ fingerprint, author, untilUnixMs }: Silence): string {
+  return `until ${formatTime(untilUnixMs)}${author && ` by ${author}`}${fingerprint && ` (alert ${fingerprint})`}`;
+}
+
 export function ruleTable(rules: readonly RuleView[], columns: number | undefined): string {
-  const rows = rules.map(({ name, namespace, group, state, alerts, hiddenAlerts, health, series }) => [
+  const hasSilences = rules.some(({ silences }) => silences.length > 0);
+  const rows = rules.map(({ name, namespace, group, state, alerts, hiddenAlerts, health, series, silences }) => [
     ...[name, namespace, group].map(escapeControls),
     stateText(state, series),
     alerts.length + hiddenAlerts,
     health,
+    ...(hasSilences ? [escapeControls(silences.map(silenceText).join(', '))] : []),
   ]);
-  return formatTable(['RULE', 'NAMESPACE', 'GROUP', 'STATE', 'ALERTS', 'HEALTH'], rows, columns);
+  const titles = ['RULE', 'NAMESPACE', 'GROUP', 'STATE', 'ALERTS', 'HEALTH', ...(hasSilences ? ['SILENCED'] : [])];
+  return formatTable(titles, rows, columns);
 }
 
 export function ruleLines(view: RuleView): string[] {
@@ -69,6 +76,7 @@ export function ruleLines(view: RuleView): string[] {
     ['keep firing for', duration(rule?.keepFiringForMs)],
     ['applied by', view.author],
     ['state', stateText(view.state, view.series)],
+    ...view.silences.map((silence) => ['silenced', silenceText(silence)]),
     ['health', view.lastError === '' ? view.health : `${view.health}: ${view.lastError}`],
     ...view.warnings.map((warning) => ['warning', warning]),
     ['evaluated', lastEvaluationUnixMs === 0 ? '' : formatTime(lastEvaluationUnixMs)],
@@ -82,7 +90,7 @@ export function ruleLines(view: RuleView): string[] {
       fields.filter(([, value]) => value !== ''),
       17,
     ),
-    ...view.alerts.flatMap((alert) => ['', ...alertLines(alert, kind)]),
+    ...view.alerts.flatMap((alert) => ['', ...alertLines(alert, kind), indented(`fingerprint: ${alert.fingerprint}`)]),
   ];
 }
 
@@ -121,6 +129,7 @@ function alertLines(alert: Alert, kind: string): string[] {
     .filter(([name, its]) => name !== 'alertname' || its !== alert.rule)
     .map(([name, its]) => `${name}=${JSON.stringify(its)}`);
   const details = [
+    ...(alert.silence === undefined ? [] : [`silenced ${silenceText({ ...alert.silence, fingerprint: '' })}`]),
     ...(labels.length === 0 ? [] : [`{${labels.sort().join(', ')}}`]),
     ...Object.entries(alert.annotations).map(([name, text]) => `${name}: ${text.trimEnd()}`),
     ...alert.samples.map(

@@ -15,6 +15,7 @@ export type RuleGroupStatus = messages.RuleGroupStatus;
 export type RuleStatus = messages.RuleStatus;
 export type Alert = messages.Alert;
 export type AlertList = messages.ListAlertsResponse;
+export type Silence = messages.Silence;
 export type RuleTest = messages.TestRuleResponse;
 
 export interface ApplyRulesOptions extends CallOptions {
@@ -34,13 +35,23 @@ export interface TestRuleOptions extends CallOptions {
   readonly namespace?: string | undefined;
 }
 
+/** All alerts of a rule, or with `fingerprint` one of them. */
+export interface SilenceSubject {
+  readonly namespace: string;
+  readonly group: string;
+  readonly rule: string;
+  readonly fingerprint?: string | undefined;
+}
+
 export class Alerts {
   readonly #connection: Connection;
   readonly #call: TableCall;
+  readonly #silenceCall: TableCall;
 
   constructor(connection: Connection) {
     this.#connection = connection;
     this.#call = tableCall(connection, systemStreams.alerts, 'alerts');
+    this.#silenceCall = tableCall(connection, systemStreams.alerts, 'silences');
   }
 
   /** Stores all of the groups or none. @throws LogboomError RULE_INVALID, RULE_LIMIT_REACHED */
@@ -71,6 +82,19 @@ export class Alerts {
     options: CallOptions & { readonly group?: string | undefined } = {},
   ): Promise<readonly string[]> {
     return (await this.#call(methods.DeleteRuleGroups, { namespace, group: options.group }, options, false)).groups;
+  }
+
+  /** Holds back notifications for a time. The subject may be an `Alert`. @throws LogboomError RULE_GROUP_NOT_FOUND */
+  async silence(subject: SilenceSubject, durationMs: number, options: CallOptions = {}): Promise<Silence> {
+    const { namespace, group, rule, fingerprint } = subject;
+    const request = { namespace, group, rule, fingerprint, durationMs };
+    return (await this.#silenceCall(methods.SilenceAlerts, request, options)).silence as Silence;
+  }
+
+  /** Ends a silence early, and returns whether it was in force. @throws LogboomError RULE_GROUP_NOT_FOUND */
+  async endSilence(subject: SilenceSubject, options: CallOptions = {}): Promise<boolean> {
+    const { namespace, group, rule, fingerprint } = subject;
+    return (await this.#silenceCall(methods.EndSilence, { namespace, group, rule, fingerprint }, options)).ended;
   }
 
   /** Reports when the group's one rule would have fired. Like a query, this call has no default deadline. */

@@ -342,6 +342,14 @@ export const methodTable: MethodTable = {
     requires: onCluster('alerts', 'admin'),
     route: routes.alertsLeader({ isIdempotent: false }),
   },
+  SilenceAlerts: {
+    requires: onCluster('alerts', 'admin'),
+    route: routes.alertsLeader({ isIdempotent: true }),
+  },
+  EndSilence: {
+    requires: onCluster('alerts', 'admin'),
+    route: routes.alertsLeader({ isIdempotent: true }),
+  },
   ListRuleGroups: {
     // ListRuleGroups, ListAlerts and TestRule leave out data from topics that the token may not read.
     requires: anyToken,

@@ -1,4 +1,5 @@
 /** The settings of alerts. */
+import { namedReceivers } from './named-receivers.js';
 import { durationMs, file, httpHeaders, labelPairs, locations, text } from './setting-kinds.js';
 
 const secretFile = (urls: string): ReturnType<typeof file> =>
@@ -8,6 +9,9 @@ const secretFile = (urls: string): ReturnType<typeof file> =>
 
 export const alertSettings = {
   alerts: {
+    receivers: namedReceivers(
+      'Slack channels, Teams workflows, PagerDuty services and webhooks by name, which a rule chooses with its label receiver. Each has type, url or urlFile, and optionally secretFile, headers and body. A flag or a variable takes the map as JSON.',
+    ),
     alertmanagerUrls: {
       ...locations({
         default: [],

@@ -29,6 +29,7 @@ import { alertFindings } from './methods/findings.js';
 import { listAlerts, listRuleGroups } from './methods/listing.js';
 import { ownedRuleGroups } from './methods/owned.js';
 import { testRule } from './methods/rule-test.js';
+import { endSilence, silenceAlerts } from './methods/silences.js';
 import { sampleTopicOf } from './sample-topic.js';
 import { serveScrubbing, type ScrubAlerts } from './scrubbing.js';
 import type { PageParts } from './search/pages.js';
@@ -135,6 +136,18 @@ export class AlertService implements NodeService<'AlertService'> {
         await audit.record({ action: 'delete-rules', namespace: request.namespace, groups }, context);
         return { groups };
       },
+      silenceAlerts: async (request, context) => {
+        const silence = await silenceAlerts(toChange(), request, context);
+        const { namespace, group, rule, fingerprint } = request;
+        const until = new Date(silence.untilUnixMs).toISOString();
+        await audit.record({ action: 'silence', namespace, group, rule, fingerprint, until }, context);
+        return { silence };
+      },
+      endSilence: async (request, context) => {
+        const ended = await endSilence(toChange(), request, context);
+        if (ended) await audit.record({ action: 'end-silence', ...request }, context);
+        return { ended };
+      },
       listRuleGroups: async (...call) => listRuleGroups(this.#term.require(), ...call),
       listAlerts: async (...call) => listAlerts(this.#term.require(), ...call),
       testRule: (...call) => testRule(this.#engineParts, ...call),
@@ -149,8 +162,8 @@ export class AlertService implements NodeService<'AlertService'> {
       if (engine === undefined) return;
       const { entries } = await orAborted(this.#table.readApplied(), signal);
       const { series, ticks, outbox } = entries.recordings;
-      if ([entries.groups, entries.alerts, entries.changes, series, ticks, outbox].every(({ size }) => size === 0))
-        return;
+      const { groups, alerts, changes, silences } = entries;
+      if ([groups, alerts, changes, silences, series, ticks, outbox].every(({ size }) => size === 0)) return;
       await this.#parts.pass.share(signal);
       this.#evaluating = engine.run();
     } catch (error) {

@@ -91,6 +91,37 @@ test('an alert is shown and tested with its lines, which do nothing to a termina
   await textOf('delete shop');
 });
 
+test('a rule or one alert is silenced, listed as such, and released', async () => {
+  await run(['append', 'noisy'], { stdin: 'starting\n' });
+  for (const namespace of ['here', 'there'])
+    await textOf(`apply - --namespace ${namespace}`, `groups:\n${groupOf('Noisy', 'noisy')}`);
+  expect((await alert('silence NoisyPanic --for 2h')).errors).toContain(
+    '--namespace here --group Noisy, --namespace there',
+  );
+  await textOf('delete there');
+  await run(['append', 'noisy'], { stdin: 'panic\n' });
+  const fingerprint = await eventually(async () => /fingerprint: (\w{16})/.exec(await textOf('show NoisyPanic'))![1]);
+  const made = JSON.parse(await textOf('silence NoisyPanic --for 2h -o json')) as Record<string, number>;
+  expect(made['until_unix_ms']! - made['from_unix_ms']!).toBeCloseTo(7_200_000, -1);
+  await textOf(`silence NoisyPanic --for 1d --fingerprint ${fingerprint}`);
+  expect(await textOf('list --namespace here')).toMatch(
+    new RegExp(`SILENCED\\nNoisyPanic .* firing .* until 20\\S+ \\(alert ${fingerprint}\\), until 20`),
+  );
+  expect(await textOf('show NoisyPanic')).toMatch(/1 line\n {2}silenced until 20/);
+  for (const line of [
+    'silence NoisyPanic',
+    'silence NoisyPanic --for 0s',
+    'silence NoisyPanic --for 1h --fingerprint=',
+  ])
+    expect((await alert(line)).code).toBe(2);
+  expect((await alert('silence Nosy --for 1h')).errors).toContain('there is no rule "Nosy"');
+  expect((await alert(`unsilence NoisyPanic --fingerprint ${fingerprint}`)).errors).toContain('rule stays silenced');
+  expect(await textOf('unsilence NoisyPanic')).toBe('NoisyPanic: the silence has ended\n');
+  expect((await alert('unsilence NoisyPanic')).errors).toContain('has no such silence');
+  expect(await textOf('list --namespace here')).not.toContain('SILENCED');
+  await textOf('delete here');
+});
+
 test('apply and test warn of rules that would stay silent, and list of alerts that go nowhere', async () => {
   await run(['append', 'till'], { stdin: 'starting\n' });
   const fileOf = (expr: string): string =>

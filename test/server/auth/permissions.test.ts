@@ -91,6 +91,8 @@ const expected: Readonly<
   LoadShardRange: { stream: ['read'] },
   ApplyRuleGroups: { cluster: ['alerts', 'admin'] },
   DeleteRuleGroups: { cluster: ['alerts', 'admin'] },
+  SilenceAlerts: { cluster: ['alerts', 'admin'] },
+  EndSilence: { cluster: ['alerts', 'admin'] },
   // What these three show of topics that the token may not read is tested in test/services/alerts/access.test.ts.
   ListRuleGroups: 'any token',
   ListAlerts: 'any token',
@@ -212,6 +214,8 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   LoadShardRange: (stream) => ({ stream }),
   ApplyRuleGroups: () => ({ namespace: 'web', dryRun: true }),
   DeleteRuleGroups: () => ({ namespace: 'none' }),
+  SilenceAlerts: () => ({ namespace: 'none', durationMs: 1000 }),
+  EndSilence: () => ({ namespace: 'none' }),
   ListRuleGroups: () => ({}),
   ListAlerts: () => ({}),
   ListOwned: () => ({}),

@@ -155,6 +155,13 @@ const rows: readonly Row[] = [
   ['GET', ['/v1/alerts', '/prometheus/api/v1/alerts'], ['read'], { shows: 'Seen' }],
   ['POST', '/v1/rules/test', ['read'], { body: { group, start_unix_ms: Date.now() - 60_000 } }],
   ['POST', '/v1/rules', changesRules, { also: 'read', body: { namespace: name, groups: [group] } }],
+  [
+    'POST',
+    '/v1/silences',
+    changesRules,
+    { also: 'read', body: { namespace: name, group: name, rule: 'Seen', duration_ms: 1000 } },
+  ],
+  ['DELETE', '/v1/silences', changesRules, { also: 'read', query: `namespace=${name}&group=${name}&rule=Seen` }],
   ['POST', ruler('/:namespace'), changesRules, { also: 'read', body: group }],
   [
     'GET',

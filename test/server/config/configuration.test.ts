@@ -124,6 +124,10 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'workers.timeoutMs': ['5s', 5000],
   'export.allowedLocations': ['/srv/logs,s3://logs/web', ['/srv/logs', 's3://logs/web']],
   'export.concurrentFiles': ['4', 4],
+  'alerts.receivers': [
+    '{"ops": {"type": "slack", "urlFile": "/etc/slack.url"}}',
+    { ops: { type: 'slack', url: '', urlFile: '/etc/slack.url', secretFile: '', headers: {} } },
+  ],
   'alerts.alertmanagerUrls': ['http://a:9093,http://b:9093', ['http://a:9093', 'http://b:9093']],
   'alerts.alertmanagerSecretFile': ['/etc/alertmanager.token', '/etc/alertmanager.token'],
   'alerts.webhookUrls': ['https://chat.example.com/hook', ['https://chat.example.com/hook']],

@@ -45,6 +45,9 @@ test('a rule reads what its author may read now, and its alerts are shown to tho
   expect(await as('viewer')('ListAlerts', {})).toEqual({ alerts: [], hiddenAlerts: 3 });
   expect((await as('viewer')('ListRuleGroups', {})).groups).toEqual([]);
   expect(await as('stranger')('ListRuleGroups', {})).toEqual({ groups: [], receivers: [], hiddenReceivers: 0 });
+  const named = { namespace: 'ops', group: 'g', rule: 'Named' };
+  await as('author')('SilenceAlerts', { ...named, durationMs: 3_600_000 });
+  expect(await alertsOf(owner, 'Named')).toMatchObject([{ silence: { author: 'author' } }]);
 
   const errors = async (): Promise<string[]> => (await statusesOf(owner)).map(({ lastError }) => lastError);
   await setTokens({ ...others, author: reading('author', ['elsewhere'], 'alerts') });
@@ -53,6 +56,8 @@ test('a rule reads what its author may read now, and its alerts are shown to tho
   );
   expect((await alertsOf(owner, 'Named')).map(linesOf)).toEqual([['']]);
   expect(await as('author')('ListRuleGroups', {})).toMatchObject({ groups: [] });
+  await expect(as('author')('SilenceAlerts', { ...named, durationMs: 1000 })).rejects.toMatchObject(denied);
+  await expect(as('author')('EndSilence', named)).rejects.toMatchObject(denied);
   await setTokens(others);
   await eventually(async () =>
     expect(await errors()).toEqual(rules.map(() => expect.stringContaining('withdrawn') as string)),

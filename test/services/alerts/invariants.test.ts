@@ -64,7 +64,7 @@ test('an invariant that breaks while matches are labelled is reported', async ()
 test('an alert only moves forward, ends once, and belongs to one rule', async () => {
   const world = await worldWithMatch();
   await world.pass(2);
-  const draft = new AlertDraft(world.table.state, 9, ['a']);
+  const draft = new AlertDraft(world.table.state, 9, [{ name: 'a' }]);
   const alert = [...draft.entries.alerts.values()][0]!;
   const rule = draft.entries.ruleOf(alert)!;
   expect(() => draft.update({ ...rule, id: 7 }, alert)).toThrow('is changed by rule 7');

@@ -214,3 +214,37 @@ test('a test bounds its work and its answer', async () => {
   const { firings, total, warnings } = await tested({ long: 'x'.repeat(16_000) });
   expect([total, warnings]).toEqual([500, [`Only ${firings.length} of 500 firings are shown.`]]);
 });
+
+test('a silence survives a restart and is audited, and a named receiver gets the alert when it ends', async () => {
+  const webhook = await startWebhook();
+  const flags = [`--alerts-receivers=${JSON.stringify({ chat: { type: 'slack', url: `${webhook.url}/s3cret` } })}`];
+  let running = await startTestNode({ flags });
+  const call = callsOf(() => running.node.api);
+  await call('CreateTopic', { name: 'web' });
+  const ruleOf = (alert: string) => ({ alert, expr: `{topic="web"} |= "${alert}"`, labels: { receiver: 'chat' } });
+  await apply(call, ruleOf('Quiet'), ruleOf('Loud'), { ...ruleOf('Lost'), labels: {} });
+  const subject = { namespace: 'ops', group: 'g', rule: 'Quiet' };
+  const { silence } = await call('SilenceAlerts', { ...subject, durationMs: hourMs });
+  await running.stop();
+  running = await startTestNode({ flags, directory: running.directory });
+  await append(call, 'web', ['Quiet']);
+  await eventually(async () => expect(await alertsOf(call)).toMatchObject([{ rule: 'Quiet', silence }]));
+  await append(call, 'web', ['Loud']);
+  const titles = (): unknown[] => [...new Set(webhook.posts.map(({ body }) => 'text' in body && body.text))];
+  await eventually(() => expect(titles()).toEqual(['Firing: Loud']));
+
+  webhook.answer = () => 404;
+  await call('EndSilence', subject);
+  await eventually(() => expect(titles()).toEqual(['Firing: Loud', 'Firing: Quiet']));
+  await eventually(async () => {
+    const told = JSON.stringify([await call('Diagnose', {}), await call('ListRuleGroups', {})]);
+    expect(told).toContain('receiver chat does not take alerts, with 1 alert waiting: it answered 404');
+    expect(told).toContain('names no configured receiver in 1 alerting rule: Lost');
+    expect(told).toContain('It names no receiver, so its alerts are sent nowhere.');
+    expect(told).not.toContain('s3cret');
+    const events = await search(running.node.api, '{topic="logboom.audit"} |= "Quiet"');
+    expect(new Set(events.map((line) => (JSON.parse(line) as { action: string }).action))).toEqual(
+      new Set(['silence', 'end-silence']),
+    );
+  });
+});

@@ -16,12 +16,14 @@ import type { CallContext } from '../../../src/server/api/common/context.js';
 import { openAuthenticator } from '../../../src/server/auth/authenticator.js';
 import type { LabelSet, AlertNotification, MetricSample, Receiver } from '../../../src/services/alerts/common/ports.js';
 import type { AlertQueries, RuleMatches, ScannedRule } from '../../../src/services/alerts/common/queries.js';
+import { chosenReceivers } from '../../../src/services/alerts/common/routing.js';
 import { alertMetrics } from '../../../src/services/alerts/evaluation/metrics.js';
 import type { EngineParts } from '../../../src/services/alerts/evaluation/parts.js';
 import { AlertEngine } from '../../../src/services/alerts/evaluation/engine.js';
 import { applyRuleGroups, deleteRuleGroups } from '../../../src/services/alerts/methods/changes.js';
 import { alertFindings } from '../../../src/services/alerts/methods/findings.js';
 import { listAlerts, listRuleGroups } from '../../../src/services/alerts/methods/listing.js';
+import { endSilence, silenceAlerts } from '../../../src/services/alerts/methods/silences.js';
 import { checkRulesTask, expandTask } from '../../../src/services/alerts/rules/tasks.js';
 import { replaySeries } from '../../../src/services/alerts/search/replay.js';
 import { planRulesTask } from '../../../src/services/alerts/search/tasks.js';
@@ -60,7 +62,7 @@ export class MemoryTable implements AlertTable {
 }
 
 export class TestReceiver implements Receiver {
-  readonly resendMs = 60_000;
+  readonly resendMs: number = 60_000;
   readonly taken: (AlertNotification & { readonly atMs: number })[] = [];
   readonly name: string;
   refuses: (notice: AlertNotification) => boolean = () => false;
@@ -89,6 +91,7 @@ export class AlertWorld {
   readonly clock = new ManualClock();
   readonly table = new MemoryTable();
   readonly receivers = [new TestReceiver('a', this.clock), new TestReceiver('b', this.clock)] as const;
+  readonly named: readonly TestReceiver[];
   readonly changes: StateChange[] = [];
   readonly sampleTopic = { firstSeq: 0, records: [] as SampleRecord[], losesAnswers: false };
   readonly destination = { isAway: false, taken: [] as MetricSample[] };
@@ -111,14 +114,21 @@ export class AlertWorld {
   readonly #parts: EngineParts;
   #term: AlertEngine;
 
-  constructor() {
+  /** @param names of the named receivers */
+  constructor(names: readonly string[] = []) {
+    this.named = names.map((name) =>
+      Object.assign(new TestReceiver(name, this.clock), {
+        resendMs: 4 * 3_600_000,
+        takes: (labels: LabelSet) => chosenReceivers(labels, names).includes(name),
+      }),
+    );
     const surroundings = { externalLabels: {}, externalUrl: '' };
     this.#parts = {
       environment: { clock: this.clock, random: nodeEnvironmentParts.random, logger: noLogger },
       metrics: alertMetrics(noMetrics),
       table: this.table,
       featureLevel: () => this.featureLevel,
-      receivers: this.receivers,
+      receivers: [...this.receivers, ...this.named],
       queries: this.queries,
       samples: {
         append: async (records) => {
@@ -192,6 +202,15 @@ export class AlertWorld {
 
   async deleteRules(): Promise<void> {
     await deleteRuleGroups(this.#parts, { namespace: 'ops', group: 'g' }, context);
+  }
+
+  async silence(rule: string, seconds: number, fingerprint = ''): Promise<void> {
+    const request = { namespace: 'ops', group: 'g', rule, fingerprint, durationMs: 1000 * seconds };
+    await silenceAlerts(this.#parts, request, context);
+  }
+
+  endSilence(rule: string): Promise<boolean> {
+    return endSilence(this.#parts, { namespace: 'ops', group: 'g', rule, fingerprint: '' }, context);
   }
 
   /** Each as its name, its other labels, its state and its value. */

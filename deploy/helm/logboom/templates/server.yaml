@@ -217,6 +217,9 @@ spec:
             {{- if .Values.snapshots.existingClaim }}
             - { name: snapshots, mountPath: /snapshots }
             {{- end }}
+            {{- if (.Values.alerts).existingSecret }}
+            - { name: alert-secrets, mountPath: /etc/logboom/alerts, readOnly: true }
+            {{- end }}
             {{- range $server.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -257,6 +260,10 @@ spec:
         {{- with .Values.snapshots.existingClaim }}
         - name: snapshots
           persistentVolumeClaim: { claimName: {{ quote . }} }
+        {{- end }}
+        {{- with (.Values.alerts).existingSecret }}
+        - name: alert-secrets
+          secret: { secretName: {{ quote . }} }
         {{- end }}
         {{- range $server.extraVolumes }}
         - {{ toJson . }}

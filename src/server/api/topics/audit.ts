@@ -25,7 +25,7 @@ type AuditAction =
   | ('erase' | 'delete' | 'delete-records' | 'recover' | 'configure')
   | ('create-token' | 'change-token' | 'limit-token' | 'revoke-token' | 'set-role' | 'delete-role')
   | ('sign-in' | 'refuse-sign-in' | 'sign-out' | 'change-roles' | 'end-sign-ins' | 'remove-person')
-  | ('apply-ingest-rules' | 'delete-ingest-rules' | 'apply-rules' | 'delete-rules')
+  | ('apply-ingest-rules' | 'delete-ingest-rules' | 'apply-rules' | 'delete-rules' | 'silence' | 'end-silence')
   | ('apply-view' | 'delete-view' | 'change-owner');
 
 /** No erasure reaches an event, so its details must have neither secrets nor text that may come from records. */

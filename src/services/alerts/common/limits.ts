@@ -25,10 +25,11 @@ export const alertLimits = {
   labelBytes: 4096,
   /** The size of one alert's annotations. Longer annotations are truncated. */
   annotationBytes: 8192,
+  silences: 1000,
   samples: 3,
   sampleBytes: 1024,
   intervalMs: { min: 1000, max: 24 * 3_600_000 },
-  /** The largest value of `for`, `keep_firing_for` and `query_offset`. */
+  /** The largest value of `for`, `keep_firing_for` and `query_offset`, and the longest silence. */
   durationMs: 365 * 24 * 3_600_000,
   /** Missed ticks are made up from this far back, and for this long. */
   makeUp: { backMs: 3_600_000, forMs: 60_000 },

@@ -45,6 +45,8 @@ export interface Receiver {
   readonly name: string;
   /** How often a firing alert is sent again. Alertmanager forgets alerts, and needs about a minute. */
   readonly resendMs: number;
+  /** Only a named receiver has this, and gets the alerts of only the rules that choose it. */
+  readonly takes?: (ruleLabels: LabelSet) => boolean;
   /**
    * Makes one attempt, with its own timeout, and resolves when the receiver has accepted all notices. The engine makes
    * one call at a time, with up to 64 notices that differ in their labels, and tries again after a failure. The error's

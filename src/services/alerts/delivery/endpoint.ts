@@ -13,6 +13,8 @@ import { sendRequest } from '../../../lib/platform/outgoing/request.js';
 
 export interface EndpointOptions {
   readonly kind: 'alertmanager' | 'webhook' | 'remoteWrite';
+  /** The names of a named receiver's settings, for messages. */
+  readonly named?: { readonly url: string; readonly secret: string };
   readonly url: URL;
   readonly secretFile: string;
   /** The names are in lower case. */
@@ -40,8 +42,9 @@ export class Endpoint {
 
   constructor(options: EndpointOptions) {
     this.#options = options;
-    this.#urlSetting = options.kind === 'remoteWrite' ? 'alerts.remoteWriteUrl' : `alerts.${options.kind}Urls`;
-    this.#secretSetting = `alerts.${options.kind}SecretFile`;
+    const { kind, named } = options;
+    this.#urlSetting = named?.url ?? (kind === 'remoteWrite' ? 'alerts.remoteWriteUrl' : `alerts.${kind}Urls`);
+    this.#secretSetting = named?.secret ?? `alerts.${kind}SecretFile`;
   }
 
   /** @throws Error with advice for the operator, or the signal's reason */
@@ -126,6 +129,8 @@ export class Endpoint {
   #adviceFor(status: number): string {
     if (status >= 300 && status < 400)
       return `redirects are not followed, so put the final URL into ${this.#urlSetting}`;
+    if (this.#options.named !== undefined && [400, 401, 403].includes(status))
+      return `check ${this.#urlSetting}, and the receiver's type, secretFile, headers and body`;
     if (status === 401 || status === 403) {
       const { kind, headers } = this.#options;
       const advice = `check ${this.#secretSetting}, and the user in ${this.#urlSetting}`;
@@ -142,9 +147,10 @@ export class Endpoint {
   }
 }
 
-async function readText(file: string, setting: string): Promise<string> {
+export async function readText(file: string, setting: string): Promise<string> {
   const bytes = await readFile(file).catch((cause: unknown) => {
-    throw new Error(`${setting} cannot be read: ${messageOf(cause)}`);
+    // The path is left out, because it may be the secret itself, put there by mistake.
+    throw new Error(`${setting} cannot be read: ${messageOf(cause).split(',')[0]}`);
   });
   const text = decodeTextFile(bytes).trim();
   if (text === '') throw new Error(`${setting} is an empty file`);

@@ -1,4 +1,4 @@
-/** The receivers that the server's configuration names. */
+/** The Alertmanagers and webhooks that get all alerts. */
 import { createHash } from 'node:crypto';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import type { Configuration } from '../../../server/config/index.js';
@@ -9,7 +9,7 @@ import { Endpoint } from './endpoint.js';
 
 const alertmanagerResendMs = 60_000;
 /** Alertmanager's default `repeat_interval`. */
-const webhookResendMs = 4 * 3_600_000;
+export const webhookResendMs = 4 * 3_600_000;
 const webhookRequestsMax = 4;
 
 export function configuredReceivers(settings: Configuration['alerts'], globals: () => TemplateGlobals): Receiver[] {
@@ -22,7 +22,10 @@ export function configuredReceivers(settings: Configuration['alerts'], globals: 
       const headers = settings[`${kind}Headers`];
       const endpoint = new Endpoint({ kind, url, secretFile, headers, caFile, timeoutMs });
       const name = `${kind} ${url.host}${urls.filter(({ host }) => host === url.host).length > 1 ? ` ${markOf(url)}` : ''}`;
-      if (kind === 'webhook') return { name, resendMs: webhookResendMs, send: webhookSender(endpoint, globals) };
+      if (kind === 'webhook') {
+        const send = webhookSender((each, signal) => endpoint.post(webhookMessage(each, globals()), signal));
+        return { name, resendMs: webhookResendMs, send };
+      }
       return {
         name,
         resendMs: alertmanagerResendMs,
@@ -54,7 +57,9 @@ function markOf({ protocol, username, pathname, search }: URL): string {
     .slice(0, 6);
 }
 
-function webhookSender(endpoint: Endpoint, globals: () => TemplateGlobals): Receiver['send'] {
+export function webhookSender(
+  post: (notification: AlertNotification, signal: AbortSignal) => Promise<void>,
+): Receiver['send'] {
   /**
    * The notices that a failed attempt has delivered. Without this set, a rate-limited webhook would get the first few
    * again and again.
@@ -65,7 +70,7 @@ function webhookSender(endpoint: Endpoint, globals: () => TemplateGlobals): Rece
     const waiting = notifications.filter((notification) => !taken.has(keyOf(notification)));
     // The requests ignore the lane's signal, because one that is in progress when another fails may still succeed.
     await inParallel(waiting, { width: webhookRequestsMax, signal }, async (notification) => {
-      await endpoint.post(webhookMessage(notification, globals()), signal);
+      await post(notification, signal);
       taken.add(keyOf(notification));
     });
     taken.clear();

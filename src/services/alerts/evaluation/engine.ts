@@ -14,7 +14,7 @@ import { sweepSeries } from './recorder.js';
 import { SampleSender } from './sample-sender.js';
 import { AlertSender } from './sender.js';
 import { InFlightWork } from './in-flight-work.js';
-import { recordChanges, reportFailures, sweepAlerts } from './upkeep.js';
+import { recordChanges, reportFailures, sweepAlerts, sweepSilences } from './upkeep.js';
 import { RuleWarnings } from './warnings.js';
 import { Withdrawals } from './withdrawals.js';
 
@@ -68,6 +68,7 @@ export class AlertEngine {
       this.#repeat(tickMs, (entries) => this.sampleSender.append(entries)),
       this.#repeat(tickMs, (entries) => this.sampleSender.send(entries)),
       this.#repeat(upkeepMs, (entries) => sweepSeries(parts, entries)),
+      this.#repeat(upkeepMs, (entries) => sweepSilences(parts, entries)),
       this.#repeat(upkeepMs, (entries) => recordChanges(parts, entries)),
       this.#repeat(upkeepMs, (entries) => metricRules.storeProgress(entries)),
       this.#repeat(upkeepMs, (entries) => this.warnings.round(entries)),

@@ -59,9 +59,8 @@ export function change<Result>(
   parts: Omit<TermParts, 'inFlight'>,
   plan: (draft: AlertDraft) => Result,
 ): Promise<Result> {
-  const receivers = parts.receivers.map(({ name }) => name);
   return parts.table.change(parts.signal, (state) => {
-    const draft = new AlertDraft(state, nowMsOf(parts), receivers);
+    const draft = new AlertDraft(state, nowMsOf(parts), parts.receivers);
     const result = plan(draft);
     return { edits: draft.finish(), result };
   });

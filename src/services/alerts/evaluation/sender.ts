@@ -1,11 +1,15 @@
-/** Sends the alerts to one receiver, at least once. The receiver always gets an alert's firing before its resolution, however late. */
+/**
+ * Sends the alerts to one receiver, at least once. Unless a silence holds it back, the receiver gets an alert's firing
+ * before its resolution, however late.
+ */
 import { assert } from '../../../lib/base/assert.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
 import type { AlertNotification, Receiver } from '../common/ports.js';
 import { problemOf } from '../common/problems.js';
-import { isActive, isUndelivered, keys, takenBy, type AlertEntries, type AlertsState } from '../state/entries.js';
+import { isActive, keys, takenBy, type AlertEntries, type AlertsState } from '../state/entries.js';
 import type { StoredAlert } from '../state/entries.js';
+import { owedTo, silencesOf } from '../state/silences.js';
 import { alertsPerChange, change, nowMsOf, type TermParts } from './parts.js';
 import type { Presenter, RuleAlert } from './presenter.js';
 import type { Withdrawals } from './withdrawals.js';
@@ -19,7 +23,7 @@ const retry = { minMs: 250, maxMs: 15_000 };
 const heldMsMax = 2 * 60_000;
 /**
  * A receiver with a resend interval up to this may have missed a resend during the failover, so it gets the alerts at
- * once.
+ * once. It also gets the resends during a silence, because it would otherwise announce that the alert has resolved.
  */
 const forgetfulMs = 5 * 60_000;
 
@@ -30,6 +34,13 @@ interface Due extends RuleAlert {
    * ended.
    */
   readonly isSuperseded: boolean;
+  readonly isSilenced: boolean;
+}
+
+/** An alert that the receiver knows, or must be told of. */
+interface Concern extends RuleAlert {
+  readonly owed: Due['state'] | undefined;
+  readonly isSilenced: boolean;
 }
 
 function outlasts(other: StoredAlert, { ruleId, resolvedMs = 0 }: StoredAlert): boolean {
@@ -39,9 +50,9 @@ function outlasts(other: StoredAlert, { ruleId, resolvedMs = 0 }: StoredAlert): 
 function assertSendable(due: readonly Due[], receiver: string): void {
   const { size } = new Set(due.map(({ alert }) => alert.fingerprint));
   assert(size === due.length, () => `${due.length} alerts for ${receiver} have only ${size} fingerprints`);
-  for (const { alert, state } of due) {
+  for (const { alert, state, isSilenced } of due) {
     assert(
-      state === 'firing' || takenBy(alert, receiver) === 'firing',
+      state === 'firing' || (takenBy(alert, receiver) ?? (isSilenced ? 'firing' : 'resolved')) !== 'resolved',
       () => `${keys.alert(alert)} is sent to ${receiver} as resolved after ${takenBy(alert, receiver) ?? 'nothing'}`,
     );
   }
@@ -75,8 +86,8 @@ export class AlertSender {
     this.#firstResendMs = parts.environment.clock.monotonicMs() + (resendMs > forgetfulMs ? resendMs : 0);
   }
 
-  waiting({ alerts }: AlertEntries): number {
-    return [...alerts.values()].filter((alert) => isUndelivered(alert, this.receiver.name)).length;
+  waiting(entries: AlertEntries): number {
+    return [...entries.alerts.values()].filter((alert) => owedTo(this.receiver, entries, alert)).length;
   }
 
   /** Sends until nothing is due or an attempt fails. */
@@ -95,23 +106,27 @@ export class AlertSender {
   #next({ entries, revision }: AlertsState): Due[] {
     const nowMs = this.#parts.environment.clock.monotonicMs();
     if (this.#idle.revision === revision && nowMs < this.#idle.untilMs) return [];
-    const byFingerprint = new Map<string, StoredAlert[]>();
+    const byFingerprint = new Map<string, Concern[]>();
     for (const alert of entries.alerts.values()) {
-      if (alert.firedMs === undefined || takenBy(alert, this.receiver.name) === 'resolved') continue;
-      byFingerprint.set(alert.fingerprint, [...(byFingerprint.get(alert.fingerprint) ?? []), alert]);
+      const rule = entries.ruleOf(alert);
+      const owed = owedTo(this.receiver, entries, alert, rule);
+      const isKnown = isActive(alert) && takenBy(alert, this.receiver.name) !== undefined;
+      if (rule === undefined || (owed === undefined && !isKnown)) continue;
+      const concern = { rule, alert, owed, isSilenced: silencesOf(entries, rule, alert).length > 0 };
+      byFingerprint.set(alert.fingerprint, [...(byFingerprint.get(alert.fingerprint) ?? []), concern]);
     }
     for (const known of this.#resendMs.keys()) if (!byFingerprint.has(known)) this.#resendMs.delete(known);
     for (const map of [this.#firingSentMs, this.#attempts])
       for (const key of map.keys()) if (!entries.alerts.has(key)) map.delete(key);
     const due: (Due & { readonly rank: number })[] = [];
     let untilMs = Infinity;
-    for (const alerts of byFingerprint.values()) {
-      const { alert, state, atMs } = this.#firstOf(alerts);
-      const rule = entries.ruleOf(alert);
-      const rank = 2 * (this.#attempts.get(keys.alert(alert)) ?? 0) + Number(!isUndelivered(alert, this.receiver.name));
-      const isSuperseded = state === 'resolved' && alerts.some((other) => outlasts(other, alert));
+    for (const concerns of byFingerprint.values()) {
+      const { rule, alert, owed, isSilenced, atMs } = this.#firstOf(concerns);
+      const state = owed ?? 'firing';
+      const rank = 2 * (this.#attempts.get(keys.alert(alert)) ?? 0) + Number(owed === undefined);
+      const isSuperseded = state === 'resolved' && concerns.some((other) => outlasts(other.alert, alert));
       if (atMs > nowMs) untilMs = Math.min(untilMs, atMs);
-      else if (rule !== undefined) due.push({ rule, alert, state, isSuperseded, rank });
+      else due.push({ rule, alert, state, isSuperseded, isSilenced, rank });
     }
     if (due.length === 0) this.#idle = { revision, untilMs };
     // A receiver may refuse one alert permanently. So each failure shrinks the batch, and the alerts with the fewest
@@ -121,17 +136,18 @@ export class AlertSender {
   }
 
   /** Picks the next notification among the alerts that share one set of labels, and the time to send it. */
-  #firstOf(alerts: StoredAlert[]): Pick<Due, 'alert' | 'state'> & { readonly atMs: number } {
-    const { name } = this.receiver;
-    const orderOf = (each: StoredAlert): number => (!isActive(each) ? 0 : isUndelivered(each, name) ? 1 : 2);
-    const alert = alerts.sort((a, b) => orderOf(a) - orderOf(b) || a.serial - b.serial)[0] as StoredAlert;
-    if (takenBy(alert, name) === undefined) return { alert, state: 'firing', atMs: 0 };
-    if (isActive(alert))
-      return { alert, state: 'firing', atMs: this.#resendMs.get(alert.fingerprint) ?? this.#firstResendMs };
+  #firstOf(concerns: Concern[]): Concern & { readonly atMs: number } {
+    const orderOf = ({ alert, owed, isSilenced }: Concern): number =>
+      !isActive(alert) ? 0 : owed !== undefined ? 1 : 2 + Number(isSilenced);
+    const first = concerns.sort((a, b) => orderOf(a) - orderOf(b) || a.alert.serial - b.alert.serial)[0] as Concern;
+    const { alert, owed, isSilenced } = first;
+    if (owed === 'firing') return { ...first, atMs: 0 };
+    if (owed === undefined && isSilenced && this.receiver.resendMs > forgetfulMs) return { ...first, atMs: Infinity };
+    if (owed === undefined) return { ...first, atMs: this.#resendMs.get(alert.fingerprint) ?? this.#firstResendMs };
     const { firedMs = 0, resolvedMs = 0 } = alert;
     const heldUntilMs =
       (this.#firingSentMs.get(keys.alert(alert)) ?? -Infinity) + Math.min(resolvedMs - firedMs, heldMsMax);
-    return { alert, state: 'resolved', atMs: alerts.length > 1 ? 0 : heldUntilMs };
+    return { ...first, atMs: concerns.length > 1 ? 0 : heldUntilMs };
   }
 
   async #send(due: readonly Due[]): Promise<boolean> {

@@ -2,13 +2,16 @@
 import { alertLimits } from '../common/limits.js';
 import {
   isActive,
-  isUndelivered,
   keys,
   type AlertEntries,
   type StateChange,
   type StoredAlert,
+  type StoredSilence,
+  type Taken,
 } from '../state/entries.js';
 import { isLossRecent, raiseTrouble, troubleOf } from '../state/log-step.js';
+import { rulesOf, type Rule } from '../state/rule.js';
+import { alertsUnder, isAbout, isOver, owedTo } from '../state/silences.js';
 import type { RuleHealthTracker } from './health.js';
 import { alertsPerChange, change, nowMsOf, type TermParts } from './parts.js';
 
@@ -20,11 +23,11 @@ export async function reportFailures(
   entries: AlertEntries,
   health: RuleHealthTracker,
 ): Promise<void> {
-  const isOver = (alert: StoredAlert): boolean =>
+  const isMended = (alert: StoredAlert): boolean =>
     health.isHealthy(alert.ruleId) && !isLossRecent(alert, nowMsOf(parts));
   const due = [...entries.rules.keys()].filter((id) => {
     const alert = troubleOf(entries.alertsOf(id).values(), 'failing');
-    return alert === undefined ? health.lastingProblem(id) !== undefined : isOver(alert);
+    return alert === undefined ? health.lastingProblem(id) !== undefined : isMended(alert);
   });
   if (due.length === 0) return;
   await change(parts, (draft) => {
@@ -32,7 +35,7 @@ export async function reportFailures(
       const alert = troubleOf(draft.activeOf(rule).values(), 'failing');
       const problem = health.lastingProblem(rule.id);
       if (alert === undefined && problem !== undefined) raiseTrouble(draft, rule, problem);
-      else if (alert !== undefined && isOver(alert)) draft.end(rule, alert);
+      else if (alert !== undefined && isMended(alert)) draft.end(rule, alert);
     }
   });
 }
@@ -41,7 +44,7 @@ export async function reportFailures(
 export async function sweepAlerts(parts: TermParts, entries: AlertEntries): Promise<void> {
   const all = [...entries.alerts.values()];
   const resolved = all.filter((alert) => !isActive(alert));
-  const waiting = resolved.filter((alert) => parts.receivers.some(({ name }) => isUndelivered(alert, name)));
+  const waiting = resolved.filter((alert) => parts.receivers.some((receiver) => owedTo(receiver, entries, alert)));
   const excess = Math.max(0, waiting.length - alertLimits.alerts);
   const dropped = new Set(excess === 0 ? [] : waiting.toSorted((a, b) => a.serial - b.serial).slice(0, excess));
   const kept = new Set(waiting.filter((alert) => !dropped.has(alert)));
@@ -60,6 +63,35 @@ export async function sweepAlerts(parts: TermParts, entries: AlertEntries): Prom
   if (count === 0) return;
   parts.metrics.dropped.add(count);
   parts.environment.logger.warn('resolved alerts are given up, because too many wait for a receiver', { count });
+}
+
+/**
+ * Removes the silences that are over, or whose rule has gone with all its alerts. The alerts that still fire are marked
+ * first, so that every receiver is told of them again, also after a failover.
+ */
+export async function sweepSilences(parts: TermParts, entries: AlertEntries): Promise<void> {
+  for (const key of entries.silences.keys()) {
+    const dueIn = (state: AlertEntries): StoredSilence | undefined => {
+      const silence = state.silences.get(key);
+      if (silence === undefined || isOver(silence, nowMsOf(parts))) return silence;
+      const stored = state.groups.get(keys.group(silence.namespace, silence.group));
+      const hasRule = stored !== undefined && rulesOf(stored).some((rule) => isAbout(silence, rule));
+      return hasRule || alertsUnder(state, silence).length > 0 ? undefined : silence;
+    };
+    if (dueIn(entries) === undefined) continue;
+    await change(parts, (draft) => {
+      const silence = dueIn(draft.entries);
+      if (silence === undefined) return;
+      const told = alertsUnder(draft.entries, silence).filter(
+        (alert) => isActive(alert) && Object.values(alert.taken).includes('firing'),
+      );
+      for (const alert of told.slice(0, alertsPerChange(parts))) {
+        const taken = Object.fromEntries(Object.keys(alert.taken).map((name): [string, Taken] => [name, 'stale']));
+        draft.update(draft.entries.ruleOf(alert) as Rule, { ...alert, taken });
+      }
+      if (told.length <= alertsPerChange(parts)) draft.set(key, undefined);
+    });
+  }
 }
 
 /** Moves the changes of state from the table to their topic, at least once. */

@@ -6,6 +6,7 @@ import { topicOfStream } from '../../../lib/base/shards.js';
 import { hasTemplates } from '../common/labels.js';
 import type { LabelSet } from '../common/ports.js';
 import type { QueryCaller, RuleAnalysis, RuleLeaf, TimeSpan } from '../common/queries.js';
+import { routingWarnings } from '../common/routing.js';
 import { tenantOf } from '../rules/tenants.js';
 import { durationText } from '../rules/written.js';
 import type { AlertEntries } from '../state/entries.js';
@@ -13,7 +14,7 @@ import { reaches, type Rule } from '../state/rule.js';
 import { topicsToList } from './log-rules.js';
 import { nowMsOf, type EngineParts, type TermParts } from './parts.js';
 
-type Parts = Pick<EngineParts, 'queries' | 'environment' | 'destination'>;
+type Parts = Pick<EngineParts, 'queries' | 'environment' | 'destination' | 'receivers'>;
 
 /** An unavailable shard must not block a change for the sake of a warning. */
 const timeoutMs = 5000;
@@ -91,7 +92,7 @@ export async function ruleWarnings(parts: Parts, all: readonly WarnedRule[], sig
     );
   return all.map(({ rule, pitfalls }) => [
     ...(ofTopics.get(rule) ?? []),
-    ...(rule.isRecording ? [] : pitfalls),
+    ...(rule.isRecording ? [] : [...routingWarnings(rule.labels, parts.receivers), ...pitfalls]),
     ...(rule.isRecording && parts.destination === undefined
       ? ['Its samples are sent nowhere. Set alerts.remoteWriteUrl on every node.']
       : []),

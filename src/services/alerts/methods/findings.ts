@@ -3,6 +3,7 @@ import { plural } from '../../../lib/base/format.js';
 import { sampleTopic } from '../../../lib/base/shards.js';
 import { finding, type Finding } from '../../../server/api/diagnosis/finding.js';
 import type { NamingFinding } from '../../../server/api/node-service.js';
+import { routingWarnings } from '../common/routing.js';
 import type { AlertEngine } from '../evaluation/engine.js';
 import { isActive, type AlertEntries } from '../state/entries.js';
 import type { Rule } from '../state/rule.js';
@@ -53,6 +54,9 @@ export function alertFindings(engine: AlertEngine, entries: AlertEntries): Findi
     [...entries.alerts.values()]
       .filter((alert) => alert.trouble === trouble && isActive(alert))
       .flatMap(({ ruleId }) => entries.rules.get(ruleId) ?? []);
+  const misrouted = [...entries.rules.values()].filter(
+    ({ isRecording, labels }) => !isRecording && routingWarnings(labels, engine.parts.receivers).length > 0,
+  );
   return [
     ...about(troubled('failing'), {
       code: 'ALERT_RULE_FAILING',
@@ -69,6 +73,11 @@ export function alertFindings(engine: AlertEngine, entries: AlertEntries): Findi
       code: 'ALERT_RULES_LATE',
       what: 'evaluation is more than an interval late for',
       action: 'Lengthen the intervals, narrow the slowest queries, or raise query.threads.',
+    }),
+    ...about(misrouted, {
+      code: 'ALERT_RULE_FAILING',
+      what: 'the label receiver is missing or names no configured receiver in',
+      action: '`logboom alert list` says where their alerts go. Change the label, or add to alerts.receivers.',
     }),
     ...sampleFindings(engine, entries),
     ...engine.senders.flatMap((sender) => {

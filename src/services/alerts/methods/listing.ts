@@ -5,12 +5,14 @@ import type { Caller } from '../../../server/auth/authenticator.js';
 import { mayWatch } from '../../../server/auth/watching.js';
 import { fitting, type RuleAlert } from '../evaluation/presenter.js';
 import type { AlertEngine } from '../evaluation/engine.js';
+import { nowMsOf } from '../evaluation/parts.js';
 import { defaultIntervalMs } from '../common/limits.js';
 import { ruleNameOf } from '../rules/names.js';
 import { isActive, stateOf, type AlertEntries, type StoredAlert } from '../state/entries.js';
 import { rulesOf, type Rule, type StoredRuleGroup } from '../state/rule.js';
 import { maySeeAny, maySeeGroup } from './access.js';
 import { sampleFindings } from './findings.js';
+import { shownSilences } from './silences.js';
 
 const shownMax = 2000;
 const withLinesMax = 100;
@@ -52,7 +54,15 @@ async function present(
   const sorted = all.sort((a, b) => b.alert.activeMs - a.alert.activeMs);
   const newest = await engine.withdrawals.review(sorted.slice(0, shownMax), signal);
   const alerts = fitting(await engine.presenter.present(newest, withLines, signal));
-  return alerts.map((alert, index) => [newest[index] as RuleAlert, alert]);
+  const { entries } = await engine.parts.table.readApplied();
+  const nowMs = nowMsOf(engine.parts);
+  const rules = new Set(newest.map(({ rule }) => rule));
+  const silences = new Map([...rules].map((rule) => [rule, shownSilences(entries, rule, nowMs)]));
+  return alerts.map((alert, index) => {
+    const item = newest[index] as RuleAlert;
+    const silence = silences.get(item.rule)?.find(({ fingerprint }) => ['', alert.fingerprint].includes(fingerprint));
+    return [item, { ...alert, ...(silence && { silence }) }];
+  });
 }
 
 /** Those who look after the cluster must not take it for quiet. A count by a filter would confirm the guess of a name. */
@@ -115,6 +125,7 @@ export async function listRuleGroups(
     ];
     return {
       ...{ rule: definition, kind: rule.plan.kind, alerts, hiddenAlerts: states.length - alerts.length, ...health },
+      silences: shownSilences(entries, rule, nowMsOf(engine.parts)),
       state: states.includes('firing') ? 'firing' : (states[0] ?? 'inactive'),
       warnings,
       ...(rule.isRecording && { series: entries.recordings.liveOf(rule.id).length }),

@@ -1,7 +1,8 @@
 /** The templates of labels and annotations. Users write them, so a node compiles and expands them only in the query pool. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { compilationOf } from '../../query/pipeline/stage.js';
-import { compileInDialect, type Fill } from '../../query/pipeline/templates/template.js';
+import type { Functions } from '../../query/pipeline/templates/function.js';
+import { compileInDialect, type Dialect, type Fill } from '../../query/pipeline/templates/template.js';
 import { Budget, TemplateError, type TemplateValue } from '../../query/pipeline/templates/values.js';
 import type { LabelSet, TemplateData } from '../common/ports.js';
 import { alertFunctions, refusedFunctions, urlFunctions } from './template-functions.js';
@@ -39,19 +40,26 @@ export function compileAlertTemplate(source: string): (data: TemplateData & Temp
   };
 }
 
-const failureText = (problem: string): string => `<error expanding template: ${problem}>`;
+export const failureText = (problem: string): string => `<error expanding template: ${problem}>`;
 
-function compile(source: string, externalUrl: () => string): Fill | string {
+const compile = (source: string, externalUrl: () => string): Fill | string =>
+  compileWith(source, { variables, functions: urlFunctions(externalUrl) });
+
+/** Returns the template, or why it is invalid. `functions` come on top of those that all templates of alerts have. */
+export function compileWith(
+  source: string,
+  { functions, ...dialect }: Pick<Dialect, 'variables' | 'escape'> & { readonly functions: Functions },
+): Fill | string {
   const compilation = compilationOf(source);
   const invalid = (_: number, problem: string): Error => new LogboomError('QUERY_INVALID', problem);
   try {
     return compileInDialect(source, {
-      functions: new Map(Object.entries({ ...alertFunctions, ...urlFunctions(externalUrl) })),
-      variables,
+      functions: new Map(Object.entries({ ...alertFunctions, ...functions })),
+      ...dialect,
       placeOf: (position) => ({ ...compilation, position }),
       invalid,
       unsupported(offset, what, name) {
-        const advice = what === 'function' ? adviceFor(name) : listAdvice;
+        const advice = what === 'function' ? adviceFor(name, dialect.variables) : listAdvice;
         return invalid(offset, `The template ${what} ${name} is not supported. ${advice}`);
       },
     });
@@ -65,8 +73,8 @@ function compile(source: string, externalUrl: () => string): Fill | string {
 const listAdvice = 'docs/read/alerts.md lists what is.';
 
 /** An unknown function is often a variable or a label that lacks its beginning. */
-function adviceFor(name: string): string {
-  if (variables.includes(`$${name}`)) return `For the variable, write $${name}.`;
+function adviceFor(name: string, known: readonly string[]): string {
+  if (known.includes(`$${name}`)) return `For the variable, write $${name}.`;
   return refusedFunctions.includes(name) ? listAdvice : `For a label, write $labels.${name}.`;
 }
 

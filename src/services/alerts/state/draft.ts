@@ -1,9 +1,10 @@
 /** One change of `@alerts` while it is planned. Every change of an alert goes through it, so that each is recorded and cleaned up. */
 import { assert } from '../../../lib/base/assert.js';
 import { fixedLabels } from '../common/labels.js';
-import { isActive, isUndelivered, keys, stateOf } from './entries.js';
+import { isActive, keys, stateOf } from './entries.js';
 import type { AlertEntries, AlertsState, RuleState, StateChange, StoredAlert, AlertTableValue } from './entries.js';
 import { readsChanges, type Rule } from './rule.js';
+import { owedTo, type Addressee } from './silences.js';
 
 /** The limit on entries that wait for the change topic. Beyond it, further changes are not recorded. */
 const changesMax = 10_000;
@@ -21,13 +22,13 @@ export class AlertDraft {
   readonly epoch: number;
   readonly revision: number;
   readonly nowMs: number;
-  readonly #receivers: readonly string[];
+  readonly #receivers: readonly Addressee[];
   readonly #edits = new Map<string, AlertTableValue | undefined>();
   readonly #alerts = new Map<number, Map<string, StoredAlert>>();
   readonly #changes: StateChange[] = [];
   #activeCount: number;
 
-  constructor({ entries, epoch, revision }: AlertsState, nowMs: number, receivers: readonly string[]) {
+  constructor({ entries, epoch, revision }: AlertsState, nowMs: number, receivers: readonly Addressee[]) {
     this.entries = entries;
     this.epoch = epoch;
     this.revision = revision;
@@ -141,7 +142,7 @@ export class AlertDraft {
   #put(rule: Rule, alert: StoredAlert): void {
     const before = this.#alertsOf(rule.id).get(keys.alert(alert));
     if (before === undefined || stateOf(before) !== stateOf(alert)) this.#record(rule, alert, stateOf(alert));
-    const isDone = !isActive(alert) && !this.#receivers.some((receiver) => isUndelivered(alert, receiver));
+    const isDone = !isActive(alert) && !this.#receivers.some((receiver) => owedTo(receiver, this.entries, alert, rule));
     this.#store(alert, isDone ? undefined : alert);
   }
 

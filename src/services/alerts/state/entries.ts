@@ -42,7 +42,24 @@ export interface StoredAlert {
   /** The event times of the matching records. */
   readonly span?: TimeSpan | undefined;
   /** The last state that each receiver has accepted. */
-  readonly taken: Readonly<Record<string, 'firing' | 'resolved'>>;
+  readonly taken: Readonly<Record<string, Taken>>;
+}
+
+/** `stale` is a firing from before a silence that has ended, so the receiver must be told again. It needs feature level 5. */
+export type Taken = 'firing' | 'stale' | 'resolved';
+
+/** A silence names its rule, so that it outlasts a change of the query. It needs feature level 5. */
+export interface StoredSilence {
+  readonly namespace: string;
+  readonly group: string;
+  readonly rule: string;
+  /** An empty fingerprint stands for all alerts of the rule. */
+  readonly fingerprint: string;
+  readonly author: string;
+  readonly fromMs: number;
+  readonly untilMs: number;
+  /** Somebody has ended it early, which a node with a slower clock must not undo. */
+  readonly isEnded?: true;
 }
 
 /** This entry exists while the rule has alerts. */
@@ -74,6 +91,7 @@ export interface StateChange {
 export type AlertTableValue =
   | StoredRuleGroup
   | StoredAlert
+  | StoredSilence
   | RuleState
   | StoredRulePositions
   | Starts
@@ -86,6 +104,8 @@ export const keys = {
   group: (namespace: string, name: string): string => `group/${JSON.stringify([namespace, name])}`,
   rule: (id: number): string => `rule/${id}`,
   alert: ({ ruleId, fingerprint, serial }: StoredAlert): string => `alert/${ruleId}/${fingerprint}/${serial}`,
+  silence: (of: Pick<StoredSilence, 'namespace' | 'group' | 'rule' | 'fingerprint'>): string =>
+    `silence/${JSON.stringify([of.namespace, of.group, of.rule, of.fingerprint])}`,
   starts: (id: number): string => `starts/${id}`,
   shard: (stream: string): string => `shard/${stream}`,
   changes: (revision: number): string => `changes/${revision}`,
@@ -99,12 +119,8 @@ export const isActive = (alert: StoredAlert): boolean => alert.resolvedMs === un
 export const stateOf = ({ firedMs, resolvedMs }: StoredAlert): 'pending' | 'firing' | 'resolved' =>
   resolvedMs !== undefined ? 'resolved' : firedMs === undefined ? 'pending' : 'firing';
 
-export const takenBy = ({ taken }: StoredAlert, receiver: string): 'firing' | 'resolved' | undefined =>
+export const takenBy = ({ taken }: StoredAlert, receiver: string): Taken | undefined =>
   Object.hasOwn(taken, receiver) ? taken[receiver] : undefined;
-
-/** Returns whether the alert's current state has yet to be delivered to the receiver. */
-export const isUndelivered = (alert: StoredAlert, receiver: string): boolean =>
-  alert.firedMs !== undefined && takenBy(alert, receiver) !== stateOf(alert);
 
 const noAlerts: ReadonlyMap<string, StoredAlert> = new Map();
 const kindOf = (key: string): string => key.slice(0, key.indexOf('/'));
@@ -113,6 +129,7 @@ export class AlertEntries implements TableEntries<AlertTableValue> {
   readonly groups = new Map<string, StoredRuleGroup>();
   readonly alerts = new Map<string, StoredAlert>();
   readonly changes = new Map<string, readonly StateChange[]>();
+  readonly silences = new Map<string, StoredSilence>();
   readonly recordings = new Recordings();
   /** The number of pending and firing alerts. */
   activeCount = 0;
@@ -194,6 +211,7 @@ export class AlertEntries implements TableEntries<AlertTableValue> {
     const kind = kindOf(key);
     if (kind === 'alert') this.#indexAlert(key, value as StoredAlert | undefined);
     else if (kind === 'changes') put(this.changes, key, value as readonly StateChange[] | undefined);
+    else if (kind === 'silence') put(this.silences, key, value as StoredSilence | undefined);
     else if (kind === 'group') {
       put(this.groups, key, value as StoredRuleGroup | undefined);
       this.#rules = undefined;

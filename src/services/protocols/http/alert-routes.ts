@@ -1,4 +1,4 @@
-/** `/v1/rules` and `/v1/alerts`: the methods of AlertService, with the field names of proto/. */
+/** `/v1/rules`, `/v1/alerts` and `/v1/silences`: the methods of AlertService, with the field names of proto/. */
 import * as z from 'zod';
 import type { Init } from '../../../lib/proto/codec.js';
 import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
@@ -46,6 +46,14 @@ const test = z.strictObject({
   end_unix_ms: count,
 });
 
+const silence = z.strictObject({
+  namespace: z.string(),
+  group: z.string(),
+  rule: z.string(),
+  fingerprint: z.string().optional(),
+  duration_ms: z.int().min(0),
+});
+
 function groupOf(given: z.infer<typeof group>): Init<RuleGroup> {
   const { interval_ms: intervalMs, query_offset_ms: queryOffsetMs, rules, ...same } = given;
   return {
@@ -91,6 +99,14 @@ export function alertRoutes(api: Api): HttpRoute[] {
       const names = { namespace: query.text('namespace'), group: query.text('group'), rule: query.text('rule') };
       const request = { ...names, fingerprint: query.text('fingerprint'), withLines: isSet(query, 'with_lines') };
       return [200, await api.call('ListAlerts', request, exchange.context)];
+    }),
+    route('POST', '/v1/silences', [], async (exchange) => {
+      const { duration_ms: durationMs, ...subject } = await bodyOf(exchange, silence);
+      return [200, await api.call('SilenceAlerts', { ...subject, durationMs }, exchange.context)];
+    }),
+    route('DELETE', '/v1/silences', ['namespace', 'group', 'rule', 'fingerprint'], async ({ context }, query) => {
+      const names = { namespace: query.text('namespace'), group: query.text('group'), rule: query.text('rule') };
+      return [200, await api.call('EndSilence', { ...names, fingerprint: query.text('fingerprint') }, context)];
     }),
   ];
 }

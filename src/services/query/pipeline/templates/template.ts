@@ -40,6 +40,8 @@ export interface Dialect {
   placeOf(offset: number): StagePosition;
   invalid(offset: number, problem: string): Error;
   unsupported(offset: number, what: Construct, name: string): Error;
+  /** Changes what each action prints. The template's own text is not affected. */
+  readonly escape?: ((text: string) => string) | undefined;
 }
 
 /**
@@ -186,6 +188,8 @@ class Compiler {
     const value = this.#pipeline();
     this.#expect('}}');
     const slot = assigned ?? names.map((name) => this.#declare(name))[0];
+    const { escape } = this.#dialect;
+    if (slot === undefined && escape) return (run) => print(run, escape(templateTextOf(value(run) ?? '')));
     if (slot === undefined) return (run) => print(run, templateTextOf(value(run) ?? ''));
     return (run) => void (run.slots[slot] = value(run));
   }

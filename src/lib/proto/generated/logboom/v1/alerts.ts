@@ -87,6 +87,8 @@ export interface Alert {
   readonly samples: readonly AlertSample[];
   /** The console's page with its records, such as "/#/explore?q=...", to be put behind the console's address. */
   readonly link: string;
+  /** Only while it is silenced: the silence that lasts longest. */
+  readonly silence?: Silence | undefined;
 }
 
 export interface Alert_LabelsEntry {
@@ -97,6 +99,15 @@ export interface Alert_LabelsEntry {
 export interface Alert_AnnotationsEntry {
   readonly key: string;
   readonly value: string;
+}
+
+export interface Silence {
+  /** Of the one alert that is silenced. Empty: all alerts of the rule, also later ones. */
+  readonly fingerprint: string;
+  /** The name of the token that set it. Empty if tokens were off. */
+  readonly author: string;
+  readonly fromUnixMs: number;
+  readonly untilUnixMs: number;
 }
 
 export interface RuleStatus {
@@ -121,7 +132,11 @@ export interface RuleStatus {
   /** What is likely a mistake, as in RuleGroupChange, at most 30 seconds old. Also a recent failure of a rule that works again. */
   readonly warnings: readonly string[];
   /** Only for a recording rule, whose state is always inactive: the number of series at its last evaluation. */
-  readonly series?: number | undefined;
+  readonly series?:
+    | number
+    | undefined;
+  /** Those in force, the longest first. */
+  readonly silences: readonly Silence[];
 }
 
 export interface RuleGroupStatus {
@@ -214,6 +229,34 @@ export interface ListAlertsResponse {
   readonly alerts: readonly Alert[];
   /** As in RuleStatus. */
   readonly hiddenAlerts: number;
+}
+
+export interface SilenceAlertsRequest {
+  readonly namespace: string;
+  readonly group: string;
+  /** All rules of this name in the group. */
+  readonly rule: string;
+  /** Of a pending or firing alert. Empty: all alerts of the rule. */
+  readonly fingerprint: string;
+  /** From now on: 1 s to 365 days. */
+  readonly durationMs: number;
+}
+
+export interface SilenceAlertsResponse {
+  readonly silence: Silence | undefined;
+}
+
+export interface EndSilenceRequest {
+  /** These four are as they were in SilenceAlertsRequest. */
+  readonly namespace: string;
+  readonly group: string;
+  readonly rule: string;
+  readonly fingerprint: string;
+}
+
+export interface EndSilenceResponse {
+  /** False if no such silence was in force. */
+  readonly ended: boolean;
 }
 
 export interface TestRuleRequest {
@@ -851,6 +894,7 @@ function createBaseAlert(): Alert {
     value: 0,
     samples: [],
     link: "",
+    silence: undefined,
   };
 }
 
@@ -894,6 +938,9 @@ export const Alert: MessageFns<Alert> = {
     }
     if (message.link !== "") {
       writer.uint32(106).string(message.link);
+    }
+    if (message.silence !== undefined) {
+      Silence.encode(message.silence, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -1021,6 +1068,14 @@ export const Alert: MessageFns<Alert> = {
             message.link = reader.string();
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.silence = Silence.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1067,6 +1122,9 @@ export const Alert: MessageFns<Alert> = {
     message.value = object.value ?? 0;
     message.samples = object.samples?.map((e) => AlertSample.fromPartial(e)) || [];
     message.link = object.link ?? "";
+    message.silence = (object.silence !== undefined && object.silence !== null)
+      ? Silence.fromPartial(object.silence)
+      : undefined;
     return message;
   },
 };
@@ -1205,6 +1263,97 @@ export const Alert_AnnotationsEntry: MessageFns<Alert_AnnotationsEntry> = {
   },
 };
 
+function createBaseSilence(): Silence {
+  return { fingerprint: "", author: "", fromUnixMs: 0, untilUnixMs: 0 };
+}
+
+export const Silence: MessageFns<Silence> = {
+  encode(message: Silence, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.fingerprint !== "") {
+      writer.uint32(10).string(message.fingerprint);
+    }
+    if (message.author !== "") {
+      writer.uint32(18).string(message.author);
+    }
+    if (message.fromUnixMs !== 0) {
+      writer.uint32(24).int64(message.fromUnixMs);
+    }
+    if (message.untilUnixMs !== 0) {
+      writer.uint32(32).int64(message.untilUnixMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Silence {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSilence() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.fingerprint = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.author = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.fromUnixMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.untilUnixMs = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Silence>): Silence {
+    return Silence.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Silence>): Silence {
+    const message = createBaseSilence() as any;
+    message.fingerprint = object.fingerprint ?? "";
+    message.author = object.author ?? "";
+    message.fromUnixMs = object.fromUnixMs ?? 0;
+    message.untilUnixMs = object.untilUnixMs ?? 0;
+    return message;
+  },
+};
+
 function createBaseRuleStatus(): RuleStatus {
   return {
     rule: undefined,
@@ -1218,6 +1367,7 @@ function createBaseRuleStatus(): RuleStatus {
     hiddenAlerts: 0,
     warnings: [],
     series: undefined,
+    silences: [],
   };
 }
 
@@ -1255,6 +1405,9 @@ export const RuleStatus: MessageFns<RuleStatus> = {
     }
     if (message.series !== undefined) {
       writer.uint32(88).uint32(message.series);
+    }
+    for (const v of message.silences) {
+      Silence.encode(v!, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -1360,6 +1513,14 @@ export const RuleStatus: MessageFns<RuleStatus> = {
             message.series = reader.uint32();
             continue;
           }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.silences.push(Silence.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1388,6 +1549,7 @@ export const RuleStatus: MessageFns<RuleStatus> = {
     message.hiddenAlerts = object.hiddenAlerts ?? 0;
     message.warnings = object.warnings?.map((e) => e) || [];
     message.series = object.series ?? undefined;
+    message.silences = object.silences?.map((e) => Silence.fromPartial(e)) || [];
     return message;
   },
 };
@@ -2275,6 +2437,312 @@ export const ListAlertsResponse: MessageFns<ListAlertsResponse> = {
   },
 };
 
+function createBaseSilenceAlertsRequest(): SilenceAlertsRequest {
+  return { namespace: "", group: "", rule: "", fingerprint: "", durationMs: 0 };
+}
+
+export const SilenceAlertsRequest: MessageFns<SilenceAlertsRequest> = {
+  encode(message: SilenceAlertsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.group !== "") {
+      writer.uint32(18).string(message.group);
+    }
+    if (message.rule !== "") {
+      writer.uint32(26).string(message.rule);
+    }
+    if (message.fingerprint !== "") {
+      writer.uint32(34).string(message.fingerprint);
+    }
+    if (message.durationMs !== 0) {
+      writer.uint32(40).uint64(message.durationMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SilenceAlertsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSilenceAlertsRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.group = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.rule = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.fingerprint = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.durationMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SilenceAlertsRequest>): SilenceAlertsRequest {
+    return SilenceAlertsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SilenceAlertsRequest>): SilenceAlertsRequest {
+    const message = createBaseSilenceAlertsRequest() as any;
+    message.namespace = object.namespace ?? "";
+    message.group = object.group ?? "";
+    message.rule = object.rule ?? "";
+    message.fingerprint = object.fingerprint ?? "";
+    message.durationMs = object.durationMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseSilenceAlertsResponse(): SilenceAlertsResponse {
+  return { silence: undefined };
+}
+
+export const SilenceAlertsResponse: MessageFns<SilenceAlertsResponse> = {
+  encode(message: SilenceAlertsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.silence !== undefined) {
+      Silence.encode(message.silence, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SilenceAlertsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSilenceAlertsResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.silence = Silence.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SilenceAlertsResponse>): SilenceAlertsResponse {
+    return SilenceAlertsResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SilenceAlertsResponse>): SilenceAlertsResponse {
+    const message = createBaseSilenceAlertsResponse() as any;
+    message.silence = (object.silence !== undefined && object.silence !== null)
+      ? Silence.fromPartial(object.silence)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseEndSilenceRequest(): EndSilenceRequest {
+  return { namespace: "", group: "", rule: "", fingerprint: "" };
+}
+
+export const EndSilenceRequest: MessageFns<EndSilenceRequest> = {
+  encode(message: EndSilenceRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.group !== "") {
+      writer.uint32(18).string(message.group);
+    }
+    if (message.rule !== "") {
+      writer.uint32(26).string(message.rule);
+    }
+    if (message.fingerprint !== "") {
+      writer.uint32(34).string(message.fingerprint);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EndSilenceRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEndSilenceRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.group = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.rule = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.fingerprint = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<EndSilenceRequest>): EndSilenceRequest {
+    return EndSilenceRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<EndSilenceRequest>): EndSilenceRequest {
+    const message = createBaseEndSilenceRequest() as any;
+    message.namespace = object.namespace ?? "";
+    message.group = object.group ?? "";
+    message.rule = object.rule ?? "";
+    message.fingerprint = object.fingerprint ?? "";
+    return message;
+  },
+};
+
+function createBaseEndSilenceResponse(): EndSilenceResponse {
+  return { ended: false };
+}
+
+export const EndSilenceResponse: MessageFns<EndSilenceResponse> = {
+  encode(message: EndSilenceResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ended !== false) {
+      writer.uint32(8).bool(message.ended);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EndSilenceResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEndSilenceResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ended = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<EndSilenceResponse>): EndSilenceResponse {
+    return EndSilenceResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<EndSilenceResponse>): EndSilenceResponse {
+    const message = createBaseEndSilenceResponse() as any;
+    message.ended = object.ended ?? false;
+    return message;
+  },
+};
+
 function createBaseTestRuleRequest(): TestRuleRequest {
   return { group: undefined, startUnixMs: 0, endUnixMs: 0, namespace: "" };
 }
@@ -2696,6 +3164,28 @@ export const AlertServiceDefinition = {
       requestType: TestRuleRequest as typeof TestRuleRequest,
       requestStream: false,
       responseType: TestRuleResponse as typeof TestRuleResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Holds back the notifications of a rule's alerts, or of one of them, for a time. It replaces an earlier silence of the same. A receiver
+     * that knows an alert is still told when it resolves. It needs the right to change the group, and feature level 5. Fails with
+     * RULE_GROUP_NOT_FOUND.
+     */
+    silenceAlerts: {
+      name: "SilenceAlerts",
+      requestType: SilenceAlertsRequest as typeof SilenceAlertsRequest,
+      requestStream: false,
+      responseType: SilenceAlertsResponse as typeof SilenceAlertsResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Ends a silence early. The alerts that still fire are then sent. It needs the same right. */
+    endSilence: {
+      name: "EndSilence",
+      requestType: EndSilenceRequest as typeof EndSilenceRequest,
+      requestStream: false,
+      responseType: EndSilenceResponse as typeof EndSilenceResponse,
       responseStream: false,
       options: {},
     },

@@ -1,0 +1,208 @@
+/** The receivers of the manual, against mocks that refuse what the services' documents say that they refuse. */
+import { readFile, writeFile } from 'node:fs/promises';
+import path from 'node:path';
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import * as z from 'zod';
+import { loadConfiguration } from '../../../../src/server/config/index.js';
+import type { AlertNotification, Receiver } from '../../../../src/services/alerts/common/ports.js';
+import { inertText } from '../../../../src/services/alerts/delivery/inert-text.js';
+import { namedReceivers } from '../../../../src/services/alerts/delivery/named-receivers.js';
+import { temporaryDirectory } from '../../../support/temporary-directory.js';
+import { noticeOf } from './notices.js';
+import { startWebhook, type Webhook } from './webhook.js';
+
+const { signal } = new AbortController();
+const globals = { externalUrl: 'https://logs.example.com', externalLabels: { cluster: 'eu' } };
+const link = 'https://logs.example.com/#/explore?q=%7Btopic%3D%22web%22%7D';
+const key = '0123456789abcdef0123456789abcdef';
+
+const receiversIn = (text: string): Receiver[] =>
+  namedReceivers(loadConfiguration({ file: { path: 'server.yaml', text } }).configuration.alerts, () => globals);
+const receiverOf = (settings: unknown): Receiver =>
+  receiversIn(JSON.stringify({ alerts: { receivers: { r: settings } } }))[0]!;
+
+const text = (max: number) => z.string().min(1).max(max);
+const plain = (max: number) => z.object({ type: z.literal('plain_text'), text: text(max), emoji: z.literal(false) });
+const some = (item: z.ZodType) => z.array(item).min(1);
+const typed = (type: string, shape: z.ZodRawShape) => z.object({ type: z.literal(type), ...shape });
+const accepted = {
+  default: z.object({
+    text: text(4000),
+    blocks: some(
+      z.union([
+        typed('header', { text: plain(150) }),
+        typed('section', { text: z.union([plain(3000), typed('mrkdwn', { text: text(3000) })]) }),
+        typed('context', { elements: some(plain(3000)) }),
+        typed('rich_text', {
+          elements: some(typed('rich_text_preformatted', { elements: some(typed('text', { text: text(3000) })) })),
+        }),
+      ]),
+    ).max(50),
+  }),
+  office: typed('message', {
+    attachments: some(
+      z.object({
+        contentType: z.literal('application/vnd.microsoft.card.adaptive'),
+        content: typed('AdaptiveCard', {
+          version: z.literal('1.2'),
+          body: some(typed('RichTextBlock', { inlines: some(typed('TextRun', { text: z.string().min(1) })) })),
+          actions: some(typed('Action.OpenUrl', { title: text(100), url: z.url() })),
+        }),
+      }),
+    ),
+  }).refine((body) => Buffer.byteLength(JSON.stringify(body)) <= 28_000),
+  pager: z.object({
+    routing_key: z.literal(key),
+    event_action: z.enum(['trigger', 'resolve']),
+    dedup_key: text(255),
+    client_url: z.url(),
+    payload: z.object({
+      summary: text(1024),
+      source: text(255),
+      severity: z.enum(['critical', 'error', 'warning', 'info']),
+      timestamp: z.iso.datetime(),
+    }),
+  }),
+  own: z.strictObject({ text: text(3000) }),
+};
+
+type Send = (changes?: Partial<AlertNotification>) => Promise<unknown>;
+
+/** Returns a function that sends an alert, and answers with the body that has arrived. */
+async function fromManual(name: keyof typeof accepted): Promise<{ send: Send; mock: Webhook }> {
+  const [mock, directory] = await Promise.all([startWebhook(), temporaryDirectory()]);
+  mock.answer = ({ body }) => (accepted[name].safeParse(body).success ? 202 : 400);
+  const manual = await readFile(new URL('../../../../docs/read/alerts.md', import.meta.url), 'utf8');
+  const example = /```yaml\n(alerts:\n {2}externalUrl.*\n {2}receivers:\n[^`]*)```/.exec(manual)![1]!;
+  for (const [, file = ''] of example.matchAll(/\/etc\/logboom\/alerts\/([\w.]+)/g))
+    await writeFile(path.join(directory, file), `${file.endsWith('.url') ? `${mock.url}/s3cret` : key}\n`);
+  const local = example.replaceAll('/etc/logboom/alerts', directory).replace('pagerduty,', `$& url: '${mock.url}',`);
+  const { alerts } = loadConfiguration({ file: { path: 'server.yaml', text: local } }).configuration;
+  expect(Object.values(alerts.receivers).filter(({ url }) => url !== '' && url !== mock.url)).toEqual([]);
+  const receiver = receiversIn(local).find((each) => each.name === name)!;
+  const send: Send = async (changes) => {
+    await receiver.send([noticeOf(changes)], signal);
+    return mock.posts.at(-1)!.body;
+  };
+  return { send, mock };
+}
+
+const holding = (line: string): Partial<AlertNotification> => ({
+  labels: { alertname: 'Panic', host: line, severity: line },
+  annotations: { summary: line, description: line },
+  samples: [0, 1, 2].map((seq) => ({ topic: 'web', shard: 0, seq, timeUnixMs: 0, line })),
+});
+
+const markups = [
+  ...['<!channel>', '<@U1>', '<!subteam^S1>', '@here', '<at>Ann</at>', '#general', '<a href=x>', '&lt;!here&gt;'],
+  ...['[click](x)', '![a][b]', 'https://evil', 'evil.test', 'www.9x', '*bold*', '_slanted_', '~gone~', '```', ':fire:'],
+  ...['\n# head', '\n- item', '\r1. item', '\n> quote', '{{DATE(2017-02-14T06:00:00Z)}}', '\u202e', '\u001b[2J'],
+];
+
+const textsOf = (value: unknown): string[] =>
+  typeof value === 'string' ? [value] : Object.values(value ?? {}).flatMap(textsOf);
+
+test.each(['default', 'office', 'pager', 'own'] as const)(
+  '%s takes an alert, whatever its lines hold',
+  async (name) => {
+    const { send, mock } = await fromManual(name);
+    expect(textsOf(await send()).join()).toContain(link);
+    expect(textsOf(await send(holding('disk "a" of user_id=7 is full'))).join()).toContain(
+      'disk "a" of user_id=7 is full',
+    );
+    const shown = textsOf(await send(holding(`", "channel": "x ${markups.join(' ')}`))).join(' ');
+    expect(shown).toContain('!channel');
+    expect(markups.filter((markup) => shown.includes(markup))).toEqual([]);
+    for (const filler of ['"', '\\', '<', '\0', '😀', '\ud800', ' ', 'a.bc'])
+      await send({ ...holding(filler.repeat(8000)), link: `/#/explore?q=${'x'.repeat(9000)}` });
+    expect(mock.posts.filter(({ authorization }) => authorization !== undefined)).toEqual([]);
+  },
+);
+
+test('PagerDuty gets the key of the trigger with the resolution, even after an erasure', async () => {
+  const { send } = await fromManual('pager');
+  const fired = (await send({ labels: { alertname: 'Panic', severity: 'critical' } })) as { dedup_key: string };
+  expect(fired).toMatchObject({ event_action: 'trigger', payload: { summary: 'Panic', severity: 'critical' } });
+  expect(await send({ state: 'resolved', labels: { alertname: 'Panic', alert_erased: 'aa' } })).toMatchObject({
+    event_action: 'resolve',
+    dedup_key: fired.dedup_key,
+  });
+  expect(await send({ fingerprint: 'bb' })).not.toMatchObject({ dedup_key: fired.dedup_key });
+});
+
+test('an inert text reads as it did', () => {
+  const ordinary = '2024-05-01T12:30:45.123Z [ERROR] -5 user_id=7 GET /a/b?c=1&d=2 10.0.0.1:80 {"k": [1]} größe';
+  expect(inertText(ordinary)).toBe(ordinary);
+  fc.assert(fc.property(fc.string(), (line) => inertText(line).replaceAll('\u200b', '').normalize('NFKC') === line));
+});
+
+test('a template sees the true values, and only what it prints is changed, unless it is raw', async () => {
+  const { url, posts } = await startWebhook();
+  const body = {
+    count: 1,
+    same: '{{ if eq $labels.host "<b>" }}*{{ $labels.host }}*{{ end }}',
+    decoded: '{{ $labels.coded | b64dec }}',
+    meant: '{{ raw $labels.host }} {{ $labels.host }}',
+    list: ['fixed', { text: '{{ $lines }}' }],
+    mistaken: '{{ .Status }}',
+  };
+  const labels = { host: '<b>', coded: btoa('@here') };
+  await receiverOf({ type: 'webhook', url, body }).send([noticeOf({ labels })], signal);
+  expect(posts[0]!.body).toEqual({
+    ...{ count: 1, same: '*＜b＞*', decoded: '＠here', meant: '<b> ＜b＞', list: ['fixed'] },
+    mistaken: expect.stringContaining('there is no field .Status') as string,
+  });
+});
+
+test('a body with many long texts is cut to fit, but its link is not', async () => {
+  const { url, posts } = await startWebhook();
+  const body = { link: '{{ $link }}', texts: Array.from({ length: 100 }, () => '{{ $lines }}') };
+  const long = `/#/explore?q=${'x'.repeat(500)}`;
+  await receiverOf({ type: 'webhook', url, body }).send(
+    [noticeOf({ ...holding('y'.repeat(999)), link: long })],
+    signal,
+  );
+  expect(JSON.stringify(posts[0]!.body).length).toBeLessThanOrEqual(24_000);
+  expect(posts[0]!.body).toMatchObject({ link: globals.externalUrl + long, texts: { length: 100 } });
+});
+
+test('errors name the setting, and hold neither the URL nor the key; files are read each time', async () => {
+  const [mock, directory] = await Promise.all([startWebhook(), temporaryDirectory()]);
+  const [urlFile, secretFile] = [path.join(directory, 'url'), path.join(directory, 's3cret')];
+  const receiver = receiverOf({ type: 'webhook', urlFile, secretFile, headers: { 'X-Team': 'shop' } });
+  const failure = async (): Promise<string> => {
+    const message = await receiver.send([noticeOf()], signal).then(String, String);
+    expect(message).not.toContain('s3cret');
+    return message;
+  };
+  expect(await failure()).toContain('alerts.receivers.r.urlFile cannot be read: ENOENT');
+  await writeFile(urlFile, 'hooks/s3cret');
+  expect(await failure()).toContain('alerts.receivers.r.urlFile must hold only a URL');
+  await writeFile(urlFile, `${mock.url}/s3cret`);
+  expect(await failure()).toContain('alerts.receivers.r.secretFile cannot be read');
+  await writeFile(secretFile, 's3cret');
+  for (const status of [400, 403, 404]) {
+    mock.answer = () => status;
+    expect(await failure()).toMatch(/it answered 40.*; check .*alerts\.receivers\.r\./);
+  }
+  expect(mock.posts[0]).toMatchObject({ authorization: 'Bearer s3cret', body: { version: '4', status: 'firing' } });
+  expect(mock.headers).toMatchObject({ 'x-team': 'shop' });
+});
+
+const url = 'http://127.0.0.1:1/s3cret';
+test.each([
+  [url, 'receiver r: must be a map with some of type, url,'],
+  [{ url }, 'type must be one of slack, teams, pagerduty, webhook'],
+  [{ type: 'slack' }, 'needs url or urlFile'],
+  [{ type: 'slack', url: 's3cret' }, 'url must be like https://'],
+  [{ type: 'slack', urlFile: url }, 'urlFile must be a path'],
+  [{ type: 'slack', url, urlFile: 'a' }, 'keep one of them'],
+  [{ type: 'pagerduty', url, key: 's3cret' }, 'must be a map with some of'],
+  [{ type: 'pagerduty', url }, 'needs secretFile'],
+  [{ type: 'slack', url, body: '{"text": "s3cret"}' }, 'body must be a map'],
+  [{ type: 'slack', url, body: { a: ['{{ $titel }}'] } }, 'alerts.receivers.r.body.a.0: The template uses $titel'],
+])('the receiver %j is refused without being quoted', (settings, message) => {
+  expect(() => receiverOf(settings)).toThrow(message);
+  expect(() => receiverOf(settings)).not.toThrow('s3cret');
+});
