@@ -1460,6 +1460,83 @@ paths:
               schema: { $ref: '#/components/schemas/Cluster' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/topics/{topic}/retention-forecast:
+    parameters:
+      - $ref: '#/components/parameters/topic'
+    get:
+      operationId: forecastRetention
+      summary: Count the records that a retention would delete now
+      description: A limit that is left out is the topic's own, and 0 is no limit. Nothing is changed.
+      parameters:
+        - { name: age, in: query, description: A duration such as 7d., schema: { type: string } }
+        - { name: bytes, in: query, description: A size for each shard such as 10GiB., schema: { type: string } }
+      responses:
+        '200':
+          description: The limits as numbers, and either the count or why there is none. Counting needs the right to read.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [retention_age_ms, retention_bytes]
+                properties:
+                  retention_age_ms: { type: integer, format: int64 }
+                  retention_bytes: { type: integer, format: int64 }
+                  deletes:
+                    type: object
+                    required: [records, is_estimate]
+                    properties:
+                      records: { type: integer, format: int64 }
+                      is_estimate: { type: boolean }
+                  problem: { type: string }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/snapshots:
+    get:
+      operationId: listSnapshots
+      summary: List the snapshots of a partition
+      parameters:
+        - { name: partition, in: query, required: true, schema: { type: integer, minimum: 0 } }
+      responses:
+        '200':
+          description: The fields are those of ListSnapshotsResponse.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [snapshots, repository_id, recoverable_ms]
+                properties:
+                  snapshots:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        manifest: { type: string }
+                        lsn: { type: integer, format: int64 }
+                        term: { type: integer, format: int64 }
+                        archived: { type: boolean }
+                        created_unix_ms: { type: integer, format: int64 }
+                  repository_id: { type: string }
+                  recoverable_ms: { type: integer, format: int64 }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: createSnapshot
+      summary: Take a snapshot of a partition
+      parameters:
+        - { name: partition, in: query, required: true, schema: { type: integer, minimum: 0 } }
+      responses:
+        '200':
+          description: The snapshot is archived.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [archived_lsn, manifest]
+                properties:
+                  archived_lsn: { type: integer, format: int64 }
+                  manifest: { type: string }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/growth:
     get:
       operationId: getGrowth

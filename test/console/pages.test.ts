@@ -4,6 +4,7 @@ import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import type { BrowserContextOptions, Locator, Page } from 'playwright-core';
 import { expect, onTestFinished, test } from 'vitest';
+import { formatBytes } from '../../console/src/lib/format.js';
 import { LogboomClient } from '../../src/client/index.js';
 import { runHere } from '../cli/command-runner.js';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
@@ -114,6 +115,106 @@ test('Topics shows sizes, rates, retention, shards, groups with their lag, and e
   await textsOf(rowsOf(page, 'Shards')).toEqual([like(/^0 \d 0\/s 0 /), like(/^1 \d [1-9][\d.]*\/s 500 /)]);
 });
 
+async function screenshotThemes(page: Page, name: string): Promise<void> {
+  for (const colorScheme of ['dark', 'light'] as const) {
+    await page.emulateMedia({ colorScheme });
+    await screenshot(page, `${name}-${colorScheme}`);
+  }
+}
+
+async function preview(page: Page, field: string, text: string): Promise<Locator> {
+  const dialog = page.getByRole('dialog', { name: 'Change retention' });
+  await dialog.getByLabel(field).fill(text);
+  await dialog.getByRole('button', { name: 'Preview' }).click();
+  return dialog;
+}
+
+const costOf = (page: Page): Locator => page.getByRole('group', { name: 'Cost' }).locator('.stat');
+
+test('an administrator sees what a retention would delete, and a reader cannot change it', async () => {
+  const client = clientOfOwner();
+  const retentionAgeMs = 7 * 86_400_000 + 1;
+  await client.topics.create('short', { shards: 2, retentionAgeMs, protected: true });
+  onTestFinished(() => client.topics.delete('short'));
+  await client.append('short', ['a', 'b', 'c']);
+  await client.append('short#1', ['d']);
+  const page = await signedIn('topics/short');
+  await page.getByRole('button', { name: 'Change retention' }).click();
+  const dialog = await preview(page, 'Age', '30');
+  await dialog.getByText('has no unit').waitFor();
+  await preview(page, 'Age', '1ms');
+  await dialog.getByText('protected against a shorter retention').waitFor();
+  await client.topics.update('short', { protected: false });
+  await preview(page, 'Age', '1ms');
+  await dialog.getByText('This deletes 4 of 4 records now.').waitFor();
+  await dialog.getByText('There is no snapshot repository').waitFor();
+  await screenshotThemes(page, 'retention-warning');
+  await dialog.getByLabel('Age').fill('7 d');
+  await preview(page, 'Size of each shard', '1GiB');
+  await dialog.getByText('This deletes none of 4 records now.').waitFor();
+  expect(await client.topics.get('short')).toMatchObject({ retentionAgeMs, retentionBytes: 0 });
+  await dialog.getByRole('button', { name: 'Apply anyway' }).click();
+  await dialog.getByText('The retention is now: 7 d, 1 GiB a shard.').waitFor();
+  expect(await client.topics.get('short')).toMatchObject({ retentionAgeMs, retentionBytes: 2 ** 30 });
+  await textsOf(costOf(page).last()).toEqual(['At full retention, all copies 2 GiB 1 replica of 2 GiB']);
+
+  const reader = await open(`${node.url}/#/topics/web`);
+  await reader.getByLabel('Token').fill('reader');
+  const known = reader.waitForResponse((response) => response.url().endsWith('/v1/whoami') && response.ok());
+  await reader.keyboard.press('Enter');
+  await (await known).finished();
+  await textsOf(costOf(reader)).toEqual([
+    'Per day Not known Needs 10 min of records',
+    like(/^Now, one copy \d+ B/),
+    'At full retention No limit',
+  ]);
+  expect(await reader.getByRole('button', { name: 'Change retention' }).count()).toBe(0);
+});
+
+test('a topic shows its cost, and a shorter retention can be undone', async () => {
+  const backed = new ConsoleNode();
+  onTestFinished(async () => {
+    await backed.kill();
+    rmSync(backed.directory, { recursive: true, force: true });
+  });
+  const snapshots = { repository: temporaryDirectory() };
+  await backed.start({ partitions: 1, snapshots, retention: { checkIntervalMs: 100 } });
+  const address = `127.0.0.1:${backed.port}`;
+  const client = new LogboomClient({ address });
+  onTestFinished(() => client.close());
+  await client.topics.create('web', { retentionAgeMs: 30 * 86_400_000 });
+  const { appendTimeMs } = await client.append('web', Array<string>(100).fill('a request was served'));
+  const { storedBytes } = await client.streams.get('web');
+  const page = await open(`${backed.url}/#/topics`);
+  await page.clock.setFixedTime(appendTimeMs + 12 * 3_600_000);
+  await page.getByRole('link', { name: 'web' }).click();
+  const times = (factor: number): string => formatBytes(factor * storedBytes);
+  await textsOf(costOf(page)).toEqual([
+    `Per day ${times(2)} One copy, over 12 h`,
+    `Now, all copies ${times(2)} 1 replica of ${times(1)}, and ${times(1)} in the repository`,
+    `At full retention, all copies ${times(120)} 1 replica of ${times(60)}, and ${times(60)} in the repository`,
+  ]);
+  await screenshotThemes(page, 'topic-cost');
+
+  await page.getByRole('button', { name: 'Change retention' }).click();
+  const dialog = await preview(page, 'Size of each shard', String(storedBytes - 1));
+  await dialog.getByText('This deletes about 100 of 100 records now.').waitFor();
+  await dialog.getByText('A snapshot is taken first').waitFor();
+  await page.route('**/v1/snapshots?*', (route) => route.fulfill({ status: 503 }), { times: 1 });
+  await dialog.getByRole('button', { name: 'Apply' }).click();
+  await dialog.getByText('No snapshot can be taken').waitFor();
+  expect(await client.topics.get('web')).toMatchObject({ retentionBytes: 0 });
+
+  await preview(page, 'Size of each shard', '1');
+  await dialog.getByRole('button', { name: 'Apply', exact: true }).click();
+  const command = await dialog.locator('pre').innerText();
+  await screenshotThemes(page, 'retention-changed');
+  await expect.poll(async () => (await client.streams.get('web')).firstSeq).toBe(100);
+  const recovered = await runHere([...command.split(' ').slice(1), '--into=back', `--address=${address}`]);
+  expect(recovered.code, recovered.errors).toBe(0);
+  expect(await client.streams.get('back')).toMatchObject({ nextSeq: 100 });
+});
+
 test('a topic with local limits shows what is on the disk, and what only the repository has', async () => {
   const directory = temporaryDirectory();
   const tiered = new ConsoleNode();
@@ -141,7 +242,7 @@ test('a topic with local limits shows what is on the disk, and what only the rep
 
 test('Cluster pictures the LSNs of each partition, and says why trimming is held and what to do', async () => {
   const page = await signedIn('cluster', 'watcher');
-  await textsOf(rowsOf(page, 'Nodes')).toEqual([like(/^node-1 .* ok default 3 3 \d+% \d+% /)]);
+  await textsOf(rowsOf(page, 'Nodes')).toEqual([like(/^node-1 .* ok default 2 2 \d+% \d+% /)]);
   const partition = page.getByRole('region', { name: 'Partition 1' });
   const client = clientOfOwner();
   // Both are read anew each time, because the log may still grow.
@@ -265,12 +366,12 @@ test.runIf(isSoak)('Cluster follows three nodes while one is killed and comes ba
   const page = await open(`http://127.0.0.1:${port}/#/cluster`);
   const totals = page.locator('.stat strong');
   const partition = page.getByRole('region', { name: 'Partition 1' });
-  await textsOf(totals).toEqual(['3 of 3', '3 of 3', '9 of 9', like(/B$/)]);
+  await textsOf(totals).toEqual(['3 of 3', '2 of 2', '9 of 9', like(/B$/)]);
   await partition.getByText('Trimming is held').click();
   await partition.getByText(/^Set snapshots.repository/).waitFor();
 
   await cluster.node(3).process.kill();
-  await textsOf(totals).toEqual(['2 of 3', '3 of 3', '6 of 9', like(/B$/)]);
+  await textsOf(totals).toEqual(['2 of 3', '2 of 2', '6 of 9', like(/B$/)]);
   await textsOf(rowsOf(page, 'Nodes').last()).toEqual([like(/^node-3 .* unreachable /)]);
   await page.getByText('Start the node if it is down.').waitFor();
   await partition.getByText('it does not answer, and keeps its log until it is back').waitFor();
@@ -278,7 +379,7 @@ test.runIf(isSoak)('Cluster follows three nodes while one is killed and comes ba
 
   await cluster.start();
   await page.getByText('The cluster is healthy.').waitFor();
-  await textsOf(totals).toEqual(['3 of 3', '3 of 3', '9 of 9', like(/B$/)]);
+  await textsOf(totals).toEqual(['3 of 3', '2 of 2', '9 of 9', like(/B$/)]);
 });
 
 test('a dropped file keeps its own times, and what is shown of it can be found', async () => {

@@ -10,7 +10,7 @@ import { Denied } from '../ui/denied.js';
 import { Await, Notice, type Tone } from '../ui/states.js';
 import { none, Table, type Column } from '../ui/table.js';
 import { Text } from '../ui/text.js';
-import { nameOf, type Cluster, type Finding, type Node } from './cluster.js';
+import { nameOf, type Cluster, type Finding, type Node, type Partition } from './cluster.js';
 import { GrowthCards } from './growth-cards.js';
 import { OwnersCard } from './owners-card.js';
 import { PartitionsCard } from './partitions-card.js';
@@ -59,9 +59,12 @@ function Findings({ findings }: { readonly findings: readonly Finding[] }): JSX.
 }
 
 const answers = (node: Node): boolean => node.started_unix_ms > 0;
+const isLed = ({ trim }: Partition): boolean => trim.leader_node !== undefined;
 
 function Totals({ cluster: { nodes, partitions } }: { readonly cluster: Cluster }): JSX.Element {
-  const led = partitions.filter(({ trim }) => trim.leader_node !== undefined);
+  // As in the configuration and in `logboom cluster status`, the metadata partition is not counted.
+  const ofStreams = partitions.filter(({ id }) => id !== 0);
+  const metadata = partitions.some((partition) => partition.id === 0 && isLed(partition)) ? 'has one too' : 'has none';
   const replicas = partitions.flatMap((partition) => partition.replicas);
   const well = replicas.filter(({ role, fault }) => fault === '' && role !== 'stopped');
   const share = (some: readonly unknown[], all: readonly unknown[]): string =>
@@ -69,7 +72,11 @@ function Totals({ cluster: { nodes, partitions } }: { readonly cluster: Cluster 
   return (
     <div class="stats">
       <Stat label="Reachable nodes" value={share(nodes.filter(answers), nodes)} />
-      <Stat label="Partitions with a leader" value={share(led, partitions)} />
+      <Stat
+        label="Partitions with a leader"
+        value={share(ofStreams.filter(isLed), ofStreams)}
+        note={`The metadata ${metadata}`}
+      />
       <Stat label="Healthy replicas" value={share(well, replicas)} />
       <Stat label="Stored, all replicas" value={formatBytes(sumOf(replicas, (replica) => replica.store_bytes))} />
     </div>
@@ -111,12 +118,13 @@ function nodeColumns({ partitions, membership }: Cluster): Column<Node>[] {
     {
       title: 'Leads',
       class: 'number',
-      cell: ({ id }) => partitions.filter(({ trim }) => trim.leader_node === id).length,
+      cell: ({ id }) => partitions.filter((each) => each.id !== 0 && each.trim.leader_node === id).length,
     },
     {
       title: 'Replicas',
       class: 'number',
-      cell: ({ id }) => partitions.filter(({ replicas }) => replicas.some((each) => each.node_id === id)).length,
+      cell: ({ id }) =>
+        partitions.filter((each) => each.id !== 0 && each.replicas.some((one) => one.node_id === id)).length,
     },
     share('Appends', 'append_share'),
     share('Bytes', 'byte_share'),

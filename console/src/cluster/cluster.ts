@@ -12,6 +12,8 @@ export interface Node {
   readonly disk_free_bytes: number;
   /** Missing while the disk is not filling. */
   readonly disk_forecast?: { readonly full_in_ms: number };
+  readonly lacks_repository: boolean;
+  readonly repository_shares_disk?: boolean;
   readonly wal_bytes: number;
   readonly memory_rss_bytes: number;
   readonly state: string;

@@ -9,15 +9,18 @@ import { Card, Page, Stat } from '../ui/layout.js';
 import { Await } from '../ui/states.js';
 import { none, Table, type Column } from '../ui/table.js';
 import { Text } from '../ui/text.js';
+import { CostStats } from './cost-stats.js';
 import { ExportsCard } from './exports-card.js';
 import { GroupsCard } from './groups-card.js';
 import { Rate } from './rate.js';
+import { RetentionButton } from './retention-dialog.js';
 import {
   bytesOf,
   diskBytesOf,
   formatRate,
   isTiered,
   localLimitsOf,
+  pathOf,
   Rates,
   recordsOf,
   refreshMs,
@@ -30,7 +33,7 @@ import {
 export function TopicPage({ name }: { readonly name: string }): JSX.Element {
   const rates = useMemo(() => new Rates(), []);
   const load = async (signal: AbortSignal): Promise<Topic> => {
-    const topic = await api<Topic>(`/v1/topics/${encodeURIComponent(name)}`, { signal });
+    const topic = await api<Topic>(pathOf(name), { signal });
     rates.add([topic]);
     return topic;
   };
@@ -40,14 +43,17 @@ export function TopicPage({ name }: { readonly name: string }): JSX.Element {
       <a href={hrefOf(['topics'])}>Topics</a> <span class="faint">/</span> <Text value={name} />
     </>
   );
-  const explore = loaded.data !== undefined && (
-    <a class="button primary" href={hrefOf(['explore'], { topic: name, from: 'all' })}>
-      <Icon name="search" />
-      Explore
-    </a>
+  const actions = loaded.data !== undefined && (
+    <>
+      <RetentionButton topic={loaded.data} onChanged={loaded.reload} />
+      <a class="button primary" href={hrefOf(['explore'], { topic: name, from: 'all' })}>
+        <Icon name="search" />
+        Explore
+      </a>
+    </>
   );
   return (
-    <Page title={title} actions={explore}>
+    <Page title={title} actions={actions}>
       <Await loaded={loaded}>
         {(topic) => (
           <>
@@ -60,6 +66,7 @@ export function TopicPage({ name }: { readonly name: string }): JSX.Element {
               )}
               <Stat label="Retention" value={retentionOf(topic)} />
             </div>
+            <CostStats topic={topic} />
             {isTiered(topic) && (
               <div class="stats">
                 <Stat label="On disk" value={formatBytes(diskBytesOf(topic.shards))} />

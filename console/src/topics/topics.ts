@@ -23,6 +23,7 @@ export interface Topic {
     readonly local_bytes?: number;
     readonly rate_limit?: number;
     readonly protected?: boolean;
+    readonly keep_all?: boolean;
   };
   readonly shard_count: number;
   readonly shards: readonly Shard[];
@@ -30,6 +31,8 @@ export interface Topic {
 }
 
 export const refreshMs = 2000;
+
+export const pathOf = (name: string): string => `/v1/topics/${encodeURIComponent(name)}`;
 
 export const recordsOf = (shards: readonly Shard[]): number => sumOf(shards, (one) => one.next_seq - one.first_seq);
 export const bytesOf = (shards: readonly Shard[]): number => sumOf(shards, (one) => one.stored_bytes);

@@ -202,6 +202,10 @@ const rows: readonly Row[] = [
   ['GET', '/v1/growth', 'any token'],
   ['GET', '/v1/topics', ['read', 'append', 'admin', 'erase'], { shows: name }],
   ['GET', '/v1/topics/:topic', ['read', 'append', 'admin']],
+  ['GET', '/v1/topics/:topic/retention-forecast', ['read'], { query: 'age=1d', shows: '"deletes"' }],
+  // The node has no repository.
+  ['GET', '/v1/snapshots', ['cluster-read', 'cluster-admin'], { query: 'partition=1', status: 409 }],
+  ['POST', '/v1/snapshots', ['cluster-admin'], { query: 'partition=1', status: 409 }],
   ['POST', '/v1/topics', ['admin'], { body: { name: 'web-2' } }],
   ['PATCH', '/v1/topics/:topic', ['admin'], { body: { retention_bytes: 1e9 } }],
   ['DELETE', '/v1/topics/:topic', ['admin']],

@@ -1,6 +1,7 @@
 /** Forecasts how many records a retention will delete. */
 import { messageOf } from '../../../lib/base/problem.js';
 import type { TopicSettings } from '../../../lib/base/topic-settings.js';
+import { countExpiring, sumOfExpiring, type ExpiringRecords } from '../../../core/retention/forecast.js';
 import type { LogboomClient, StreamInfo, TopicInfo } from '../../../client/index.js';
 import { formatBytes, formatCount, formatTime, plural } from '../../common/format.js';
 
@@ -11,14 +12,7 @@ export const recordsIn = (shards: readonly StreamInfo[]): number =>
   shards.reduce((sum, { firstSeq, nextSeq }) => sum + nextSeq - firstSeq, 0);
 
 export interface RetentionForecast {
-  readonly deletes: {
-    readonly records: number;
-    /**
-     * Whether the count depends on the size limit. Such a count is inexact, because the API does not report each
-     * batch's stored size.
-     */
-    readonly isEstimate: boolean;
-  };
+  readonly deletes: ExpiringRecords;
   /** The forecast in words, such as `12 of 40 records of web: those appended before ...`. */
   readonly text: string;
 }
@@ -44,10 +38,7 @@ export async function forecastRetention(
     forecasts.push(await forecastShard(client, shard, { retentionAgeMs, retentionBytes }, signal));
   const [only] = forecasts;
   if (only !== undefined && forecasts.length === 1) return only;
-  const deletes = {
-    records: forecasts.reduce((sum, each) => sum + each.deletes.records, 0),
-    isEstimate: forecasts.some((each) => each.deletes.isEstimate),
-  };
+  const deletes = sumOfExpiring(forecasts.map((each) => each.deletes));
   const affected = forecasts.filter((each) => each.deletes.records > 0).length;
   return {
     deletes,
@@ -73,41 +64,16 @@ export async function forecastShard(
 ): Promise<RetentionForecast> {
   const { name } = stream;
   const { retentionAgeMs = stream.retentionAgeMs, retentionBytes = stream.retentionBytes } = change;
-  const total = stream.nextSeq - stream.firstSeq;
-  const sinceMs = Math.max(0, Date.now() - retentionAgeMs);
-  let byAge = 0;
-  if (retentionAgeMs > 0 && total > 0) {
-    const [oldestKept] = await client.readPage(name, { sinceMs, limit: 1, signal });
-    byAge = Math.min(oldestKept?.seq ?? stream.nextSeq, stream.nextSeq) - stream.firstSeq;
-  }
-  const isTooLarge = retentionBytes > 0 && stream.storedBytes > retentionBytes;
-  const bySize = isTooLarge ? await estimateBySize(client, stream, retentionBytes, signal) : 0;
-  const records = Math.max(byAge, bySize);
-  const isEstimate = isTooLarge && byAge < total;
+  const limits = { retentionAgeMs, retentionBytes };
+  const { beforeMs, isTooLarge, ...deletes } = await countExpiring(stream, limits, Date.now(), async (read) => {
+    const [batch] = (await client.readPage(name, { ...read, signal })).batches;
+    return batch && { fromSeq: batch.firstSeq + batch.windowOffset, count: batch.recordCount };
+  });
   const causes = [
-    byAge > 0 ? `those appended before ${formatTime(sinceMs)}` : [],
+    beforeMs === undefined ? [] : `those appended before ${formatTime(beforeMs)}`,
     isTooLarge
       ? `the oldest whole batches, to shrink from ${formatBytes(stream.storedBytes)} to ${formatBytes(retentionBytes)}`
       : [],
   ].flat();
-  const deletes = { records, isEstimate };
-  return { deletes, text: forecastText(deletes, total, name, `: ${causes.join(', and ')}`) };
-}
-
-/** Estimates from the average record size, and rounds up to the end of a batch, because retention deletes whole batches. */
-async function estimateBySize(
-  client: LogboomClient,
-  { name, firstSeq, nextSeq, storedBytes }: StreamInfo,
-  retentionBytes: number,
-  signal: AbortSignal,
-): Promise<number> {
-  const records = Math.ceil((nextSeq - firstSeq) * (1 - retentionBytes / storedBytes));
-  const page = await client.readPage(name, {
-    fromSeq: firstSeq + records - 1,
-    limit: 10_000,
-    maxBytes: 8 * 2 ** 20,
-    signal,
-  });
-  const [batch] = page.batches;
-  return batch === undefined ? records : batch.firstSeq + batch.windowOffset + batch.recordCount - firstSeq;
+  return { deletes, text: forecastText(deletes, recordsIn([stream]), name, `: ${causes.join(', and ')}`) };
 }

@@ -3,6 +3,7 @@ import { listenerAddress } from '../../../server/config/index.js';
 import { formatAddress } from '../../../lib/platform/listen.js';
 import type { Listener, ListenerParts } from '../common/listener.js';
 import { adminRoutes } from './admin-routes.js';
+import { retentionRoutes } from './retention-routes.js';
 import { agentRoutes } from './agent-routes.js';
 import { consoleRoutes, consoleSettingsRoute } from './console-routes.js';
 import { alertRoutes } from './alert-routes.js';
@@ -29,6 +30,7 @@ export function apiRoutes(parts: ListenerParts): HttpRoute[] {
     ...searchRoutes(parts),
     sqlRoute(parts),
     ...adminRoutes(parts.api),
+    ...retentionRoutes(parts),
     ...groupRoutes(parts.api),
     ...exportRoutes(parts.api),
     ...ownerRoutes(parts.api),
