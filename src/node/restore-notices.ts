@@ -183,9 +183,15 @@ function groupsAheadOfOutput({ streams, groups, partitions }: RestoredState): Re
     const committedMs = commits.reduce((latest, { timeMs }) => Math.max(latest, timeMs), 0);
     const older = partitions.filter((partition) => (completeMs.get(partition) ?? 0) < committedMs);
     if (older.length === 0) return [];
+    const empty = older.filter((partition) => completeMs.get(partition) === 0);
+    const filled = older.filter((partition) => !empty.includes(partition));
+    const places = [
+      filled.length > 0 ? `a topic in partition ${filled.join(', ')}, whose snapshot has no append that late` : [],
+      empty.length > 0 ? `a topic that was created in partition ${empty.join(', ')} after its empty snapshot` : [],
+    ].flat();
     const what =
-      `group ${group} committed at ${timeText(committedMs)}, after the last append in the snapshot of partition ${older.join(', ')}: ` +
-      'what it wrote to a topic there may be lost, and would not be written again';
+      `group ${group} committed at ${timeText(committedMs)}. If it wrote to ${places.join(', or to ')}, ` +
+      'that output may be lost, and would not be written again';
     const action =
       'If it writes to topics, find their last records with `logboom read TOPIC --last 1`. Before it starts, move it back to the ' +
       `input that they came from: \`logboom group reset ${shellWord(group)} --to-time TIME\`.`;

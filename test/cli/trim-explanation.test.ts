@@ -137,7 +137,7 @@ describe('where the log of a partition begins', () => {
     );
     expect(held).toEqual([]);
     expect(behind.map(({ node, why }) => `${node}: ${why}`)).toEqual([
-      '1: it has persisted LSN 95 only, and drops the rest as its store flushes',
+      "1: it trims by itself after its store's next flush; the last one reached LSN 95",
       '2: it is fetching a snapshot, which replaces its old log',
       '3: it does not answer, and keeps its log until it is back',
     ]);

@@ -6,6 +6,7 @@ import type { CommandContext } from '../common/context.js';
 import { formatDuration, formatFields } from '../common/format.js';
 import { expandHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
+import { programName } from '../common/program-name.js';
 import { readServerConfiguration } from '../common/server-configuration.js';
 import { curlToTry, trialListenerFlags } from '../common/trial-listeners.js';
 
@@ -149,8 +150,7 @@ function settingsHelp(settings: readonly SettingEntry[], command: Command): stri
 
 function banner(context: CommandContext, node: RunningNode, configuration: Configuration): string {
   const { palette, io } = context;
-  const command =
-    io.env['npm_execpath'] !== undefined || io.env['npm_command'] !== undefined ? 'npx logboom' : 'logboom';
+  const command = programName(io);
   const address = configuration.port === 7400 ? '' : ` --address ${node.addresses.advertised[0]}`;
   const replayed = node.replayedEntries > 0 ? `, ${node.replayedEntries} log entries replayed` : '';
   // The example must work as printed, so it uses the README only if there is one.

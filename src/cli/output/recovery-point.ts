@@ -23,7 +23,11 @@ export function recoveryPointText(nodes: readonly NodeInfo[], partitions: readon
       ? 'not known'
       : `none yet: \`logboom snapshot create --all\` takes the first snapshots${rest}`;
   const gap = lacking.length > 0 ? `none yet for ${partitionsText(lacking, partitions)}; for the others, ` : '';
-  return `${gap}a restore from snapshots would lose ${lossText(saved)}${rest}`;
+  // A note below this line says that the metadata has no snapshot, which would otherwise seem to contradict it.
+  const metadata = saved.every(hasSnapshot)
+    ? ''
+    : '; the metadata has no snapshot yet, but a restore works without one';
+  return `${gap}a restore from snapshots would lose ${lossText(saved)}${metadata}${rest}`;
 }
 
 function lossText(partitions: readonly PartitionInfo[]): string {

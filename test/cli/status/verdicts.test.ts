@@ -38,6 +38,7 @@ test.each<[ReplicaFields[], RegExp]>([
   [[saved, saved, saved], /^a restore from snapshots would lose the last 20 s$/],
   [[saved, unsaved, { unarchivedAgeMs: 0 }], /^none yet: /],
   [[saved, saved, unsaved], /^none yet for partition 2; for the others, .* the last 20 s$/],
+  [[unsaved, saved, saved], /the last 50 s; the metadata has no snapshot yet, but a restore works without one$/],
   [[saved, saved, {}], /20 s; not known for 1 partition$/],
   [[saved, {}, {}], /^not known$/],
 ])('the recovery point of %j', (leaders, expected) => {

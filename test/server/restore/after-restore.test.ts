@@ -197,6 +197,7 @@ test('the partition of the groups is the newer one: checkpoints that are ahead a
   expect(subjectsOf(notices, 'TOPIC_LOST')).toEqual(['held']);
   expect(text).toContain('group reader had processed 3 records of web that are lost');
   expect(text).toContain('The topic counts as deleted, so SQL reads both copies');
+  expect(text).toContain('If it wrote to a topic in partition 2, whose snapshot has no append that late, that output');
   expect(text).toContain('logboom group reset processor --to-time');
 
   const { call } = await start();

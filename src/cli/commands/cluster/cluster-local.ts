@@ -8,6 +8,7 @@ import type { CommandContext, OutputFormat } from '../../common/context.js';
 import { CommandError, UsageError } from '../../common/failure.js';
 import { formatDuration, formatTable, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
+import { programName } from '../../common/program-name.js';
 import { curlToTry } from '../../common/trial-listeners.js';
 import { NodeListFile } from '../../local-cluster/node-list.js';
 import type { NodeEntry } from '../../local-cluster/node-list.js';
@@ -127,8 +128,7 @@ function readyText(
 ): string {
   if (context.format === 'json') return toJsonLine({ event: 'ready', dataDirectory: directory, nodes });
   const { palette, io } = context;
-  const fromPackage = io.env['npm_execpath'] !== undefined || io.env['npm_command'] !== undefined;
-  const command = fromPackage ? 'npx logboom' : 'logboom';
+  const command = programName(io);
   const rows = nodes.map(({ name, grpc, http, pid }) => [name, grpc, `${http}/metrics`, String(pid)]);
   const addresses = nodes.map(({ grpc }) => grpc).join(',');
   // The example must work as printed, so it uses the README only if there is one.

@@ -36,6 +36,13 @@ export function isRefusal({ reason }: LogboomError): boolean {
   return !transientReasons.includes(reason);
 }
 
+/**
+ * Members call a joining node before it knows its cluster, so this refusal is a part of every healthy join. It deserves a
+ * warning only once it has repeated.
+ */
+export const isPartOfJoin = ({ reason }: LogboomError, heldBack: number): boolean =>
+  reason === 'CLUSTER_NOT_FORMED' && heldBack === 0;
+
 export function tooLarge(what: string, bytesMax: number): LogboomError {
   return new LogboomError('MESSAGE_TOO_LARGE', `${what} exceeds its limit of ${bytesMax} bytes`, {
     facts: { bytesMax },

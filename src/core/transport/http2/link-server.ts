@@ -11,7 +11,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import { encodeError } from '../common/error-codec.js';
-import { linkFailure, missingMethod } from '../common/failures.js';
+import { isPartOfJoin, linkFailure, missingMethod } from '../common/failures.js';
 import { encodeFrame, FrameKind } from '../common/frame.js';
 import { hellosDisagree, helloHeaders, isMember, readHello, type Hello, type MemberHello } from '../common/identity.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
@@ -321,12 +321,9 @@ export class LinkServer {
     const heldBack = this.#refusalLog.take(environment.clock.monotonicMs());
     if (heldBack !== undefined) {
       const remote = stream.session?.socket.remoteAddress;
-      environment.logger.warn('peer stream rejected', {
-        remote,
-        reason: error.reason,
-        detail: error.message,
-        heldBack,
-      });
+      const fields = { remote, reason: error.reason, detail: error.message, heldBack };
+      if (isPartOfJoin(error, heldBack)) environment.logger.info('peer called before this node has joined', { remote });
+      else environment.logger.warn('peer stream rejected', fields);
     }
     if (stream.closed || stream.destroyed) return;
     stream.respond({ ':status': 403, ...helloHeaders(host.identity(), undefined) });

@@ -3,7 +3,7 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import type { WireMessage } from '../../raft/index.js';
-import { isRefusal, nodeUnreachable } from '../common/failures.js';
+import { isPartOfJoin, isRefusal, nodeUnreachable } from '../common/failures.js';
 import type { MemberHello } from '../common/identity.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { OutgoingQueue } from '../common/outgoing-queue.js';
@@ -270,6 +270,7 @@ export class PeerLink {
       : ([this.#failureLog, wasConnected ? 'peer connection lost' : 'peer unreachable'] as const);
     const heldBack = rate.take(clock.monotonicMs());
     if (heldBack === undefined) return;
+    if (isPartOfJoin(error, heldBack)) return logger.info('peer has not joined yet', { peer: this.nodeId });
     const { reason, message: detail } = error;
     logger.warn(message, { peer: this.nodeId, address: formatNodeAddress(this.#address), reason, detail, heldBack });
   }

@@ -79,6 +79,6 @@ function whyBehind(replica: Replica, trimPoint: number): string {
   if (fault !== '') return fault;
   if (bootstrap) return 'it is fetching a snapshot, which replaces its old log';
   if (persistedLsn < trimPoint)
-    return `it has persisted LSN ${persistedLsn} only, and drops the rest as its store flushes`;
+    return `it trims by itself after its store's next flush; the last one reached LSN ${persistedLsn}`;
   return 'it has not received the new trim point yet';
 }
