@@ -91,7 +91,7 @@ export const slow = [
   'node/{corrupt-tail,given-up-history,lost-files,many-partitions,merging,node-lifecycle,node-limits,repository-findings}',
   'server/api/{admin/diagnose-without-node-ca,admin/growth,agents/simulated-cluster}',
   'server/api/streams/{rate-limits,remote-reads,sealed-appends,sealed-reads}',
-  'server/api/{local-api,streams/checkpoints,topics/audit,topics/local-limits,topics/topics,wire/wire}',
+  'server/api/{local-api,streams/checkpoints,topics/{audit,default-retention,local-limits,topics},wire/wire}',
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',
   'server/restore/{after-restore,histories,lost-segments,sealed-history,tiered-history,verify-and-restore}',
   'server/restore/{copied-repository,largest-cluster,survivors}',

@@ -53,6 +53,7 @@ describe('append and read', () => {
   });
 
   test('with a producer a last line without LF waits for the run that finds it whole', async () => {
+    await server.client.streams.create('written');
     const log = await file('written.log', 'one\ntw');
     const append = (...files: string[]): Promise<CommandResult> =>
       run(['append', 'written', ...files, '--producer', 'p']);
@@ -124,6 +125,7 @@ describe('append and read', () => {
     });
     expect((await run(skip)).code).toBe(0);
     expect((await raw('skip')).toString()).toBe('a\nb\n');
+    await server.client.streams.create('cut');
     const cut = await run(['append', 'cut', log, '--long-lines', 'cut']);
     expect(cut.errors).toBe(`line 2 of ${log} has 1048600 bytes, the limit is 1048570; it was cut\n`);
     expect([cut.code, cut.text]).toEqual([0, expect.stringMatching(/, 1 long line cut\n$/)]);
@@ -269,6 +271,7 @@ describe('append and read', () => {
   test('log files go in and come out unchanged', async () => {
     const { directory: found, files } = provideLogFiles(await temporaryDirectory());
     for (const { name, content } of files) {
+      await server.client.streams.create(`loghub/${name}`);
       const { code, errors } = await run(['append', `loghub/${name}`, path.join(found, name), '--time=none']);
       expect(code).toBe(0);
       // The made-up files have invalid bytes, and only the first such line is reported.
@@ -422,6 +425,7 @@ describe('append with checkpoints', () => {
   });
 
   test('a state directory that cannot be written: an error if it was asked for, otherwise a notice', async () => {
+    await server.client.streams.create('stateless');
     const log = await file('stateless.log', 'one\n');
     const append = ['append', 'stateless', log, '--producer', 'p'];
     expect((await run([...append, '--state-dir', log])).errors).toContain('STATE_DIRECTORY_UNUSABLE');
@@ -431,6 +435,7 @@ describe('append with checkpoints', () => {
   });
 
   test('a default state directory that fails during a run is told once, and the run goes on', async () => {
+    await server.client.streams.create('failing');
     const [log, home] = [await file('failing.log', 'one\n'), await temporaryDirectory()];
     const controller = new AbortController();
     const options = { env: { XDG_STATE_HOME: home }, signal: controller.signal };

@@ -320,11 +320,11 @@ describe('processes', () => {
 
   // A terminal sends Ctrl-C to the command and to npx, which passes it on.
   test('an interrupt that arrives twice, as under npx, ends a following append in good order', async () => {
+    await server.client.streams.create('twice');
     const log = await file('twice.log', lines(10));
     const child = startProcess(['append', 'twice', log, '--follow'], server.env);
     onTestFinished(() => void child.kill('SIGKILL'));
     const exited = exitOf(child);
-    await server.client.streams.create('twice', { ifNotExists: true });
     await eventually(async () => expect((await server.client.streams.get('twice')).nextSeq).toBe(10));
     child.kill('SIGINT');
     child.kill('SIGINT');

@@ -12,7 +12,9 @@ test('a topic is made, listed, described, changed and deleted', async () => {
   );
   await served.client.append('web', ['a']);
   const { appendTimeMs } = await served.client.append('web#1', ['b', 'c']);
-  expect((await run(['topic', 'ls', 'we'])).text).toMatch(/^NAME +SHARDS +RECORDS .*\nweb +2 +3 .*\n$/);
+  expect((await run(['topic', 'ls', 'we'])).text).toMatch(
+    /^NAME +SHARDS +RECORDS .* RETENTION\nweb +2 +3 .* 1(\.0+)? GiB per shard\n$/,
+  );
   const { text } = await run(['topic', 'describe', 'web']);
   expect(text).toMatch(/^records +3$/m);
   expect(text).toMatch(/^retention bytes 1(\.0+)? GiB per shard$/m);
@@ -33,6 +35,17 @@ test('a topic is made, listed, described, changed and deleted', async () => {
   });
   expect((await run(['topic', 'rm', 'web'])).text).toBe('deleted topic web with 3 shards and 3 records\n');
   expect((await run(['stream', 'list', 'web'])).text).toBe('');
+});
+
+test('whatever creates a topic that keeps its records for ever says so, unless that was asked for', async () => {
+  const errorsOf = async (line: string): Promise<string> => (await run(line.split(' '))).errors;
+  for (const line of ['topic create kept-1', 'stream create kept-2', 'append kept-3 /dev/null']) {
+    expect(await errorsOf(line), line).toMatch(/^kept-\d keeps its records for ever; `logboom topic update kept-\d /);
+    expect(await errorsOf(line), line).toBe('');
+  }
+  for (const [at, flag] of ['--retention-age=0', '--retention-age=36h', '--keep-all=on'].entries())
+    expect(await errorsOf(`topic create kept-${4 + at} ${flag}`), flag).toBe('');
+  expect((await run(['topic', 'list', 'kept-'])).text).toMatch(/^kept-4 .* for ever\nkept-5 .* 36h$/m);
 });
 
 test('a rate limit is set, shown and removed', async () => {

@@ -92,13 +92,16 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
   });
 
   test('a release that Helm has sized keeps its sizes when it is rendered without a cluster', async () => {
-    const sizing = { partitions: '32', maxShards: '32' };
-    expect(configurationOf(await byDefault(), 1)).toMatchObject({ partitions: 8 });
+    const sizing = { partitions: '32', maxShards: '32', retentionForAll: 'true' };
+    expect(configurationOf(await byDefault(), 1)).toMatchObject({
+      partitions: 8,
+      newTopics: { retentionForAll: false },
+    });
     expect(configurationOf(await byDefault(), 1, sizing)).toMatchObject({
       partitions: 32,
-      newTopics: { maxShards: 32 },
+      newTopics: { maxShards: 32, retentionForAll: true },
     });
-    const config = { partitions: 16, newTopics: { maxShards: 0 } };
+    const config = { partitions: 16, newTopics: { maxShards: 0, retentionForAll: false } };
     expect(configurationOf(await renderChart({ ...ownTls, server: { config } }), 1, sizing)).toMatchObject(config);
   });
 

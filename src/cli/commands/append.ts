@@ -24,6 +24,7 @@ import type { InputSource } from '../input/sources.js';
 import { lineTimesOf, parseTimeZone, timeCounter, timeHinter } from '../input/times.js';
 import type { LineObserver, TimeOptions } from '../input/times.js';
 import { AppendCommandTotals } from '../input/totals.js';
+import { retentionNotes } from './topics/retention-text.js';
 
 interface AppendCommandOptions extends CommonOptions, TimeOptions {
   readonly follow?: boolean;
@@ -162,7 +163,7 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
         if (files.length === 0 && options.create) await refuseForgottenTopic(io, stream);
         return options.create;
       };
-      const describe = (): Promise<StreamInfo> => describeOrCreate(client, stream, mayCreate, signal);
+      const describe = (): Promise<StreamInfo> => describeOrCreate(client, stream, mayCreate, notice, signal);
       const topic = await withRetries(describe, { ...retryPolicy, giveUpAfterMs: follow ? Infinity : 0 }, signal);
       const times = lineTimesOf(options, topic);
       const hinter = options.time === undefined && !binary ? timeHinter(onHint) : undefined;
@@ -246,17 +247,20 @@ async function describeOrCreate(
   client: LogboomClient,
   stream: string,
   mayCreate: () => Promise<boolean>,
+  notice: (message: string) => void,
   signal: AbortSignal,
 ): Promise<StreamInfo> {
   try {
     return await client.streams.get(stream, { signal });
   } catch (error) {
     if (!isLogboomError(error, 'STREAM_NOT_FOUND') || !(await mayCreate())) throw error;
-    return client.streams.create(stream, { ifNotExists: true, signal }).catch((refusal: unknown) => {
+    const info = await client.streams.create(stream, { ifNotExists: true, signal }).catch((refusal: unknown) => {
       const hint = `${stream} does not exist yet. Run \`logboom topic create ${stream}\` with a token that has the admin right.`;
       if (isLogboomError(refusal, 'PERMISSION_DENIED')) setHint(refusal, hint);
       throw refusal;
     });
+    for (const note of retentionNotes(info, {})) notice(note);
+    return info;
   }
 }
 

@@ -52,7 +52,7 @@ export function addSetupCommand(cluster: Command, io: CommandIo): void {
     .option('--credentials-file <file>', "NAME=VALUE lines with the bucket's credentials, for the nodes")
     .option('--shared-directory', 'confirm that every node mounts the directory of --repository')
     .addOption(
-      new Option('--retention <duration>', 'of the topics that senders create; 0 is no limit')
+      new Option('--retention <duration>', 'of new topics that name none; 0 is no limit')
         .argParser(durationArgument)
         .default(durationArgument('30d'), '30d'),
     )

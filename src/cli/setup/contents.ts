@@ -107,6 +107,8 @@ newTopics:
   # Agents and other senders create the topics that they may append to.
   right: append
   retentionAgeMs: ${formatDurationMs(options.retention)}
+  # Topics that are created by hand get it too, unless their creator names a retention.
+  retentionForAll: true
 ${sizing.maxShards > 0 ? growth : ''}alerts:
   alertmanagerUrls: ${quote(options.alertmanager ?? [])}
   webhookUrls: ${quote(options.webhook ?? [])}

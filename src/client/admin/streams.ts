@@ -1,6 +1,7 @@
 import { LogboomError } from '../../lib/base/errors.js';
 import { shardIndexOf } from '../../lib/base/shards.js';
 import {
+  leavesRetentionOpen,
   localLimitNames,
   pickSettings,
   reportedSettings,
@@ -70,6 +71,7 @@ export interface LocalLimits {
   readonly localBytes?: number | undefined;
 }
 
+/** Without either limit of retention, the server's default may apply, as for a topic. */
 export interface CreateStreamOptions extends CallOptions, LocalLimits {
   readonly retentionAgeMs?: number | undefined;
   readonly retentionBytes?: number | undefined;
@@ -99,7 +101,8 @@ export class Streams {
 
   async create(name: string, options: CreateStreamOptions = {}): Promise<StreamInfo & { readonly created: boolean }> {
     const { fencingToken, ifNotExists = false } = options;
-    const value = { name, config: pickSettings(options, streamSettingNames), fencingToken, ifNotExists };
+    const config = pickSettings(options, streamSettingNames);
+    const value = { name, config, fencingToken, ifNotExists, defaultRetention: leavesRetentionOpen(config) };
     const response = await this.#connection.unary(methods.CreateStream, value, {
       ...bounds(options),
       stream: name,

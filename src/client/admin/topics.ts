@@ -1,5 +1,6 @@
 import { LogboomError } from '../../lib/base/errors.js';
 import {
+  leavesRetentionOpen,
   optionalSettingNames,
   pickSettings,
   reportedSettings,
@@ -66,7 +67,10 @@ export interface UpdateTopicOptions extends CallOptions, LocalLimits {
   readonly keepAll?: boolean | undefined;
 }
 
-/** By default, a topic has one shard, keeps its records and is indexed. */
+/**
+ * By default, a topic has one shard and is indexed. Without `retentionAgeMs` and `retentionBytes`, it gets the default of a server with
+ * `newTopics.retentionForAll`, and elsewhere keeps its records for ever.
+ */
 export interface CreateTopicOptions extends UpdateTopicOptions {
   /** Returns the existing topic, whatever its shards and configuration, in place of STREAM_ALREADY_EXISTS. */
   readonly ifNotExists?: boolean | undefined;
@@ -82,7 +86,8 @@ export class Topics {
 
   async create(name: string, options: CreateTopicOptions = {}): Promise<TopicInfo & { readonly created: boolean }> {
     const { shards, ifNotExists = false } = options;
-    const value = { name, shards, config: pickSettings(options, topicSettingNames), ifNotExists };
+    const config = pickSettings(options, topicSettingNames);
+    const value = { name, shards, config, ifNotExists, defaultRetention: leavesRetentionOpen(config) };
     const response = await this.#unary(methods.CreateTopic, value, {
       ...bounds(options),
       stream: name,

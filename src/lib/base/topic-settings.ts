@@ -256,6 +256,9 @@ export function pickSettings<Source extends TopicSettings, Name extends TopicSet
 export const hasAnySetting = (change: TopicSettings, names: readonly TopicSettingName[] = topicSettingNames): boolean =>
   names.some((name) => change[name] !== undefined);
 
+/** Returns whether the creator of a topic leaves its retention to the server. A limit of 0 is a choice too. */
+export const leavesRetentionOpen = (settings: TopicSettings): boolean => !hasAnySetting(settings, retentionNames);
+
 /** Drops the properties that are undefined, 0, false or empty. */
 export function withoutUnset<Values extends TopicSettings>(values: Values): Partial<Values> {
   return Object.fromEntries(Object.entries(values).filter(([, value]) => Boolean(value))) as Partial<Values>;

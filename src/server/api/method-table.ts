@@ -76,7 +76,7 @@ export const methodTable: MethodTable = {
   CreateStream: {
     requires: onStream('admin'),
     route: routes.checkingConfig(routes.streamLeader({ isIdempotent: false })),
-    handle: ({ streams }, request) => streams.createStream(request),
+    handle: ({ newTopics, streams }, request) => streams.createStream(newTopics.withDefaultRetention(request)),
   },
   GetStream: {
     // Any permission on a stream allows reading its state.
@@ -156,7 +156,8 @@ export const methodTable: MethodTable = {
     route: routes.checkingConfig(
       routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.create(...call)),
     ),
-    handle: ({ topicChanges }, request, context) => topicChanges.create(request, context),
+    handle: ({ newTopics, topicChanges }, request, context) =>
+      topicChanges.create(newTopics.withDefaultRetention(request), context),
   },
   EnsureTopic: {
     requires: onStream('append', 'admin'),

@@ -1,6 +1,6 @@
 /** The defaults for topics that are created without settings of their own. */
 import { topicShardsMax } from '../../lib/base/shards.js';
-import { bytes, durationMs, integer, oneOf } from './setting-kinds.js';
+import { bytes, durationMs, flag, integer, oneOf } from './setting-kinds.js';
 import { dayMs } from './setting-units.js';
 
 export const newTopicSettings = {
@@ -34,6 +34,11 @@ export const newTopicSettings = {
       min: 0,
       max: 2 ** 50,
       description: 'Retention by size, per shard, for a topic that is created automatically; 0 means no limit.',
+    }),
+    retentionForAll: flag({
+      default: false,
+      description:
+        'Also gives newTopics.retentionAgeMs and newTopics.retentionBytes to a topic that is created by hand, if its creator names neither limit (docs/overview/topics.md).',
     }),
     deleteEmptyAfterMs: durationMs({
       default: 0,

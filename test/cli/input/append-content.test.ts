@@ -36,6 +36,7 @@ describe.each(['pipe', 'file', 'producer'])('from a %s', (way) => {
   async function append(content: string | Buffer, flags: string[] = [], stream = `s${streams++}`) {
     const input = way === 'pipe' ? [] : [await file(`${stream}.log`, content)];
     if (way === 'producer') input.push('--producer=p', '--complete');
+    await server.client.streams.create(stream, { ifNotExists: true });
     const result = await run(['append', stream, ...input, ...flags], { stdin: content });
     return { ...result, stream, records: await recordsOf(stream) };
   }

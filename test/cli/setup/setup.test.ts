@@ -80,7 +80,7 @@ test('the options reach every node', async () => {
     httpHost: '::',
     partitions: 3,
     api: { enabled: true },
-    newTopics: { retentionAgeMs: 36 * 3_600_000 },
+    newTopics: { retentionAgeMs: 36 * 3_600_000, retentionForAll: true },
     alerts: { alertmanagerUrls: ['http://localhost:9093'], externalUrl: 'https://logs.localhost' },
   });
   expect(namesOf(2)).toBe('DNS:b.localhost, DNS:logs.localhost');

@@ -104,7 +104,7 @@ test('a new topic tells of the default that it got, and the HTTP API sets and re
   const port = await freePorts(1);
   const { run } = await start({ newTopics: { localAgeMs: '2d' }, api: { enabled: true, port } });
   expect((await run('topic create web')).errors).toContain('only copy of the history of web beyond 2d');
-  expect((await run('topic create local --local-age 0')).errors).toBe('');
+  expect((await run('topic create local --local-age 0 --retention-age 0')).errors).toBe('');
   expect((await run('stream create plain --local-bytes 50GiB')).errors).toContain('beyond 50.0 GiB');
 
   const configAfter = async (method: string, route: string, body: object): Promise<object> => {

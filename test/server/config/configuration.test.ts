@@ -109,6 +109,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'newTopics.shards': ['4', 4],
   'newTopics.maxShards': ['8', 8],
   'newTopics.retentionAgeMs': ['1h', 3_600_000],
+  'newTopics.retentionForAll': ['true', true],
   'newTopics.deleteEmptyAfterMs': ['1h', 3_600_000],
   'newTopics.localAgeMs': ['2d', 172_800_000],
   'newTopics.localBytes': ['2GiB', 2 ** 31],

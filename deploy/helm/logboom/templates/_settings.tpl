@@ -3,6 +3,9 @@
 {{- $defaults := include "logboom.serverDefaults" . | fromYaml -}}
 {{- with include "logboom.sizing" . | fromYaml -}}
 {{- $defaults = mustMergeOverwrite $defaults (dict "partitions" (int .partitions) "newTopics" (dict "maxShards" (int .maxShards))) -}}
+{{- if .retentionForAll -}}
+{{- $defaults = mustMergeOverwrite $defaults (dict "newTopics" (dict "retentionForAll" true)) -}}
+{{- end -}}
 {{- end -}}
 {{- mustMergeOverwrite $defaults (deepCopy .Values.server.config) | toYaml -}}
 {{- end -}}
@@ -10,6 +13,7 @@
 {{/*
 The partitions and shards that the chart has chosen, or nothing. Volumes open only with the number of partitions that they were made with, so
 the chart chooses only when it sees that the cluster is new. `helm template` sees nothing: it gets no list at all, and not an empty one.
+Only a new cluster gets `retentionForAll` too, because the users of an older one may count on hand-made topics that keep everything.
 */}}
 {{- define "logboom.sizing" -}}
 {{- $name := include "logboom.name" . -}}
@@ -24,7 +28,7 @@ the chart chooses only when it sees that the cluster is new. `helm template` see
 {{- /* Each of ten times the nodes can lead a partition, up to the 64 nodes that a cluster may have. */ -}}
 {{- $nodes := int .Values.server.replicas -}}
 {{- $partitions := .Values.server.config.partitions | default (eq $nodes 1 | ternary 16 (eq $nodes 3 | ternary 32 64)) -}}
-{{- $sizing = dict "partitions" (int $partitions) "maxShards" (min $partitions 256) -}}
+{{- $sizing = dict "partitions" (int $partitions) "maxShards" (min $partitions 256) "retentionForAll" true -}}
 {{- end -}}
 {{- end -}}
 {{- toYaml $sizing -}}

@@ -164,6 +164,10 @@ spec:
             - name: LOGBOOM_NEW_TOPICS_MAX_SHARDS
               valueFrom: { configMapKeyRef: { name: {{ $name }}-sizing, key: maxShards, optional: true } }
             {{- end }}
+            {{- if not (or (hasKey ($server.config.newTopics | default dict) "retentionForAll") (hasKey $server.config "newTopics.retentionForAll")) }}
+            - name: LOGBOOM_NEW_TOPICS_RETENTION_FOR_ALL
+              valueFrom: { configMapKeyRef: { name: {{ $name }}-sizing, key: retentionForAll, optional: true } }
+            {{- end }}
             # For `kubectl exec`, also while no pod is ready and the Service leads nowhere.
             - name: LOGBOOM_ADDRESS
               value: localhost:7400

@@ -13,4 +13,7 @@ metadata:
 data:
   partitions: {{ quote .partitions }}
   maxShards: {{ quote .maxShards }}
+  {{- if .retentionForAll }}
+  retentionForAll: "true"
+  {{- end }}
 {{- end }}

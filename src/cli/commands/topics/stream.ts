@@ -21,6 +21,7 @@ import { addResetTime } from './stream-reset-time.js';
 import { recordsIn } from '../deletion/forecast.js';
 import { prepareDeletion } from '../deletion/prepare-deletion.js';
 import { changeSettings } from './change-settings.js';
+import { retentionNotes } from './retention-text.js';
 import { creationNotes } from './stream-tiers.js';
 import {
   nothingToChange,
@@ -101,7 +102,7 @@ Examples:
           info,
           info.created ? `created stream ${name} in partition ${info.partition}` : `stream ${name} exists`,
         );
-        for (const note of creationNotes(info)) context.note(note);
+        for (const note of [...retentionNotes(info, made), ...creationNotes(info)]) context.note(note);
       }),
     );
   withCommonOptions(withConfiguration(command), io, ['text', 'json']);

@@ -14,6 +14,7 @@ import { NameArgument } from '../../common/name-arguments.js';
 import { recordsIn } from '../deletion/forecast.js';
 import { prepareDeletion } from '../deletion/prepare-deletion.js';
 import { changeSettings } from './change-settings.js';
+import { retentionNotes, retentionText } from './retention-text.js';
 import { creationNotes } from './stream-tiers.js';
 import { findStream, lastAppendText, noneText, printResult, sealedRows, streamTable } from './stream.js';
 import { addRecover } from './topic-recover.js';
@@ -132,6 +133,10 @@ const createHelp = `
 --retention-bytes and --local-bytes apply to each shard. If the topic already
 exists, the command succeeds only if its shards and retention are the same.
 
+Without --retention-age and --retention-bytes, a server with
+newTopics.retentionForAll applies its default, and any other keeps the records
+for ever. --retention-age 0 keeps them for ever on both.
+
 History beyond --local-age or --local-bytes leaves the disks, and is read from
 the snapshot repository, which then has its only copy. They default to the
 server's newTopics.localAgeMs and newTopics.localBytes.
@@ -152,7 +157,7 @@ const create: Action<string> = async (client, context, name, options) => {
     info,
     info.created ? `created topic ${name} with ${shardsText}` : `topic ${name} exists, with ${shardsText}`,
   );
-  for (const note of creationNotes(info)) context.note(note);
+  for (const note of [...retentionNotes(info, settings), ...creationNotes(info)]) context.note(note);
 };
 
 const listHelp = `
@@ -170,7 +175,7 @@ const list: Action<string | undefined> = async (client, context, prefix, options
   if (context.format === 'json') return;
   if (rows.length === 0) return context.note(noneText('topic', prefix, options));
   await context.output.write(
-    formatTable(['NAME', 'SHARDS', 'RECORDS', 'STORED', 'LAST APPEND'], rows, context.columns),
+    formatTable(['NAME', 'SHARDS', 'RECORDS', 'STORED', 'LAST APPEND', 'RETENTION'], rows, context.columns),
   );
 };
 
@@ -181,7 +186,14 @@ function rowOf(info: TopicInfo, columns: number | undefined): string[] {
   const times = shards.flatMap(({ lastAppendMs }) => lastAppendMs ?? []);
   const lastAppend = lastAppendText(times.length === 0 ? undefined : Math.max(...times), columns);
   const shardsText = `${shardCount}${state}${info.protected ? ' (protected)' : ''}`;
-  return [name, shardsText, formatCount(recordsIn(info.shards)), formatBytes(storedOf(info)), lastAppend];
+  return [
+    name,
+    shardsText,
+    formatCount(recordsIn(info.shards)),
+    formatBytes(storedOf(info)),
+    lastAppend,
+    retentionText(info),
+  ];
 }
 
 const storedOf = ({ shards }: TopicInfo): number => shards.reduce((sum, { storedBytes }) => sum + storedBytes, 0);

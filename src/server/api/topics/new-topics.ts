@@ -1,6 +1,7 @@
-/** Serves EnsureTopic, which creates a topic when a sender names it. Ingest and the agent both use it. */
+/** Applies the settings `newTopics.*`, above all in EnsureTopic, which creates a topic when a sender names it. */
 import type { StreamPermission } from '../../auth/permissions.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { pickSettings, retentionNames, type TopicSettings } from '../../../lib/base/topic-settings.js';
 import type { Configuration } from '../../config/index.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
 import type { CallContext } from '../common/context.js';
@@ -10,6 +11,17 @@ import type { TopicCatalog } from './topic-catalog.js';
 import type { TopicChanges } from './topic-changes.js';
 
 type Topics = Pick<TopicCatalog, 'get'> & Pick<TopicChanges, 'create'>;
+
+type Creation = Pick<messages.CreateTopicRequest, 'name' | 'config' | 'defaultRetention'>;
+
+/** Returns the limits for a topic that is created by hand, and whose creator has left the retention open. */
+export function defaultRetentionOf(
+  settings: Configuration['newTopics'],
+  name: string,
+  { keepAll }: TopicSettings = {},
+): TopicSettings {
+  return settings.retentionForAll && !keepAll && !systemTopics.has(name) ? pickSettings(settings, retentionNames) : {};
+}
 
 export class NewTopics {
   readonly #topics: Topics;
@@ -22,6 +34,17 @@ export class NewTopics {
 
   get rightsToCreate(): readonly StreamPermission[] {
     return this.#settings.right === 'append' ? ['append', 'admin'] : ['admin'];
+  }
+
+  /**
+   * A limit of 0 looks like a missing one on the wire, and released clients send it to mean "for ever". So a request with a
+   * configuration gets the default only if it asks for it.
+   */
+  withDefaultRetention<Request extends Creation>(request: Request): Request {
+    const { name, config, defaultRetention = config === undefined } = request;
+    if (!defaultRetention || retentionNames.some((limit) => config?.[limit])) return request;
+    const limits = defaultRetentionOf(this.#settings, name, config);
+    return { ...request, config: { ...configMessage({}), ...config, ...limits } };
   }
 
   /** @throws LogboomError STREAM_NOT_FOUND when the topic is missing and the caller may not create it */

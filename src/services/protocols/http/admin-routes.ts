@@ -1,6 +1,7 @@
 /** These routes expose the gRPC methods for topics and cluster status, with the field names of proto/. */
 import * as z from 'zod';
 import {
+  leavesRetentionOpen,
   mapSettings,
   protoFieldOf,
   topicSettingNames,
@@ -46,7 +47,8 @@ export function adminRoutes(api: Api): HttpRoute[] {
     route('POST', '/v1/topics', [], async (exchange) => {
       const { name, shards, if_not_exists: ifNotExists, ...body } = await bodyOf(exchange, newTopic);
       const config = configOf(body);
-      const { topic, created } = await api.call('CreateTopic', { name, shards, config, ifNotExists }, exchange.context);
+      const request = { name, shards, config, ifNotExists, defaultRetention: leavesRetentionOpen(config) };
+      const { topic, created } = await api.call('CreateTopic', request, exchange.context);
       return [created ? 201 : 200, topic];
     }),
     route('GET', '/v1/topics/:topic', ['stale'], async (exchange, query) => {

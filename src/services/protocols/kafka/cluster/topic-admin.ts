@@ -1,13 +1,14 @@
 /** Serves CreateTopics, CreatePartitions and DeleteTopics. Each is answered when it is done; its timeout only ends the repeats. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { topicShardsMax } from '../../../../lib/base/shards.js';
-import { localLimitNames, pickSettings } from '../../../../lib/base/topic-settings.js';
+import { leavesRetentionOpen, localLimitNames, pickSettings } from '../../../../lib/base/topic-settings.js';
+import { defaultRetentionOf } from '../../../../server/api/topics/new-topics.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { createPartitions, createTopics, deleteTopics } from './messages.js';
 import { throughElections, type Repeat } from './through-elections.js';
 import { requireRepository } from './tier-configs.js';
-import { configsOf, newTopicSettingsOf } from './topic-configs.js';
+import { changedSettingsOf, configsOf } from './topic-configs.js';
 import {
   byName,
   eachTopic,
@@ -84,7 +85,11 @@ async function create(
     throw new KafkaRefusal(ErrorCode.invalidReplicationFactor, 'the replication factor is at least 1, or -1');
   }
   const defaults = pickSettings(parts.configuration.newTopics, localLimitNames);
-  const config = newTopicSettingsOf(configs, defaults);
+  const named = changedSettingsOf(configs, defaults);
+  // The default is filled in here, because a request that only validates must report it too.
+  const config = leavesRetentionOpen(named)
+    ? { ...named, ...defaultRetentionOf(parts.configuration.newTopics, name) }
+    : named;
   requireRepository(parts.configuration, config);
   const wasMissing = await repeat(() => isMissing(parts, name, context));
   // The call is made for an existing topic too, because it finishes a creation that a crash has interrupted.

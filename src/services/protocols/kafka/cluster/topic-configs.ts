@@ -3,6 +3,7 @@ import {
   isTiered,
   localLimitNames,
   mapSettings,
+  retentionNames,
   topicSettingNames,
   topicSettings,
 } from '../../../../lib/base/topic-settings.js';
@@ -63,13 +64,12 @@ export interface KafkaConfigChange {
 
 /** Returns all settings, for AlterConfigs. A setting that the configs omit has no limit. @throws KafkaRefusal */
 export function allSettingsOf(configs: readonly KafkaConfigChange[], present: KafkaSettings): KafkaSettings {
-  return { ...noLimits, ...changeForPolicy(null, present), ...newTopicSettingsOf(configs, noLimits) };
-}
-
-/** Returns the settings of a new topic, whose local limits are left to the server's `defaults`. @throws KafkaRefusal */
-export function newTopicSettingsOf(configs: readonly KafkaConfigChange[], defaults: LocalLimitSettings): KafkaSettings {
-  const others = kafkaSettingNames.filter((name) => !isLocalLimit(name));
-  return { ...mapSettings(others, () => 0), ...changedSettingsOf(configs, defaults) };
+  return {
+    ...noLimits,
+    ...changeForPolicy(null, present),
+    ...mapSettings(retentionNames, () => 0),
+    ...changedSettingsOf(configs, noLimits),
+  };
 }
 
 /** Returns only the settings that the configs name. @throws KafkaRefusal */
@@ -189,8 +189,8 @@ export function brokerConfigsOf({ limits, newTopics, snapshots }: Configuration)
     'log.cleanup.policy': 'delete',
     'log.local.retention.bytes': newTopics.localBytes || asRetention,
     'log.local.retention.ms': newTopics.localAgeMs || asRetention,
-    'log.retention.bytes': -1,
-    'log.retention.ms': -1,
+    'log.retention.bytes': (newTopics.retentionForAll && newTopics.retentionBytes) || -1,
+    'log.retention.ms': (newTopics.retentionForAll && newTopics.retentionAgeMs) || -1,
     'message.max.bytes': messageBytesMax(limits),
     'num.partitions': newTopics.shards,
     'remote.log.storage.system.enable': snapshots.repository !== '',

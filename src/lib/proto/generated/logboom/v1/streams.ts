@@ -225,6 +225,11 @@ export interface CreateStreamRequest {
   readonly fencingToken: string;
   /** Returns the existing stream, whatever its configuration, instead of STREAM_ALREADY_EXISTS. */
   readonly ifNotExists: boolean;
+  /**
+   * Says that a retention of 0 in `config` was not chosen. A server with newTopics.retentionForAll then applies its default, as it
+   * does to a request without `config`.
+   */
+  readonly defaultRetention?: boolean | undefined;
 }
 
 export interface CreateStreamResponse {
@@ -1657,7 +1662,7 @@ export const Stream: MessageFns<Stream> = {
 };
 
 function createBaseCreateStreamRequest(): CreateStreamRequest {
-  return { name: "", config: undefined, fencingToken: "", ifNotExists: false };
+  return { name: "", config: undefined, fencingToken: "", ifNotExists: false, defaultRetention: undefined };
 }
 
 export const CreateStreamRequest: MessageFns<CreateStreamRequest> = {
@@ -1673,6 +1678,9 @@ export const CreateStreamRequest: MessageFns<CreateStreamRequest> = {
     }
     if (message.ifNotExists !== false) {
       writer.uint32(32).bool(message.ifNotExists);
+    }
+    if (message.defaultRetention !== undefined) {
+      writer.uint32(40).bool(message.defaultRetention);
     }
     return writer;
   },
@@ -1722,6 +1730,14 @@ export const CreateStreamRequest: MessageFns<CreateStreamRequest> = {
             message.ifNotExists = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.defaultRetention = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1745,6 +1761,7 @@ export const CreateStreamRequest: MessageFns<CreateStreamRequest> = {
       : undefined;
     message.fencingToken = object.fencingToken ?? "";
     message.ifNotExists = object.ifNotExists ?? false;
+    message.defaultRetention = object.defaultRetention ?? undefined;
     return message;
   },
 };

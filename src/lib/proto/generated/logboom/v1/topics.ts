@@ -26,6 +26,8 @@ export interface CreateTopicRequest {
     | undefined;
   /** Returns the existing topic, whatever its shards and configuration, instead of STREAM_ALREADY_EXISTS. */
   readonly ifNotExists: boolean;
+  /** As in CreateStreamRequest. */
+  readonly defaultRetention?: boolean | undefined;
 }
 
 export interface CreateTopicResponse {
@@ -358,7 +360,7 @@ export const Topic: MessageFns<Topic> = {
 };
 
 function createBaseCreateTopicRequest(): CreateTopicRequest {
-  return { name: "", shards: 0, config: undefined, ifNotExists: false };
+  return { name: "", shards: 0, config: undefined, ifNotExists: false, defaultRetention: undefined };
 }
 
 export const CreateTopicRequest: MessageFns<CreateTopicRequest> = {
@@ -374,6 +376,9 @@ export const CreateTopicRequest: MessageFns<CreateTopicRequest> = {
     }
     if (message.ifNotExists !== false) {
       writer.uint32(32).bool(message.ifNotExists);
+    }
+    if (message.defaultRetention !== undefined) {
+      writer.uint32(40).bool(message.defaultRetention);
     }
     return writer;
   },
@@ -423,6 +428,14 @@ export const CreateTopicRequest: MessageFns<CreateTopicRequest> = {
             message.ifNotExists = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.defaultRetention = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -446,6 +459,7 @@ export const CreateTopicRequest: MessageFns<CreateTopicRequest> = {
       ? StreamConfig.fromPartial(object.config)
       : undefined;
     message.ifNotExists = object.ifNotExists ?? false;
+    message.defaultRetention = object.defaultRetention ?? undefined;
     return message;
   },
 };
