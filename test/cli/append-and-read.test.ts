@@ -505,7 +505,7 @@ describe('a server that goes away', () => {
     stop.abort(new Error('SIGTERM'));
     expect(await following).toMatchObject({
       code: 0,
-      errors: expect.stringMatching(/until the server is back\nresumed/) as string,
+      errors: expect.stringMatching(/until the server is back\nwaiting keeps its records .*\nresumed/) as string,
     });
   });
 

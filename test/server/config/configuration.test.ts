@@ -85,6 +85,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'kafka.host': ['127.0.0.3', '127.0.0.3'],
   'kafka.port': ['9092', 9092],
   'kafka.batchRecords': ['50000', 50_000],
+  'kafka.compressFetches': ['true', true],
   'kafka.advertisedAddress': ['logs.example:9092', 'logs.example:9092'],
   'lumberjack.tls': ['false', false],
   'syslog.tokenFile': ['/etc/syslog.token', '/etc/syslog.token'],
