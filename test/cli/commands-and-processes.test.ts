@@ -280,7 +280,7 @@ describe('commands', () => {
 
   test.each([
     ['st', ['status', 'stream']],
-    ['stream de', ['describe', 'delete']],
+    ['stream de', ['describe', 'delete-records', 'delete']],
     ['stream ls --out', ['--output']],
     ['read s -o ', ['text', 'json', 'raw']],
     ['read s --output=j', ['--output=json']],
