@@ -967,12 +967,13 @@ paths:
             schema: { type: string, enum: [dashboard, search] },
           }
         - { name: name, in: query, required: true, description: Its name., schema: { type: string } }
+        - { name: with_earlier, in: query, description: Add its earlier versions., schema: { type: boolean } }
       responses:
         '200':
           description: The view with its panels.
           content:
             application/json:
-              schema: { $ref: '#/components/schemas/ViewStatus' }
+              schema: { $ref: '#/components/schemas/ViewWithEarlier' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
     delete:
@@ -2221,6 +2222,19 @@ components:
         from_file: { type: boolean }
         may_change: { type: boolean }
         may_delete: { type: boolean }
+    ViewWithEarlier:
+      type: object
+      description: A ViewStatus. If they are asked for, it has the earlier versions that the token may see, newest first.
+      required: [view, owner, changed_by, changed_unix_ms, from_file, may_change, may_delete]
+      properties:
+        view: { $ref: '#/components/schemas/SavedView' }
+        owner: { type: string }
+        changed_by: { type: string }
+        changed_unix_ms: { type: integer, format: int64 }
+        from_file: { type: boolean }
+        may_change: { type: boolean }
+        may_delete: { type: boolean }
+        earlier: { type: array, items: { $ref: '#/components/schemas/ViewStatus' } }
     OwnedList:
       type: object
       required: [items]
@@ -2243,6 +2257,7 @@ components:
         kind: { type: string, enum: [dashboard, search] }
         name: { type: string }
         change: { type: string, enum: [created, updated, unchanged] }
+        warnings: { type: array, items: { type: string } }
     AlertRule:
       type: object
       description: The message AlertRule of alerts.proto, which explains its fields.

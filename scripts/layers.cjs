@@ -141,7 +141,7 @@ const areas = {
     ],
     owners: [...basics, 'proto', 'auth', 'api'],
     access: [...basics, 'proto', 'config', 'platform/outgoing', 'auth', 'api'],
-    dashboards: [...basics, 'proto', 'auth', 'api', 'pipelines/field.ts'],
+    dashboards: [...basics, 'proto', 'auth', 'api', 'pipelines/field.ts', 'query/language/named-topics.ts'],
     erasure: [...basics, 'streams', 'proto', 'config', 'auth', 'cluster', 'api', 'query', 'sealing/sealing.ts'],
     recovery: [
       ...basics,

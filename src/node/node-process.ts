@@ -322,6 +322,7 @@ class NodeProcess implements RunningNode {
       startSearch: (parts) => startSearch({ ...parts, workers: this.#queryWorkers }, this.#indexWorkers),
       exportPorts: exportPortsOf(environment, this.#queryWorkers),
       alertPorts,
+      nameTopics: (texts, signal) => this.#queryWorkers.run({ name: 'named-topics' }, texts, [], signal),
       erasureSearch: (parts, pass) => nodeSearch({ ...parts, workers: this.#queryWorkers }, pass),
       startArchives: (parts) => new ArchiveService({ ...parts, workers: this.#queryWorkers }),
       startSql: (parts, { index, peers }) => new SqlService({ ...parts, workers: this.#queryWorkers }, index, peers),

@@ -12,6 +12,7 @@ import type { SignIns } from '../services/access/common/sign-ins.js';
 import { AlertService, type AlertPorts } from '../services/alerts/alerts.js';
 import type { ErasureSearch } from '../services/erasure/common/ports.js';
 import { DashboardService } from '../services/dashboards/dashboards.js';
+import type { NameTopics } from '../services/dashboards/panel-topics.js';
 import { ErasureService } from '../services/erasure/erasures.js';
 import { PassSharing } from '../server/api/common/pass-sharing.js';
 import { ExportService } from '../services/export/exports.js';
@@ -78,6 +79,8 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   /** Only the simulator omits the ports of exports or alerts, in runs that do not use them. */
   readonly exportPorts?: ExportPorts | undefined;
   readonly alertPorts?: AlertPorts | undefined;
+  /** The simulator omits this, and has no dashboards. */
+  readonly nameTopics?: NameTopics;
   /** Without a search the node accepts no new erasures, but still takes part in those that other nodes coordinate. */
   readonly erasureSearch?: ((parts: NodeServiceParts, pass: PassSharing) => ErasureSearch) | undefined;
   readonly checkPipelines: ServicesParts['checkPipelines'];
@@ -323,7 +326,8 @@ export class NodeServer {
     this.#storage.addPurgedPart((lsns) => search?.purge(lsns) ?? { isDone: true, waitsFor: '' });
     this.#sql = search && startSql && this.#run(startSql({ ...parts, archives: () => opened(this.#archives) }, search));
     const alerts = alertPorts && this.#run(new AlertService({ ...parts, ports: alertPorts, pass, authenticator }));
-    const dashboards = this.#run(new DashboardService(parts));
+    const { nameTopics } = this.#parts;
+    const dashboards = nameTopics && this.#run(new DashboardService(parts, nameTopics));
     const owned = [alerts, exports, dashboards].flatMap((service) => service?.owned ?? []);
     const erasures = this.#run(
       new ErasureService({

@@ -105,7 +105,7 @@ test("panels share a time range, and run with the viewer's permissions", async (
     { title: 'Named in the query', show: 'count', query: 'topic:pay' },
     { title: 'Latency', topic: 'web', graph: 'duration_ms' },
     { title: markup, show: 'list', width: 3, topic: 'web', query: 'status>=500', columns: ['duration_ms'] },
-    { title: 'Mistyped', width: 1, query: '{topic="web"} | nope(' },
+    { title: 'Mistyped', width: 1, query: '{} | nope(' },
   ]);
   const page = await openAs('viewer', 'dashboards/Shop');
   await expect.poll(() => page.getByText('You may not read').count()).toBe(2);
@@ -113,13 +113,36 @@ test("panels share a time range, and run with the viewer's permissions", async (
   for (const title of ['Requests', 'By host', 'Latency']) await panelOf(page, title).locator('canvas').waitFor();
   await panelOf(page, 'Mistyped').getByText('QUERY_INVALID').waitFor();
   await expect.poll(() => panelOf(page, markup).locator('.line', { hasText: markup }).count()).toBe(10);
-  expect(await titlesOf(page)).not.toContain('Payments');
+  for (const title of ['Payments', 'Named in the query']) expect(await titlesOf(page)).not.toContain(title);
   expect(await page.locator('main img').or(button(page, 'Edit')).count()).toBe(0);
   await pictures(page, 'dashboard');
   await page.getByLabel('Time range').selectOption('6h');
   await expect.poll(() => countsOf(page)).toEqual(['20']);
   await page.getByRole('link', { name: 'Errors' }).click();
   await expectTotal(page, '20 records');
+});
+
+test('one click goes back to an earlier version, and the save dialog says who will see a query', async () => {
+  const [a, b, secret] = [
+    { title: 'A', show: 'count', topic: 'web' },
+    { title: markup, show: 'count', topic: 'web' },
+    { title: 'Secret', show: 'count', query: 'topic:pay' },
+  ];
+  for (const panels of [[a, secret], [a, b], [{ ...a, query: 'level:error' }]]) await put('Past', panels);
+  const page = await openAs('viewer', 'dashboards/Past');
+  await expect.poll(() => countsOf(page)).toEqual(['10']);
+  await button(page, 'History').click();
+  await expect
+    .poll(() => page.locator('.versions p').allTextContents())
+    .toEqual([`Brings back "${markup}". Changes "A".`, 'Changes "A". Has panels that you may not read.']);
+  await pictures(page, 'dashboard-history');
+  await button(page, 'Go back').click();
+  await expect.poll(() => countsOf(page)).toEqual(['40', '40']);
+  expect(await titlesOf(page)).toEqual(['A', markup]);
+
+  await page.goto(`${node.url}/#/explore?where=topic=web`);
+  await button(page, 'Save or open').click();
+  await page.getByText('Only readers of this topic will see the query.').waitFor();
 });
 
 test.runIf(isSoak)("an edit keeps another's changes, and asks before it replaces one", async () => {

@@ -11,6 +11,7 @@ import { Badge, Page } from '../ui/layout.js';
 import { ErrorNotice, Notice } from '../ui/states.js';
 import { Text } from '../ui/text.js';
 import { CopyDashboard, EditPanel, EditSettings, RemovePanel } from './edit-forms.js';
+import { Versions } from './history.js';
 import { PanelCard } from './panel.js';
 import { changeSaved, findPanel, type Panel, type Saved, type Status } from './saved.js';
 
@@ -73,6 +74,7 @@ export function Dashboard({ status, reload }: { readonly status: Status; readonl
       <RangePicker view={range} onPick={setRange} />
       <Button onClick={refresh}>Refresh</Button>
       <Button onClick={() => setDialog(['Copy the dashboard', <CopyDashboard saved={saved} />])}>Make a copy</Button>
+      <Button onClick={() => setDialog(['History', <Versions saved={saved} />])}>History</Button>
       {status.may_change && (
         <Button pressed={isEditing} onClick={() => setEditing(!isEditing)}>
           Edit

@@ -49,10 +49,14 @@ function useReplacing(target: string): { isAsked: boolean; confirm: (old: Panel 
   return { isAsked, confirm };
 }
 
-const audienceOf = ({ topic }: View): string =>
-  topic === ''
-    ? 'Every reader may see the query. Choose a topic to limit that.'
-    : 'Readers of this topic will see the query.';
+/** Only the server knows every way in which a query names a topic, so the sentence for such a query holds either way. */
+function audienceOf({ topic, filters, text }: View): string {
+  if (topic !== '' || filters.some(({ name, isExcluded, isInLine }) => name === 'topic' && !isExcluded && !isInLine))
+    return 'Only readers of this topic will see the query.';
+  return text.includes('topic')
+    ? 'Only those who may read every topic that the query asks for will see it. If it asks for none, every reader may.'
+    : 'Every reader may see the query. Choose a topic to limit that.';
+}
 
 function SaveSearch({ view }: { readonly view: View }): JSX.Element {
   const [name, setName] = useState('');

@@ -62,7 +62,7 @@ export function selectedTopics(logql: string): string[] {
 export async function panelOf(view: View, title: string, show: string, signal: AbortSignal): Promise<Panel> {
   const { text, filters, columns, graph, isOldestFirst } = view;
   const compiled = await compile(text, signal);
-  // The panel's topic decides who sees its query. A metric query may have further selectors, without a topic.
+  // A leader of 0.4.0 lets the panel's topic alone decide who sees its query. A metric query may have further selectors, without a topic.
   const [named = ''] = compiled.mode === 'metric' ? [] : selectedTopics(logQueryOf(compiled, filters));
   const topic = view.topic || named;
   const where = filters.map(savedFilter);

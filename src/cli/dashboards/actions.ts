@@ -55,13 +55,39 @@ export const print: Action = async ({ views }, context, names, { search }) => {
     );
 };
 
+export const history: Action = async ({ views }, context, [name = ''], { search }) => {
+  const found = await views.history(search ? 'search' : 'dashboard', name, { signal: context.signal });
+  const rows = found.map(({ view: { version, panels }, changedBy, changedUnixMs }) => {
+    const titles = panels.map(({ hidden, title, query }) => (hidden ? '(hidden)' : title || query));
+    return [version, formatTime(changedUnixMs), changedBy || '-', titles.join(', ')].map(escapeControls);
+  });
+  if (context.format === 'json') for (const status of found) await printEscaped(context, status, []);
+  else await context.output.write(formatTable(['VERSION', 'SAVED', 'BY', 'PANELS'], rows, context.columns));
+};
+
+export const rollback: Action = async ({ views }, context, [name = '', version = ''], { search }) => {
+  const { signal } = context;
+  const found = await views.history(search ? 'search' : 'dashboard', name, { signal });
+  const [{ view: present }] = found;
+  const chosen = found.find(({ view }) => view.version === version)?.view;
+  if (chosen === undefined) {
+    const message = `${describeView(present)} has no version ${JSON.stringify(version)}; \`logboom dashboard history\` lists those that are kept`;
+    throw new LogboomError('INVALID_ARGUMENT', message);
+  }
+  if (chosen.panels.some(({ hidden }) => hidden))
+    throw new LogboomError('PERMISSION_DENIED', 'that version searches a topic that the token may not read');
+  const restored = { ...chosen, version: present.version, locked: present.locked };
+  for (const change of await views.apply([restored], { signal })) await printChange(context, change, false);
+};
+
 export const remove: Action = async ({ views }, context, [name = ''], { search }) => {
   const kind = search ? 'search' : 'dashboard';
   await views.delete(kind, name, { signal: context.signal });
-  await printChange(context, { kind, name, change: 'deleted' }, false);
+  await printChange(context, { kind, name, change: 'deleted', warnings: [] }, false);
 };
 
 function printChange(context: CommandContext, told: ViewChange, dryRun: boolean): Promise<void> {
+  for (const warning of told.warnings) context.note(escapeControls(`warning: ${describeView(told)}: ${warning}`));
   const line = `${describeView(told)}: ${dryRun && told.change !== 'unchanged' ? 'would be ' : ''}${told.change}`;
   return printEscaped(context, { ...told, dryRun }, [line]);
 }

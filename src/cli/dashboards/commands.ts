@@ -58,9 +58,24 @@ export function addDashboardCommands(program: Command, io: CommandIo): void {
     .option('--search', 'export saved searches, not dashboards');
   finish(exporting, 'print', examples('export > team.yaml', 'export Shop', 'export --search "Failed requests"'));
 
+  const listingVersions = parent
+    .command('history')
+    .description('list the versions of a dashboard or a saved search, newest first')
+    .argument('<name>', 'as `logboom dashboard list` shows it')
+    .option('--search', 'a saved search, not a dashboard');
+  finish(listingVersions, 'history', examples('history Shop'));
+
+  const rollingBack = parent
+    .command('rollback')
+    .description('save an earlier version again, as the newest')
+    .argument('<name>', 'as `logboom dashboard list` shows it')
+    .argument('<version>', 'as `logboom dashboard history` shows it')
+    .option('--search', 'a saved search, not a dashboard');
+  finish(rollingBack, 'rollback', examples('rollback Shop 2s-14'));
+
   const deleting = parent
     .command('delete')
-    .description('delete a dashboard or a saved search')
+    .description('delete a dashboard or a saved search, with its earlier versions')
     .argument('<name>', 'as `logboom dashboard list` shows it')
     .option('--search', 'delete a saved search, not a dashboard');
   finish(deleting, 'remove', examples('delete Shop', 'delete --search "Failed requests"'));

@@ -35,6 +35,19 @@ export class Views {
     return (await this.#call(methods.GetView, { kind, name }, options)).status as ViewStatus;
   }
 
+  /**
+   * Returns the present version, and then the earlier ones that the token may see, newest first. To go back to one, apply it
+   * with the present `version`. @throws LogboomError VIEW_NOT_FOUND
+   */
+  async history(
+    kind: string,
+    name: string,
+    options: CallOptions = {},
+  ): Promise<readonly [ViewStatus, ...ViewStatus[]]> {
+    const { status, earlier } = await this.#call(methods.GetView, { kind, name, withEarlier: true }, options);
+    return [status as ViewStatus, ...(earlier as ViewStatus[])];
+  }
+
   /** @throws LogboomError VIEW_NOT_FOUND, and VIEW_CONFLICT if `version` is given and is not the view's */
   async delete(kind: string, name: string, options: CallOptions & { readonly version?: string } = {}): Promise<void> {
     await this.#call(methods.DeleteView, { kind, name, version: options.version }, options, false);

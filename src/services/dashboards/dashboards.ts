@@ -1,19 +1,23 @@
 /** Stores dashboards and saved searches in `@dashboards`. See docs/read/dashboards.md. */
 import { LogboomError } from '../../lib/base/errors.js';
-import { fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
+import { fifthFeatureLevel, fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
 import { systemStreams } from '../../lib/base/shards.js';
+import type { SavedView } from '../../lib/proto/generated/logboom/v1/dashboards.js';
+import type { CallContext } from '../../server/api/common/context.js';
 import { requireAsListed, type OwnedItems } from '../../server/api/common/owned-items.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import type { NodeService, NodeServiceParts } from '../../server/api/node-service.js';
 import { SystemTable } from '../../server/api/streams/system-table.js';
-import { getView, listViews, ownedView, planApply, planDelete, type StoredView, type Views } from './table.js';
-import { normalName, validView, viewLimits } from './written.js';
+import { PanelTopics, type NameTopics } from './panel-topics.js';
+import { getEarlier, getView, listViews, ownedView, planApply, planDelete, type Viewer } from './table.js';
+import { currentViews, earlierOf, keyOf, type StoredView, type Views } from './versions.js';
+import { normalName, validView, viewLimits, type ViewName } from './written.js';
 
 export class DashboardService implements NodeService<'DashboardService'> {
   readonly methods: ServiceMethods<'DashboardService'>;
   readonly owned: OwnedItems;
 
-  constructor({ environment: { clock }, services, cluster }: NodeServiceParts) {
+  constructor({ environment: { clock }, services, cluster }: NodeServiceParts, nameTopics: NameTopics) {
     const table = new SystemTable<StoredView>(systemStreams.dashboards, services.tableParts, {
       newEntries: () => new Map(),
       waitingMax: 100,
@@ -22,9 +26,18 @@ export class DashboardService implements NodeService<'DashboardService'> {
       cluster.featureLevel() < fourthFeatureLevel ? new Map() : (await table.read(signal)).entries;
     const requireLevel = (): void =>
       requireFeatureLevel('a dashboard or saved search', fourthFeatureLevel, cluster.featureLevel());
+    const panelTopics = new PanelTopics(nameTopics);
+    /** Without tokens every check passes, so no query is parsed. */
+    const viewerOf = async ({ caller, signal }: CallContext, views: readonly SavedView[]): Promise<Viewer> => ({
+      caller,
+      topicsOf: await panelTopics.of(caller.isUnlimited ? [] : views.flatMap(({ panels }) => panels), signal),
+    });
+    const storedAs = (views: Views, names: readonly ViewName[]): StoredView[] =>
+      names.flatMap((name) => views.get(keyOf(name)) ?? []);
+    const viewOf = ({ view }: StoredView): SavedView => view;
     this.owned = {
       stream: systemStreams.dashboards,
-      list: async (signal) => [...(await read(signal)).values()].map(ownedView),
+      list: async (signal) => currentViews(await read(signal)).map(ownedView),
       give: (item, owner, signal) =>
         table.change(signal, ({ entries }) => {
           const stored = requireAsListed(item, entries.get(item.key), ownedView);
@@ -32,9 +45,25 @@ export class DashboardService implements NodeService<'DashboardService'> {
         }),
     };
     this.methods = {
-      listViews: async (_, { caller, signal }) => ({ views: listViews(await read(signal), caller) }),
-      getView: async (request, { caller, signal }) => ({ status: getView(await read(signal), caller, request) }),
-      applyViews: async (request, { caller, signal }) => {
+      listViews: async (_, context) => {
+        const views = await read(context.signal);
+        return { views: listViews(views, await viewerOf(context, currentViews(views).map(viewOf))) };
+      },
+      getView: async (request, context) => {
+        const views = await read(context.signal);
+        const { withEarlier } = request;
+        const wanted = storedAs(views, [request]).flatMap((each) => [
+          each,
+          ...(withEarlier ? earlierOf(views, each) : []),
+        ]);
+        const viewer = await viewerOf(context, wanted.map(viewOf));
+        return {
+          status: getView(views, viewer, request),
+          earlier: withEarlier ? getEarlier(views, viewer, request) : [],
+        };
+      },
+      applyViews: async (request, context) => {
+        const { caller, signal } = context;
         requireLevel();
         const max = viewLimits.viewsOfRequest;
         if (request.views.length > max) {
@@ -42,16 +71,26 @@ export class DashboardService implements NodeService<'DashboardService'> {
           throw new LogboomError('VIEW_LIMIT_REACHED', message, { facts: { max } });
         }
         const valid = { ...request, views: request.views.map(validView) };
+        const replaced = storedAs(await read(signal), valid.views).map(viewOf);
+        const viewer = await viewerOf(context, [...valid.views, ...replaced]);
+        // A node of 0.4.0 would take an earlier version for a view.
+        const keepsVersions = cluster.featureLevel() >= fifthFeatureLevel;
         const changes = await table.change(signal, (state) =>
-          planApply(state, caller, valid, Math.floor(clock.wallMs())),
+          planApply(state, viewer, valid, { nowMs: Math.floor(clock.wallMs()), keepsVersions }),
         );
         const made = changes.filter(({ change }) => !request.dryRun && change !== 'unchanged');
-        await Promise.all(made.map((each) => services.audit.record({ action: 'apply-view', ...each }, { caller })));
+        await Promise.all(
+          made.map(({ kind, name, change }) =>
+            services.audit.record({ action: 'apply-view', kind, name, change }, { caller }),
+          ),
+        );
         return { changes };
       },
-      deleteView: async (request, { caller, signal }) => {
+      deleteView: async (request, context) => {
+        const { caller, signal } = context;
         requireLevel();
-        await table.change(signal, ({ entries }) => ({ edits: planDelete(entries, caller, request), result: {} }));
+        const viewer = await viewerOf(context, storedAs(await read(signal), [request]).map(viewOf));
+        await table.change(signal, ({ entries }) => ({ edits: planDelete(entries, viewer, request), result: {} }));
         const { kind, name } = request;
         await services.audit.record({ action: 'delete-view', kind, name: normalName(name) }, { caller });
         return {};

@@ -1,39 +1,59 @@
-/** The entries of `@dashboards`, and the pure functions that decide who sees and changes them. */
+/** The pure functions that decide who sees and changes the entries of `@dashboards`. */
 import { LogboomError } from '../../lib/base/errors.js';
 import * as messages from '../../lib/proto/generated/logboom/v1/dashboards.js';
 import type { OwnedItem } from '../../server/api/common/owned-items.js';
 import type { TableEdits, TableState } from '../../server/api/streams/system-table.js';
 import type { Caller } from '../../server/auth/authenticator.js';
-import { describeView, normalName, requireKind, viewLimits, type ViewName } from './written.js';
+import { mayWatch } from '../../server/auth/watching.js';
+import type { TopicsOfPanel } from './panel-topics.js';
+import { currentViews, earlierKeyOf, earlierOf, keepVersion, keyOf, type StoredView, type Views } from './versions.js';
+import { describeView, requireKind, viewLimits, type ViewName } from './written.js';
 
-export interface StoredView {
-  readonly view: messages.SavedView;
-  readonly owner: string;
-  readonly changedBy: string;
-  readonly changedUnixMs: number;
-  readonly fromFile: boolean;
+export interface Viewer {
+  readonly caller: Caller;
+  readonly topicsOf: TopicsOfPanel;
 }
 
-export type Views = ReadonlyMap<string, StoredView>;
-
-const keyOf = ({ kind, name }: ViewName): string => `${kind}/${normalName(name)}`;
 const contentOf = (view: messages.SavedView): string => JSON.stringify({ ...view, version: '' });
 
 const isAdmin = (caller: Caller): boolean => caller.mayOnCluster(['admin']);
 const owns = (caller: Caller, { owner }: StoredView): boolean => isAdmin(caller) || caller.name === owner;
+const isReader = (caller: Caller): boolean => isAdmin(caller) || caller.mayReadSome === true;
 
-/** A query can quote records, so it is shown only to those who may read its topic. */
-const seesPanel = (caller: Caller, { topic }: messages.Panel): boolean =>
-  isAdmin(caller) || (topic === '' ? caller.mayReadSome === true : caller.mayOn(topic, ['read']));
+/**
+ * A panel that names no topic watches only what its viewer may read. Whoever saved a version saw all of its panels, and so
+ * counts as their author.
+ */
+const seesPanel = ({ caller, topicsOf }: Viewer, { changedBy }: StoredView, panel: messages.Panel): boolean =>
+  isReader(caller) && mayWatch(caller, { ...topicsOf(panel), author: changedBy });
 
-const sees = (caller: Caller, stored: StoredView): boolean =>
-  owns(caller, stored) || stored.view.panels.some((panel) => seesPanel(caller, panel));
+const seesAll = (viewer: Viewer, stored: StoredView): boolean =>
+  stored.view.panels.every((panel) => seesPanel(viewer, stored, panel));
 
-function obstacleToChange(caller: Caller, stored: StoredView): string | undefined {
-  if (!stored.view.panels.every((panel) => seesPanel(caller, panel)))
-    return 'it exists, and searches a topic that the token may not read; choose another name';
-  return stored.view.locked && !owns(caller, stored) ? `it is locked; make a copy, or ${askOwner(stored)}` : undefined;
+const seesSome = (viewer: Viewer, stored: StoredView): boolean =>
+  stored.view.panels.some((panel) => seesPanel(viewer, stored, panel));
+
+const sees = (viewer: Viewer, stored: StoredView): boolean => owns(viewer.caller, stored) || seesSome(viewer, stored);
+
+/** A change also reaches the view's authors, for whom a panel without a topic watches all that they may read. */
+function missingRight(viewer: Viewer, stored: StoredView): string | undefined {
+  if (!seesAll(viewer, stored)) return 'it searches a topic that the token may not read';
+  const readsAllOf = (author: string): boolean => mayWatch(viewer.caller, { topics: [], patterns: ['*'], author });
+  const isOpen = stored.view.panels.some((panel) => viewer.topicsOf(panel).isOpen);
+  if (!isOpen || readsAllOf(stored.owner) || readsAllOf(stored.changedBy)) return undefined;
+  return 'it searches all topics, and the token may not read all that its owner may';
 }
+
+function obstacleToChange(viewer: Viewer, stored: StoredView): string | undefined {
+  const missing = missingRight(viewer, stored);
+  if (missing !== undefined) return `${missing}; choose another name`;
+  return stored.view.locked && !owns(viewer.caller, stored)
+    ? `it is locked; make a copy, or ${askOwner(stored)}`
+    : undefined;
+}
+
+const obstacleToDelete = (viewer: Viewer, stored: StoredView): string | undefined =>
+  owns(viewer.caller, stored) ? missingRight(viewer, stored) : askOwner(stored);
 
 const askOwner = ({ owner }: StoredView): string =>
   `ask ${owner === '' ? '' : `its owner, ${owner}, or `}an administrator of the cluster`;
@@ -53,16 +73,20 @@ function conflict(view: ViewName, stored: StoredView | undefined): LogboomError 
   });
 }
 
-function statusOf(caller: Caller, stored: StoredView, panels: messages.Panel[]): messages.ViewStatus {
-  const mayChange = obstacleToChange(caller, stored) === undefined;
-  return { ...stored, view: { ...stored.view, panels }, mayChange, mayDelete: owns(caller, stored) };
+function statusOf(viewer: Viewer, stored: StoredView, panels: messages.Panel[]): messages.ViewStatus {
+  const { view, owner, changedBy, changedUnixMs, fromFile } = stored;
+  return {
+    ...{ view: { ...view, panels }, owner, changedBy, changedUnixMs, fromFile },
+    mayChange: obstacleToChange(viewer, stored) === undefined,
+    mayDelete: obstacleToDelete(viewer, stored) === undefined,
+  };
 }
 
-function find(views: Views, caller: Caller, name: ViewName): StoredView {
+function find(views: Views, viewer: Viewer, name: ViewName): StoredView {
   requireKind(name.kind);
   const stored = views.get(keyOf(name));
-  if (stored !== undefined && sees(caller, stored)) return stored;
-  const visible = caller.isUnlimited ? '' : ` that token ${caller.name} may see`;
+  if (stored !== undefined && sees(viewer, stored)) return stored;
+  const visible = viewer.caller.isUnlimited ? '' : ` that token ${viewer.caller.name} may see`;
   throw new LogboomError('VIEW_NOT_FOUND', `there is no ${describeView(name)}${visible}`);
 }
 
@@ -75,48 +99,62 @@ export const ownedView = ({ view, owner }: StoredView): OwnedItem => ({
   isOpen: false,
 });
 
-export function listViews(views: Views, caller: Caller): messages.ViewStatus[] {
-  return [...views]
-    .filter(([, stored]) => sees(caller, stored))
-    .sort(([a], [b]) => (a.toLowerCase() < b.toLowerCase() ? -1 : 1))
-    .map(([, stored]) => statusOf(caller, stored, []));
+export function listViews(views: Views, viewer: Viewer): messages.ViewStatus[] {
+  return currentViews(views)
+    .filter((stored) => sees(viewer, stored))
+    .sort((a, b) => (keyOf(a.view).toLowerCase() < keyOf(b.view).toLowerCase() ? -1 : 1))
+    .map((stored) => statusOf(viewer, stored, []));
 }
 
-export function getView(views: Views, caller: Caller, name: ViewName): messages.ViewStatus {
-  const stored = find(views, caller, name);
+function shown(viewer: Viewer, stored: StoredView): messages.ViewStatus {
   const panels = stored.view.panels.map((panel) =>
-    seesPanel(caller, panel) ? panel : messages.Panel.create({ width: panel.width, hidden: true }),
+    seesPanel(viewer, stored, panel) ? panel : messages.Panel.create({ width: panel.width, hidden: true }),
   );
-  return statusOf(caller, stored, panels);
+  return statusOf(viewer, stored, panels);
 }
 
-export function planDelete(views: Views, caller: Caller, request: messages.DeleteViewRequest): TableEdits<StoredView> {
-  const stored = find(views, caller, request);
-  if (!owns(caller, stored)) throw denied(caller, 'delete', request, askOwner(stored));
+export const getView = (views: Views, viewer: Viewer, name: ViewName): messages.ViewStatus =>
+  shown(viewer, find(views, viewer, name));
+
+export function getEarlier(views: Views, viewer: Viewer, name: ViewName): messages.ViewStatus[] {
+  const stored = find(views, viewer, name);
+  const mayChange = obstacleToChange(viewer, stored) === undefined;
+  return earlierOf(views, stored)
+    .filter((each) => seesSome(viewer, each))
+    .map((each) => ({ ...shown(viewer, each), mayChange: mayChange && seesAll(viewer, each), mayDelete: false }));
+}
+
+export function planDelete(views: Views, viewer: Viewer, request: messages.DeleteViewRequest): TableEdits<StoredView> {
+  const stored = find(views, viewer, request);
+  const obstacle = obstacleToDelete(viewer, stored);
+  if (obstacle !== undefined) throw denied(viewer.caller, 'delete', request, obstacle);
   if (request.version !== '' && request.version !== stored.view.version) throw conflict(stored.view, stored);
-  return new Map([[keyOf(request), undefined]]);
+  return new Map([keyOf(request), ...earlierOf(views, stored).map(earlierKeyOf)].map((key) => [key, undefined]));
 }
 
 /** The request's views must come from `validView`. */
 export function planApply(
   { entries, epoch, revision }: TableState<Views>,
-  caller: Caller,
+  viewer: Viewer,
   request: messages.ApplyViewsRequest,
-  nowMs: number,
+  { nowMs, keepsVersions }: { readonly nowMs: number; readonly keepsVersions: boolean },
 ): { readonly edits: TableEdits<StoredView>; readonly result: messages.ViewChange[] } {
-  const edits = new Map<string, StoredView>();
+  const { caller } = viewer;
+  const edits = new Map<string, StoredView | undefined>();
   const keys = request.views.map(keyOf);
   const changedBy = caller.name ?? '';
   const result = request.views.map((view, index) => {
     const { kind, name } = view;
     const key = keyOf(view);
     if (keys.indexOf(key) < index) throw new LogboomError('VIEW_INVALID', `${describeView(view)} is given twice`);
-    const topic = view.panels.find((panel) => !seesPanel(caller, panel))?.topic;
-    if (topic !== undefined) throw denied(caller, 'save', view, `it lacks the read right on ${topic || 'every topic'}`);
+    const named = view.panels.flatMap((panel) => viewer.topicsOf(panel).topics);
+    const topic = named.find((each) => !caller.mayOn(each, ['read'])) ?? (isReader(caller) ? undefined : 'every topic');
+    if (topic !== undefined) throw denied(caller, 'save', view, `it lacks the read right on ${topic}`);
     const stored = entries.get(key);
     // This comes before the check of the version, so that a request can be repeated.
-    if (stored !== undefined && contentOf(stored.view) === contentOf(view)) return { kind, name, change: 'unchanged' };
-    requireReplaceable(caller, stored, view, request);
+    if (stored !== undefined && contentOf(stored.view) === contentOf(view))
+      return { kind, name, change: 'unchanged', warnings: [] };
+    requireReplaceable(viewer, stored, view, request);
     edits.set(key, {
       // A restore can repeat a revision, but changes the epoch.
       view: { ...view, version: `${epoch.toString(36)}-${revision}` },
@@ -124,23 +162,33 @@ export function planApply(
       changedBy,
       changedUnixMs: nowMs,
       fromFile: request.fromFile,
+      ...(stored !== undefined && keepsVersions && { earlier: keepVersion(entries, stored, edits) }),
     });
-    return { kind, name, change: stored === undefined ? 'created' : 'updated' };
+    return { kind, name, change: stored === undefined ? 'created' : 'updated', warnings: warningsOf(viewer, view) };
   });
   const added = keys.filter((key) => !entries.has(key)).length;
-  if (added > 0) requireRoom(entries, caller, added);
+  if (added > 0) requireRoom(currentViews(entries), caller, added);
   return { edits: request.dryRun ? new Map() : edits, result };
 }
 
+function warningsOf({ caller, topicsOf }: Viewer, { panels }: messages.SavedView): string[] {
+  return panels.flatMap((panel) => {
+    const { topics, patterns } = topicsOf(panel);
+    if (caller.isUnlimited || topics.length + patterns.length > 0 || panel.query + panel.where.join('') === '')
+      return [];
+    const subject = panel.title === '' ? 'it' : `the panel ${JSON.stringify(panel.title)}`;
+    return `${subject} names no topic, so every reader may see its query; set "topic" to limit that`;
+  });
+}
+
 function requireReplaceable(
-  caller: Caller,
+  viewer: Viewer,
   stored: StoredView | undefined,
   view: messages.SavedView,
   { force, fromFile }: messages.ApplyViewsRequest,
 ): void {
-  // The owner may as well delete the view, and create it again.
-  if (force && stored !== undefined && owns(caller, stored)) return;
-  const obstacle = stored && obstacleToChange(caller, stored);
+  const { caller } = viewer;
+  const obstacle = stored && obstacleToChange(viewer, stored);
   if (obstacle !== undefined) throw denied(caller, 'change', view, obstacle);
   if (stored !== undefined && view.locked && !owns(caller, stored))
     throw denied(caller, 'lock', view, askOwner(stored));
@@ -151,12 +199,12 @@ function requireReplaceable(
 }
 
 /** Every reader may save views, so one of them must not be able to use up the cluster's limit. */
-function requireRoom(views: Views, caller: Caller, added: number): void {
+function requireRoom(views: readonly StoredView[], caller: Caller, added: number): void {
   const full = (holder: string, max: number): LogboomError => {
     const message = `${holder} can have ${max} dashboards and saved searches (a fixed limit); check which are unused, and delete some`;
     return new LogboomError('VIEW_LIMIT_REACHED', message, { facts: { max } });
   };
-  if (views.size + added > viewLimits.views) throw full('a cluster', viewLimits.views);
-  const owned = [...views.values()].filter(({ owner }) => owner === caller.name).length;
+  if (views.length + added > viewLimits.views) throw full('a cluster', viewLimits.views);
+  const owned = views.filter(({ owner }) => owner === caller.name).length;
   if (!isAdmin(caller) && owned + added > viewLimits.viewsOfOwner) throw full('a token', viewLimits.viewsOfOwner);
 }

@@ -11,8 +11,11 @@ export const viewLimits = {
   panels: 24,
   nameLength: 100,
   descriptionLength: 500,
-  /** A view of this size fits an append whatever limits.batchBytes is. */
+  /** A view of this size fits an append whatever limits.batchBytes is. With the version that it replaces, it takes twice that. */
   viewBytes: 32 * 1024,
+  versions: 20,
+  /** All earlier versions of a view share this, because the leader keeps them in memory. */
+  versionsBytes: 64 * 1024,
 } as const;
 
 export type ViewName = Pick<SavedView, 'kind' | 'name'>;

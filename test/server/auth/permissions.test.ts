@@ -16,6 +16,7 @@ import {
   decodeReadRequest,
   decodeTailRequest,
 } from '../../../src/server/api/wire/requests.js';
+import { callsOf, type Call } from '../../services/groups/support.js';
 import { healthClient, reflectionClient } from '../../support/standard-clients.js';
 import {
   authorizationOf,
@@ -25,6 +26,7 @@ import {
   startSecuredNode,
 } from '../../support/secured-node.js';
 import type { TestToken, TestTokens } from '../../support/secured-node.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { batchOf } from '../../support/test-node.js';
 import { allBut, byName, tokenWith } from './rights.js';
 
@@ -381,6 +383,130 @@ test('all other rights together do not replace the one that a method needs', asy
   expect(await client.reasonOf('CreateStream', { name: 'web-1' }, 'owner')).toBe('OK');
   for (const { name, token } of cases)
     expect.soft(await client.reasonOf(name, requests[name]('web-1'), token.token), name).toBe('PERMISSION_DENIED');
+});
+
+/** Something that the token `author` has made, with the word `secret` in its query. */
+interface Owned {
+  readonly title: string;
+  /** `named`: it watches pay-1. `pattern`: pay-*. `open`: all that its author may read. */
+  readonly watches: 'named' | 'pattern' | 'open';
+  /** A panel without a topic watches only its viewer's topics, so every reader sees it. */
+  readonly isPublic?: boolean;
+  readonly make: (call: Call) => Promise<unknown>;
+  readonly look: (call: Call) => Promise<unknown>;
+  readonly changes: Readonly<Record<string, (call: Call) => Promise<unknown>>>;
+}
+
+function ownedRule(expr: string, watches: Owned['watches'], namespace = 'ops'): Owned {
+  const groupOf = (name: string, query: string): object[] => [{ name, rules: [{ alert: 'A', expr: query }] }];
+  return {
+    ...{ title: `the rule ${expr} in ${namespace}`, watches },
+    make: (call) => call('ApplyRuleGroups', { namespace, groups: groupOf('g', expr), replace: true }),
+    look: (call) => call('ListRuleGroups', {}),
+    changes: {
+      'apply again': (call) => call('ApplyRuleGroups', { namespace, groups: groupOf('g', expr) }),
+      overwrite: (call) => call('ApplyRuleGroups', { namespace, groups: groupOf('g', 'vector(1)') }),
+      'replace the namespace': (call) => call('ApplyRuleGroups', { namespace, groups: [], replace: true }),
+      'take over': (call) => call('ChangeOwner', { owner: 'author', kind: 'rules' }),
+      'delete the namespace': (call) => call('DeleteRuleGroups', { namespace }),
+      delete: (call) => call('DeleteRuleGroups', { namespace, group: 'g' }),
+    },
+  };
+}
+
+function ownedView(panel: object, watches: Owned['watches'], kind = 'dashboard'): Owned {
+  const name = { kind, name: 'V' };
+  const put = (call: Call, fields: object): Promise<unknown> =>
+    call('ApplyViews', { views: [{ ...name, panels: [{ title: kind === 'search' ? '' : 'P', ...fields }] }], force: true });
+  return {
+    ...{ title: `the ${kind} ${JSON.stringify(panel)}`, watches, isPublic: watches === 'open' },
+    // The second change leaves an earlier version with the same query.
+    make: (call) => put(call, { ...panel, columns: ['a'] }).then(() => put(call, panel)),
+    look: (call) => call('GetView', { ...name, withEarlier: true }),
+    changes: { overwrite: (call) => put(call, {}), delete: (call) => call('DeleteView', name) },
+  };
+}
+
+const ownedExport = (location: string): Owned => ({
+  ...{ title: 'the export', watches: 'named' },
+  make: (call) =>
+    call('CreateExport', {
+      definition: { name: 'secret', topic: 'pay-1', format: 'json', location },
+      adopt: true,
+    }).catch((error: LogboomError) => expect(error.reason).toBe('EXPORT_ALREADY_EXISTS')),
+  look: async (call) => [await call('ListExports', {}), await call('ListOwned', {}), await call('Diagnose', {})],
+  changes: Object.fromEntries(
+    (['PauseExport', 'ResumeExport', 'FlushExport', 'DeleteExport'] as const).map((method) => [
+      method,
+      (call: Call) => call(method, { name: 'secret' }),
+    ]),
+  ),
+});
+
+test("seeing, changing or deleting another's rule, panel or export takes the right to read what it watches", async () => {
+  const lake = await temporaryDirectory();
+  const reading = (token: string, ...streams: string[]): TestToken => ({
+    token,
+    grants: [{ streams, rights: ['read'] }, ...on(['append', 'admin', 'erase'], '*')],
+    cluster: ['read', 'admin', 'alerts'],
+  });
+  // Each has every other right.
+  const others: readonly (readonly [TestToken, readonly Owned['watches'][]])[] = [
+    [reading('stranger', 'web-*'), []],
+    [reading('one-topic', 'pay-1'), ['named']],
+    [reading('payments', 'pay-*'), ['named', 'pattern']],
+    [reading('colleague', 'web-*', 'pay*'), ['named', 'pattern', 'open']],
+  ];
+  const { node } = await startSecuredNode(
+    byName([reading('author', 'web-*', 'pay-*'), ...others.map(([token]) => token)]),
+    [`--export-allowed-locations=${lake}`],
+  );
+  const as = (token: string): Call => callsOf(() => node.api, { authorization: `Bearer ${token}` });
+  const author = as('author');
+  await author('CreateTopic', { name: 'pay-1' });
+  const objects = [
+    ownedRule('{topic="pay-1"} |= "secret"', 'named'),
+    ownedRule('{} |= "secret"', 'named', 'ops@tenant=pay-1'),
+    ownedRule('{topic=~"pay-.*"} |= "secret"', 'open'),
+    ownedRule('count_over_time({} |= "secret" [1m]) > 0', 'open'),
+    ownedView({ topic: 'pay-1', query: 'secret' }, 'named'),
+    ownedView({ query: '{topic="pay-1"} |= "secret"' }, 'named'),
+    ownedView({ query: 'topic:pay-1 secret' }, 'named', 'search'),
+    ownedView({ query: 'secret', where: ['topic=pay-1'] }, 'named'),
+    ownedView({ query: 'count_over_time({topic=~"pay-.*"} |= "secret" [1m])' }, 'pattern'),
+    ownedView({ query: 'secret' }, 'open'),
+    ownedExport(`${lake}/pay`),
+  ];
+  const reasonOf = (work: Promise<unknown>): Promise<string> =>
+    work.then(
+      () => 'OK',
+      ({ reason }: LogboomError) => reason,
+    );
+  for (const { title, watches, isPublic = false, make, look, changes } of objects) {
+    for (const [{ token }, reach] of others) {
+      await make(author);
+      const isAllowed = reach.includes(watches);
+      const isSeen = JSON.stringify(await look(as(token))).includes('secret');
+      expect.soft(isSeen, `${token} sees ${title}`).toBe(isAllowed || isPublic);
+      for (const [verb, change] of Object.entries(changes)) {
+        const expected = isAllowed ? /^OK$/ : /^(PERMISSION_DENIED|EXPORT_NOT_FOUND)$/;
+        expect.soft(await reasonOf(change(as(token))), `${token}: ${verb}, ${title}`).toMatch(expected);
+        // The colleague may read more than the author, who thus could not take everything back.
+        if (isAllowed && verb !== 'PauseExport') await reasonOf(Object.values(changes).at(-1)!(as(token)));
+        if (isAllowed) await make(author);
+      }
+    }
+    await Object.values(changes).at(-1)!(author);
+  }
+
+  const saved = await author('ApplyViews', { views: [{ kind: 'search', name: 'S', panels: [{ query: 'secret' }] }] });
+  expect(saved.changes[0]?.warnings).toEqual([expect.stringContaining('every reader may see its query')]);
+  await ownedExport(`${lake}/pay`).make(author);
+  await author('PauseExport', { name: 'secret' });
+  const pausedFor = async (token: string): Promise<string | undefined> =>
+    JSON.stringify((await as(token)('Diagnose', {})).findings.find(({ code }) => code === 'EXPORT_PAUSED'));
+  await expect.poll(() => pausedFor('one-topic')).toContain('secret');
+  expect(await pausedFor('stranger')).not.toMatch(/secret|pay/);
 });
 
 test('a refusal names token, right and stream', async () => {

@@ -172,10 +172,10 @@ const rows: readonly Row[] = [
   ['DELETE', '/v1/rules', changesRules, { also: 'read', query: `namespace=${name}` }],
   ['DELETE', ['/:namespace', '/:namespace/:group'].flatMap(ruler), changesRules, { status: 404 }],
 
-  ['POST', '/v1/views', ['read', 'cluster-admin'], { body: { views: [view] } }],
+  ['POST', '/v1/views', ['read'], { body: { views: [view] } }],
   ['GET', '/v1/views', ['read', 'cluster-admin'], { shows: name }],
-  ['GET', '/v1/view', ['read', 'cluster-admin'], { query: viewName, shows: 'Seen' }],
-  ['DELETE', '/v1/view', ['cluster-admin'], { query: viewName }],
+  ['GET', '/v1/view', ['read'], { query: viewName, shows: 'Seen' }],
+  ['DELETE', '/v1/view', ['cluster-admin'], { also: 'read', query: viewName }],
   ['GET', '/v1/owned', ['cluster-admin']],
   ['POST', '/v1/owned', ['cluster-admin'], { body: { owner: 'nobody' } }],
 

@@ -56,6 +56,14 @@ test("the manual's file is applied and exported, and does not undo a change made
   expect(await run('apply -', (await run('export Shop')).replace('from: 7d', 'from: 5m'))).toContain('updated');
   await editShop('again');
   expect(await run('apply - --force', file)).toContain('"Shop": updated');
+  const [, newest, previous] = (await run('history Shop')).split('\n');
+  expect(newest).toContain('Errors, Latency');
+  await expect(run('rollback Shop 0-0')).rejects.toThrow('has no version "0-0"');
+  expect(await run(`rollback Shop ${previous!.split(' ')[0]}`)).toBe('dashboard "Shop": updated\n');
+  expect(await http('GET', 'view?kind=dashboard&name=Shop&with_earlier')).toMatchObject({
+    view: { description: 'again' },
+    earlier: ['6h', '5m', '5m', '7d', '7d', '6h'].map((from) => ({ view: { from } })),
+  });
 
   expect(await run('list')).toMatch(/^NAME +KIND .*\nShop +dashboard .*\nFailed requests +search /);
   await expect(run('delete --search Shop')).rejects.toThrow('VIEW_NOT_FOUND');

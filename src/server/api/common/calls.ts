@@ -3,7 +3,7 @@
  * masking.
  */
 import type { Authenticator } from '../../auth/authenticator.js';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { shuttingDown } from './admission.js';
 import type { CallContext, OnRead } from './context.js';
@@ -112,6 +112,8 @@ export class Calls {
         onRead: call.onRead ?? reads?.onRead,
       });
     } catch (error) {
+      const refused = refusedStreamOf(error);
+      if (refused !== undefined) reads?.onRead(refused, 'refused');
       throw this.#parts.errors.publicError(error, name);
     } finally {
       reads?.end();
@@ -132,6 +134,13 @@ export class Calls {
     let timer = clock.setTimer(sendTimeoutMs, onTimeout);
     return () => timer.cancel();
   }
+}
+
+/** A lookup that `read` would have allowed counts too, because a Kafka consumer gets no further than that. */
+function refusedStreamOf(error: unknown): string | undefined {
+  if (!isLogboomError(error, 'PERMISSION_DENIED')) return undefined;
+  const { right, stream } = error.facts;
+  return typeof stream === 'string' && String(right).split(' or ').includes('read') ? stream : undefined;
 }
 
 function abortedByStop(): LogboomError {

@@ -11,8 +11,11 @@ export interface OwnBatch {
   readonly contentCrc: number;
 }
 
-/** Tells the audit of reads that a call reads a topic or a shard. `isPage` says that the call continues a query. */
-export type OnRead = (stream: string, isPage?: boolean) => void;
+/**
+ * Tells the audit of reads that a call reads a topic or a shard. `page` says that the call continues a query, and `refused`
+ * that it asked for a topic which it may not read.
+ */
+export type OnRead = (stream: string, how?: 'page' | 'refused') => void;
 
 export interface CallContext {
   /**

@@ -1,6 +1,6 @@
 /**
- * Records who read which topics, on the node where the read enters. It is never given a query's text, which may have what an
- * erasure must remove. Reads have their own topic and queue, so that they displace no other events.
+ * Records who read which topics, or was refused, on the node where the read enters. It is never given a query's text, which may have
+ * what an erasure must remove. Reads have their own topic and queue, so that they displace no other events.
  */
 import { LruCache } from '../../../lib/base/caching/lru-cache.js';
 import { fourthFeatureLevel } from '../../../lib/base/feature-level.js';
@@ -49,11 +49,21 @@ const repeatMs = 60_000;
 /** The name in a request has not been validated yet. */
 const nameCharactersMax = 255;
 const eventCharactersMax = 16_000;
+/** A token without any right can ask for ever new names, and must not displace other events with that. */
+const refusalsMax = 20;
+
+/** The refusals of one token within `repeatMs`. */
+interface Refusals {
+  readonly sinceMs: number;
+  readonly recorded: Set<string>;
+  omitted: number;
+}
 
 export class ReadAudit {
   readonly #parts: ReadAuditParts;
   readonly #queue: AuditQueue;
   readonly #recent: LruCache<true>;
+  readonly #refusals = new LruCache<Refusals>(2 ** 24);
 
   constructor(parts: ReadAuditParts) {
     this.#parts = parts;
@@ -74,8 +84,10 @@ export class ReadAudit {
       gathering = undefined;
     };
     return {
-      onRead: (stream, isPage = !queryMethods.has(method)) => {
+      onRead: (stream, how) => {
         const topic = topicOfStream(stream).slice(0, nameCharactersMax);
+        if (how === 'refused') return this.#refuse(method, token, topic);
+        const isPage = how === 'page' || !queryMethods.has(method);
         if (seen.has(topic)) return;
         seen.add(topic);
         gathering ??= { topics: [], timeMs: clock.wallMs(), isPage, timer: clock.setTimer(gatherMs, flush) };
@@ -94,17 +106,42 @@ export class ReadAudit {
     { method, token, proof }: Reading,
     read: { readonly topics: readonly string[]; readonly timeMs: number; readonly isPage: boolean },
   ): Promise<void> {
-    const { proofs, featureLevel, environment } = this.#parts;
+    const { proofs } = this.#parts;
     if (proof !== undefined && relayedMethods.has(method) && (await proofs.isValid(proof))) return;
     const keyOf = (topic: string): string => JSON.stringify([token, method, topic]);
     const due = read.topics.filter((topic) => !read.isPage || this.#recent.get(keyOf(topic)) === undefined);
     for (const topic of due) this.#recent.set(keyOf(topic), true, 128);
-    for (const topics of inEvents(due)) {
-      const event = { action: 'read', token, topics, method };
-      // A node of an earlier release neither takes the record nor protects the topic.
-      if (featureLevel() < fourthFeatureLevel) environment.logger.info('records were read', { audit: event });
-      else this.#queue.add(event, read.timeMs);
+    for (const topics of inEvents(due)) this.#add({ action: 'read', token, topics, method }, read.timeMs);
+  }
+
+  #refuse(method: string, token: string, topic: string): void {
+    const { clock } = this.#parts.environment;
+    const nowMs = clock.monotonicMs();
+    let refusals = this.#refusals.get(token);
+    if (refusals === undefined || nowMs - refusals.sinceMs >= repeatMs) {
+      const next = { sinceMs: nowMs, recorded: new Set<string>(), omitted: refusals?.omitted ?? 0 };
+      refusals = this.#refusals.set(token, next, refusalsMax * nameCharactersMax);
     }
+    const { recorded, omitted } = refusals;
+    const key = `${method} ${topic}`;
+    const isOmitted = recorded.has(key) || recorded.size >= refusalsMax;
+    refusals.omitted = isOmitted ? omitted + 1 : 0;
+    if (isOmitted) return;
+    recorded.add(key);
+    this.#add(
+      { action: 'refuse-read', token, topics: [topic], method, ...(omitted > 0 && { omitted }) },
+      clock.wallMs(),
+    );
+  }
+
+  #add(
+    event: { readonly action: string; readonly token: string; readonly [field: string]: unknown },
+    timeMs: number,
+  ): void {
+    const { featureLevel, environment } = this.#parts;
+    // A node of an earlier release neither takes the record nor protects the topic.
+    if (featureLevel() < fourthFeatureLevel) environment.logger.info('records were asked for', { audit: event });
+    else this.#queue.add(event, timeMs);
   }
 }
 

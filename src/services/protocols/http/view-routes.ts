@@ -1,6 +1,7 @@
 /** `/v1/views`: the methods of DashboardService, with the field names of proto/. */
 import * as z from 'zod';
 import type { Api } from '../../../server/api/api.js';
+import { isSet } from './records/read-query.js';
 import type { HttpRoute } from './server/exchange.js';
 import { parsedBody, route } from './server/json-route.js';
 
@@ -49,10 +50,11 @@ export function viewRoutes(api: Api): HttpRoute[] {
       const request = parsedBody(new TextDecoder().decode(await exchange.readBody(bodyBytesMax)), apply);
       return [200, await api.call('ApplyViews', request, exchange.context)];
     }),
-    route('GET', '/v1/view', ['kind', 'name'], async ({ context }, query) => [
-      200,
-      (await api.call('GetView', { kind: query.text('kind'), name: query.text('name') }, context)).status,
-    ]),
+    route('GET', '/v1/view', ['kind', 'name', 'with_earlier'], async ({ context }, query) => {
+      const request = { kind: query.text('kind'), name: query.text('name'), withEarlier: isSet(query, 'with_earlier') };
+      const { status, earlier } = await api.call('GetView', request, context);
+      return [200, { ...status, ...(request.withEarlier && { earlier }) }];
+    }),
     route('DELETE', '/v1/view', ['kind', 'name', 'version'], async ({ context }, query) => {
       const request = { kind: query.text('kind'), name: query.text('name'), version: query.text('version') };
       await api.call('DeleteView', request, context);

@@ -30,7 +30,7 @@ function laterStart(run: QueryRun, scope: PageScope, { pageToken, allowPartial, 
   // The token may be another caller's.
   for (const topic of new Set(position.shards.map((shard) => shard.topic))) {
     run.context.caller.require(readPermission, topic);
-    run.context.onRead?.(topic, true);
+    run.context.onRead?.(topic, 'page');
   }
   if (!position.isPartial) return position;
   if (!allowPartial && !stale) {

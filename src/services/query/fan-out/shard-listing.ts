@@ -113,6 +113,8 @@ class Lister {
   }
 
   async get(topics: readonly string[]): Promise<void> {
+    // The query goes on without such a topic, so no error tells the audit of the attempt.
+    for (const topic of topics) if (!this.#mayRead(topic)) this.#context.onRead?.(topic, 'refused');
     await this.#getStreams(topics.filter((topic) => this.#mayRead(topic)));
     await this.#getStreams([...this.#streams.values()].flatMap((first) => shardsOf(first).slice(1)));
     // Only the first shard knows how many there are.

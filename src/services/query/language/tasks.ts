@@ -10,6 +10,7 @@ import { formatQuery } from '../logql/format.js';
 import { logQueryOf } from '../pipeline/query-cache.js';
 import { compileText, treeOf, type CompiledText } from './compile.js';
 import { isLineName } from './line-names.js';
+import { namedTopicsOf, type NamedTopics } from './named-topics.js';
 import { parseSearch, type Term } from './parse.js';
 import { phraseOf } from './quotes.js';
 import { isLevelName, namesFor, type WrittenField } from './terms.js';
@@ -179,4 +180,9 @@ function adviceOnField(
   return { remark, terms: [...others.map((other) => name + operator + other), asText] };
 }
 
-export const languageTasks = [compileTask, stepsTask, adviceTask];
+export const namedTopicsTask: Task<readonly string[], NamedTopics[]> = {
+  name: 'named-topics',
+  run: (texts) => texts.map(namedTopicsOf),
+};
+
+export const languageTasks = [namedTopicsTask, compileTask, stepsTask, adviceTask];

@@ -25,8 +25,8 @@ const tokensOf = (readers: readonly string[]): TestTokens => ({
 });
 
 /** Returns the events of all tokens but `ops`. No event may have another field, such as a query's text. */
-async function eventsOf(api: Parameters<typeof search>[0]): Promise<string[]> {
-  const lines = await search(api, `{topic="${reads}"} | token!="ops"`, as('ops'));
+async function eventsOf(api: Parameters<typeof search>[0], action = 'read'): Promise<string[]> {
+  const lines = await search(api, `{topic="${reads}"} | token!="ops" | action="${action}"`, as('ops'));
   return lines
     .map((line) => {
       const { token, method, topics, ...rest } = JSON.parse(line) as {
@@ -34,7 +34,7 @@ async function eventsOf(api: Parameters<typeof search>[0]): Promise<string[]> {
         method: string;
         topics: string[];
       };
-      expect(rest).toEqual({ action: 'read', time: expect.any(String) as string });
+      expect(rest).toEqual({ action, time: expect.any(String) as string });
       return `${token} ${method} ${topics.toSorted().join()}`;
     })
     .toSorted();
@@ -165,6 +165,22 @@ test('every protocol is recorded, and a tail of the audit does not feed itself',
     ]),
   );
   tail.cancel();
+
+  await ops('CreateTopic', { name: 'secret' });
+  await get('http', '/v1/topics/secret/records');
+  await get('http', '/v1/query?topic=secret&query={}');
+  await get('loki', '/loki/api/v1/query_range?query={topic="secret"} |= "hunter2"');
+  await session.ask(postgres.parse('', 'SELECT * FROM secret'), postgres.describe('S', ''), postgres.sync);
+  await fetchAll(consumer, 'secret', [0]);
+  await eventually(async () =>
+    expect(await eventsOf(node.api, 'refuse-read')).toEqual([
+      'http Query secret',
+      'http ReadTopic secret',
+      'kafka GetStream secret',
+      'loki Query secret',
+      'postgres ExecuteSql secret',
+    ]),
+  );
 });
 
 function fakeParts() {
@@ -199,6 +215,24 @@ test('fetches are recorded once a minute, a wide query names all its topics, and
   await audit.stop();
   expect(stored).toHaveLength(6);
   expect(stored.flatMap(({ topics }) => topics)).toEqual(['web', 'web', 'web', ...many]);
+});
+
+test('refused reads are counted, and do not fill the audit, whatever names a token tries', async () => {
+  const { clock, stored, parts } = fakeParts();
+  const audit = new ReadAudit(parts);
+  const refuse = (token: string, topic: string): void =>
+    audit.begin('Read', token, undefined)?.onRead(topic, 'refused');
+  for (let second = 0; second <= 60; second++) {
+    refuse('repeater', 'secret');
+    refuse('guesser', `guess-${second}`);
+    await clock.advance(1000);
+  }
+  await audit.stop();
+  expect(stored).toHaveLength(1 + 20 + 2);
+  expect(stored.slice(-2)).toMatchObject([
+    { topics: ['secret'], omitted: 59 },
+    { topics: ['guess-60'], omitted: 40 },
+  ]);
 });
 
 test("a person's refused sign-ins are counted, and do not fill the audit", async () => {

@@ -20,7 +20,7 @@ export interface Panel {
   readonly oldestFirst: boolean;
   /** In quarters of a dashboard's width. The default is 1 for a count, 2 for a chart and 4 for a list. */
   readonly width: number;
-  /** The caller may not read the panel's topic, and gets only its width. Such a panel cannot be applied. */
+  /** The caller may not read the panel's topics, and gets only its width. Such a panel cannot be applied. */
   readonly hidden: boolean;
   /** A numeric field, which a chart shows in place of the number of records. */
   readonly graph: string;
@@ -72,6 +72,8 @@ export interface ViewChange {
   readonly name: string;
   /** "created", "updated" or "unchanged". */
   readonly change: string;
+  /** Sentences about the queries that every reader may see. */
+  readonly warnings: readonly string[];
 }
 
 export interface ApplyViewsResponse {
@@ -88,10 +90,18 @@ export interface ListViewsResponse {
 export interface GetViewRequest {
   readonly kind: string;
   readonly name: string;
+  readonly withEarlier: boolean;
 }
 
 export interface GetViewResponse {
-  readonly status: ViewStatus | undefined;
+  readonly status:
+    | ViewStatus
+    | undefined;
+  /**
+   * The versions that it has replaced and that the caller may see, newest first. They are kept from feature level 5 on. To go back to
+   * one that has `may_change`, apply it with the present `version` and `locked`.
+   */
+  readonly earlier: readonly ViewStatus[];
 }
 
 export interface DeleteViewRequest {
@@ -644,7 +654,7 @@ export const ApplyViewsRequest: MessageFns<ApplyViewsRequest> = {
 };
 
 function createBaseViewChange(): ViewChange {
-  return { kind: "", name: "", change: "" };
+  return { kind: "", name: "", change: "", warnings: [] };
 }
 
 export const ViewChange: MessageFns<ViewChange> = {
@@ -657,6 +667,9 @@ export const ViewChange: MessageFns<ViewChange> = {
     }
     if (message.change !== "") {
       writer.uint32(26).string(message.change);
+    }
+    for (const v of message.warnings) {
+      writer.uint32(34).string(v!);
     }
     return writer;
   },
@@ -698,6 +711,14 @@ export const ViewChange: MessageFns<ViewChange> = {
             message.change = reader.string();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.warnings.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -718,6 +739,7 @@ export const ViewChange: MessageFns<ViewChange> = {
     message.kind = object.kind ?? "";
     message.name = object.name ?? "";
     message.change = object.change ?? "";
+    message.warnings = object.warnings?.map((e) => e) || [];
     return message;
   },
 };
@@ -876,7 +898,7 @@ export const ListViewsResponse: MessageFns<ListViewsResponse> = {
 };
 
 function createBaseGetViewRequest(): GetViewRequest {
-  return { kind: "", name: "" };
+  return { kind: "", name: "", withEarlier: false };
 }
 
 export const GetViewRequest: MessageFns<GetViewRequest> = {
@@ -886,6 +908,9 @@ export const GetViewRequest: MessageFns<GetViewRequest> = {
     }
     if (message.name !== "") {
       writer.uint32(18).string(message.name);
+    }
+    if (message.withEarlier !== false) {
+      writer.uint32(24).bool(message.withEarlier);
     }
     return writer;
   },
@@ -919,6 +944,14 @@ export const GetViewRequest: MessageFns<GetViewRequest> = {
             message.name = reader.string();
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.withEarlier = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -938,18 +971,22 @@ export const GetViewRequest: MessageFns<GetViewRequest> = {
     const message = createBaseGetViewRequest() as any;
     message.kind = object.kind ?? "";
     message.name = object.name ?? "";
+    message.withEarlier = object.withEarlier ?? false;
     return message;
   },
 };
 
 function createBaseGetViewResponse(): GetViewResponse {
-  return { status: undefined };
+  return { status: undefined, earlier: [] };
 }
 
 export const GetViewResponse: MessageFns<GetViewResponse> = {
   encode(message: GetViewResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.status !== undefined) {
       ViewStatus.encode(message.status, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.earlier) {
+      ViewStatus.encode(v!, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -975,6 +1012,14 @@ export const GetViewResponse: MessageFns<GetViewResponse> = {
             message.status = ViewStatus.decode(reader, reader.uint32());
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.earlier.push(ViewStatus.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -995,6 +1040,7 @@ export const GetViewResponse: MessageFns<GetViewResponse> = {
     message.status = (object.status !== undefined && object.status !== null)
       ? ViewStatus.fromPartial(object.status)
       : undefined;
+    message.earlier = object.earlier?.map((e) => ViewStatus.fromPartial(e)) || [];
     return message;
   },
 };
