@@ -72,7 +72,12 @@ export const list: Action = async ({ alerts }, context, _, { namespace, group, f
   const rules = viewsOf(found).filter(({ state }) => !firing || state === 'firing');
   if (context.format === 'json') for (const rule of rules) await printEscaped(context, rule, []);
   else if (rules.length > 0) await context.output.write(ruleTable(rules, context.columns));
-  else context.note(found.groups.length > 0 && firing ? 'no rule fires' : 'no rules; see `logboom alert apply --help`');
+  else
+    context.note(
+      found.groups.length > 0 && firing
+        ? 'no rule fires'
+        : 'no rules on topics that you may read; see `logboom alert apply --help`',
+    );
   for (const { name, lastError, warnings } of rules) {
     if (lastError !== '') context.note(escapeControls(`${name}: ${lastError}`));
     for (const warning of warnings) context.note(escapeControls(`warning: ${name}: ${warning}`));
@@ -168,7 +173,10 @@ function printChange(
 
 function notFound(filter: Readonly<Record<string, string | undefined>>): LogboomError {
   const given = Object.entries(filter).flatMap(([kind, name]) => (name === undefined ? [] : [`${kind} "${name}"`]));
-  const message = given.length === 0 ? 'there are no rules' : `there is no ${given.reverse().join(' in ')}`;
+  const message =
+    given.length === 0
+      ? 'there are no rules on topics that you may read'
+      : `there is no ${given.reverse().join(' in ')}`;
   return new LogboomError('RULE_GROUP_NOT_FOUND', message);
 }
 

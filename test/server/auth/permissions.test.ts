@@ -417,7 +417,10 @@ function ownedRule(expr: string, watches: Owned['watches'], namespace = 'ops'): 
 function ownedView(panel: object, watches: Owned['watches'], kind = 'dashboard'): Owned {
   const name = { kind, name: 'V' };
   const put = (call: Call, fields: object): Promise<unknown> =>
-    call('ApplyViews', { views: [{ ...name, panels: [{ title: kind === 'search' ? '' : 'P', ...fields }] }], force: true });
+    call('ApplyViews', {
+      views: [{ ...name, panels: [{ title: kind === 'search' ? '' : 'P', ...fields }] }],
+      force: true,
+    });
   return {
     ...{ title: `the ${kind} ${JSON.stringify(panel)}`, watches, isPublic: watches === 'open' },
     // The second change leaves an earlier version with the same query.
