@@ -60,7 +60,8 @@ function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'GroupHeartbeat' || name === 'LeaveGroup' || name === 'CommitCheckpoints') return ['read'];
   if (name === 'GetCheckpoints' || name === 'ListGroups' || name === 'DescribeGroup') return ['read', 'admin'];
   if (name === 'UpdateGroup' || name === 'ResetGroup' || name === 'DeleteGroup') return ['admin'];
-  if (['CreateExport', 'ListExports', 'DescribeExport'].includes(name)) return ['read', 'admin'];
+  if (name === 'CreateExport') return ['read', 'admin'];
+  if (name === 'ListExports' || name === 'DescribeExport') return ['read'];
   if (['PauseExport', 'ResumeExport', 'FlushExport', 'DeleteExport'].includes(name)) return ['admin'];
   if (name === 'ExecuteSql' || name === 'TestRule') return ['read'];
   if (name === 'ListRuleGroups' || name === 'ListAlerts') return ['read', 'cluster: read', 'cluster: alerts'];
