@@ -53,6 +53,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'oidc.caFile': ['ca.pem', 'ca.pem'],
   'oidc.consoleUrls': ['https://a.test,https://b.test', ['https://a.test', 'https://b.test']],
   'oidc.scopes': ['openid groups', 'openid groups'],
+  'oidc.parameters': ['prompt=consent, access_type=offline', { prompt: 'consent', access_type: 'offline' }],
   'oidc.groupsClaim': ['roles', 'roles'],
   'oidc.nameClaim': ['upn', 'upn'],
   'oidc.tokenLifetimeMs': ['5m', 300_000],
