@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import type { Configuration } from '../../../server/config/index.js';
+import { alertLimits } from '../common/limits.js';
 import type { AlertNotification, Receiver } from '../common/ports.js';
 import type { TemplateGlobals } from '../rules/templates.js';
 import { postedAlert, webhookMessage } from './bodies.js';
@@ -61,22 +62,22 @@ export function webhookSender(
   post: (notification: AlertNotification, signal: AbortSignal) => Promise<void>,
 ): Receiver['send'] {
   /**
-   * The notices that a failed attempt has delivered. Without this set, a rate-limited webhook would get the first few
-   * again and again.
+   * The last notice of each fingerprint, if a failed attempt has delivered it. The sender will offer it again, in any
+   * later batch, and a rate-limited webhook would otherwise get it again and again.
    */
-  let taken = new Set<string>();
+  const taken = new Map<string, string>();
   return async (notifications, signal) => {
-    taken = new Set(notifications.map(keyOf).filter((key) => taken.has(key)));
-    const waiting = notifications.filter((notification) => !taken.has(keyOf(notification)));
+    const waiting = notifications.filter((each) => taken.get(each.fingerprint) !== occurrenceOf(each));
     // The requests ignore the lane's signal, because one that is in progress when another fails may still succeed.
     await inParallel(waiting, { width: webhookRequestsMax, signal }, async (notification) => {
+      taken.delete(notification.fingerprint);
       await post(notification, signal);
-      taken.add(keyOf(notification));
+      taken.set(notification.fingerprint, occurrenceOf(notification));
+      // A notice that is never offered again would stay for ever, so the oldest one makes room.
+      if (taken.size > alertLimits.alerts) taken.delete(taken.keys().next().value as string);
     });
-    taken.clear();
+    for (const { fingerprint } of notifications) taken.delete(fingerprint);
   };
 }
 
-function keyOf({ fingerprint, state, firedUnixMs }: AlertNotification): string {
-  return `${fingerprint} ${state} ${firedUnixMs}`;
-}
+const occurrenceOf = ({ state, firedUnixMs }: AlertNotification): string => `${state} ${firedUnixMs}`;

@@ -68,6 +68,25 @@ test('a webhook that takes few at a time gets each alert once', async () => {
   expect(taken.sort().join('')).toBe('0123456789');
 });
 
+test('a webhook gets no alert twice when the batches change after a refusal, but gets its reminder', async () => {
+  const webhook = await startWebhook();
+  const [receiver] = receiversOf(`--alerts-webhook-urls=${webhook.url}`);
+  const taken: string[] = [];
+  const offer = (batch: string, refused = '', state = 'firing'): Promise<unknown> => {
+    webhook.answer = ({ body }) => {
+      const n = body.alerts[0]!.labels['n']!;
+      return n !== refused && taken.push(n) ? 200 : 429;
+    };
+    const notices = [...batch].map((n) => noticeOf({ fingerprint: n, labels: { n }, state }));
+    return receiver!.send(notices, signal).then(() => taken.splice(0).sort().join(''), String);
+  };
+  expect(await offer('abcd', 'd')).toContain('429');
+  expect([await offer('de'), await offer('ab'), await offer('a')]).toEqual(['abcde', '', 'a']);
+  // A firing that follows a resolution is news again.
+  expect(await offer('cd', 'd', 'resolved')).toContain('429');
+  expect(await offer('c')).toBe('cc');
+});
+
 test('names differ, stay the same in any order, and hold no secret', () => {
   const names = (urls: string[]): string[] =>
     receiversOf(`--alerts-webhook-urls=${urls.join()}`).map(({ name }) => name);
