@@ -14,6 +14,7 @@ export async function alertPortsOf(
   { alerts }: Configuration,
   workers: Workers,
   apiUrl: () => string | undefined,
+  clusterId: () => string,
 ): Promise<AlertPorts> {
   const surroundings = (): TemplateGlobals => ({
     externalLabels: alerts.externalLabels,
@@ -22,7 +23,10 @@ export async function alertPortsOf(
   const named =
     Object.keys(alerts.receivers).length === 0
       ? []
-      : (await import('../services/alerts/delivery/named-receivers.js')).namedReceivers(alerts, surroundings);
+      : (await import('../services/alerts/delivery/named-receivers.js')).namedReceivers(alerts, () => ({
+          ...surroundings(),
+          clusterId: clusterId(),
+        }));
   return {
     language: ruleLanguage(workers, surroundings),
     receivers: [...configuredReceivers(alerts, surroundings), ...named],

@@ -246,6 +246,7 @@ class NodeProcess implements RunningNode {
       this.#configuration,
       this.#queryWorkers,
       () => this.#listeners?.addresses.api,
+      () => this.clusterId,
     );
     const server = this.#makeServer(security, alertPorts);
     this.#server = server;

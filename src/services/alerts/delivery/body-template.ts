@@ -36,7 +36,11 @@ interface Filling {
 
 type Part = (filling: Filling) => unknown;
 
-export type BodyTemplate = (notification: AlertNotification, globals: TemplateGlobals, secret: string) => unknown;
+export interface BodyGlobals extends TemplateGlobals {
+  readonly clusterId: string;
+}
+
+export type BodyTemplate = (notification: AlertNotification, globals: BodyGlobals, secret: string) => unknown;
 
 /** @param refuse is told the place and the problem of a template that does not compile */
 export function compileBody(body: unknown, refuse: (place: string, problem: string) => never): BodyTemplate {
@@ -108,10 +112,10 @@ class NoFields extends Map<string, TemplateValue> {
   }
 }
 
-function valuesOf(notification: AlertNotification, globals: TemplateGlobals, secret: string): Values {
+function valuesOf(notification: AlertNotification, globals: BodyGlobals, secret: string): Values {
   const { labels, startsAt, generatorURL } = postedAlert(notification, globals);
   const { state, fingerprint, samples, value } = notification;
-  const { externalLabels, externalUrl } = globals;
+  const { clusterId, externalLabels, externalUrl } = globals;
   const annotations = withClassicNames(notification.annotations);
   const { summary } = annotations;
   return {
@@ -124,8 +128,8 @@ function valuesOf(notification: AlertNotification, globals: TemplateGlobals, sec
     $lines: samples.flatMap(({ line }) => line || []).join('\n'),
     $value: value,
     $link: generatorURL.length <= linkLengthMax ? generatorURL : `${externalUrl}/#/alerts`,
-    // An erasure changes the labels, but not the fingerprint. Two clusters may have the same alert.
-    $id: labelFingerprint({ ...externalLabels, __fingerprint: fingerprint }),
+    // Two clusters may have the same alert. Labels would not do, because an erasure or a new configuration changes them.
+    $id: labelFingerprint({ clusterId, fingerprint }),
     $startsAt: startsAt,
     $secret: secret,
     $externalLabels: new Map(Object.entries(externalLabels)),

@@ -4,15 +4,14 @@ import type { Configuration } from '../../../server/config/index.js';
 import { isHttpUrl } from '../../../server/config/named-receivers.js';
 import type { Receiver } from '../common/ports.js';
 import { chosenReceivers } from '../common/routing.js';
-import type { TemplateGlobals } from '../rules/templates.js';
 import { webhookMessage } from './bodies.js';
-import { compileBody } from './body-template.js';
+import { compileBody, type BodyGlobals } from './body-template.js';
 import { Endpoint, readText } from './endpoint.js';
 import { webhookResendMs, webhookSender } from './receivers.js';
 import { serviceBodies } from './service-bodies.js';
 
 /** @throws LogboomError CONFIGURATION_INVALID if a body does not compile */
-export function namedReceivers(settings: Configuration['alerts'], globals: () => TemplateGlobals): Receiver[] {
+export function namedReceivers(settings: Configuration['alerts'], globals: () => BodyGlobals): Receiver[] {
   const { receivers, caFile, sendTimeoutMs: timeoutMs } = settings;
   const names = Object.keys(receivers);
   return Object.entries(receivers).map(([name, { type, url, urlFile, secretFile, headers, body }]): Receiver => {

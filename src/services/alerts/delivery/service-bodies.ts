@@ -55,6 +55,11 @@ const teams = {
   ],
 };
 
+/** PagerDuty groups and routes by the source, so a plain host name must arrive unchanged. */
+const pagerdutySource =
+  '{{ if match `^[\\w.-]+$` $labels.host }}{{ raw $labels.host }}' +
+  '{{ else }}{{ $labels.host | trim | default "logboom" }}{{ end }}';
+
 /** An event of the Events API v2, which refuses any other severity. */
 const pagerduty = {
   routing_key: '{{ $secret }}',
@@ -64,7 +69,7 @@ const pagerduty = {
   client_url: '{{ $link }}',
   payload: {
     summary: '{{ $labels.alertname }}{{ with $annotations.summary }}: {{ . }}{{ end }}',
-    source: '{{ $labels.host | trim | default "logboom" }}',
+    source: pagerdutySource,
     severity: '{{ if eq $labels.severity "critical" "warning" "info" }}{{ $labels.severity }}{{ else }}error{{ end }}',
     timestamp: '{{ $startsAt }}',
     custom_details: {

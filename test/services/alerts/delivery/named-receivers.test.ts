@@ -13,14 +13,17 @@ import { noticeOf } from './notices.js';
 import { startWebhook, type Webhook } from './webhook.js';
 
 const { signal } = new AbortController();
-const globals = { externalUrl: 'https://logs.example.com', externalLabels: { cluster: 'eu' } };
+const globals = { externalUrl: 'https://logs.example.com', externalLabels: { cluster: 'eu' }, clusterId: 'one' };
 const link = 'https://logs.example.com/#/explore?q=%7Btopic%3D%22web%22%7D';
 const key = '0123456789abcdef0123456789abcdef';
 
-const receiversIn = (text: string): Receiver[] =>
-  namedReceivers(loadConfiguration({ file: { path: 'server.yaml', text } }).configuration.alerts, () => globals);
-const receiverOf = (settings: unknown): Receiver =>
-  receiversIn(JSON.stringify({ alerts: { receivers: { r: settings } } }))[0]!;
+const receiversIn = (text: string, others: Partial<typeof globals> = {}): Receiver[] =>
+  namedReceivers(loadConfiguration({ file: { path: 'server.yaml', text } }).configuration.alerts, () => ({
+    ...globals,
+    ...others,
+  }));
+const receiverOf = (settings: unknown, others?: Partial<typeof globals>): Receiver =>
+  receiversIn(JSON.stringify({ alerts: { receivers: { r: settings } } }), others)[0]!;
 
 const text = (max: number) => z.string().min(1).max(max);
 const plain = (max: number) => z.object({ type: z.literal('plain_text'), text: text(max), emoji: z.literal(false) });
@@ -129,6 +132,23 @@ test('PagerDuty gets the key of the trigger with the resolution, even after an e
     dedup_key: fired.dedup_key,
   });
   expect(await send({ fingerprint: 'bb' })).not.toMatchObject({ dedup_key: fired.dedup_key });
+});
+
+test('$id differs between clusters, but not with the external labels', async () => {
+  const { url, posts } = await startWebhook();
+  for (const others of [{}, { externalLabels: { cluster: 'us' } }, { clusterId: 'two' }])
+    await receiverOf({ type: 'webhook', url, body: { id: '{{ $id }}' } }, others).send([noticeOf()], signal);
+  expect(posts[1]!.body).toEqual(posts[0]!.body);
+  expect(posts[2]!.body).not.toEqual(posts[0]!.body);
+});
+
+test.each([
+  [{ host: 'web_1.eu-west.example.com' }, 'web_1.eu-west.example.com'],
+  [{ host: 'web\n@here' }, 'web\n＠here'],
+  [{}, 'logboom'],
+])('the source for PagerDuty of %j is %j', async (labels, source) => {
+  const { send } = await fromManual('pager');
+  expect(await send({ labels: { alertname: 'Panic', ...labels } })).toMatchObject({ payload: { source } });
 });
 
 test('an inert text reads as it did', () => {
