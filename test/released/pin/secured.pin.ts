@@ -70,11 +70,13 @@ test('one node with tokens, roles, a sign-in, dashboards, owners, ingest and rec
   await claimFixedDirectory();
   const repository = temporaryDirectory();
   const remoteWrite = await startRemoteWrite();
-  const { node, provider } = await securedNode({
-    ...withRepository(repository),
-    export: { allowedLocations: [fixedDirectory] },
-  });
-  node.program = release.server;
+  const { node, provider } = await securedNode(
+    {
+      ...withRepository(repository),
+      export: { allowedLocations: [fixedDirectory] },
+    },
+    release,
+  );
   await node.start({ alerts: { remoteWriteUrl: remoteWrite.url } });
   const client = await release.client({ address: node.address, token: adminToken });
   const tokens = await grantAccess(node, client, provider);

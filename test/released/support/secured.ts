@@ -1,5 +1,5 @@
 /** A node with tokens and sign-in, and the definitions that the fixtures `secured-*` and the surface give it. */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
@@ -9,6 +9,7 @@ import { temporaryDirectory } from '../../integration/support/temporary-director
 import { TestProvider } from '../../services/access/sign-in/provider.js';
 import { consoleUrlAt } from '../../services/access/sign-in/support.js';
 import { tokensFileOf } from '../../support/secured-node.js';
+import { today, type Build } from './build.js';
 import { fixtureSettings, lineOf, recordsOf } from './contents.js';
 
 export interface RecordedSecured {
@@ -51,7 +52,16 @@ export function fileWith(text: string, name = 'shop.yaml'): string {
   return file;
 }
 
-export async function securedNode(settings: Settings): Promise<{ node: ServerHost; provider: TestProvider }> {
+/** The provider gives a refresh token only with these settings, but release 0.4.0 refuses `parameters`. */
+function refreshSettings(build: Build): Settings {
+  const isKnown = readFileSync(build.path('docs/reference/configuration.md'), 'utf8').includes('`oidc.parameters`');
+  return isKnown ? { scopes: 'openid email profile offline_access', parameters: { prompt: 'consent' } } : {};
+}
+
+export async function securedNode(
+  settings: Settings,
+  build: Build = today,
+): Promise<{ node: ServerHost; provider: TestProvider }> {
   const port = await freeDevPorts();
   const consoleUrls = [consoleUrlAt(port)];
   const provider = await TestProvider.start(consoleUrls);
@@ -60,9 +70,17 @@ export async function securedNode(settings: Settings): Promise<{ node: ServerHos
   const secured = {
     api: { enabled: true },
     security: { tokensFile: fileWith(tokens, 'tokens.json'), auditReads: true },
-    oidc: { issuer: provider.issuer, clientId: 'logboom', clientSecretFile: provider.secretFile, consoleUrls },
+    oidc: {
+      issuer: provider.issuer,
+      clientId: 'logboom',
+      clientSecretFile: provider.secretFile,
+      consoleUrls,
+      ...refreshSettings(build),
+    },
   };
-  return { node: await ServerHost.make({ ...fixtureSettings, ...secured, ...settings }, { port }), provider };
+  const node = await ServerHost.make({ ...fixtureSettings, ...secured, ...settings }, { port });
+  node.program = build.server;
+  return { node, provider };
 }
 
 /** Posts JSON to the HTTP API as the administrator. The request must succeed. */

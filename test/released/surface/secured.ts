@@ -30,14 +30,16 @@ import { healthFacts } from './routes.js';
 /** The command line of one build against a node of another, or of the same. */
 export async function securedFacts(commandLine: Build, server: Build): Promise<string[]> {
   const repository = temporaryDirectory();
-  const { node, provider } = await securedNode({
-    ...withRepository(repository),
-    stateStore: { flushAgeMs: 100 },
-    partitions: 1,
-    sealing: { segmentBatches: 4, intervalMs: 50 },
-    alerts: { remoteWriteUrl: (await startRemoteWrite()).url },
-  });
-  node.program = server.server;
+  const { node, provider } = await securedNode(
+    {
+      ...withRepository(repository),
+      stateStore: { flushAgeMs: 100 },
+      partitions: 1,
+      sealing: { segmentBatches: 4, intervalMs: 50 },
+      alerts: { remoteWriteUrl: (await startRemoteWrite()).url },
+    },
+    server,
+  );
   await node.start();
   const client = await commandLine.client({ address: node.address, token: adminToken });
   const env = { LOGBOOM_ADDRESS: node.address, LOGBOOM_TOKEN: adminToken };
@@ -55,6 +57,7 @@ export async function securedFacts(commandLine: Build, server: Build): Promise<s
   await useSetup(session);
   const shown = [...(await auditFacts(client)), ...(await healthFacts('node', node.port + 1))];
   await node.process.kill();
+  expect(node.process.log).not.toContain('the provider gave no refresh token');
   return [...session.facts, ...person.facts, ...tools, ...shown];
 }
 
