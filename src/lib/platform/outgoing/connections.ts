@@ -37,7 +37,8 @@ export class Connections {
   #newAgent(isTls: boolean, proxy: HttpProxy | undefined): http.Agent {
     if (proxy === undefined) return new (isTls ? https : http).Agent(this.#options);
     const { origin, headers } = proxy;
-    // The library puts the whole URL into a request that is already written only when it opens a connection.
+    // A relay gets no keep-alive. A proxy needs the whole URL in the request line, and the library can rewrite a line
+    // that is already buffered only while it opens a new connection.
     return isTls ? new Tunnel(origin, { ...this.#options, headers }) : new Relay(origin, { headers });
   }
 }
