@@ -85,12 +85,14 @@ describe('a silence', () => {
     expect(heard(pager)).toEqual(['x firing', 'x resolved', 'y firing']);
   });
 
-  test('releases more alerts than fit into one change', async () => {
-    const { world, pager } = await start(...'abcde');
-    world.table.changeBytesMax = 64 * 1024;
+  test('releases more alerts than could be marked one a second between two resends', async () => {
+    const apps = Array.from({ length: 70 }, (_, index) => `app${index}`);
+    const { world, pager } = await start(...apps);
+    world.table.changeBytesMax = 32 * 1024;
     await world.silence('M', 1);
     await world.pass(6);
-    expect(heard(pager).sort()).toEqual([...'aabbccddee'].map((app) => `${app} firing`));
+    expect(world.table.state.entries.silences.size).toBe(0);
+    expect(heard(pager).sort()).toEqual([...apps, ...apps].map((app) => `${app} firing`).sort());
   });
 
   test('outlasts a change of the query, and goes with its rule', async () => {
@@ -118,6 +120,36 @@ describe('a silence', () => {
   });
 });
 
+describe('a resolution under a leader that does not know its receiver', () => {
+  async function resolveWithoutPager(): ReturnType<typeof start> {
+    const started = await start('x');
+    started.world.unknownReceiver = 'pager';
+    await started.world.failOver(0);
+    await started.show();
+    expect([heard(started.pager), await started.world.alerts()]).toEqual([['x firing'], []]);
+    return started;
+  }
+
+  test('is sent by the next leader', async () => {
+    const { world, pager } = await resolveWithoutPager();
+    world.unknownReceiver = '';
+    await world.failOver(0);
+    await world.pass(3);
+    expect([heard(pager), world.table.state.entries.alerts.size]).toEqual([['x firing', 'x resolved'], 0]);
+  });
+
+  test('is given up after an hour', async () => {
+    const { world } = await resolveWithoutPager();
+    const isKept = (): boolean => [...world.table.state.entries.alerts.values()].some(({ trouble }) => !trouble);
+    await world.failOver(3500);
+    await world.pass(3);
+    expect(isKept()).toBe(true);
+    await world.failOver(100);
+    await world.pass(3);
+    expect(isKept()).toBe(false);
+  });
+});
+
 describe('the label receiver', () => {
   const ruleOf = (alert: string, receiver?: string) => ({ alert, expr, labels: receiver ? { receiver } : {} });
 
@@ -142,6 +174,33 @@ describe('the label receiver', () => {
     await world.pass(25);
     expect(heard(pager)).toEqual(['x firing', 'x resolved']);
     expect(world.table.state.entries.alerts.size).toBe(1);
+  });
+
+  test.each(['chat', undefined])('may change from %s, and the new receiver gets only the new alerts', async (old) => {
+    const world = new AlertWorld([old ?? 'default', 'pager']);
+    const [former, pager] = world.named as [TestReceiver, TestReceiver];
+    former.refuses = () => true;
+    world.append('t', 'line');
+    await world.apply([ruleOf('M', old)]);
+    for (const app of ['past', 'x']) {
+      world.seriesAt = () => [{ app }];
+      await world.pass(12);
+    }
+    await world.apply([ruleOf('M', 'pager')]);
+    await world.pass(25);
+    expect(heard(pager)).toEqual(['x firing']);
+    expect(pager.taken[0]!.labels['receiver']).toBe('pager');
+  });
+
+  test('may gain a name, and the receiver that stays keeps its backlog', async () => {
+    const { world, pager, show } = await start();
+    pager.refuses = () => true;
+    await show('x');
+    await show();
+    await world.apply([ruleOf('M', 'pager, chat')]);
+    pager.refuses = () => false;
+    await world.pass(45);
+    expect(heard(pager)).toEqual(['x firing', 'x resolved']);
   });
 
   test('is an ordinary label without named receivers', async () => {

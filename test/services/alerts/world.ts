@@ -104,6 +104,8 @@ export class AlertWorld {
   readableFromSeq = 0;
   mayRead: (author: string, topic: string) => boolean = () => true;
   author = '';
+  /** The next leader's configuration lacks this receiver. */
+  unknownReceiver = '';
   readonly evaluatedMs: number[] = [];
   scans = 0;
   featureLevel = fourthFeatureLevel;
@@ -238,7 +240,8 @@ export class AlertWorld {
   }
 
   #lead(): AlertEngine {
-    const term = new AlertEngine(this.#parts);
+    const receivers = this.#parts.receivers.filter(({ name }) => name !== this.unknownReceiver);
+    const term = new AlertEngine({ ...this.#parts, receivers });
     void term.run();
     return term;
   }

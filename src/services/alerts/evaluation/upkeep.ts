@@ -11,7 +11,7 @@ import {
 } from '../state/entries.js';
 import { isLossRecent, raiseTrouble, troubleOf } from '../state/log-step.js';
 import { rulesOf, type Rule } from '../state/rule.js';
-import { alertsUnder, isAbout, isOver, owedTo } from '../state/silences.js';
+import { alertsUnder, isAbout, isAwaited, isOver } from '../state/silences.js';
 import type { RuleHealthTracker } from './health.js';
 import { alertsPerChange, change, nowMsOf, type TermParts } from './parts.js';
 
@@ -44,7 +44,8 @@ export async function reportFailures(
 export async function sweepAlerts(parts: TermParts, entries: AlertEntries): Promise<void> {
   const all = [...entries.alerts.values()];
   const resolved = all.filter((alert) => !isActive(alert));
-  const waiting = resolved.filter((alert) => parts.receivers.some((receiver) => owedTo(receiver, entries, alert)));
+  const nowMs = nowMsOf(parts);
+  const waiting = resolved.filter((alert) => isAwaited(parts.receivers, entries, alert, nowMs));
   const excess = Math.max(0, waiting.length - alertLimits.alerts);
   const dropped = new Set(excess === 0 ? [] : waiting.toSorted((a, b) => a.serial - b.serial).slice(0, excess));
   const kept = new Set(waiting.filter((alert) => !dropped.has(alert)));
@@ -79,18 +80,25 @@ export async function sweepSilences(parts: TermParts, entries: AlertEntries): Pr
       return hasRule || alertsUnder(state, silence).length > 0 ? undefined : silence;
     };
     if (dueIn(entries) === undefined) continue;
-    await change(parts, (draft) => {
-      const silence = dueIn(draft.entries);
-      if (silence === undefined) return;
-      const told = alertsUnder(draft.entries, silence).filter(
-        (alert) => isActive(alert) && Object.values(alert.taken).includes('firing'),
-      );
-      for (const alert of told.slice(0, alertsPerChange(parts))) {
-        const taken = Object.fromEntries(Object.keys(alert.taken).map((name): [string, Taken] => [name, 'stale']));
-        draft.update(draft.entries.ruleOf(alert) as Rule, { ...alert, taken });
-      }
-      if (told.length <= alertsPerChange(parts)) draft.set(key, undefined);
-    });
+    // A resend to Alertmanager undoes that receiver's mark, so marking until none is left might never end.
+    const marked = new Set<string>();
+    for (let hasMore = true; hasMore;) {
+      const told = await change(parts, (draft) => {
+        const silence = dueIn(draft.entries);
+        if (silence === undefined) return [];
+        const left = alertsUnder(draft.entries, silence).filter(
+          (alert) => isActive(alert) && Object.values(alert.taken).includes('firing') && !marked.has(keys.alert(alert)),
+        );
+        for (const alert of left.slice(0, alertsPerChange(parts))) {
+          const taken = Object.fromEntries(Object.keys(alert.taken).map((name): [string, Taken] => [name, 'stale']));
+          draft.update(draft.entries.ruleOf(alert) as Rule, { ...alert, taken });
+        }
+        if (left.length <= alertsPerChange(parts)) draft.set(key, undefined);
+        return left;
+      });
+      for (const alert of told.slice(0, alertsPerChange(parts))) marked.add(keys.alert(alert));
+      hasMore = told.length > alertsPerChange(parts);
+    }
   }
 }
 

@@ -4,7 +4,7 @@ import { fixedLabels } from '../common/labels.js';
 import { isActive, keys, stateOf } from './entries.js';
 import type { AlertEntries, AlertsState, RuleState, StateChange, StoredAlert, AlertTableValue } from './entries.js';
 import { readsChanges, type Rule } from './rule.js';
-import { owedTo, type Addressee } from './silences.js';
+import { isAwaited, type Addressee } from './silences.js';
 
 /** The limit on entries that wait for the change topic. Beyond it, further changes are not recorded. */
 const changesMax = 10_000;
@@ -142,7 +142,7 @@ export class AlertDraft {
   #put(rule: Rule, alert: StoredAlert): void {
     const before = this.#alertsOf(rule.id).get(keys.alert(alert));
     if (before === undefined || stateOf(before) !== stateOf(alert)) this.#record(rule, alert, stateOf(alert));
-    const isDone = !isActive(alert) && !this.#receivers.some((receiver) => owedTo(receiver, this.entries, alert, rule));
+    const isDone = !isActive(alert) && !isAwaited(this.#receivers, this.entries, alert, this.nowMs, rule);
     this.#store(alert, isDone ? undefined : alert);
   }
 
