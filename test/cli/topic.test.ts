@@ -45,6 +45,7 @@ test('whatever creates a topic that keeps its records for ever says so, unless t
   }
   for (const [at, flag] of ['--retention-age=0', '--retention-age=36h', '--keep-all=on'].entries())
     expect(await errorsOf(`topic create kept-${4 + at} ${flag}`), flag).toBe('');
+  expect(await errorsOf('topic create kept-7 --retention-bytes=0')).toMatch(/^kept-7 keeps its records for ever/);
   expect((await run(['topic', 'list', 'kept-'])).text).toMatch(/^kept-4 .* for ever\nkept-5 .* 36h$/m);
 });
 

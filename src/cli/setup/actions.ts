@@ -122,7 +122,9 @@ function warningsOf({ machines: { length }, options }: Plan): string[] {
   if (length === 1)
     warnings.push('a single node has no failover, and a lost disk loses what is newer than its snapshots');
   if (!options.alertmanager && !options.webhook)
-    warnings.push('without --alertmanager or --webhook, alerts show in the console and notify nobody');
+    warnings.push(
+      'alerts show in the console and notify nobody, unless you give --alertmanager or --webhook, or set alerts.receivers',
+    );
   return warnings;
 }
 

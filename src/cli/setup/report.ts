@@ -73,6 +73,10 @@ export const admitCommand = ({ id }: Machine): string => `logboom cluster add ${
 
 function preparations({ options, nodes }: Plan): Step[] {
   const { repository, inPlace, credentialsFile } = options;
+  if (inPlace && credentialsFile !== undefined)
+    return [
+      step(`Export the variables of ${credentialsFile} in this shell, because only systemd reads credentials.env.`),
+    ];
   if (inPlace) return isBucket(repository) ? [step("Export the bucket's credentials in this shell.")] : [];
   const ports = (...listeners: readonly (keyof typeof portOffsets)[]): string =>
     [...new Set(nodes.flatMap(({ port }) => listeners.map((name) => port + portOffsets[name])))].join(', ');

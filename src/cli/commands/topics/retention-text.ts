@@ -1,5 +1,5 @@
 /** Describes a topic's retention in a few words. */
-import { leavesRetentionOpen, type TopicSettings } from '../../../lib/base/topic-settings.js';
+import type { TopicSettings } from '../../../lib/base/topic-settings.js';
 import { formatDurationMs } from '../../../lib/base/units.js';
 import { formatBytes } from '../../common/format.js';
 
@@ -16,7 +16,8 @@ export function retentionNotes(
   asked: TopicSettings,
 ): string[] {
   const { name, created, keepAll, retentionAgeMs, retentionBytes } = info;
-  if (!created || keepAll || !leavesRetentionOpen(asked)) return [];
+  // Somebody who asks for no limit on the size has not yet asked for no limit at all.
+  if (!created || keepAll || asked.retentionAgeMs !== undefined || asked.retentionBytes) return [];
   const update = `logboom topic update ${name}`;
   return retentionAgeMs || retentionBytes
     ? [`${name} has the server's default retention of ${retentionText(info)}; \`${update}\` changes it`]

@@ -20,6 +20,8 @@ const smallerLimits = new Map<unknown, number>(
 );
 /** A longer link would be cut with its text. */
 const linkLengthMax = 2000;
+/** This allows no template, and none of the signs that mention somebody. */
+const plainLink = /^https?:\/\/[\w.:/?#%&=+,~-]+$/;
 
 /** The server or the operator makes these, so they are printed as they are. */
 const ownVariables = ['$link', '$externalURL', '$id', '$startsAt', '$secret'] as const;
@@ -29,6 +31,8 @@ type Values = Readonly<Record<(typeof variables)[number], TemplateValue>>;
 
 interface Filling {
   readonly values: Values;
+  /** The links that the rule's author has written out, such as a runbook's. No log line can reach them. */
+  readonly links: readonly string[];
   readonly bytesMax: number;
   /** What the templates have given so far. */
   readonly texts: string[];
@@ -59,8 +63,9 @@ export function compileBody(body: unknown, refuse: (place: string, problem: stri
   const whole = compile(body, 'body', textBytesMax);
   return (notification, globals, secret) => {
     const values = valuesOf(notification, globals, secret);
+    const links = Object.values(notification.writtenAnnotations).filter((text) => plainLink.test(text));
     for (let bytesMax = textBytesMax; ; bytesMax >>= 1) {
-      const filled = whole({ values, bytesMax, texts: [] });
+      const filled = whole({ values, links, bytesMax, texts: [] });
       if (bytesMax < 100 || Buffer.byteLength(JSON.stringify(filled)) <= bodyBytesMax) return filled;
     }
   };
@@ -88,8 +93,8 @@ function compileText(source: string, placeBytesMax: number, refuse: (problem: st
     },
   });
   if (typeof fill === 'string') return refuse(fill);
-  return ({ values, bytesMax, texts }) => {
-    own = ownVariables.map((name) => values[name]);
+  return ({ values, links, bytesMax, texts }) => {
+    own = [...ownVariables.map((name) => values[name]), ...links];
     let text: string;
     try {
       const slots = variables.map((name) => values[name]);

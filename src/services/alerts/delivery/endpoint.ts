@@ -23,9 +23,12 @@ export interface EndpointOptions {
   readonly timeoutMs: number;
 }
 
+/** Slack's reasons have this form, as in `channel_is_archived`. Any other answer may repeat a secret or a log line. */
+const reasonCode = /^[a-z]{1,20}(_[a-z]{1,20}){1,5}$/;
+
 export class StatusError extends Error {
   readonly status: number;
-  /** The start of the response's body, which must not be shown. Only remote write reads it. */
+  /** The start of the response's body, which must not be shown. Only remote write and named receivers read it. */
   readonly answer: string;
 
   constructor(status: number, advice: string, answer: string) {
@@ -83,7 +86,8 @@ export class Endpoint {
       const response = await responded;
       status = response.statusCode ?? 0;
       if (status >= 200 && status < 300) return response.headers['content-type'] ?? '';
-      if (kind === 'remoteWrite') answer = String((await response[Symbol.asyncIterator]().next()).value ?? '');
+      if (kind === 'remoteWrite' || this.#options.named !== undefined)
+        answer = String((await response[Symbol.asyncIterator]().next()).value ?? '');
     } catch (error) {
       signal.throwIfAborted();
       if (error instanceof ProxyError) throw error;
@@ -93,7 +97,8 @@ export class Endpoint {
       clearTimeout(timer);
       request.destroy();
     }
-    throw new StatusError(status, this.#adviceFor(status) + throughProxy(url), answer);
+    const reason = reasonCode.test(answer) ? `its reason is ${answer}; ` : '';
+    throw new StatusError(status, reason + this.#adviceFor(status) + throughProxy(url), answer);
   }
 
   async #authorization(): Promise<{ authorization?: string }> {

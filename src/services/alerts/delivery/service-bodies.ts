@@ -60,7 +60,12 @@ const pagerdutySource =
   '{{ if match `^[\\w.-]+$` $labels.host }}{{ raw $labels.host }}' +
   '{{ else }}{{ $labels.host | trim | default "logboom" }}{{ end }}';
 
-/** An event of the Events API v2, which refuses any other severity. */
+/** PagerDuty refuses any other severity. */
+const pagerdutySeverity =
+  '{{ $given := toLower $labels.severity }}' +
+  '{{ if eq $given "critical" "warning" "info" }}{{ $given }}{{ else }}error{{ end }}';
+
+/** An event of the Events API v2. */
 const pagerduty = {
   routing_key: '{{ $secret }}',
   event_action: '{{ if eq $status "firing" }}trigger{{ else }}resolve{{ end }}',
@@ -70,7 +75,7 @@ const pagerduty = {
   payload: {
     summary: '{{ $labels.alertname }}{{ with $annotations.summary }}: {{ . }}{{ end }}',
     source: pagerdutySource,
-    severity: '{{ if eq $labels.severity "critical" "warning" "info" }}{{ $labels.severity }}{{ else }}error{{ end }}',
+    severity: pagerdutySeverity,
     timestamp: '{{ $startsAt }}',
     custom_details: {
       lines: '{{ $lines }}',

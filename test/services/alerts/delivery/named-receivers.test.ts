@@ -134,6 +134,31 @@ test('PagerDuty gets the key of the trigger with the resolution, even after an e
   expect(await send({ fingerprint: 'bb' })).not.toMatchObject({ dedup_key: fired.dedup_key });
 });
 
+test('a link arrives whole if the rule has it as fixed text, and not if a line has made it', async () => {
+  const { send } = await fromManual('default');
+  const annotations = { runbook: 'https://wiki.example/run_book', found: 'https://evil.test/a_b', call: '<!here>' };
+  const writtenAnnotations = { ...annotations, found: 'https://{{ $labels.host }}/a_b' };
+  const shown = textsOf(await send({ annotations, writtenAnnotations })).join();
+  expect(Object.values(annotations).filter((each) => shown.includes(each))).toEqual([annotations.runbook]);
+});
+
+test("PagerDuty's severity is taken in any letter case", async () => {
+  const { send } = await fromManual('pager');
+  const severityOf = async (labels: Record<string, string>): Promise<unknown> =>
+    ((await send({ labels: { alertname: 'Panic', ...labels } })) as { payload: { severity: string } }).payload.severity;
+  expect(await severityOf({ severity: 'Critical' })).toBe('critical');
+  expect(await severityOf({ severity: 'page' })).toBe('error');
+  expect(await severityOf({})).toBe('error');
+});
+
+test("a refusal shows Slack's reason, but no other answer", async () => {
+  const { send, mock } = await fromManual('default');
+  mock.answer = () => 410;
+  await expect(send()).rejects.toThrow(/^it answered 410 Gone; check the path/);
+  mock.text = 'channel_is_archived';
+  await expect(send()).rejects.toThrow('it answered 410 Gone; its reason is channel_is_archived; ');
+});
+
 test('$id differs between clusters, but not with the external labels', async () => {
   const { url, posts } = await startWebhook();
   for (const others of [{}, { externalLabels: { cluster: 'us' } }, { clusterId: 'two' }])

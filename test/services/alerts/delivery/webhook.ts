@@ -21,6 +21,8 @@ export interface Webhook {
   headers: http.IncomingHttpHeaders;
   /** The status for a request; undefined leaves it unanswered. */
   answer: (posted: Posted) => number | undefined;
+  /** The body of the response, instead of one that repeats the path. */
+  text?: string;
 }
 
 export async function startWebhook(tls?: IssuedCertificate): Promise<Webhook> {
@@ -30,7 +32,8 @@ export async function startWebhook(tls?: IssuedCertificate): Promise<Webhook> {
       webhook.posts.push(posted);
       webhook.headers = request.headers;
       const status = webhook.answer(posted);
-      if (status !== undefined) response.writeHead(status, { location: '/moved' }).end(`about ${request.url}`);
+      if (status !== undefined)
+        response.writeHead(status, { location: '/moved' }).end(webhook.text ?? `about ${request.url}`);
     };
     json(request).then(keep, () => response.destroy());
   };
