@@ -65,6 +65,7 @@ async function bundle(root, outfile, format, zstd) {
     platform: 'node',
     format,
     target: 'node20.15',
+    minifySyntax: true,
     define: { embeddedZstd: JSON.stringify(zstd), 'import.meta.url': '""' },
     plugins: format === 'esm' ? [withoutUnused, importedBuiltins] : [withoutUnused],
     metafile: true,

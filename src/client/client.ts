@@ -25,7 +25,7 @@ import { ClientError } from './common/errors.js';
 import { readContext, readPage, readPages } from './read/reader.js';
 import type { ContextOptions, ContextRecords, Page, ReaderSetup, ReadOptions, ReadPageOptions } from './read/reader.js';
 import { ShardWarning } from './read/shard-warning.js';
-import { keyOf, positionOf } from './wire/input.js';
+import { hasKey, keyOf, positionOf, wrongType } from './wire/input.js';
 import type { LogRecord } from './wire/records.js';
 import { abortError, defaultRetry, expectListeners } from './common/retry.js';
 import type { RetryOptions } from './common/retry.js';
@@ -185,10 +185,12 @@ export class LogboomClient {
   readonly #consumers = new Set<Consumer>();
   readonly #snapshotting = new Set<Promise<void>>();
   #isClosing = false;
+  #hasWarnedOfKey = false;
   #limitsAskedAtMs: number | undefined;
 
   /** @param ports the clock, connections and compression; the simulator passes its own */
   constructor(options: ClientOptions = {}, ports = nodePorts) {
+    if (typeof options !== 'object') throw wrongType('options', 'an object', options, 'use { address }');
     const addresses = (options.addresses ?? (options.address ?? defaultAddress).split(','))
       .map((address) => address.trim())
       .filter((address) => address !== '');
@@ -257,6 +259,10 @@ export class LogboomClient {
     records: readonly RecordInput[],
     options: AppendBatchOptions = {},
   ): Promise<AppendBatchResult> {
+    if (!this.#hasWarnedOfKey && Array.isArray(records) && records.some(hasKey)) {
+      this.#hasWarnedOfKey = true;
+      this.#warn(`append() ignores keys, and sends all records to the stream ${stream}: use topicAppender()`);
+    }
     const codec = options.codec === undefined ? this.#codec : codecOf(options.codec);
     const takesLabels = async (bounds: CallOptions): Promise<boolean> =>
       (await this.#limits(bounds)).labels !== undefined;

@@ -14,6 +14,8 @@ const smallFlags = [
   '--disk-low-water-mark-bytes=0',
 ];
 
+const nameOfFlag = (flag: string): string => flag.replace(/=.*/s, '');
+
 /** One node of a test's cluster. It keeps its ports and its data from one run to the next. */
 export class TestNode {
   /** Nodes are numbered from 1. */
@@ -32,7 +34,9 @@ export class TestNode {
     this.apiUrl = `http://127.0.0.1:${port + 3}`;
     this.#readyUrl = `http://127.0.0.1:${port + 1}/readyz`;
     const own = [`--node-id=${id}`, `--port=${port}`, `--data-dir=${path.join(directory, `node-${id}`)}`];
-    this.#flags = [...smallFlags, '--api-enabled=true', '--log-format=text', ...flags, ...own];
+    const given = new Set(flags.map(nameOfFlag));
+    const defaults = [...smallFlags, '--api-enabled=true', '--log-format=text'];
+    this.#flags = [...defaults.filter((flag) => !given.has(nameOfFlag(flag))), ...flags, ...own];
   }
 
   /** The end of the log of the latest run. */

@@ -96,6 +96,15 @@ test('it is one package of under 15 MB, without native code or an install script
   expect(readFileSync(path.join(modules, 'logboom-client/LICENSES.txt'), 'utf8')).toMatch(/@cloudpss.*@grpc/s);
 });
 
+test.each(['index.mjs', 'index.cjs'])(
+  "%s resolves no package at run time, which webpack's build would fail on",
+  (file) => {
+    expect(readFileSync(path.join(project, 'node_modules/logboom-client', file), 'utf8')).not.toMatch(
+      /\.resolve\([`"']@/,
+    );
+  },
+);
+
 test("import and require give the same classes, and all that 'logboom' exports", async () => {
   const script = `import('logboom-client').then((imported) => console.log(JSON.stringify(
     Object.keys(imported).filter((name) => imported[name] === require('logboom-client')[name]))))`;

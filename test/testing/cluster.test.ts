@@ -9,7 +9,7 @@ import { eventually } from '../support/patience.js';
 test("a node takes a few MB, ignores the developer's settings, comes back with its data, and leaves nothing", async () => {
   vi.stubEnv('LOGBOOM_CONFIG', 'missing.yaml');
   onTestFinished(() => void vi.unstubAllEnvs());
-  const cluster = await startCluster();
+  const cluster = await startCluster({ flags: ['--partitions=3'] });
   onTestFinished(() => cluster.stop());
   const { client, directory } = cluster;
   const answer = await fetch(`${cluster.nodes[0]!.apiUrl}/v1/topics/web/records`, { method: 'POST', body: 'a line' });
@@ -27,7 +27,7 @@ test("a node takes a few MB, ignores the developer's settings, comes back with i
 });
 
 test('a start that fails says why', async () => {
-  await expect(startCluster({ flags: ['--partitions=many'] })).rejects.toThrow(/has exited.*partitions/s);
+  await expect(startCluster({ flags: ['--partitions=many'] })).rejects.toThrow(/has exited.*partitions.*many/s);
   await expect(startCluster({ nodes: 0 })).rejects.toThrow('nodes must be');
 });
 

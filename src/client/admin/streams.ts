@@ -1,3 +1,4 @@
+import { inspect } from 'node:util';
 import { LogboomError } from '../../lib/base/errors.js';
 import { shardIndexOf } from '../../lib/base/shards.js';
 import {
@@ -181,7 +182,7 @@ export class Streams {
     options: CallOptions & { readonly expectedEpoch?: number | undefined } = {},
   ): Promise<StreamInfo> {
     if (!Number.isSafeInteger(seq) || seq < 0)
-      throw new RangeError(`seq must be a whole number of at least 0, not ${JSON.stringify(seq)}`);
+      throw new RangeError(`seq must be a whole number of at least 0, not ${inspect(seq)}`);
     // Without an epoch, a retry could reach a new stream of this name.
     const expectedEpoch = options.expectedEpoch ?? (await this.get(name, bounds(options))).epoch;
     const value = { name, deleteBeforeSeq: seq, expectedEpoch };

@@ -56,7 +56,8 @@ function required<Export>(found: Export | undefined): Export {
 
 /** An expression that loads a build in a worker made from text, which has no location to resolve the package from. */
 export function loaderSource(build: ZstdBuild): string {
-  if (embedded !== undefined) return embedded;
+  // The package's build can decide this condition and drop the rest, whose path webpack would try to resolve.
+  if (typeof embeddedZstd !== 'undefined') return embedded as string;
   const url = pathToFileURL(createRequire(import.meta.url).resolve(`@cloudpss/zstd/${build}`));
   return `import(${JSON.stringify(url)}).then((zstd) => zstd._NapiBindings ?? zstd)`;
 }

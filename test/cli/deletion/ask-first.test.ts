@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
+import { snapshotStreamOf } from '../../../src/client/state/snapshot-store.js';
 import { Cluster } from '../../../src/client/admin/cluster.js';
 import { Erasures } from '../../../src/client/admin/erasures.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
@@ -76,6 +77,14 @@ test('delete-records needs one shard, keeps batches whole, and says how to get t
   expect(text).toBe('deleted 3 records of cut#1, which now begins at seq 3\n');
   expect(errors).toMatch(/never split[^]*logboom topic recover cut --before/);
   expect((await served.client.topics.get('cut')).shards.map(({ firstSeq }) => firstSeq)).toEqual([0, 3]);
+});
+
+test('delete-records says before its question that a replicated state needs the records', async () => {
+  await fill('kv');
+  const errorsOf = async (): Promise<string> => (await typed('stream delete-records kv --before-seq 2', 'n')).errors;
+  expect(await errorsOf()).not.toContain('replicated state');
+  await served.client.streams.create(snapshotStreamOf('kv', 'v1'));
+  expect(await errorsOf()).toMatch(/kv holds a replicated state[^]*Delete up to 2/);
 });
 
 test('a topic that keeps every record refuses a retention without a question, and the status says that it only grows', async () => {

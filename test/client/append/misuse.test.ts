@@ -41,7 +41,22 @@ const wrongRecords: readonly (readonly [record: unknown, message: string])[] = [
   [{ value: 'x', labels: new Map([['a', 'b']]) }, 'labels must be a plain object, not a Map'],
 ];
 
+test('a single batch warns once that it ignores keys', async () => {
+  const warn = vi.fn();
+  const client = new LogboomClient({ address: served.client.address, logger: { ...noLogger, warn } });
+  onTestFinished(() => client.close());
+  await client.topics.create('keys');
+  await client.append('keys', ['a', { value: 'b' }]);
+  expect(warn).not.toHaveBeenCalled();
+  for (const key of ['c', 'd']) await client.append('keys', [{ key, value: key } as never]);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('use topicAppender()')]]);
+});
+
 describe('a wrong type', () => {
+  test('is refused as the options of a client, which would otherwise take the default address', () => {
+    expect(() => new LogboomClient(served.client.address as never)).toThrow('not a string: use { address }');
+  });
+
   test.each(['appender', 'topicAppender'] as const)(
     'is refused by name by %s, and costs no neighbour',
     async (kind) => {
