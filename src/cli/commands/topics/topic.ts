@@ -134,8 +134,9 @@ const createHelp = `
 exists, the command succeeds only if its shards and retention are the same.
 
 Without --retention-age and --retention-bytes, a server with
-newTopics.retentionForAll applies its default, and any other keeps the records
-for ever. --retention-age 0 keeps them for ever on both.
+newTopics.retentionForAll applies its default, or accepts the retention of an
+existing topic. Any other server keeps the records for ever, as both do with
+--retention-age 0.
 
 History beyond --local-age or --local-bytes leaves the disks, and is read from
 the snapshot repository, which then has its only copy. They default to the

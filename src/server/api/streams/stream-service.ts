@@ -26,6 +26,7 @@ import {
   forkSeqOf,
   getProducer,
   historyReader,
+  isSameConfig,
   protectionError,
   requireEpoch,
   requireStream,
@@ -38,6 +39,7 @@ import {
   mapSettings,
   numericSettingNames,
   pickSettings,
+  retentionNames,
   streamSettingNames,
   topicSettings,
 } from '../../../lib/base/topic-settings.js';
@@ -93,9 +95,16 @@ export class StreamMethods {
     admission.requireDiskSpace();
     const { name, config = { retentionAgeMs: 0, retentionBytes: 0 }, fencingToken, ifNotExists } = request;
     const epoch = nextIdentity(environment.random);
-    const command = createStreamCommand({ name, config, fencingToken, ifNotExists }, epoch, limits);
-    const { stream, created } = await this.#create(name, command);
+    // The default may have changed since the stream was created, so it matches any retention. The state machine cannot tell that.
+    const comparesHere = request.defaultRetention === true && !ifNotExists;
+    const creation = { name, config, fencingToken, ifNotExists: ifNotExists || comparesHere };
+    const { stream, created } = await this.#create(name, createStreamCommand(creation, epoch, limits));
     if (stream.sharding?.isDeleting === true) throw beingDeleted(stream);
+    const wanted = { ...config, ...pickSettings(stream.config, retentionNames) };
+    if (comparesHere && !(isSameConfig(stream.config, wanted) && stream.fencingToken === fencingToken)) {
+      const message = `Stream ${JSON.stringify(name)} exists with another configuration or fencing token.`;
+      throw new LogboomError('STREAM_ALREADY_EXISTS', message, { facts: { stream_epoch: stream.epoch } });
+    }
     return { stream: this.messageOf(stream), created };
   }
 

@@ -38,13 +38,14 @@ export class NewTopics {
 
   /**
    * A limit of 0 looks like a missing one on the wire, and released clients send it to mean "for ever". So a request with a
-   * configuration gets the default only if it asks for it.
+   * configuration gets the default only if it asks for it. In the result, `defaultRetention` says whether the server has chosen.
    */
   withDefaultRetention<Request extends Creation>(request: Request): Request {
     const { name, config, defaultRetention = config === undefined } = request;
-    if (!defaultRetention || retentionNames.some((limit) => config?.[limit])) return request;
+    const isChosen = !defaultRetention || retentionNames.some((limit) => config?.[limit]);
+    if (isChosen || !this.#settings.retentionForAll) return { ...request, defaultRetention: false };
     const limits = defaultRetentionOf(this.#settings, name, config);
-    return { ...request, config: { ...configMessage({}), ...config, ...limits } };
+    return { ...request, config: { ...configMessage({}), ...config, ...limits }, defaultRetention };
   }
 
   /** @throws LogboomError STREAM_NOT_FOUND when the topic is missing and the caller may not create it */

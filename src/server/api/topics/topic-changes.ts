@@ -9,7 +9,7 @@
  */
 import { isLogboomError, LogboomError, outcomeUnknown } from '../../../lib/base/errors.js';
 import { shardName, topicShardsMax } from '../../../lib/base/shards.js';
-import { pickSettings, topicSettingNames } from '../../../lib/base/topic-settings.js';
+import { pickSettings, retentionNames, topicSettingNames } from '../../../lib/base/topic-settings.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
 import { isSameConfig, requireEpoch, validateTopicName } from '../../../core/streams/index.js';
 import type { ConfigChange, Sharding, StreamView } from '../../../core/streams/index.js';
@@ -55,7 +55,8 @@ export class TopicChanges {
       }
       const { shardCount, plannedShards } = first.sharding ?? shardingOfOne(first.epoch);
       // The default may have changed since the topic was created, so a limit that is not named matches any.
-      const hasConfig = isSameConfig(first.config, withLimitsOf(config, first.config));
+      const retention = pickSettings(request.defaultRetention ? first.config : config, retentionNames);
+      const hasConfig = isSameConfig(first.config, withLimitsOf({ ...config, ...retention }, first.config));
       const isSame = (plannedShards === shards || shardCount === shards) && hasConfig;
       if (!isSame && !ifNotExists) {
         throw new LogboomError(

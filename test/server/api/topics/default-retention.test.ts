@@ -1,7 +1,7 @@
 /** `newTopics.retentionForAll`, through each way of creating a topic. */
 import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../../../src/client/index.js';
-import { createTopics } from '../../../../src/services/protocols/kafka/cluster/messages.js';
+import { createTopics, describeConfigs, incrementalAlterConfigs } from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { runHere } from '../../../cli/command-runner.js';
 import { callsOf } from '../../../services/groups/support.js';
 import { startKafkaNode } from '../../../services/protocols/kafka/support/kafka-node.js';
@@ -58,6 +58,32 @@ test.each([
   }
 
   expect(await client.topics.create('t0', { shards: 2, indexDisabled: true })).toMatchObject({ created: false });
+  const again = (creation: Promise<{ created: boolean; retentionAgeMs: number }>): Promise<unknown> =>
+    creation.then(({ created, retentionAgeMs }) => [created, retentionAgeMs], ({ reason }: { reason: string }) => reason);
+  await client.topics.create('older', { retentionAgeMs: 0 });
+  await client.topics.create('weekly', { retentionAgeMs: 168 * hourMs });
+  for (const kind of [client.topics, client.streams]) {
+    expect(await again(kind.create('older'))).toEqual([false, 0]);
+    expect(await again(kind.create('weekly'))).toEqual(isForAll ? [false, 168 * hourMs] : 'STREAM_ALREADY_EXISTS');
+    expect(await again(kind.create('weekly', { retentionAgeMs: 0 }))).toBe('STREAM_ALREADY_EXISTS');
+    expect(await again(kind.create('older', { indexDisabled: true }))).toBe('STREAM_ALREADY_EXISTS');
+  }
+  expect(await again(client.streams.create('older', { fencingToken: 'other' }))).toBe('STREAM_ALREADY_EXISTS');
+
+  const weekly = { resourceType: 2, resourceName: 'weekly' };
+  const deletion = { name: 'retention.ms', value: null, configOperation: 1 };
+  await kafka.call(incrementalAlterConfigs, { resources: [{ ...weekly, configs: [deletion] }] });
+  const { results } = await kafka.call(describeConfigs, {
+    resources: [
+      { ...weekly, configurationKeys: ['retention.ms'] },
+      { resourceType: 4, resourceName: '1', configurationKeys: ['log.retention.ms'] },
+    ],
+  });
+  expect(results).toMatchObject([
+    { configs: [{ value: '-1', configSource: isForAll ? 1 : 5 }] },
+    { configs: [{ value: '-1' }] },
+  ]);
+
   expect(await client.topics.create('logboom.losses')).toMatchObject({ retentionAgeMs: 0 });
   const note = isForAll ? "has the server's default retention of 1h, 1000 B per shard" : 'keeps its records for ever';
   expect((await command('topic create told')).errors).toContain(note);

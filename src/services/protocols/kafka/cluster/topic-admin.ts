@@ -106,7 +106,7 @@ async function create(
     topicId: topicIdOf(name),
     numPartitions: shards,
     replicationFactor: replicas,
-    configs: configsOf(parts.configuration, replicas, answer?.topic?.config ?? { ...defaults, ...config }),
+    configs: configsOf(parts.configuration, name, replicas, answer?.topic?.config ?? { ...defaults, ...config }),
   };
 }
 

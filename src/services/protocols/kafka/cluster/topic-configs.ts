@@ -8,6 +8,7 @@ import {
   topicSettings,
 } from '../../../../lib/base/topic-settings.js';
 import type { LocalLimitSettings, TopicSettings, TopicSettingsWith } from '../../../../lib/base/topic-settings.js';
+import { defaultRetentionOf } from '../../../../server/api/topics/new-topics.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { changeForPolicy, itemsOf, policyName, policyOf } from './cleanup-policy.js';
 import { asRetention, noLimits, shownLimit, switched, switchName } from './tier-configs.js';
@@ -163,9 +164,10 @@ function messageBytesMax({ recordBytes, batchBytes }: Configuration['limits']): 
 }
 
 /** No config is marked read-only, because tools send back the configs that they received, and that is accepted. */
-export function configsOf({ limits }: Configuration, replicas: number, settings: KafkaSettings = {}): ConfigEntry[] {
+export function configsOf({ limits, newTopics }: Configuration, topic: string, replicas: number, settings: KafkaSettings = {}): ConfigEntry[] {
+  const defaults = defaultRetentionOf(newTopics, topic, settings);
   const variable = [
-    ...kafkaSettingNames.map((name) => settingEntry(name, settings)),
+    ...kafkaSettingNames.map((name) => settingEntry(name, settings, defaults)),
     entry('max.message.bytes', messageBytesMax(limits), sources.default),
     // A batch is acknowledged when a majority has it, whatever a client has set.
     entry('min.insync.replicas', Math.floor(replicas / 2) + 1, sources.default),
@@ -175,10 +177,11 @@ export function configsOf({ limits }: Configuration, replicas: number, settings:
   return [policy, ...[...fixed].map(([name, value]) => entry(name, value, sources.default)), ...variable];
 }
 
-function settingEntry(name: KafkaSettingName, settings: KafkaSettings): ConfigEntry {
+/** Where a new topic would get a limit, having none is an override. A tool that copies only overrides would lose records otherwise. */
+function settingEntry(name: KafkaSettingName, settings: KafkaSettings, defaults: KafkaSettings): ConfigEntry {
   const { kafkaConfig } = topicSettings[name];
   const [limit, unlimited] = isLocalLimit(name) ? [shownLimit(settings, name), asRetention] : [settings[name], -1];
-  return limit ? entry(kafkaConfig, limit, sources.topic) : entry(kafkaConfig, unlimited, sources.default);
+  return entry(kafkaConfig, limit || unlimited, limit || defaults[name] ? sources.topic : sources.default);
 }
 
 /** Returns the node settings that affect a Kafka client, under Kafka's names. */
@@ -189,8 +192,9 @@ export function brokerConfigsOf({ limits, newTopics, snapshots }: Configuration)
     'log.cleanup.policy': 'delete',
     'log.local.retention.bytes': newTopics.localBytes || asRetention,
     'log.local.retention.ms': newTopics.localAgeMs || asRetention,
-    'log.retention.bytes': (newTopics.retentionForAll && newTopics.retentionBytes) || -1,
-    'log.retention.ms': (newTopics.retentionForAll && newTopics.retentionAgeMs) || -1,
+    // A topic has these when its own config is deleted. The default of new topics is written into them as their own.
+    'log.retention.bytes': -1,
+    'log.retention.ms': -1,
     'message.max.bytes': messageBytesMax(limits),
     'num.partitions': newTopics.shards,
     'remote.log.storage.system.enable': snapshots.repository !== '',
