@@ -10,7 +10,8 @@ import { useBrowser, useNode } from './support.js';
 
 function writeTokens(directory: string, names: readonly string[]): string {
   const file = path.join(directory, 'tokens.json');
-  const tokens = names.map((name) => ({ name, sha256: digestOf(name).toString('hex'), cluster: ['admin'] }));
+  const rights = { grants: [{ streams: '*', rights: ['read'] }], cluster: ['admin'] };
+  const tokens = names.map((name) => ({ name, sha256: digestOf(name).toString('hex'), ...rights }));
   writeFileSync(file, JSON.stringify({ version: 1, tokens }));
   return file;
 }

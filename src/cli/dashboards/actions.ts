@@ -1,8 +1,8 @@
 /** Implements the subcommands of `logboom dashboard`. */
 import { stringify } from 'yaml';
-import type { LogboomClient, ViewChange } from '../../client/index.js';
+import type { LogboomClient, ViewChange, ViewStatus } from '../../client/index.js';
 import { LogboomError } from '../../lib/base/errors.js';
-import { describeView, writtenView } from '../../services/dashboards/written.js';
+import { describeView, writtenView, type ViewName } from '../../services/dashboards/written.js';
 import { printEscaped } from '../alerts/views.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { escapeControls, escapeQuotedControls, formatTable, formatTime } from '../common/format.js';
@@ -31,17 +31,26 @@ export const apply: Action = async ({ views }, context, files, { force, dryRun =
     await printChange(context, change, dryRun);
 };
 
-export const print: Action = async ({ views }, context, names, { search }) => {
+/** Without names, all views are chosen. */
+async function chosenViews(
+  { views }: LogboomClient,
+  { signal }: CommandContext,
+  names: readonly string[],
+  search = false,
+): Promise<ViewName[]> {
+  return names.length > 0
+    ? [...new Set(names)].map((name) => ({ kind: search ? 'search' : 'dashboard', name }))
+    : (await views.list({ signal })).map(({ view }) => view).filter(({ kind }) => !search || kind === 'search');
+}
+
+export const print: Action = async (client, context, names, { search }) => {
   const { signal } = context;
-  const chosen =
-    names.length > 0
-      ? [...new Set(names)].map((name) => ({ kind: search ? 'search' : 'dashboard', name }))
-      : (await views.list({ signal })).map(({ view }) => view).filter(({ kind }) => !search || kind === 'search');
+  const chosen = await chosenViews(client, context, names, search);
   if (chosen.length === 0) throw new LogboomError('VIEW_NOT_FOUND', 'there is nothing to export');
   const file: { dashboards?: object[]; searches?: object[] } = {};
   const skipped: string[] = [];
   for (const { kind, name } of chosen) {
-    const { view } = await views.get(kind, name, { signal });
+    const { view } = await client.views.get(kind, name, { signal });
     if (view.panels.some(({ hidden }) => hidden)) skipped.push(describeView(view));
     else (file[kind === 'search' ? 'searches' : 'dashboards'] ??= []).push(writtenView(view));
   }
@@ -55,14 +64,16 @@ export const print: Action = async ({ views }, context, names, { search }) => {
     );
 };
 
-export const history: Action = async ({ views }, context, [name = ''], { search }) => {
-  const found = await views.history(search ? 'search' : 'dashboard', name, { signal: context.signal });
-  const rows = found.map(({ view: { version, panels }, changedBy, changedUnixMs }) => {
+export const history: Action = async (client, context, names, { search }) => {
+  const found: ViewStatus[] = [];
+  for (const { kind, name } of await chosenViews(client, context, names, search))
+    found.push(...(await client.views.history(kind, name, { signal: context.signal })));
+  const rows = found.map(({ view: { name, version, panels }, changedBy, changedUnixMs }) => {
     const titles = panels.map(({ hidden, title, query }) => (hidden ? '(hidden)' : title || query));
-    return [version, formatTime(changedUnixMs), changedBy || '-', titles.join(', ')].map(escapeControls);
+    return [version, name, formatTime(changedUnixMs), changedBy || '-', titles.join(', ')].map(escapeControls);
   });
   if (context.format === 'json') for (const status of found) await printEscaped(context, status, []);
-  else await context.output.write(formatTable(['VERSION', 'SAVED', 'BY', 'PANELS'], rows, context.columns));
+  else await context.output.write(formatTable(['VERSION', 'NAME', 'SAVED', 'BY', 'PANELS'], rows, context.columns));
 };
 
 export const rollback: Action = async ({ views }, context, [name = '', version = ''], { search }) => {

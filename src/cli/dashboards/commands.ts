@@ -61,9 +61,9 @@ export function addDashboardCommands(program: Command, io: CommandIo): void {
   const listingVersions = parent
     .command('history')
     .description('list the versions of a dashboard or a saved search, newest first')
-    .argument('<name>', 'as `logboom dashboard list` shows it')
+    .argument('[name]', 'as `logboom dashboard list` shows it (default: all, and all saved searches)')
     .option('--search', 'a saved search, not a dashboard');
-  finish(listingVersions, 'history', examples('history Shop'));
+  finish(listingVersions, 'history', examples('history Shop', 'history -o json | grep TEXT'));
 
   const rollingBack = parent
     .command('rollback')

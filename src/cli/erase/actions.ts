@@ -37,7 +37,7 @@ const noMatchHint =
   'If the records were deleted or have expired, `logboom erase purge TOPIC` removes their bytes.';
 
 const viewsHint =
-  'An erasure does not change dashboards and saved searches. Check their queries with `logboom dashboard export`. Only deleting one removes its earlier versions.';
+  'An erasure does not change dashboards and saved searches. Look for the text in all their versions with `logboom dashboard history -o json`. Only deleting one removes its earlier versions.';
 
 const erasureWarning =
   'An erasure deletes the older snapshots of the partitions with matches or alerts. ' +

@@ -313,7 +313,7 @@ class TokenCaller implements Caller {
   readsAllOf(name: string): boolean {
     const isCovered = ({ streams, rights }: Rights['grants'][number]): boolean =>
       !rights.includes('read') || streams.every((pattern) => isGranted(this.entry, pattern, ['read']));
-    return name === this.name || (this.#holdersOf(name)?.some(({ grants }) => grants.every(isCovered)) ?? false);
+    return this.#holdersOf(name)?.some(({ grants }) => grants.every(isCovered)) ?? false;
   }
 
   /** Switches to the token's current entry. Returns an error if the call is no longer allowed. */

@@ -7,13 +7,18 @@ import type { Caller } from './authenticator.js';
 export interface Watched {
   /** The topics that it names exactly. */
   readonly topics: readonly string[];
-  /** It also watches the topics that match one of these, as in a grant, and that its author may read. */
-  readonly patterns?: readonly string[];
-  readonly author?: string;
+  /** It asks for the topics that match these, as in a grant. Only its author needs no right on them. */
+  readonly patterns?: readonly string[] | undefined;
+  /** Whether it may also watch whatever else its author may read. */
+  readonly isOpen?: boolean;
+  readonly author?: string | undefined;
 }
 
-export function mayWatch(caller: Caller, { topics, patterns = [], author = '' }: Watched): boolean {
+export function mayWatch(caller: Caller, { topics, patterns = [], isOpen = false, author = '' }: Watched): boolean {
   // A grant matches a pattern, whose stars it takes for letters, only if it matches every name that the pattern does.
   const mayRead = (name: string): boolean => caller.mayOn(name, ['read']);
-  return topics.every(mayRead) && (patterns.every(mayRead) || caller.readsAllOf?.(author) === true);
+  if (!topics.every(mayRead)) return false;
+  if (caller.name === author) return true;
+  // The author's rights do not stand in for a pattern, because an author who may read nothing would make it public.
+  return patterns.every(mayRead) && (!isOpen || mayRead('*') || caller.readsAllOf?.(author) === true);
 }

@@ -17,6 +17,7 @@ export function rightsOf(authenticator: Authenticator, author: string): (topic: 
         : `Token ${author}, which applied the rule, is withdrawn or has expired.`;
   throw new LogboomError(
     'TOKEN_INVALID',
-    `${problem} Apply the rule again with a token that may read its topics, or see \`logboom owner list\`.`,
+    `${problem} Give it to another with \`logboom owner change\`; see \`logboom owner list\`. ` +
+      'Or apply it again with a token that may read its topics, or * if it names no exact topic.',
   );
 }

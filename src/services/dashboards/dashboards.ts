@@ -1,15 +1,15 @@
 /** Stores dashboards and saved searches in `@dashboards`. See docs/read/dashboards.md. */
-import { LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { fifthFeatureLevel, fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
 import { systemStreams } from '../../lib/base/shards.js';
-import type { SavedView } from '../../lib/proto/generated/logboom/v1/dashboards.js';
+import type { SavedView, ViewChange } from '../../lib/proto/generated/logboom/v1/dashboards.js';
 import type { CallContext } from '../../server/api/common/context.js';
 import { requireAsListed, type OwnedItems } from '../../server/api/common/owned-items.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import type { NodeService, NodeServiceParts } from '../../server/api/node-service.js';
 import { SystemTable } from '../../server/api/streams/system-table.js';
 import { PanelTopics, type NameTopics } from './panel-topics.js';
-import { getEarlier, getView, listViews, ownedView, planApply, planDelete, type Viewer } from './table.js';
+import { getEarlier, getView, listViews, ownedView, planApply, planCopy, planDelete, type Viewer } from './table.js';
 import { currentViews, earlierOf, keyOf, type StoredView, type Views } from './versions.js';
 import { normalName, validView, viewLimits, type ViewName } from './written.js';
 
@@ -37,12 +37,21 @@ export class DashboardService implements NodeService<'DashboardService'> {
     const viewOf = ({ view }: StoredView): SavedView => view;
     this.owned = {
       stream: systemStreams.dashboards,
-      list: async (signal) => currentViews(await read(signal)).map(ownedView),
-      give: (item, owner, signal) =>
-        table.change(signal, ({ entries }) => {
-          const stored = requireAsListed(item, entries.get(item.key), ownedView);
+      list: async (signal) => {
+        const views = currentViews(await read(signal));
+        const topicsOf = await panelTopics.of(
+          views.flatMap(({ view }) => view.panels),
+          signal,
+        );
+        return views.map((stored) => ownedView(stored, topicsOf));
+      },
+      give: async (item, owner, signal) => {
+        const topicsOf = await panelTopics.of((await read(signal)).get(item.key)?.view.panels ?? [], signal);
+        await table.change(signal, ({ entries }) => {
+          const stored = requireAsListed(item, entries.get(item.key), (each) => ownedView(each, topicsOf));
           return { edits: new Map([[item.key, { ...stored, owner }]]), result: undefined };
-        }),
+        });
+      },
     };
     this.methods = {
       listViews: async (_, context) => {
@@ -75,9 +84,16 @@ export class DashboardService implements NodeService<'DashboardService'> {
         const viewer = await viewerOf(context, [...valid.views, ...replaced]);
         // A node of 0.4.0 would take an earlier version for a view.
         const keepsVersions = cluster.featureLevel() >= fifthFeatureLevel;
-        const changes = await table.change(signal, (state) =>
-          planApply(state, viewer, valid, { nowMs: Math.floor(clock.wallMs()), keepsVersions }),
-        );
+        const store = (): Promise<ViewChange[]> =>
+          table.change(signal, (state) =>
+            planApply(state, viewer, valid, { nowMs: Math.floor(clock.wallMs()), keepsVersions }),
+          );
+        const changes = await store().catch(async (error: unknown) => {
+          if (!keepsVersions || !isLogboomError(error, 'BATCH_TOO_LARGE')) throw error;
+          for (const view of valid.views)
+            await table.change(signal, ({ entries }) => ({ edits: planCopy(entries, view), result: undefined }));
+          return store();
+        });
         const made = changes.filter(({ change }) => !request.dryRun && change !== 'unchanged');
         await Promise.all(
           made.map(({ kind, name, change }) =>

@@ -1,12 +1,21 @@
 /** The pure functions that decide who sees and changes the entries of `@dashboards`. */
 import { LogboomError } from '../../lib/base/errors.js';
 import * as messages from '../../lib/proto/generated/logboom/v1/dashboards.js';
-import type { OwnedItem } from '../../server/api/common/owned-items.js';
+import { watchedByAll, type OwnedItem } from '../../server/api/common/owned-items.js';
 import type { TableEdits, TableState } from '../../server/api/streams/system-table.js';
 import type { Caller } from '../../server/auth/authenticator.js';
 import { mayWatch } from '../../server/auth/watching.js';
 import type { TopicsOfPanel } from './panel-topics.js';
-import { currentViews, earlierKeyOf, earlierOf, keepVersion, keyOf, type StoredView, type Views } from './versions.js';
+import {
+  copyOf,
+  currentViews,
+  earlierKeyOf,
+  earlierOf,
+  keepVersion,
+  keyOf,
+  type StoredView,
+  type Views,
+} from './versions.js';
 import { describeView, requireKind, viewLimits, type ViewName } from './written.js';
 
 export interface Viewer {
@@ -20,12 +29,20 @@ const isAdmin = (caller: Caller): boolean => caller.mayOnCluster(['admin']);
 const owns = (caller: Caller, { owner }: StoredView): boolean => isAdmin(caller) || caller.name === owner;
 const isReader = (caller: Caller): boolean => isAdmin(caller) || caller.mayReadSome === true;
 
-/**
- * A panel that names no topic watches only what its viewer may read. Whoever saved a version saw all of its panels, and so
- * counts as their author.
- */
-const seesPanel = ({ caller, topicsOf }: Viewer, { changedBy }: StoredView, panel: messages.Panel): boolean =>
-  isReader(caller) && mayWatch(caller, { ...topicsOf(panel), author: changedBy });
+const searchOf = ({ topic, query, where }: messages.Panel): string => JSON.stringify([topic, query, where]);
+
+/** A panel keeps its author until its search changes. The result is undefined if the view has no such panel. */
+function authorOf({ view, authors, changedBy }: StoredView, panel: messages.Panel): string | undefined {
+  const index = view.panels.findIndex((each) => each === panel || searchOf(each) === searchOf(panel));
+  return index < 0 ? undefined : (authors?.[index] ?? changedBy);
+}
+
+/** A panel that names no topic watches only what its viewer may read. */
+function seesPanel({ caller, topicsOf }: Viewer, stored: StoredView, panel: messages.Panel): boolean {
+  const { topics, patterns } = topicsOf(panel);
+  const author = patterns.length > 0 ? authorOf(stored, panel) : undefined;
+  return isReader(caller) && mayWatch(caller, { topics, patterns, author });
+}
 
 const seesAll = (viewer: Viewer, stored: StoredView): boolean =>
   stored.view.panels.every((panel) => seesPanel(viewer, stored, panel));
@@ -38,7 +55,7 @@ const sees = (viewer: Viewer, stored: StoredView): boolean => owns(viewer.caller
 /** A change also reaches the view's authors, for whom a panel without a topic watches all that they may read. */
 function missingRight(viewer: Viewer, stored: StoredView): string | undefined {
   if (!seesAll(viewer, stored)) return 'it searches a topic that the token may not read';
-  const readsAllOf = (author: string): boolean => mayWatch(viewer.caller, { topics: [], patterns: ['*'], author });
+  const readsAllOf = (author: string): boolean => mayWatch(viewer.caller, { topics: [], isOpen: true, author });
   const isOpen = stored.view.panels.some((panel) => viewer.topicsOf(panel).isOpen);
   if (!isOpen || readsAllOf(stored.owner) || readsAllOf(stored.changedBy)) return undefined;
   return 'it searches all topics, and the token may not read all that its owner may';
@@ -90,13 +107,12 @@ function find(views: Views, viewer: Viewer, name: ViewName): StoredView {
   throw new LogboomError('VIEW_NOT_FOUND', `there is no ${describeView(name)}${visible}`);
 }
 
-export const ownedView = ({ view, owner }: StoredView): OwnedItem => ({
+export const ownedView = ({ view, owner }: StoredView, topicsOf: TopicsOfPanel): OwnedItem => ({
   kind: view.kind,
   key: keyOf(view),
   name: view.name,
   owner,
-  topics: [],
-  isOpen: false,
+  ...watchedByAll(view.panels.map(topicsOf)),
 });
 
 export function listViews(views: Views, viewer: Viewer): messages.ViewStatus[] {
@@ -129,7 +145,15 @@ export function planDelete(views: Views, viewer: Viewer, request: messages.Delet
   const obstacle = obstacleToDelete(viewer, stored);
   if (obstacle !== undefined) throw denied(viewer.caller, 'delete', request, obstacle);
   if (request.version !== '' && request.version !== stored.view.version) throw conflict(stored.view, stored);
-  return new Map([keyOf(request), ...earlierOf(views, stored).map(earlierKeyOf)].map((key) => [key, undefined]));
+  // `planCopy` may have copied the present version for a change that then failed.
+  const keys = [keyOf(request), ...[stored, ...earlierOf(views, stored)].map(earlierKeyOf)];
+  return new Map(keys.filter((key) => views.has(key)).map((key) => [key, undefined]));
+}
+
+/** Stores the version that `view` will replace ahead of that change, so that the two need not fit into one append. */
+export function planCopy(views: Views, view: messages.SavedView): TableEdits<StoredView> {
+  const stored = views.get(keyOf(view));
+  return stored === undefined || contentOf(stored.view) === contentOf(view) ? new Map() : copyOf(views, stored);
 }
 
 /** The request's views must come from `validView`. */
@@ -162,7 +186,11 @@ export function planApply(
       changedBy,
       changedUnixMs: nowMs,
       fromFile: request.fromFile,
-      ...(stored !== undefined && keepsVersions && { earlier: keepVersion(entries, stored, edits) }),
+      ...(stored !== undefined &&
+        keepsVersions && {
+          authors: view.panels.map((panel) => authorOf(stored, panel) ?? changedBy),
+          earlier: keepVersion(entries, stored, edits),
+        }),
     });
     return { kind, name, change: stored === undefined ? 'created' : 'updated', warnings: warningsOf(viewer, view) };
   });

@@ -8,6 +8,8 @@ export interface StoredView {
   readonly changedBy: string;
   readonly changedUnixMs: number;
   readonly fromFile: boolean;
+  /** Who wrote the search of each panel, in the order of the panels. Without it, that is `changedBy`. */
+  readonly authors?: readonly string[] | undefined;
   /** The versions that are kept, newest first. Each is an entry of its own, so that a change does not write them all again. */
   readonly earlier?: readonly string[] | undefined;
 }
@@ -23,11 +25,16 @@ export const currentViews = (views: Views): StoredView[] =>
 export const earlierOf = (views: Views, { view, earlier = [] }: StoredView): StoredView[] =>
   earlier.flatMap((version) => views.get(`@${version}/${keyOf(view)}`) ?? []);
 
+/** Returns the edit that stores a view as an earlier version, unless that is done. */
+export function copyOf(views: Views, stored: StoredView): Map<string, StoredView> {
+  const key = earlierKeyOf(stored);
+  return new Map(views.has(key) ? [] : [[key, { ...stored, earlier: undefined }]]);
+}
+
 /** Adds the edits that make `replaced` an earlier version and drop the oldest, and returns the versions that are then kept. */
 export function keepVersion(views: Views, replaced: StoredView, edits: Map<string, StoredView | undefined>): string[] {
-  const newest = { ...replaced, earlier: undefined };
-  const kept = [newest, ...earlierOf(views, replaced)];
-  edits.set(earlierKeyOf(newest), newest);
+  const kept = [replaced, ...earlierOf(views, replaced)];
+  for (const [key, copy] of copyOf(views, replaced)) edits.set(key, copy);
   // Otherwise anyone who may change the view could save it until the owner's work is gone.
   const ofOwner = kept.find(({ changedBy }) => changedBy === replaced.owner);
   let bytes = kept.reduce((sum, each) => sum + bytesOf(each), 0);

@@ -11,7 +11,7 @@ export const viewLimits = {
   panels: 24,
   nameLength: 100,
   descriptionLength: 500,
-  /** A view of this size fits an append whatever limits.batchBytes is. With the version that it replaces, it takes twice that. */
+  /** A view of this size fits an append whatever limits.batchBytes is. */
   viewBytes: 32 * 1024,
   versions: 20,
   /** All earlier versions of a view share this, because the leader keeps them in memory. */

@@ -24,6 +24,7 @@ const itemSchema = z.object({
   name: z.string(),
   owner: z.string(),
   topics: z.array(z.string()).readonly(),
+  patterns: z.array(z.string()).readonly().optional(),
   isOpen: z.boolean(),
 });
 const changeSchema = z.object({ item: itemSchema, to: z.string(), by: z.string() });
@@ -47,11 +48,18 @@ const namedMax = 3;
 const invalid = (field: string, message: string): LogboomError =>
   new LogboomError('INVALID_ARGUMENT', message, { facts: { field } });
 
+const watchedBy = ({ topics, patterns, isOpen, owner }: OwnedItem): Watched => ({
+  topics,
+  patterns,
+  isOpen,
+  author: owner,
+});
+
 export class OwnerService implements NodeService<'OwnerService'> {
   readonly methods: ServiceMethods<'OwnerService'> = {
     listOwned: async (_, { signal, caller }) => ({
       items: (await this.#list(signal))
-        .filter(({ item }) => mayWatch(caller, this.#watchedBy(item)))
+        .filter(({ item }) => mayWatch(caller, watchedBy(item)))
         .map(({ item }) => this.#shown(item)),
     }),
     changeOwner: async (...call) => ({ items: await this.#change(...call) }),
@@ -120,15 +128,6 @@ export class OwnerService implements NodeService<'OwnerService'> {
     return { kind, name, owner, ownerLeft: needsOwner && this.#authenticator.readRightsOf?.(owner) === undefined };
   }
 
-  /** Rules that name no topic read nothing once their owner has left, so an administrator of a few topics may adopt them. */
-  #watchedBy(item: OwnedItem): Watched {
-    return {
-      topics: item.topics,
-      patterns: item.isOpen && !this.#shown(item).ownerLeft ? ['*'] : [],
-      author: item.owner,
-    };
-  }
-
   async #change(
     { owner, newOwner, kind, name }: ChangeOwnerRequest,
     { caller, signal }: CallContext,
@@ -145,29 +144,30 @@ export class OwnerService implements NodeService<'OwnerService'> {
     const chosen = (await this.#list(signal)).filter(
       ({ item }) => item.owner === owner && item.kind === (kind || item.kind) && item.name === (name || item.name),
     );
-    for (const { item } of chosen) requireGivable(item, this.#watchedBy(item), caller, to, mayRead);
+    for (const { item } of chosen) requireGivable(item, caller, to, mayRead);
     for (const { item, source } of to === owner ? [] : chosen) await source.give({ item, to, by: caller.name }, signal);
     return chosen.map(({ item }) => ({ kind: item.kind, name: item.name, owner: to, ownerLeft: false }));
   }
 }
 
 /** The caller must be allowed all that the item will do. Otherwise it could write a rule, and have it read with another's rights. */
-function requireGivable(
-  item: OwnedItem,
-  watched: Watched,
-  caller: Caller,
-  to: string,
-  mayRead: (topic: string) => boolean,
-): void {
+function requireGivable(item: OwnedItem, caller: Caller, to: string, mayRead: (topic: string) => boolean): void {
   const what = `${item.kind} ${JSON.stringify(item.name)}`;
   for (const topic of item.topics) {
     caller.require({ on: 'stream', anyOf: ['read'] }, topic);
     if (item.kind === 'export') caller.require({ on: 'stream', anyOf: ['admin'] }, topic);
-    if (!mayRead(topic)) throw invalid('new_owner', `${to} cannot own the ${what} without the read right on ${topic}`);
+    // A view reads for its viewer, so its owner needs no right.
+    const isView = item.kind === 'dashboard' || item.kind === 'search';
+    if (!isView && !mayRead(topic))
+      throw invalid('new_owner', `${to} cannot own the ${what} without the read right on ${topic}`);
   }
   // Only a pattern that matches every topic matches `*`.
-  if (!item.isOpen || (to === caller.name && mayWatch(caller, watched)) || caller.mayOn('*', ['read'])) return;
-  const message = `the ${what} read every topic that their owner may, so this change needs the read right on *`;
+  if (caller.mayOn('*', ['read']) || (mayWatch(caller, watchedBy(item)) && (!item.isOpen || to === caller.name)))
+    return;
+  // The caller may not be allowed to see the item's name.
+  const message =
+    `something of the kind ${item.kind} names no exact topic, so this change needs the read right on *; ` +
+    'to change the rest, choose it by its kind or name';
   throw new LogboomError('PERMISSION_DENIED', message, {
     facts: { token: caller.name ?? '', right: 'read', stream: '*' },
   });
@@ -187,7 +187,7 @@ function findingsOf(left: readonly OwnedItem[]): NamingFinding[] {
     });
     return {
       ...whole,
-      naming: { watched: items.slice(0, namedMax).map(({ topics }) => ({ topics })), unnamed: { what } },
+      naming: { watched: items.slice(0, namedMax).map(watchedBy), unnamed: { what } },
     };
   });
 }

@@ -426,7 +426,11 @@ function ownedView(panel: object, watches: Owned['watches'], kind = 'dashboard')
     // The second change leaves an earlier version with the same query.
     make: (call) => put(call, { ...panel, columns: ['a'] }).then(() => put(call, panel)),
     look: (call) => call('GetView', { ...name, withEarlier: true }),
-    changes: { overwrite: (call) => put(call, {}), delete: (call) => call('DeleteView', name) },
+    changes: {
+      overwrite: (call) => put(call, {}),
+      'take over': (call) => call('ChangeOwner', { owner: 'author', kind }),
+      delete: (call) => call('DeleteView', name),
+    },
   };
 }
 
@@ -510,6 +514,62 @@ test("seeing, changing or deleting another's rule, panel or export takes the rig
     JSON.stringify((await as(token)('Diagnose', {})).findings.find(({ code }) => code === 'EXPORT_PAUSED'));
   await expect.poll(() => pausedFor('one-topic')).toContain('secret');
   expect(await pausedFor('stranger')).not.toMatch(/secret|pay/);
+});
+
+test('a pattern is hidden whatever its author may read, but not from that author', async () => {
+  const reading = (token: string, streams: string): TestToken => ({
+    token,
+    grants: on(['read'], streams),
+    cluster: ['read', 'alerts'],
+  });
+  const staying = [
+    reading('shop', 'shop*'),
+    reading('pay', 'pay*'),
+    { ...reading('root', '*'), cluster: ['admin' as const] },
+  ];
+  const { node, setTokens } = await startSecuredNode(byName([...staying, { token: 'deploy', cluster: ['admin'] }]));
+  const as = (token: string): Call => callsOf(() => node.api, { authorization: `Bearer ${token}` });
+  const whoSees = async (look: Owned['look'], word = 'secret'): Promise<string[]> => {
+    const seen = staying.map(({ token }) =>
+      look(as(token)).then(
+        (answer) => (JSON.stringify(answer).includes(word) ? [token] : []),
+        () => [],
+      ),
+    );
+    return (await Promise.all(seen)).flat();
+  };
+  const rule = ownedRule('{topic=~"pay.*"} |= "secret"', 'pattern', 'secret');
+  for (const { title, make, look } of [
+    rule,
+    ownedView({ query: '{topic=~"pay.*"} |= "secret"' }, 'pattern'),
+    ownedView({ query: 'topic=pay secret' }, 'pattern', 'search'),
+  ]) {
+    await make(as('deploy'));
+    expect(await whoSees(look), title).toEqual(['pay', 'root']);
+  }
+
+  const view = { kind: 'dashboard', name: 'Shop' };
+  const own = { title: 'Mine', query: '{topic=~"shop-[ab]"} |= "own-words"' };
+  const put = (token: string, ...panels: object[]): Promise<unknown> =>
+    as(token)('ApplyViews', { views: [{ ...view, panels }], force: true });
+  const look: Owned['look'] = (call) => call('GetView', view);
+  await put('shop', own);
+  await put('root', { title: 'Added', query: '{topic=~"pay.*"} |= "secret"' }, { ...own, title: 'Renamed' });
+  expect([await whoSees(look, 'own-words'), await whoSees(look)]).toEqual([
+    ['shop', 'root'],
+    ['pay', 'root'],
+  ]);
+  await put('root', { ...own, title: 'Renamed' });
+  await put('shop', own);
+  await as('shop')('DeleteView', view);
+
+  await setTokens(byName(staying));
+  const ownerLeft: Owned['look'] = async (call) =>
+    (await call('Diagnose', {})).findings.filter(({ code }) => code === 'OWNER_LEFT');
+  await expect.poll(() => whoSees(ownerLeft)).toEqual(['root']);
+  await expect(rule.make(as('pay'))).rejects.toThrow('logboom owner change OLD pay');
+  await as('root')('ChangeOwner', { owner: 'deploy', newOwner: 'pay', kind: 'rules' });
+  await rule.make(as('pay'));
 });
 
 test('a refusal names token, right and stream', async () => {

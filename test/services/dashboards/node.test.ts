@@ -65,12 +65,26 @@ test("the manual's file is applied and exported, and does not undo a change made
     earlier: ['6h', '5m', '5m', '7d', '7d', '6h'].map((from) => ({ view: { from } })),
   });
 
+  await run('apply -', (await run('export')).replace('status>=500', 'status>=400'));
+  expect(await run('export')).not.toContain('status>=500');
+  expect(await run('history -o json')).toContain('status>=500');
+
   expect(await run('list')).toMatch(/^NAME +KIND .*\nShop +dashboard .*\nFailed requests +search /);
   await expect(run('delete --search Shop')).rejects.toThrow('VIEW_NOT_FOUND');
   expect(await run('delete Shop')).toBe('dashboard "Shop": deleted\n');
   expect(await http('GET', 'views')).toMatchObject({ views: [{ view: { name: 'Failed requests' } }] });
   await http('DELETE', 'view?kind=search&name=Failed+requests');
   expect(await run('list')).toBe('');
+});
+
+test('a view of the largest size is edited, and its version kept, when limits.batchBytes is small', async () => {
+  const { node } = await startTestNode({ flags: ['--limits-batch-bytes=4KiB', '--limits-record-bytes=1KiB'] });
+  const call = callsOf(() => node.api);
+  const name = { kind: 'dashboard', name: 'Large' };
+  const panels = ['a', 'b', 'c', 'd'].map((title) => ({ title, query: 'x'.repeat(7900) }));
+  for (const from of ['1h', '2h', '3h']) await call('ApplyViews', { views: [{ ...name, from, panels }], force: true });
+  const { status, earlier } = await call('GetView', { ...name, withEarlier: true });
+  expect([status, ...earlier].map((each) => each?.view?.from)).toEqual(['3h', '2h', '1h']);
 });
 
 test('nothing is stored below feature level 4', async () => {

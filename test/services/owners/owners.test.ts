@@ -66,17 +66,18 @@ test('what an owner has left is listed and given to another, with its state, and
   await eventually(async () => expect((await statusesOf(ops))[1]?.lastError).toContain('logboom owner list'));
   await append(ops, 'web', ['late']);
 
-  for (const [caller, newOwner, problem] of [
-    ['app', 'ops', 'does not have the read right on stream web'],
+  for (const [caller, newOwner, problem, kind = ''] of [
+    ['app', 'ops', 'does not have the read right on stream web', 'rules'],
     ['web', 'ops', 'needs the read right on *'],
+    ['web', 'web', 'needs the read right on *', 'rules'],
     ['ops', 'app', 'without the read right on web'],
     ['ops', 'old', 'new owner is unknown'],
     ['ops', '@alerts', 'new owner is unknown'],
   ] as const)
-    await expect(as(caller)('ChangeOwner', { owner: 'old', newOwner })).rejects.toThrow(problem);
+    await expect(as(caller)('ChangeOwner', { owner: 'old', newOwner, kind })).rejects.toThrow(problem);
   expect(await owners()).toEqual(left);
 
-  await as('web', 1)('ChangeOwner', { owner: 'old', kind: 'rules' });
+  await as('ops', 1)('ChangeOwner', { owner: 'old', newOwner: 'web', kind: 'rules' });
   await as('ops', 2)('ChangeOwner', { owner: 'old', name: 'lake' });
   const headers = { authorization: 'Bearer ops' };
   const given = await checkedFetch(`${nodes[0]!.node.addresses.api}/v1/owned`, {
@@ -105,7 +106,7 @@ test('what an owner has left is listed and given to another, with its state, and
     expect(events.map((line): unknown => JSON.parse(line))).toMatchObject([
       { action: 'apply-rules', token: 'old', namespace: 'ops', groups: [{ name: 'g', change: 'created' }] },
       { action: 'apply-view', token: 'old', ...view, change: 'created' },
-      { action: 'change-owner', token: 'web', name: 'ops/g', from: 'old', to: 'web', topics: ['web'] },
+      { action: 'change-owner', token: 'ops', name: 'ops/g', from: 'old', to: 'web', topics: ['web'] },
       { action: 'change-owner', token: 'ops', name: 'lake', to: 'ops' },
       { action: 'change-owner', token: 'ops', ...view, to: 'app' },
       { action: 'delete-view', token: 'ops', ...view },

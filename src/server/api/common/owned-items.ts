@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { SystemStream } from '../../../lib/base/shards.js';
+import type { Watched } from '../../auth/watching.js';
 
 export interface OwnedItem {
   readonly kind: string;
@@ -9,10 +10,21 @@ export interface OwnedItem {
   readonly key: string;
   readonly name: string;
   readonly owner: string;
-  /** The topics that it reads for its owner. A dashboard has none, because it reads for its viewer. */
+  /** The topics that it names exactly. */
   readonly topics: readonly string[];
+  /** As in `Watched`. It is absent if there are none, because a node of 0.4.0 passes an item back without it. */
+  readonly patterns?: readonly string[] | undefined;
   /** Whether it also reads whatever else its owner may read. */
   readonly isOpen: boolean;
+}
+
+export function watchedByAll(parts: readonly Watched[]): Pick<OwnedItem, 'topics' | 'patterns' | 'isOpen'> {
+  const patterns = [...new Set(parts.flatMap((part) => part.patterns ?? []))];
+  return {
+    topics: [...new Set(parts.flatMap(({ topics }) => topics))],
+    ...(patterns.length > 0 && { patterns }),
+    isOpen: parts.some(({ isOpen }) => isOpen),
+  };
 }
 
 /** The functions run on the leader of `stream`. */

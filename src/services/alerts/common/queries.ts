@@ -17,6 +17,8 @@ export interface RulePlan {
   readonly topics: readonly string[];
   /** Whether a selector names no topic, and so reads every topic that the author may read. */
   readonly isOpen: boolean;
+  /** What those selectors ask for by a regular expression or a filter, as in a grant. Releases up to 0.4.0 do not store it. */
+  readonly patterns?: readonly string[] | undefined;
   /** The log queries that are searched for samples. A log query is its own only leaf. */
   readonly leaves: readonly RuleLeaf[];
   /** The labels that the query itself adds to its series, so that no record has them. */

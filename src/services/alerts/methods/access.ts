@@ -2,11 +2,12 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
 import { mayWatch, type Watched } from '../../../server/auth/watching.js';
-import { rulesOf, type Rule, type StoredRuleGroup } from '../state/rule.js';
+import { patternsOf, rulesOf, type Rule, type StoredRuleGroup } from '../state/rule.js';
 
-export const watchedBy = ({ plan, author }: Rule): Watched => ({
+export const watchedBy = ({ plan, expr, author }: Rule): Watched => ({
   topics: plan.topics,
-  patterns: plan.isOpen ? ['*'] : [],
+  patterns: patternsOf(plan, expr),
+  isOpen: plan.isOpen,
   author,
 });
 
@@ -33,7 +34,8 @@ export function requireToChange(caller: Caller, stored: StoredRuleGroup, isNamed
   const what = `${isNamed ? `the group ${JSON.stringify(group.name)}` : 'every group'} of the namespace ${JSON.stringify(namespace)}`;
   const message =
     `token ${token} may not change or delete ${what}, because it may not read all topics that the stored rules watch. ` +
-    'A rule that names no topic watches all that its owner may read; if the owner has left, see `logboom owner list`. ' +
+    'A rule that names no exact topic watches all that its owner may read. If this token replaces one that is gone, ' +
+    `have an administrator who may read * run \`logboom owner change OLD ${token}\`; \`logboom owner list\` shows OLD. ` +
     'For rules of your own, choose another namespace.';
   throw new LogboomError('PERMISSION_DENIED', message, { facts: { token, right: 'read', namespace } });
 }

@@ -1,17 +1,25 @@
 /** A group of rules is owned by its author. With a new one it keeps its ids, and so its alerts and positions. */
 import { systemStreams } from '../../../lib/base/shards.js';
-import { requireAsListed, type OwnedItem, type OwnedItems } from '../../../server/api/common/owned-items.js';
+import {
+  requireAsListed,
+  watchedByAll,
+  type OwnedItem,
+  type OwnedItems,
+} from '../../../server/api/common/owned-items.js';
 import { keys, type AlertTable } from '../state/entries.js';
-import type { StoredRuleGroup } from '../state/rule.js';
+import { rulesOf, type StoredRuleGroup } from '../state/rule.js';
+import { watchedBy } from './access.js';
 
-const itemOf = ({ namespace, group, author, rules }: StoredRuleGroup): OwnedItem => ({
-  kind: 'rules',
-  key: keys.group(namespace, group.name),
-  name: `${namespace}/${group.name}`,
-  owner: author,
-  topics: [...new Set(rules.flatMap(({ plan }) => plan.topics))],
-  isOpen: rules.some(({ plan }) => plan.isOpen),
-});
+function itemOf(stored: StoredRuleGroup): OwnedItem {
+  const { namespace, group, author } = stored;
+  return {
+    kind: 'rules',
+    key: keys.group(namespace, group.name),
+    name: `${namespace}/${group.name}`,
+    owner: author,
+    ...watchedByAll(rulesOf(stored).map(watchedBy)),
+  };
+}
 
 export const ownedRuleGroups = (table: AlertTable): OwnedItems => ({
   stream: systemStreams.alerts,

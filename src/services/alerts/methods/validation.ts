@@ -89,8 +89,8 @@ export function unstoredRules(
   return rules.map((rule, index) => ({ rule, pitfalls: analyses[index]?.pitfalls ?? [], mayRead }));
 }
 
-function storedPart({ kind, topics, isOpen, leaves, madeLabels }: RuleAnalysis): RulePlan {
-  return { kind, topics, isOpen, leaves, madeLabels };
+function storedPart({ kind, topics, isOpen, patterns, leaves, madeLabels }: RuleAnalysis): RulePlan {
+  return { kind, topics, isOpen, ...(isOpen && patterns && { patterns }), leaves, madeLabels };
 }
 
 function requireSize(groups: readonly RuleGroup[]): void {

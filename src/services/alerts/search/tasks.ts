@@ -8,6 +8,7 @@ import type { LogQuery, MetricQuery } from '../../query/common/syntax.js';
 import { formatQuery } from '../../query/logql/format.js';
 import { leavesOf } from '../../query/logql/leaves.js';
 import { lineFiltersIn } from '../../query/pipeline/effects.js';
+import { namedByLogs } from '../../query/language/named-topics.js';
 import { fifthLevelSyntaxIn } from '../../query/language/new-syntax.js';
 import { errorLabel } from '../../query/pipeline/stage.js';
 import { planTask } from '../../query/scan/tasks.js';
@@ -44,6 +45,7 @@ function planOf(expr: string): RuleAnalysis {
     kind: query.type === 'log' ? 'log' : 'metric',
     topics: [...new Set(topics.filter((topic) => topic !== undefined))],
     isOpen: topics.includes(undefined),
+    patterns: namedByLogs(logs).patterns,
     leaves:
       query.type === 'log'
         ? [leafOf(query)]

@@ -8,7 +8,7 @@ import type { RulePlan } from '../common/queries.js';
 import type { AlertDraft } from './draft.js';
 import { keys, type AlertEntries } from './entries.js';
 import type { Starts } from './positions.js';
-import { rulesOf, type StoredRuleGroup, type StoredRule } from './rule.js';
+import { patternsOf, rulesOf, type Rule, type StoredRuleGroup, type StoredRule } from './rule.js';
 
 export interface PlannedGroup {
   readonly group: RuleGroup;
@@ -43,7 +43,11 @@ export function applyGroups(draft: AlertDraft, application: Application): GroupC
     const key = keys.group(namespace, group.name);
     const before = entries.groups.get(key);
     const { name } = group;
-    if (before?.author === author && isDeepStrictEqual(before.group, group)) return { name, change: 'unchanged' };
+    const isSame = before?.author === author && isDeepStrictEqual(before.group, group);
+    // Applying a group of 0.4.0 again stores its patterns, so that more readers may see it.
+    const hasPatterns = ({ plan, expr }: Rule, index: number): boolean =>
+      isDeepStrictEqual(patternsOf(plan, expr), patternsOf(plans[index] as RulePlan, expr));
+    if (isSame && rulesOf(before).every(hasPatterns)) return { name, change: 'unchanged' };
     const kept = continued(before, { group, plans });
     const rules = plans.map((plan, index): StoredRule => {
       const rule = kept[index] ?? { id: ++lastId, starts: plan.kind === 'log' ? firstId : undefined };

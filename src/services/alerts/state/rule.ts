@@ -74,6 +74,10 @@ export const alertsMaxOf = ({ limit }: Rule): number => Math.min(limit || Infini
  */
 export const readsChanges = ({ plan }: StoredRule): boolean => plan.topics.includes(alertTopic);
 
+/** The main thread parses no query, so a rule whose patterns are not stored may ask for any topic if it has that word. */
+export const patternsOf = ({ patterns, isOpen }: RulePlan, expr: string): readonly string[] =>
+  patterns ?? (isOpen && expr.includes('topic') ? ['*'] : []);
+
 /** Returns whether the rule covers the topic, regardless of its author's permissions. */
 export const reaches = ({ plan }: StoredRule, topic: string): boolean =>
   plan.topics.includes(topic) || (plan.isOpen && topic !== alertTopic);

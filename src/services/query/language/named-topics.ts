@@ -1,4 +1,4 @@
-/** Finds the topics that a search or a LogQL query names, for the permissions of panels. */
+/** Finds the topics that a search or a LogQL query names, for the permissions of panels and rules. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { topicLabel } from '../common/records.js';
 import type { LabelFilter, LogQuery, Matcher } from '../common/syntax.js';
@@ -18,17 +18,21 @@ export interface NamedTopics {
 export function namedTopicsOf(text: string): NamedTopics {
   try {
     const query = queryOf(compileText(text).query);
-    const all = (query.type === 'log' ? [query] : leavesOf(query).map(({ log }) => log)).map(namedByLog);
-    return {
-      topics: all.flatMap(({ topics }) => topics),
-      patterns: all.flatMap(({ patterns }) => patterns),
-      isOpen: all.some(({ isOpen }) => isOpen),
-    };
+    return namedByLogs(query.type === 'log' ? [query] : leavesOf(query).map(({ log }) => log));
   } catch (error) {
     if (!isLogboomError(error)) throw error;
     // A query with a mistake may have meant any topic.
     return { topics: [], patterns: ['*'], isOpen: false };
   }
+}
+
+export function namedByLogs(logs: readonly LogQuery[]): NamedTopics {
+  const all = logs.map(namedByLog);
+  return {
+    topics: all.flatMap(({ topics }) => topics),
+    patterns: all.flatMap(({ patterns }) => patterns),
+    isOpen: all.some(({ isOpen }) => isOpen),
+  };
 }
 
 /** `topic=~".+"` is how Loki's users write "all", so it names nothing. */

@@ -1,7 +1,11 @@
 /** `newTopics.retentionForAll`, through each way of creating a topic. */
 import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../../../src/client/index.js';
-import { createTopics, describeConfigs, incrementalAlterConfigs } from '../../../../src/services/protocols/kafka/cluster/messages.js';
+import {
+  createTopics,
+  describeConfigs,
+  incrementalAlterConfigs,
+} from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { runHere } from '../../../cli/command-runner.js';
 import { callsOf } from '../../../services/groups/support.js';
 import { startKafkaNode } from '../../../services/protocols/kafka/support/kafka-node.js';
@@ -59,14 +63,17 @@ test.each([
 
   expect(await client.topics.create('t0', { shards: 2, indexDisabled: true })).toMatchObject({ created: false });
   const again = (creation: Promise<{ created: boolean; retentionAgeMs: number }>): Promise<unknown> =>
-    creation.then(({ created, retentionAgeMs }) => [created, retentionAgeMs], ({ reason }: { reason: string }) => reason);
+    creation.then(
+      ({ created, retentionAgeMs }) => [created, retentionAgeMs],
+      ({ reason }: { reason: string }) => reason,
+    );
   await client.topics.create('older', { retentionAgeMs: 0 });
   await client.topics.create('weekly', { retentionAgeMs: 168 * hourMs });
   for (const kind of [client.topics, client.streams]) {
     expect(await again(kind.create('older'))).toEqual([false, 0]);
     expect(await again(kind.create('weekly'))).toEqual(isForAll ? [false, 168 * hourMs] : 'STREAM_ALREADY_EXISTS');
     expect(await again(kind.create('weekly', { retentionAgeMs: 0 }))).toBe('STREAM_ALREADY_EXISTS');
-    expect(await again(kind.create('older', { indexDisabled: true }))).toBe('STREAM_ALREADY_EXISTS');
+    expect(await again(kind.create('t0'))).toBe('STREAM_ALREADY_EXISTS');
   }
   expect(await again(client.streams.create('older', { fencingToken: 'other' }))).toBe('STREAM_ALREADY_EXISTS');
 

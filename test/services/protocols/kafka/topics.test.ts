@@ -93,7 +93,11 @@ test.each([
   [3, '2'],
   [5, '3'],
 ])('min.insync.replicas of %i replicas is their majority', (replicas, value) => {
-  const configs = configsOf({ limits: { batchBytes: 1, recordBytes: 1 }, newTopics: {} } as Configuration, 'web', replicas);
+  const configs = configsOf(
+    { limits: { batchBytes: 1, recordBytes: 1 }, newTopics: {} } as Configuration,
+    'web',
+    replicas,
+  );
   expect(configs).toContainEqual(expect.objectContaining({ name: 'min.insync.replicas', value }));
 });
 

@@ -164,7 +164,12 @@ function messageBytesMax({ recordBytes, batchBytes }: Configuration['limits']): 
 }
 
 /** No config is marked read-only, because tools send back the configs that they received, and that is accepted. */
-export function configsOf({ limits, newTopics }: Configuration, topic: string, replicas: number, settings: KafkaSettings = {}): ConfigEntry[] {
+export function configsOf(
+  { limits, newTopics }: Configuration,
+  topic: string,
+  replicas: number,
+  settings: KafkaSettings = {},
+): ConfigEntry[] {
   const defaults = defaultRetentionOf(newTopics, topic, settings);
   const variable = [
     ...kafkaSettingNames.map((name) => settingEntry(name, settings, defaults)),
