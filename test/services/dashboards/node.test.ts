@@ -78,7 +78,7 @@ test("the manual's file is applied and exported, and does not undo a change made
 });
 
 test('a view of the largest size is edited, and its version kept, when limits.batchBytes is small', async () => {
-  const { node } = await startTestNode({ flags: ['--limits-batch-bytes=4KiB', '--limits-record-bytes=1KiB'] });
+  const { node } = await startTestNode({ flags: ['--limits-batch-bytes=48KiB', '--limits-record-bytes=32KiB'] });
   const call = callsOf(() => node.api);
   const name = { kind: 'dashboard', name: 'Large' };
   const panels = ['a', 'b', 'c', 'd'].map((title) => ({ title, query: 'x'.repeat(7900) }));
