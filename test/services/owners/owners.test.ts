@@ -98,7 +98,7 @@ test('what an owner has left is listed and given to another, with its state, and
       '{topic="logboom.audit.reads"} |= `"web"` | json | line_format "{{.method}}"',
       headers,
     );
-    expect(new Set(methods)).toEqual(new Set(['CreateExport', 'ListAlerts', 'ListRuleGroups']));
+    expect(new Set(methods)).toEqual(new Set(['ChangeOwner', 'CreateExport', 'ListAlerts', 'ListRuleGroups']));
   });
   await ops('DeleteView', view);
   await eventually(async () => {
