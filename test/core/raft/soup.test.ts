@@ -8,6 +8,7 @@ import { growthMutants } from '../../../cluster-sim/mutants/growth-mutants.js';
 import { mergingMutants } from '../../../cluster-sim/mutants/merging-mutants.js';
 import { operatorMutants } from '../../../cluster-sim/mutants/operator-mutants.js';
 import { sealingMutants } from '../../../cluster-sim/mutants/sealing-mutants.js';
+import { stateMutants } from '../../../cluster-sim/mutants/state-mutants.js';
 import { sourceMutants, type SourceMutant } from '../../../cluster-sim/mutants/source-mutants.js';
 import { tieringMutants } from '../../../cluster-sim/mutants/tiering-mutants.js';
 import { importMutated } from '../../support/mutated.js';
@@ -116,6 +117,7 @@ describe('consensus under random schedules', () => {
           ...mergingMutants,
           ...operatorMutants,
           ...sealingMutants,
+          ...stateMutants,
           ...tieringMutants,
         }),
       ].toSorted(),
