@@ -49,7 +49,8 @@ export const onlyInSoak = [
   'services/{protocols/postgres/dialect,query/erasure/against-naive,query/in-repository,sql/limits,sql/segments}',
   'integration/node/full-disk-deletion',
   'integration/cluster/old-disks.long',
-  'console/{owners,pages}',
+  'console/{long-search,owners,pages,search-box}',
+  'server/restore/largest-cluster',
   'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',
 ];
 
@@ -94,7 +95,7 @@ export const slow = [
   'server/api/{local-api,streams/checkpoints,topics/{audit,default-retention,local-limits,topics},wire/wire}',
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',
   'server/restore/{after-restore,histories,lost-segments,sealed-history,tiered-history,verify-and-restore}',
-  'server/restore/{copied-repository,largest-cluster,survivors}',
+  'server/restore/{copied-repository,survivors}',
   'services/access/{cluster,node}',
   'services/alerts/{access,cluster,erased,node}',
   'services/dashboards/{cluster,node}',
