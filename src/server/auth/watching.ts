@@ -7,7 +7,7 @@ import type { Caller } from './authenticator.js';
 export interface Watched {
   /** The topics that it names exactly. */
   readonly topics: readonly string[];
-  /** It asks for the topics that match these, as in a grant. Only its author needs no right on them. */
+  /** The query names topics by these patterns, such as `shop-*`. Everyone but its author must be able to read all that they match. */
   readonly patterns?: readonly string[] | undefined;
   /** Whether it may also watch whatever else its author may read. */
   readonly isOpen?: boolean;

@@ -12,7 +12,10 @@ export interface OwnedItem {
   readonly owner: string;
   /** The topics that it names exactly. */
   readonly topics: readonly string[];
-  /** As in `Watched`. It is absent if there are none, because a node of 0.4.0 passes an item back without it. */
+  /**
+   * The item's query names topics by these patterns, such as `shop-*`. An empty list is left out, because a node of 0.4.0
+   * does not know the field, and returns the item without it.
+   */
   readonly patterns?: readonly string[] | undefined;
   /** Whether it also reads whatever else its owner may read. */
   readonly isOpen: boolean;
