@@ -50,7 +50,6 @@ export const onlyInSoak = [
   'integration/node/full-disk-deletion',
   'integration/cluster/old-disks.long',
   'console/{long-search,owners,pages,search-box}',
-  'server/restore/largest-cluster',
   'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',
 ];
 
@@ -95,7 +94,7 @@ export const slow = [
   'server/api/{local-api,streams/checkpoints,topics/{audit,default-retention,local-limits,topics},wire/wire}',
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',
   'server/restore/{after-restore,histories,lost-segments,sealed-history,tiered-history,verify-and-restore}',
-  'server/restore/{copied-repository,survivors}',
+  'server/restore/{copied-repository,largest-cluster,survivors}',
   'services/access/{cluster,node}',
   'services/alerts/{access,cluster,erased,node}',
   'services/dashboards/{cluster,node}',
