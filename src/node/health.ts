@@ -135,7 +135,7 @@ export class Health {
     // A new node cannot forward requests to a leader that has not reached it yet.
     if (this.#parts.clock.monotonicMs() < this.#awaitsContactUntilMs) {
       for (const partitionId of this.#parts.unreachedPartitions?.() ?? [])
-        reasons.push(`partition ${partitionId} has no leader: none has reached its new replica here`);
+        reasons.push(`partition ${partitionId} has no leader that has reached this new node yet`);
     }
     // A replica that has a leader shows that the cluster is there. A node without one, such as a drained node, has to ask.
     if (this.#phase === 'serving' && !hasReplica && this.#parts.isUnconfirmed?.() === true) {

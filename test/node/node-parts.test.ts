@@ -102,7 +102,7 @@ describe('health', () => {
 
   test('a new node is ready once the leaders have reached it, and later moves do not change that', () => {
     const { unreached, health } = joiningNode();
-    expect(health.readiness.reasons).toEqual(['partition 3 has no leader: none has reached its new replica here']);
+    expect(health.readiness.reasons).toEqual(['partition 3 has no leader that has reached this new node yet']);
     unreached.pop();
     health.check();
     unreached.push(4);

@@ -5,7 +5,7 @@
 import { messageFieldKey, usualLineNames, wrapperNames } from '../../lib/base/marks.js';
 import { fieldKey, indexOfByte, KnownKeys, type FieldKey } from '../../lib/parsers/common/fields.js';
 import { JsonError, JsonScanner } from '../../lib/parsers/common/json-scanner.js';
-import { LogfmtPairs, withoutEndPunctuation } from '../../lib/parsers/common/logfmt.js';
+import { LogfmtPairs, valuesOfPair } from '../../lib/parsers/common/logfmt.js';
 import { JsonFields } from '../../lib/parsers/json-fields.js';
 import { jsonNestingMax } from '../../server/pipelines/check-parsing.js';
 import type { EncodedLabelSet } from '../ingest/label-sets.js';
@@ -139,10 +139,7 @@ export class SearchedFields {
       if (isExact && logfmt.keyEnd(index) - logfmt.keyStart(index) !== name.bytes) continue;
       const key = keys.of(bytes, logfmt.keyStart(index), logfmt.keyEnd(index));
       if (!isKey(key, name, isExact)) continue;
-      const value = logfmt.value(index);
-      const bare = withoutEndPunctuation(value);
-      this.#push(key, value);
-      if (bare !== value) this.#push(key, bare);
+      for (const value of valuesOfPair(logfmt.value(index))) this.#push(key, value);
     }
   }
 

@@ -94,6 +94,11 @@ test('a placeholder reads logfmt, but never the whole line, and no masked value'
   expect([...ruled!.missing.keys()]).toEqual(['team-shop']);
 });
 
+test('a placeholder takes a pair without the punctuation of its sentence', async () => {
+  const { ruled } = await run([{ route: [{ to: 'team-{team}' }] }], [line('sold by team=shop.')]);
+  expect([...ruled!.missing.keys()]).toEqual(['team-shop']);
+});
+
 test('a set that was stored below level 5 drops no more until the conditions of its drops change', () => {
   let entries: Entries = new Map();
   const lines = ['{"level":"debug"}', 'level=debug', '{"level":["debug"]}'];

@@ -139,7 +139,7 @@ export function unescapeLogfmt(text: string): string {
   return plain.replaceAll(/\p{Surrogate}/gu, '\ufffd');
 }
 
-/** These characters may end a value of logfmt without belonging to it, as in `(status=504, took=900ms)`. */
+/** These characters may end a value of logfmt without belonging to it, as in `(slow: status=504, took=900ms)`. */
 export const endPunctuation = ',;:.)]}';
 
 /** Leaves at least one character. The search index is built from the result, so any change needs a new index version. */
@@ -147,4 +147,14 @@ export function withoutEndPunctuation(value: string): string {
   let end = value.length;
   while (end > 1 && endPunctuation.includes(value.charAt(end - 1))) end -= 1;
   return value.slice(0, end);
+}
+
+/** The punctuation belongs to a value with several words or with brackets of its own, and to an address such as `fe80::`. */
+const ownsItsPunctuation = /[\s([{]|::$/;
+
+/** Returns a value with and without its end punctuation. The likelier one comes first, because counts and routes take only that. */
+export function valuesOfPair(value: string): string[] {
+  const bare = withoutEndPunctuation(value);
+  if (bare === value) return [value];
+  return ownsItsPunctuation.test(value) ? [value, bare] : [bare, value];
 }

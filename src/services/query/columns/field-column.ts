@@ -2,12 +2,12 @@
  * `field("name")` has a column for each origin. A stored column has the first value under a LogQL name, whatever its key
  * was. That is the origin's only value in most blocks, and the others are left to their records.
  */
-import { endPunctuation } from '../../../lib/parsers/common/logfmt.js';
+import { endPunctuation, valuesOfPair } from '../../../lib/parsers/common/logfmt.js';
 import { extractedSuffix, isBeyondAscii } from '../common/records.js';
 import type { FieldName } from '../common/syntax.js';
 import { isReservedName } from '../pipeline/field-filter.js';
 import type { LineBytes } from '../pipeline/needle.js';
-import { mayBeArray, namesOnPath, valuesAmong, valuesOfPair } from '../pipeline/sent-values.js';
+import { mayBeArray, namesOnPath, valuesAmong } from '../pipeline/sent-values.js';
 import { errorLabel } from '../pipeline/stage.js';
 import { firstCode, noCode, unknownCode, type Column, type ColumnValues } from '../segment/values.js';
 import { computed, perBlock, unknownColumn, type ColumnOf } from './derived.js';

@@ -6,7 +6,7 @@
  */
 import { messageFieldKey } from '../../../lib/base/marks.js';
 import { JsonError, JsonScanner } from '../../../lib/parsers/common/json-scanner.js';
-import { withoutEndPunctuation } from '../../../lib/parsers/common/logfmt.js';
+import { valuesOfPair } from '../../../lib/parsers/common/logfmt.js';
 import { isBeyondAscii, labelName, type Labels, type RecordView, type SentField } from '../common/records.js';
 import type { FieldName } from '../common/syntax.js';
 import { jsonParser, nestingMax, notAnObject, type JsonParser } from './json.js';
@@ -102,12 +102,6 @@ export function valuesAmong(fields: readonly SentField[], field: FieldName): str
     }
     return values;
   });
-}
-
-/** Returns a value of logfmt, also without the punctuation of the sentence around it. */
-export function valuesOfPair(value: string): string[] {
-  const bare = withoutEndPunctuation(value);
-  return bare === value ? [value] : [value, bare];
 }
 
 const isKey = (key: string, field: FieldName, isExact: boolean): boolean =>

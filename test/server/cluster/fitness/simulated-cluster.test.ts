@@ -88,7 +88,7 @@ test('a replaced node is not ready while a leader has not reached it', () =>
     await apiOf(steady).call('ReplaceNode', { node: replaced.id }, {});
     await world.sleep(20_000);
     const reasons = () => replaced.memberProgram!.server!.health.readiness.reasons;
-    expect(reasons()).toContain('partition 1 has no leader: none has reached its new replica here');
+    expect(reasons()).toContain('partition 1 has no leader that has reached this new node yet');
     heal();
     await world.sleep(15_000);
     expect(reasons()).toEqual([]);

@@ -230,12 +230,10 @@ describe('in ragged documents', () => {
       const lines = all.map(lineOf);
       const query = `{} | label_format first=field(${JSON.stringify(name)})`;
       const firsts = hitsInBatch(query, lines).map(({ parsed }) => parsed.find(({ key }) => key === 'first')?.value);
-      for (const [seq, first] of firsts.entries()) {
-        // A count takes a pair's value as `| logfmt` does, with the punctuation that follows it.
-        const endings = all[seq]!.format === 'sentence' ? ['', ...sentenceEndings] : [''];
-        const isFirst = (value: string): boolean => first === undefined || endings.some((end) => value + end === first);
-        expect(hasValue(all[seq]!, name, isFirst)).not.toBe(first === undefined);
-      }
+      for (const [seq, first] of firsts.entries())
+        expect(hasValue(all[seq]!, name, (value) => first === undefined || value === first)).not.toBe(
+          first === undefined,
+        );
       const check = checkerOf(lines, blockBytes);
       for (const value of new Set(firsts)) {
         const seqs = [...firsts.keys()].filter((seq) => firsts[seq] === value);
@@ -319,6 +317,17 @@ describe('in ragged documents', () => {
     });
     fc.assert(property, { numRuns: rounds(200, 5000) });
   });
+});
+
+test.each([
+  ['ann', ['user=ann', 'login failed for user=ann, try=2', 'login failed (try=2, user=ann).', 'welcome user=ann;']],
+  ['is gone.', ['user="is gone."']],
+  ['main()', ['user=main()']],
+  ['/users/{id}', ['user=/users/{id}']],
+  ['fe80::', ['user=fe80::']],
+])('a count by a field takes %s from its lines', async (value, texts) => {
+  const check = checkerOf(texts.map((text) => ({ value: text })));
+  await check(`{} | label_format first=field("user") | first=${JSON.stringify(value)}`, [...texts.keys()]);
 });
 
 test.each<[string, Partial<Line>[], Partial<Line>[]]>([
