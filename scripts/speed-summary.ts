@@ -23,7 +23,7 @@ const chosen: readonly (readonly [title: string, source: Source, rowStart: strin
   ['append records of 100 B', cluster, 'append 100 B, 512', 'records/s'],
   ['append records of 4 KiB', cluster, 'append 4 KiB', 'MB/s'],
   // Kafka's pause is 10 or 20 s by chance, with or without sync, so this names the column that has the shorter one.
-  ['pause when the leader is killed', { ...cluster, peer: 'Kafka' }, 'kill -9 of the leader', 'ms'],
+  ['pause when the leader is killed', cluster, 'kill -9 of the leader', 'ms'],
 ];
 
 export interface Comparison {
