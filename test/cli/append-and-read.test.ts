@@ -483,7 +483,6 @@ describe('append with checkpoints', () => {
 
 describe('a server that goes away', () => {
   test('a follower that starts without a server waits for it, and misses no rotation meanwhile', async () => {
-    const port = Number(server.node.addresses.grpc.split(':').at(-1));
     await file('waiting.log.1', 'rotated before the start\n');
     const log = await file('waiting.log', 'one\n');
     await server.node.stop();
@@ -500,7 +499,7 @@ describe('a server that goes away', () => {
     await rename(`${log}.1`, `${log}.2`);
     await rename(log, `${log}.1`);
     await writeFile(log, 'two\n');
-    await server.start(port);
+    await server.start();
     await eventually(async () => expect((await raw('waiting')).toString()).toBe('one\ntwo\n'));
     stop.abort(new Error('SIGTERM'));
     expect(await following).toMatchObject({
@@ -511,7 +510,6 @@ describe('a server that goes away', () => {
 
   test('append and tail go on when it is back, without gap or repeat', async () => {
     await server.client.streams.create('restarted');
-    const port = Number(server.node.addresses.grpc.split(':').at(-1));
     const controller = new AbortController();
     let tailed = '';
     const tail = run(['tail', 'restarted', '-n', '0', '--output', 'raw'], {
@@ -531,7 +529,7 @@ describe('a server that goes away', () => {
       if (round === 0) await eventually(() => expect(tailed).toBe(written));
       if (round === 3) break;
       await server.node.stop();
-      await server.start(port);
+      await server.start();
     }
     stdin.end();
     // It tells when the server is away for longer than a moment.

@@ -7,6 +7,7 @@ import { noLogger } from '../../src/lib/base/ports/logger.js';
 import { LogboomClient } from '../../src/client/index.js';
 import { loadConfiguration, startNode } from '../../src/node/index.js';
 import type { RunningNode } from '../../src/node/index.js';
+import { freeDevPorts } from '../integration/support/free-ports.js';
 import { sealedRunFlags, tieredRunFlags } from '../support/sealing/sealed-run.js';
 import { runHere } from './command-runner.js';
 import type { CommandOptions, CommandResult } from './command-runner.js';
@@ -15,13 +16,15 @@ export class ServedCommands {
   node!: RunningNode;
   client!: LogboomClient;
   #directory = '';
+  #port = 0;
   readonly #flags: readonly string[];
 
   constructor(flags: readonly string[] = []) {
     this.#flags = flags;
     beforeAll(async () => {
       this.#directory = await mkdtemp(path.join(tmpdir(), 'logboom-cli-'));
-      await this.start(0);
+      this.#port = await freeDevPorts();
+      await this.start();
       this.client = new LogboomClient({ address: this.node.addresses.grpc });
     });
     afterAll(async () => {
@@ -31,10 +34,11 @@ export class ServedCommands {
     });
   }
 
-  async start(port: number): Promise<void> {
+  /** Starts the node, each time on the same port. */
+  async start(): Promise<void> {
     const flags = [
       `--data-dir=${path.join(this.#directory, 'data')}`,
-      `--port=${port}`,
+      `--port=${this.#port}`,
       '--http-port=0',
       '--disk-low-water-mark-bytes=0',
       ...sealedRunFlags,

@@ -13,6 +13,7 @@ import path from 'node:path';
 import { errorRegistry, LogboomError } from '../../src/lib/base/errors.js';
 import type { Reason } from '../../src/lib/base/errors.js';
 import { encodeStatus, statusTrailer } from '../../src/lib/proto/status.js';
+import { freePorts } from '../integration/support/free-ports.js';
 
 const protoDirectory = path.join(import.meta.dirname, '..', '..', 'proto');
 export const definition = loadSync(
@@ -178,9 +179,10 @@ export class FakeServer {
           for await (const message of this.onSearch?.('ListSources', request) ?? []) return message;
         }),
       });
-    this.port = await new Promise<number>((resolve, reject) => {
-      server.bindAsync(`127.0.0.1:${this.port}`, ServerCredentials.createInsecure(), (error, port) =>
-        error ? reject(error) : resolve(port),
+    this.port ||= await freePorts(1);
+    await new Promise<void>((resolve, reject) => {
+      server.bindAsync(this.address, ServerCredentials.createInsecure(), (error) =>
+        error ? reject(error) : resolve(),
       );
     });
     this.#server = server;

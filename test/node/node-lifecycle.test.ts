@@ -9,6 +9,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { noLogger, type Logger } from '../../src/lib/base/ports/logger.js';
 import { nodeEnvironmentParts } from '../../src/lib/platform/node-environment.js';
 import { writeChecksummedJson } from '../../src/lib/platform/checksummed-json.js';
+import { freeNodePorts } from '../integration/support/free-ports.js';
 import type { StreamResponses } from '../support/messages.js';
 import { healthClient } from '../support/standard-clients.js';
 import { batchOf, streamClient, collect, detailsOf, startTestNode, unary, valuesOf } from '../support/test-node.js';
@@ -118,9 +119,20 @@ describe('a start that fails gives everything back', () => {
   });
 });
 
+/** A client of an earlier test may try to reconnect at any moment, so a list counts only if the next one is the same. */
+async function lastingResources(): Promise<string[]> {
+  let last: string[] = [];
+  for (;;) {
+    await new Promise((resolve) => setTimeout(resolve, 50));
+    const resources = process.getActiveResourcesInfo().toSorted();
+    if (String(resources) === String(last)) return resources;
+    last = resources;
+  }
+}
+
 describe('a stopping node', () => {
   test('says so, answers what is in flight, ends tails and sessions with SHUTTING_DOWN, and takes nothing new', async () => {
-    const { node, streams, call, append } = await startTestNode();
+    const { node, streams, call, append } = await startTestNode({ flags: [`--port=${await freeNodePorts()}`] });
     await call('createStream', { name: 's' });
     await append('s', ['a']);
     const healthWatcher = healthClient(node.addresses.grpc);
@@ -164,8 +176,7 @@ describe('a stopping node', () => {
   test('leaves no handle, timer or socket behind', async () => {
     // What the first node starts for the process (libuv's pool, the pipe of the log) is there before.
     await (await startTestNode()).stop();
-    await new Promise((resolve) => setTimeout(resolve, 50));
-    const before = process.getActiveResourcesInfo().toSorted();
+    const before = await lastingResources();
     for (let round = 0; round < 3; round++) {
       const { append, call, streams, stop } = await startTestNode();
       await call('createStream', { name: 's' });
@@ -175,8 +186,7 @@ describe('a stopping node', () => {
       await stop();
       await tail.ended;
     }
-    await new Promise((resolve) => setTimeout(resolve, 50));
-    expect(process.getActiveResourcesInfo().toSorted()).toEqual(before);
+    expect(await lastingResources()).toEqual(before);
   });
 });
 

@@ -6,6 +6,7 @@ import { credentials, Metadata, Server, ServerCredentials, type Client } from '@
 import { Channels } from '../../../src/client/common/channels.js';
 import { neverSent } from '../../../src/client/common/never-sent.js';
 import { nodePorts } from '../../../src/client/common/ports.js';
+import { freePorts } from '../../integration/support/free-ports.js';
 import { patienceMs } from '../../support/patience.js';
 import { rounds } from '../../support/rounds.js';
 
@@ -106,9 +107,7 @@ test('a call without a deadline does not wait for ever for a peer that accepts i
 });
 
 test('a peer that vanished while it was being connected to is reached again when it is back', async () => {
-  const probe = await listenSilently(0, () => {});
-  const { port } = probe.address() as AddressInfo;
-  await new Promise((resolve) => probe.close(resolve));
+  const port = await freePorts(1);
   const address = `127.0.0.1:${port}`;
   const options = { 'grpc.initial_reconnect_backoff_ms': 50, 'grpc.max_reconnect_backoff_ms': 100 };
   const channels = new Channels(options, () => credentials.createInsecure(), nodePorts);

@@ -335,9 +335,8 @@ describe('a running member', () => {
     await makeTopic('restart', [3]);
     const records = running(served.client.consume('restart', { group: 'restart', commitIntervalMs: 20 }));
     await expect.poll(() => checkpoints('restart')).toEqual([3]);
-    const port = Number(served.node.addresses.grpc.split(':').at(-1));
     await served.node.stop();
-    await served.start(port);
+    await served.start();
     await expect.poll(() => served.client.streams.get('restart')).toBeDefined();
     await fill('restart', 0, 2);
     await expect.poll(() => checkpoints('restart')).toEqual([5]);

@@ -6,6 +6,7 @@ import type { ClientOptions } from '../../../src/client/index.js';
 import { retryDelayMs, defaultRetry } from '../../../src/client/common/retry.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { Drop, Expiry, FakeServer, Refusal } from '../fake-server.js';
+import { freePorts } from '../../integration/support/free-ports.js';
 import { isSoak } from '../../support/rounds.js';
 
 let server: FakeServer;
@@ -24,13 +25,7 @@ afterEach(async () => {
   await server.stop();
 });
 
-async function unusedAddress(): Promise<string> {
-  const probe = createServer().listen(0, '127.0.0.1');
-  await new Promise((resolve) => probe.once('listening', resolve));
-  const { port } = probe.address() as AddressInfo;
-  await new Promise((resolve) => probe.close(resolve));
-  return `127.0.0.1:${port}`;
-}
+const unusedAddress = async (): Promise<string> => `127.0.0.1:${await freePorts(1)}`;
 
 const rejection = (promise: Promise<unknown>): Promise<unknown> =>
   promise.then(

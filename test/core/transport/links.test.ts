@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { asNodeId, asPartitionId } from '../../../src/lib/base/ids.js';
 import type { RaftMessage } from '../../../src/core/raft/index.js';
+import { freePorts } from '../../integration/support/free-ports.js';
 import { appendOf, connectAll, heartbeat, isConnected, roundsOf, startNode, statusOf, until } from './support/nodes.js';
 import { startProxy } from './support/proxy.js';
 
@@ -71,7 +72,8 @@ describe('messages', () => {
   });
 
   it('flow again after a peer was killed and comes back, and the loss is reported', async () => {
-    const [one, two] = [await startNode(1), await startNode(2)];
+    const port = await freePorts(1);
+    const [one, two] = [await startNode(1), await startNode(2, { port })];
     connectAll([one, two]);
     await until(() => isConnected(one, two) && isConnected(two, one), 'links');
     await two.links.stop();
@@ -81,7 +83,7 @@ describe('messages', () => {
     await expect(one.links.call(two.id, 'echo', new Uint8Array(1))).rejects.toMatchObject({
       reason: 'NODE_UNREACHABLE',
     });
-    const again = await startNode(2, { port: two.address.port, identity: { incarnation: 'later' } });
+    const again = await startNode(2, { port, identity: { incarnation: 'later' } });
     again.links.setPeer(one.id, one.address);
     await until(() => isConnected(one, again), 'the link to be back');
     one.links.send(again.id, p1, [heartbeat(5)]);
@@ -101,8 +103,8 @@ describe('messages', () => {
 
   it('do not wait for the backoff when the peer shows itself', async () => {
     const options = { backoffMinMs: 60_000, backoffMaxMs: 60_000 };
-    const [one, two] = [await startNode(1, { options }), await startNode(2)];
-    const { port } = two.address;
+    const port = await freePorts(1);
+    const [one, two] = [await startNode(1, { options }), await startNode(2, { port })];
     await two.links.stop();
     one.links.setPeer(two.id, two.address);
     await until(() => statusOf(one, two).state === 'waiting', 'the attempt to fail');

@@ -16,6 +16,7 @@ import type { PreparedPipeline } from '../../../../src/collect/agent/common/part
 import type { ListenerOptions } from '../../../../src/collect/agent/listeners/listener-collector.js';
 import type { LogFields } from '../../../../src/lib/base/ports/logger.js';
 import type { ListenerSource } from '../../../../src/server/pipelines/pipeline.js';
+import { freePorts } from '../../../integration/support/free-ports.js';
 import type { MemoryRegistryOptions } from '../support/memory-registry.js';
 
 const pipelineOf = (source: Partial<ListenerSource>, mayRead = true): PreparedPipeline<ListenerSource> => ({
@@ -197,7 +198,7 @@ describe('Lumberjack', () => {
 
 describe('configuration', () => {
   test('an unchanged pipeline keeps its connections, and one that is gone frees its port', async () => {
-    const { registry, collector, pipeline, port } = await listening({});
+    const { registry, collector, pipeline, port } = await listening({ listen: `127.0.0.1:${await freePorts(1)}` });
     const sender = await Sender.connect(port);
     await collector.apply([pipeline]);
     await sender.send(syslogOf(['kept']));
