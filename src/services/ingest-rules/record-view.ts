@@ -83,6 +83,8 @@ export class RecordView implements AttributeVisitor {
   hasReadFields = false;
   /** The last look-up has found this name, as the sender spells it. */
   foundName = '';
+  /** The last look-up has gone beyond the labels and attributes. */
+  isFoundInLine = false;
   record!: OpenRecord;
   readonly #slots: Slot[] = [];
   #isParsed = false;
@@ -120,6 +122,7 @@ export class RecordView implements AttributeVisitor {
   lookUp(name: string): string | undefined {
     const { labels, fields, valueStart, valueEnd } = this.record;
     const label = labels && valuesOf(labels).get(name);
+    this.isFoundInLine = false;
     if (label !== undefined) {
       this.foundName = label[0];
       return label[1];
@@ -128,6 +131,7 @@ export class RecordView implements AttributeVisitor {
     const { bytes } = fields;
     for (let index = this.attributeCount - 1; index >= 0; index -= 1)
       if (this.#isNamed(this.keyAt(index), name)) return this.textAt(index);
+    this.isFoundInLine = true;
     if (valueStart === valueEnd || bytes[valueStart] !== 0x7b) return undefined;
     if (!this.#isParsed) {
       json.clear();
@@ -137,6 +141,11 @@ export class RecordView implements AttributeVisitor {
     for (let index = json.count - 1; index >= 0; index -= 1)
       if (this.#isNamed(json.keys[index] as FieldKey, name)) return json.text(index);
     return undefined;
+  }
+
+  line(): string {
+    const { fields, valueStart, valueEnd } = this.record;
+    return fields.bytes.toString('utf8', valueStart, valueEnd);
   }
 
   keyAt(index: number): FieldKey {

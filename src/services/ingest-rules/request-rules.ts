@@ -33,6 +33,9 @@ interface Destination {
 
 const topicsOfRequestMax = 10_000;
 
+const placeholdersOf = (route: CompiledRoute): string[] => route.to.filter((_, index) => index % 2 === 1);
+const showsMasked = (name: string): string => `a topic: its name would show ${name}, which is masked`;
+
 export const openRules: OpenRules = (plan, labelSets, recordBytesMax) => new RuleRun(plan, labelSets, recordBytesMax);
 
 class RuleRun implements RequestRules {
@@ -132,18 +135,38 @@ class RuleRun implements RequestRules {
       const topic = this.#holds(route) ? this.#topicOf(route) : undefined;
       if (topic === undefined) continue;
       if (topic === this.#plan.topic) break;
-      const known = this.#destinations.get(topic);
-      if (known?.route === route) return known;
-      if (this.#destinations.size >= topicsOfRequestMax) this.#destinations.clear();
-      const rules = compiledFor(this.#plan.text, [this.#plan.topic, topic]);
-      const planned = this.#plan.targets.get(topic);
-      const target =
-        this.#nameProblem(rules, route, topic) ?? (typeof planned === 'string' ? `${topic}: ${planned}` : planned);
-      const destination = { rules, route, topic, target };
-      this.#destinations.set(topic, destination);
-      return destination;
+      const destination = this.#destinationOf(route, topic);
+      const masked = this.#placeholderMaskedInLine(destination.rules, route);
+      return masked === undefined ? destination : { ...destination, target: showsMasked(masked) };
     }
     return this.#home;
+  }
+
+  #destinationOf(route: CompiledRoute, topic: string): Destination {
+    const known = this.#destinations.get(topic);
+    if (known?.route === route) return known;
+    if (this.#destinations.size >= topicsOfRequestMax) this.#destinations.clear();
+    const rules = compiledFor(this.#plan.text, [this.#plan.topic, topic]);
+    const planned = this.#plan.targets.get(topic);
+    const target =
+      this.#nameProblem(rules, route, topic) ?? (typeof planned === 'string' ? `${topic}: ${planned}` : planned);
+    const destination = { rules, route, topic, target };
+    this.#destinations.set(topic, destination);
+    return destination;
+  }
+
+  /** A mask may need the text around a field, so a value that passes in one line may be a secret in the next. */
+  #placeholderMaskedInLine(rules: CompiledRules, route: CompiledRoute): string | undefined {
+    const view = this.#view;
+    const { fields, valueStart, valueEnd } = view.record;
+    if (route.to.length === 1 || !view.hasReadFields || !rules.hasMasks) return undefined;
+    if (!rules.mayMatchValue(fields.bytes, valueStart, valueEnd)) return undefined;
+    return placeholdersOf(route).find((name) => {
+      const value = this.#placeholderValue(route, name) as string;
+      if (!view.isFoundInLine) return false;
+      const line = view.line();
+      return line.includes(value) && !maskedText(rules, line).includes(value);
+    });
   }
 
   #topicOf(route: CompiledRoute): string | undefined {
@@ -159,7 +182,7 @@ class RuleRun implements RequestRules {
 
   /** A name is never repaired, because two values would then share a topic and its permissions. */
   #nameProblem(rules: CompiledRules, route: CompiledRoute, topic: string): string | undefined {
-    const names = route.to.filter((_, index) => index % 2 === 1);
+    const names = placeholdersOf(route);
     try {
       validateStreamName(topic);
     } catch (error) {
@@ -168,8 +191,7 @@ class RuleRun implements RequestRules {
     }
     for (const name of names) {
       const value = this.#placeholderValue(route, name) as string;
-      if (maskedValue(rules, this.#view.foundName, value) !== value)
-        return `a topic: its name would show ${name}, which is masked`;
+      if (maskedValue(rules, this.#view.foundName, value) !== value) return showsMasked(name);
     }
     return topic.startsWith(systemPrefix) ? `${topic}: only system topics have such a name` : undefined;
   }

@@ -46,7 +46,7 @@ export class SearchedFields {
     if (values.length > 0) return false;
     const isWrapper = wrapperNames.includes(name);
     if (!usualLineNames.includes(name)) return false;
-    const line = this.#line();
+    const line = this.#view.line();
     const isObject = /^\s*\{\s*"/.test(line);
     return choices.some((choice) =>
       choice === '*' ? isWrapper && !isObject : (isWrapper || !isObject) && isAmong([choice], line),
@@ -67,6 +67,7 @@ export class SearchedFields {
   #find(name: FieldName, isExact: boolean): boolean {
     const view = this.#view;
     const { labels } = view.record;
+    view.isFoundInLine = false;
     if (labels !== undefined) {
       for (const [key, value] of fieldsOf(labels))
         if (leadsTo(key, name, isExact)) this.#add(key, value, name, isExact);
@@ -78,19 +79,16 @@ export class SearchedFields {
       if (leadsTo(key, name, isExact)) this.#add(key, view.textAt(index), name, isExact);
       else if (key.text === messageFieldKey) this.#findAsLine(fieldKey(view.textAt(index)), name, isExact);
     }
-    if (this.#values === undefined) this.#findInJson(name, isExact);
+    if (this.#values !== undefined) return true;
+    view.isFoundInLine = true;
+    this.#findInJson(name, isExact);
     if (this.#values === undefined) this.#findInLogfmt(name, isExact);
     return this.#values !== undefined;
   }
 
   /** @param key that of the field which became the line */
   #findAsLine(key: FieldKey, name: FieldName, isExact: boolean): void {
-    if (leadsTo(key, name, isExact)) this.#add(key, this.#line(), name, isExact);
-  }
-
-  #line(): string {
-    const { fields, valueStart, valueEnd } = this.#view.record;
-    return fields.bytes.toString('utf8', valueStart, valueEnd);
+    if (leadsTo(key, name, isExact)) this.#add(key, this.#view.line(), name, isExact);
   }
 
   #findInJson(name: FieldName, isExact: boolean): void {

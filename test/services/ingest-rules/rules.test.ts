@@ -162,6 +162,25 @@ test('a routed record gets the masks of both topics, and one that cannot be rout
 });
 
 test.each([
+  ['team=(?<value>[^,]*),', 'sold by team=shop qty=1', 'sold by team=shop, qty=1'],
+  ['login team=(?<value>\\w+)', 'logout team=shop', 'login team=shop'],
+  ['"secret":true,"team":"(?<value>\\w+)', '{"secret":false,"team":"shop"}', '{"secret":true,"team":"shop"}'],
+])('a route does not name a topic after text that the mask %s hides in the line', async (mask, open, secret) => {
+  const sets = [{ mask, route: { to: '{team}' } }];
+  expect([...(await run(sets, [line(secret)])).ruled!.missing.keys()]).toEqual([]);
+  const writes = [line(secret), line(open), line(secret), line(secret, { team: 'shop' })];
+  const { records } = await run(sets, writes, { shop: { firstShard: 256, shardCount: 1 } });
+  const masked = secret.replace('shop', '***');
+  const refusal = 'not routed to a topic: its name would show team, which is masked';
+  expect(records.map(({ shard, text, attributes }) => [shard, text, attributes['parse_error']])).toEqual([
+    [0, masked, refusal],
+    [0, masked, refusal],
+    [256, open, undefined],
+    [256, masked, undefined],
+  ]);
+});
+
+test.each([
   [{}, 'needs "drop", "mask" or "route"'],
   [{ drop: 'a', allWriters: true }, 'applies only to masks'],
   [{ drop: 'a|' }, 'matches every line'],
