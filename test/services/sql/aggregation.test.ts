@@ -87,6 +87,23 @@ test('a statement that needs every row gets them in order, and errors are those 
   }
 });
 
+test('try catches the errors of a subexpression that the statement repeats', async () => {
+  const node = await startTestNode();
+  const client = clientOf(node);
+  await client.topics.create('logs');
+  await client.append('logs', ['{"a":{"x":"1","y":"b"}}', 'text']);
+  for (const [selected, row] of [
+    ["try(line->'a'->>'x'), try(line->'a'->>'y')", ['1', 'b']],
+    ["try(upper(line::JSON->>'$.a.y')), try(line::JSON->>'$.a.y')", ['B', 'b']],
+    ["try((line->>'$.a.x')::INT + 1), max(try(line->>'$.a.x'))", [2, '1']],
+  ] as const) {
+    for (const noPushdown of [false, true]) {
+      const rows = await rowsOf(node, `SELECT ${selected} FROM logs GROUP BY ALL ORDER BY 1`, { noPushdown });
+      expect(rows, selected).toEqual([row, [null, null]]);
+    }
+  }
+});
+
 test('a scan follows logql_matches where a search would tell labels from attributes', async () => {
   const node = await startTestNode({ flags: ['--query-block-bytes=2KiB', '--query-index-interval-ms=10'] });
   const client = clientOf(node);

@@ -47,6 +47,7 @@ export class Database {
   readonly #calls = new Map<string, DuckDBPreparedStatement>();
   readonly #threads: number;
   #hasOneThread = false;
+  #protectsTry = false;
 
   private constructor(instance: DuckDBInstance, connection: DuckDBConnection, threads: number) {
     this.#threads = threads;
@@ -76,7 +77,7 @@ export class Database {
       SET TimeZone = 'UTC';
       SET errors_as_json = true;
       SET disabled_filesystems = 'LocalFileSystem';
-      SET allowed_configs = ['threads'];
+      SET allowed_configs = ['threads', 'disabled_optimizers'];
       SET lock_configuration = true`);
     return database;
   }
@@ -127,6 +128,16 @@ export class Database {
   async useOneThread(isWanted: boolean): Promise<void> {
     if (isWanted !== this.#hasOneThread) await this.rows(`SET threads = ${isWanted ? 1 : this.#threads}`);
     this.#hasOneThread = isWanted;
+  }
+
+  /**
+   * DuckDB 2.0 computes a repeated subexpression once, and outside the `try` that should catch its errors. So a statement
+   * with `try` does without that optimizer.
+   */
+  async protectTry(isWanted: boolean): Promise<void> {
+    if (isWanted !== this.#protectsTry)
+      await this.rows(`SET disabled_optimizers = '${isWanted ? 'common_subexpressions' : ''}'`);
+    this.#protectsTry = isWanted;
   }
 
   /** An error may end the transaction. The new one has another `now()`. */

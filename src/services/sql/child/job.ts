@@ -205,6 +205,7 @@ class Run {
     const database = this.#database;
     const reduced = noPushdown || this.#uses.length === 0 ? undefined : await this.#pushDown();
     await database.useOneThread(reduced !== undefined);
+    await database.protectTry(nodesOf(this.#root).some(({ type }) => type === 'OPERATOR_TRY'));
     const original = await database.prepare(this.text);
     if (reduced === undefined) return this.#stream(original, encoding);
     try {
