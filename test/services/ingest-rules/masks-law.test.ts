@@ -64,6 +64,13 @@ function shapeOf(json: string): string {
 }
 const documentsIn = (json: string): number => shapeOf(json).split('(').length;
 
+/** A document in a string stays one, unless a match covers the whole string. That happens when a colour code splits an `END`. */
+function expectDocumentsKept(stored: string, given: string): void {
+  const coversOne = given.match(/BEGIN.*?END/g)?.some((match) => /"[[{].*[\]}]\\*"/.test(match));
+  if (coversOne) expect(documentsIn(stored), stored).toBeLessThanOrEqual(documentsIn(given));
+  else expect(documentsIn(stored), stored).toBe(documentsIn(given));
+}
+
 test('no secret of a line, a document, an attribute or a label is stored, whether a listener or the leader masks', async () => {
   const property = fc.asyncProperty(text, document, coloured(hidden), async (plain, json, value) => {
     const fields = { plain, json, password: value };
@@ -73,7 +80,7 @@ test('no secret of a line, a document, an attribute or a label is stored, whethe
     const [, whole, withAttributes, withLabels] = records;
     expect(JSON.stringify(records.map((each) => [each.text, each.attributes, each.labels]))).not.toMatch(secret);
     for (const stored of [whole?.text, withAttributes?.attributes['json'], withLabels?.labels['json']])
-      expect(documentsIn(stored!), stored).toBe(documentsIn(json));
+      expectDocumentsKept(stored!, json);
   });
   await fc.assert(property, { numRuns: rounds(80, 5000) });
 });
@@ -87,7 +94,7 @@ test('the agent sends no secret of a line, and keeps JSON valid', () => {
     .filter(isShallow);
   const property = fc.property(text, json, (plain, given) => {
     expect(redactor.maskText(plain) + redactor.maskText(given)).not.toMatch(secret);
-    expect(documentsIn(redactor.maskText(given))).toBe(documentsIn(given));
+    expectDocumentsKept(redactor.maskText(given), given);
   });
   fc.assert(property, { numRuns: rounds(200, 10_000) });
 });
@@ -107,6 +114,7 @@ test.each<[unknown, string, string]>([
   [{ pattern: '"a":"\\w+"', with: '"b":null' }, '{"a":"x","n":1}', '{"b":null,"n":1}'],
   ['pin \\S+', '{"a":"my pin 1","n":1}', '{"a":"my ***","***":"***"}'],
   [token, String.raw`{"log":"{\"token\":1,\"n\":2}\n"}`, String.raw`{"log":"{\"token\":\"***\",\"n\":2}\n"}`],
+  ['BEGIN.*?END', '["BEGIN","[1]","END","[2]"]', '["***","***","***","[2]"]'],
   ['"log":"(?<value>.*)"', String.raw`{"log":"{\"a\":1}"}`, '{"log":"***"}'],
 ])('the mask %j stores %j as %j', async (given, sent, stored) => {
   expect((await run([{ mask: given }], [line(sent)])).texts).toEqual([stored]);

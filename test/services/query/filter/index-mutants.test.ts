@@ -57,8 +57,8 @@ const mutants: Record<keyof typeof checks, Record<string, Patch>> = {
     'capital letters are in no id': replace(kernel('index/ids'), 'Ascii.LowerA, 26, 0x20', 'Ascii.LowerA, 26, 0'),
     'attributes have no ids': replace(
       kernel('index/block-index'),
-      'indexGrams(gramsStart,',
-      'addGrams(grams, gramsStart,',
+      'indexGrams(gramsStart, gramsEnd, isOfLine);',
+      'addGrams(grams, gramsStart, gramsEnd); addOperatorKeys(grams, gramsStart, gramsEnd, isOfLine);',
     ),
     'a needle takes a fraction for an address': remove(file('filter/id-keys'), String.raw`.*:\d\d\.|`),
     'a hash is looked up among the values': replace(file('segment/block-filters'), 'asksForHash(condition)', 'false'),
