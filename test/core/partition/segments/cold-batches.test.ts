@@ -1,7 +1,7 @@
 /** What readers of batches fetch of real segments in the repository. */
 import { createHash, randomBytes } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { SegmentFiles } from '../../../../src/core/partition/segments/segment-files.js';
 import { SegmentCache, SegmentReads } from '../../../../src/core/partition/segments/segment-reads.js';
 import { Codec, type Compressor } from '../../../../src/lib/base/ports/compressor.js';
@@ -62,6 +62,22 @@ test.each([1, -1])('a reader that goes on with step %i finds each next object as
   expect(late).toEqual(step === 1 ? [0] : [19, 18]);
   expect(bench.requests).toHaveLength(20);
   expect(bench.inFlightMax).toBeGreaterThan(2);
+});
+
+test('a read whose store closes fails, and leaves no rejection that would end the process', async () => {
+  const { segments, reads, read } = await open(2, 100);
+  const unhandled = vi.fn();
+  process.on('unhandledRejection', unhandled);
+  onTestFinished(() => void process.off('unhandledRejection', unhandled));
+  await read(0);
+  const neighbour = vi.fn((): never => {
+    throw new Error('the store is closed');
+  });
+  await expect(reads.payloads(segments[1]!, { indexes: [0], isCompact: false, neighbour })).rejects.toThrow('closed');
+  // The prefetch asks first, and the read itself when it has the object.
+  await expect.poll(() => neighbour).toHaveBeenCalledTimes(2);
+  await read(1);
+  expect(unhandled).not.toHaveBeenCalled();
 });
 
 // A negative window goes backward.

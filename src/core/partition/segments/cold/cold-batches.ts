@@ -67,6 +67,8 @@ export class ColdBatches {
     const payloads = this.#withRepair(segment, signal, () =>
       this.#cold.withWhole(segment, signal, decode, wanted.usage),
     );
+    // Looking up a neighbour throws once the store is closed, and then nobody waits for this read.
+    payloads.catch(() => {});
     this.#prefetch(segment, wanted);
     return payloads;
   }
