@@ -66,9 +66,11 @@ const documentsIn = (json: string): number => shapeOf(json).split('(').length;
 
 /** A document in a string stays one, unless a match covers the whole string. That happens when a colour code splits an `END`. */
 function expectDocumentsKept(stored: string, given: string): void {
-  const coversOne = given.match(/BEGIN.*?END/g)?.some((match) => /"[[{].*[\]}]\\*"/.test(match));
-  if (coversOne) expect(documentsIn(stored), stored).toBeLessThanOrEqual(documentsIn(given));
-  else expect(documentsIn(stored), stored).toBe(documentsIn(given));
+  const covering = given.match(/BEGIN.*?END/g)?.filter((match) => /"[[{].*[\]}]\\*"/.test(match)) ?? [];
+  const coveredMax = covering.join().match(/"[[{]/g)?.length ?? 0;
+  const lost = documentsIn(given) - documentsIn(stored);
+  expect(lost, stored).toBeGreaterThanOrEqual(0);
+  expect(lost, stored).toBeLessThanOrEqual(coveredMax);
 }
 
 test('no secret of a line, a document, an attribute or a label is stored, whether a listener or the leader masks', async () => {
