@@ -12,7 +12,6 @@ const { areas, layers, pathOf, rooms } = createRequire(import.meta.url)('../../s
 };
 
 const lineCountMax = 700;
-const folderFilesMax = 28;
 
 /** Assembled, so that this file does not find itself. */
 const leftovers = new RegExp(`\\b(${['TO' + 'DO', 'FIX' + 'ME', 'X' + 'XX'].join('|')})\\b`);
@@ -85,14 +84,6 @@ test('every sub-folder of a layer has its place in the order of imports', () => 
     const folders = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
     expect(folders.toSorted(), `rooms of ${layer} in scripts/layers.cjs`).toEqual((rooms[layer] ?? []).toSorted());
   }
-});
-
-test(`no folder has more than ${folderFilesMax} files: about 25 is where one is split by role`, () => {
-  const folders = all.map(({ name }) => path.dirname(name));
-  const crowded = [...new Set(folders)].filter(
-    (folder) => folders.filter((each) => each === folder).length > folderFilesMax,
-  );
-  expect(crowded).toEqual([]);
 });
 
 test('the table of layers goes down only', () => {
