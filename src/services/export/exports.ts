@@ -1,6 +1,7 @@
 /** Assembles exports on one node. See docs/decisions/0039-exports.md. */
 import { setMaxListeners } from 'node:events';
 import * as z from 'zod';
+import { BackgroundJobs } from '../../lib/async/background-jobs.js';
 import { shuttingDown } from '../../server/api/common/admission.js';
 import type { OwnedItems } from '../../server/api/common/owned-items.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
@@ -40,9 +41,8 @@ export class ExportService implements NodeService<'ExportService'> {
   readonly owned: OwnedItems;
   readonly catalog: ExportCatalog;
   readonly #parts: ExportServiceParts;
-  readonly #stopping = new AbortController();
+  readonly #background = new BackgroundJobs();
   readonly #stores: ExportStores;
-  readonly #exporter: Exporter;
   readonly #rounds: PeriodicTask;
   readonly #term: LeaderTerm<DrivenExports>;
 
@@ -51,7 +51,8 @@ export class ExportService implements NodeService<'ExportService'> {
     this.#parts = parts;
     const { environment, configuration, router } = parts;
     const { clock } = environment;
-    const { signal } = this.#stopping;
+    const background = this.#background;
+    const { signal } = background;
     // Every shard that waits for a slot listens to this signal.
     setMaxListeners(0, signal);
     const term = new LeaderTerm(systemStreams.groups, given, {
@@ -62,7 +63,7 @@ export class ExportService implements NodeService<'ExportService'> {
     const stores = new ExportStores(parts, signal);
     const step = this.#serveSteps();
     const save = (request: StepRequest): Promise<boolean> => orAborted(step(term.partitionId, request, signal), signal);
-    const exporter = new Exporter({ ...parts, ...configuration.export, stores, save, signal });
+    const exporter = new Exporter({ ...parts, ...configuration.export, stores, save, signal, background });
     const pollLeader = serveLeaderCall(parts, {
       name: 'export-shards',
       request: pollRequestSchema,
@@ -79,7 +80,6 @@ export class ExportService implements NodeService<'ExportService'> {
     };
     const driver = new Driver({ ...shared, term });
     this.#stores = stores;
-    this.#exporter = exporter;
     this.methods = new ExportMethods({ ...shared, clock, creation: new Creation(shared) });
     this.owned = ownedExports(parts.table);
     this.catalog = new Catalog(shared);
@@ -102,10 +102,10 @@ export class ExportService implements NodeService<'ExportService'> {
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort(shuttingDown());
+    this.#background.abort(shuttingDown());
     this.#term.stop();
     await this.#rounds.stop();
-    await this.#exporter.stop();
+    await this.#background.stop();
     await this.#stores.close();
   }
 

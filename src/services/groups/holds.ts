@@ -4,6 +4,7 @@
  * holds' sizes.
  */
 import * as z from 'zod';
+import { SingleFlight } from '../../lib/async/background-jobs.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { secondFeatureLevel } from '../../lib/base/feature-level.js';
 import type { PartitionId } from '../../lib/base/ids.js';
@@ -48,12 +49,12 @@ const refreshMs = 30_000;
 export class Holds {
   readonly #parts: HoldsParts;
   readonly #call: LeaderCall<null, TopicHolds>;
+  readonly #asking = new SingleFlight();
   #answered: TopicHolds | undefined;
   /** Undefined means that any hold may exist. */
   #known: TopicHolds | undefined;
   #hasFailed = false;
   #askedMs = Number.NEGATIVE_INFINITY;
-  #asking: Promise<void> | undefined;
 
   constructor(parts: HoldsParts) {
     this.#parts = parts;
@@ -91,11 +92,7 @@ export class Holds {
   async #askAfter(ageMs: number): Promise<void> {
     const { clock } = this.#parts.environment;
     if (clock.monotonicMs() - this.#askedMs < ageMs) return;
-    this.#asking ??= this.#ask().finally(() => {
-      this.#asking = undefined;
-      this.#askedMs = clock.monotonicMs();
-    });
-    await this.#asking;
+    await this.#asking.run(() => this.#ask().finally(() => (this.#askedMs = clock.monotonicMs())));
   }
 
   async #ask(): Promise<void> {

@@ -1,6 +1,7 @@
 /** Runs the loops of alerting for one term as the leader of `@alerts`. The next leader needs nothing from its memory. */
 import { setMaxListeners } from 'node:events';
 import { orAborted } from '../../../lib/async/abort.js';
+import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
@@ -13,7 +14,6 @@ import { Presenter } from './presenter.js';
 import { sweepSeries } from './recorder.js';
 import { SampleSender } from './sample-sender.js';
 import { AlertSender } from './sender.js';
-import { InFlightWork } from './in-flight-work.js';
 import { recordChanges, reportFailures, sweepAlerts, sweepSilences } from './upkeep.js';
 import { RuleWarnings } from './warnings.js';
 import { Withdrawals } from './withdrawals.js';
@@ -32,13 +32,13 @@ export class AlertEngine {
   readonly metricRules: MetricRules;
   readonly senders: readonly AlertSender[];
   readonly sampleSender: SampleSender;
-  readonly #ended = new AbortController();
   readonly #logRate = new LogRate(10_000);
   #running: Promise<void> | undefined;
 
   constructor(engine: EngineParts) {
-    setMaxListeners(0, this.#ended.signal);
-    this.parts = { ...engine, signal: this.#ended.signal, inFlight: new InFlightWork() };
+    const inFlight = new BackgroundJobs();
+    setMaxListeners(0, inFlight.signal);
+    this.parts = { ...engine, signal: inFlight.signal, inFlight };
     this.presenter = new Presenter(engine);
     this.withdrawals = new Withdrawals(this.parts);
     this.warnings = new RuleWarnings(this.parts);
@@ -84,7 +84,7 @@ export class AlertEngine {
   }
 
   end(reason: Error): void {
-    this.#ended.abort(reason);
+    this.parts.inFlight.abort(reason);
     this.#measure(new AlertEntries());
   }
 

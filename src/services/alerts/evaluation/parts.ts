@@ -1,4 +1,5 @@
 /** The dependencies and helpers that the components of the engine share. */
+import type { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { fourthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -10,7 +11,6 @@ import type { AlertTable, StateChange } from '../state/entries.js';
 import type { SampleRecord } from '../state/recordings.js';
 import { reaches, type Rule } from '../state/rule.js';
 import type { AlertMetrics } from './metrics.js';
-import type { InFlightWork } from './in-flight-work.js';
 
 /** Consecutive records from the position on. One that is erased is undefined. */
 export interface SamplePage extends RulePosition {
@@ -48,7 +48,8 @@ export interface EngineParts {
 export interface TermParts extends EngineParts {
   /** Aborts when this node no longer leads. */
   readonly signal: AbortSignal;
-  readonly inFlight: InFlightWork;
+  /** Tracks the work that has read records and may yet store their text, so that an erasure can wait for it. */
+  readonly inFlight: BackgroundJobs;
 }
 
 export const nowMsOf = ({ environment }: Pick<EngineParts, 'environment'>): number =>

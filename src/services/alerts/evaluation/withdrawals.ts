@@ -104,7 +104,7 @@ export class Withdrawals {
    */
   async scrub(): Promise<void> {
     const { table, inFlight, signal } = this.#parts;
-    await inFlight.ended();
+    await inFlight.settled();
     await this.#unquoteErrors();
     await scrubSeries(this.#parts);
     // The first pass withdraws alerts, and the second confirms that this is stored.

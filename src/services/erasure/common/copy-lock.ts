@@ -3,13 +3,14 @@
  * stored before an erasure begins to search, or not stored without the knowledge of that erasure. An append can outlast
  * this node's leadership, so a recovery looks for erasures once more at its end.
  */
+import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import { LruCache } from '../../../lib/base/caching/lru-cache.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { erasuresOf, isOpen, type ErasureTable, type StoredErasure } from './table.js';
 
 export class CopyLock {
   readonly #table: Pick<ErasureTable, 'read'>;
-  readonly #copies = new Set<Promise<unknown>>();
+  readonly #copies = new BackgroundJobs();
   /** An erasure is stored only after its search, so the table does not show these. */
   #searches = 0;
   #finishedRecoveries = 0;
@@ -37,7 +38,7 @@ export class CopyLock {
   async erasing<Result>(scopeToken: string, work: () => Promise<Result>): Promise<Result> {
     this.#searches += 1;
     try {
-      if (this.#copies.size > 0) await Promise.allSettled(this.#copies);
+      await this.#copies.settled();
       if ((this.#previews.get(scopeToken) ?? Infinity) < this.#finishedRecoveries) {
         const message = 'Nothing was erased, because a topic was recovered since the matches were counted. Ask again.';
         throw new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'scope_token' } });
@@ -59,8 +60,7 @@ export class CopyLock {
       if (erasures.some(isOpen)) throw underWay();
       return work(erasures);
     });
-    this.#copies.add(copy);
-    return copy.finally(() => this.#copies.delete(copy));
+    return this.#copies.track(copy);
   }
 }
 

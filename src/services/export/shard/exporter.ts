@@ -1,4 +1,5 @@
 /** Exports the shards that this node leads. It has no timer: the coordinator's polls start all of its work. */
+import { SingleFlight, type BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import type { Router } from '../../../server/api/common/routing.js';
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
@@ -28,12 +29,14 @@ export interface ExporterParts {
   readonly save: (step: StepRequest) => Promise<boolean>;
   /** Aborts when the node stops. */
   readonly signal: AbortSignal;
+  /** The node waits for these jobs when it stops. */
+  readonly background: BackgroundJobs;
 }
 
 interface Job {
   /** The task from the newest poll. */
   task: ShardExportTask;
-  running: Promise<void> | undefined;
+  readonly steps: SingleFlight;
   failure: Report['failure'];
   retryAtMs: number;
   /** The time at which the job's last step ended, or of its first poll. */
@@ -90,11 +93,6 @@ export class Exporter {
     return Promise.all(shards.map((shard) => this.#handleShard(replica, local, { ...shared, ...shard })));
   }
 
-  /** The caller must first abort `parts.signal`. */
-  async stop(): Promise<void> {
-    for (const { jobs } of this.#exports.values()) for (const { running } of jobs.values()) await running;
-  }
-
   #localOf({ id, name }: Definition): LocalExport {
     const { environment, concurrentFiles } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
@@ -108,7 +106,7 @@ export class Exporter {
     local.polledMs = nowMs;
     this.#exports.set(id, local);
     for (const [otherId, other] of this.#exports) {
-      if (nowMs - other.polledMs < forgetAfterMs || [...other.jobs.values()].some((job) => job.running !== undefined))
+      if (nowMs - other.polledMs < forgetAfterMs || [...other.jobs.values()].some((job) => job.steps.isRunning))
         continue;
       this.#exports.delete(otherId);
       environment.metrics.forget({ export: other.name });
@@ -119,14 +117,15 @@ export class Exporter {
   async #handleShard(replica: StreamsReplica, local: LocalExport, task: ShardExportTask): Promise<Report> {
     const { clock } = this.#parts.environment;
     const stream = replica.machine.streamByName(task.stream);
-    const fresh = { task, running: undefined, failure: undefined, retryAtMs: 0, steppedMs: clock.monotonicMs() };
+    const steps = new SingleFlight(this.#parts.background);
+    const fresh = { task, steps, failure: undefined, retryAtMs: 0, steppedMs: clock.monotonicMs() };
     const job = local.jobs.get(task.stream) ?? fresh;
     local.jobs.set(task.stream, job);
     const { isDue, lagMs } = await assess(replica, stream, task, clock, clock.monotonicMs() - job.steppedMs);
     job.task = task;
     if (!isDue || task.definition.isPaused) job.failure = undefined;
     else if (task.until !== undefined || clock.monotonicMs() >= job.retryAtMs)
-      job.running ??= this.#run(replica, local, job).finally(() => (job.running = undefined));
+      void job.steps.run(() => this.#run(replica, local, job));
     if (stream === undefined) return { failure: job.failure };
     const { epoch, forks, firstSeq, nextSeq: endSeq, sharding } = stream;
     const facts = { epoch, forks, firstSeq, endSeq, shardCount: sharding?.shardCount ?? 1, lagMs };

@@ -2,6 +2,7 @@
  * Keeps the first parts of Docker's long lines between writes, because masks must see the whole line, and Docker sends a part
  * only when the one before is acknowledged. A line whose rest does not come is stored as it is.
  */
+import { BackgroundJobs } from '../../../../lib/async/background-jobs.js';
 import { partIdsOf, partIdsOfJson, type OpenLine } from './line-parts.js';
 import type { Clock, Timer } from '../../../../lib/base/ports/clock.js';
 import type { Messages } from './message-reader.js';
@@ -30,7 +31,7 @@ const compressedKey = Buffer.from('compressed');
 export class HeldLines {
   readonly #parts: HeldLinesParts;
   readonly #lines = new Map<string, { readonly line: HeldLine; readonly timer: Timer }>();
-  readonly #storing = new Set<Promise<void>>();
+  readonly #storing = new BackgroundJobs();
   #bytes = 0;
 
   constructor(parts: HeldLinesParts) {
@@ -86,14 +87,14 @@ export class HeldLines {
       this.#giveUp(id);
     }
     // This also keeps senders from adding to the lines that wait while the cluster takes no writes.
-    if (open.length > 0) await Promise.all(this.#storing);
+    if (open.length > 0) await this.#storing.settled();
     await Promise.all([...earlier.values()].map(({ file }) => files.remove(file)));
   }
 
   /** Stores all lines as they are. */
   async flush(): Promise<void> {
     for (const id of this.#lines.keys()) this.#giveUp(id);
-    await Promise.all(this.#storing);
+    await this.#storing.settled();
   }
 
   #add(line: HeldLine): void {
@@ -111,10 +112,8 @@ export class HeldLines {
 
   #store({ messages, file }: Pick<HeldLine, 'messages' | 'file'>): void {
     const { store, files } = this.#parts;
-    const storing = store(messages, file !== undefined)
-      .then((isDone) => files.remove(isDone ? file : undefined))
-      .finally(() => this.#storing.delete(storing));
-    this.#storing.add(storing);
+    const storing = store(messages, file !== undefined).then((isDone) => files.remove(isDone ? file : undefined));
+    void this.#storing.track(storing);
   }
 
   #remove(id: string): HeldLine | undefined {
