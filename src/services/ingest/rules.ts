@@ -81,7 +81,7 @@ export interface PreviewedRecord {
 export interface RequestRules {
   /** Returns undefined for a record that is dropped. */
   judge(record: OpenRecord): Verdict | undefined;
-  /** Applies the masks of the record that was judged last. */
+  /** Masks the text with the rules that matched the record in the latest call of `judge`. */
   maskText(text: string): string;
   report(): RuleReport;
   /** Returns the same rules, except that they count nothing here, and drop each record after passing it on. */

@@ -88,8 +88,8 @@ async function removeSeries(parts: TermParts, all: readonly Sighting[]): Promise
 }
 
 /**
- * Removes the labels that erased records may have given. A series stays only if its rule still returns it for the time
- * of its last value. The evaluations from before the erasure must have ended.
+ * Removes the series whose labels may be derived from erased records. A series stays only if its rule still returns it
+ * for the time of its last value. The evaluations from before the erasure must have ended.
  */
 export async function scrubSeries(parts: TermParts): Promise<void> {
   const { recordings, rules } = (await parts.table.read(parts.signal)).entries;

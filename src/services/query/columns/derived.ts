@@ -61,14 +61,17 @@ export function knownOf(columnOf: ColumnOf): ColumnOf {
 /** All computed columns of a block may hold this many characters, however many templates a query has. */
 const spaceOf = perBlock(() => ({ left: 2 ** 22 }));
 
-/** The results for recent combinations of codes. An entry counts while its stamp is that of the current columns. */
+/**
+ * Caches the results for recent combinations of codes. Codes mean something only within their columns, so new input
+ * columns begin a new generation, and an entry is valid only in the generation that wrote it.
+ */
 const recentMax = 2 ** 14;
 const recent = {
-  stamps: new Float64Array(recentMax),
+  generations: new Float64Array(recentMax),
   combinations: new Float64Array(recentMax),
   codes: new Uint16Array(recentMax),
 };
-let lastStamp = 0;
+let lastGeneration = 0;
 
 class Results {
   readonly #rows: BlockRows;
@@ -114,10 +117,10 @@ class Results {
     let isEmpty = true;
     let hasUnknown = false;
     let last: readonly Column[] = [];
-    let stamp = ++lastStamp;
+    let generation = ++lastGeneration;
     for (const run of rows.runs) {
       const columns = this.#inputs.map((input) => input(rows, run));
-      if (columns.some((column, at) => column !== last[at])) stamp = ++lastStamp;
+      if (columns.some((column, at) => column !== last[at])) generation = ++lastGeneration;
       last = columns;
       const varying = columns.filter((column) => typeof column === 'object');
       const isNumbered = varying.reduce((count, { size }) => count * size, 1) <= Number.MAX_SAFE_INTEGER;
@@ -128,9 +131,9 @@ class Results {
         const slot = combination < recentMax ? combination : Math.imul(combination, 0x9e3779b1) >>> 18;
         let code = unknownCode;
         if (combination >= 0) {
-          if (!isNumbered || recent.stamps[slot] !== stamp || recent.combinations[slot] !== combination) {
+          if (!isNumbered || recent.generations[slot] !== generation || recent.combinations[slot] !== combination) {
             recent.codes[slot] = this.#codeOf(columns.map((column) => textAt(column, row)));
-            recent.stamps[slot] = stamp;
+            recent.generations[slot] = generation;
             recent.combinations[slot] = combination;
           }
           code = recent.codes[slot] as number;

@@ -68,7 +68,7 @@ export function shardRequestOf(shards: readonly PinnedShard[], search: ShardSear
   }
 }
 
-/** The end of all time does not fit into 64 bits. */
+/** An unbounded end is left out, because its value, 2^63, does not fit into the signed 64-bit field. */
 export function boundsOf({
   startNanos,
   endNanos,

@@ -24,7 +24,7 @@ export interface ScanInput extends SearchTaskInput {
 
 export interface ScanOutput {
   readonly hits: PackedHits;
-  /** The task's `TopHits.restFromSeqs`. */
+  /** The offsets at which a later page resumes: for each shard, the lowest seq of a possible hit that was left out. */
   readonly restFromSeqs: Float64Array;
   readonly partial: Uint8Array;
   readonly elapsedMs: number;

@@ -65,7 +65,7 @@ export type SegmentsOutput =
       /** The ranges that must be fetched for the remaining blocks. */
       readonly missing: MissingRanges | undefined;
       readonly hits: PackedHits;
-      /** The task's `TopHits.restFromSeqs`. */
+      /** The offsets at which a later page resumes: for each shard, the lowest seq of a possible hit that was left out. */
       readonly restFromSeqs: Float64Array;
       readonly partial: Uint8Array;
       readonly work: SearchStats;
