@@ -1,7 +1,9 @@
 /** Assembles consumer groups on one node, and runs their background work. See docs/decisions/0037-consumer-groups.md. */
+import * as z from 'zod';
 import type { RequestContext } from '../../server/api/api.js';
 import { shuttingDown } from '../../server/api/common/admission.js';
 import type { CallContext } from '../../server/api/common/context.js';
+import { serveLeaderCall } from '../../server/api/common/leader-call.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import { LocalCall } from '../../server/api/local-call.js';
 import { SystemTable } from '../../server/api/streams/system-table.js';
@@ -11,7 +13,6 @@ import type { PartitionId } from '../../lib/base/ids.js';
 import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import { requireOnName, requireOnTopics, requireToRead } from './access.js';
-import { serveConsumedTopics, serveKafkaTopics } from './consumed-topics.js';
 import { ConsumerMethods } from './consumer-methods.js';
 import { Coordination } from './coordination.js';
 import { Expiry } from './expiry.js';
@@ -31,6 +32,9 @@ export interface SharedGroupParts {
   readonly probe: ShardProbe;
 }
 
+/** Asks the coordinator, from any node. */
+type AskForTopics = (signal: AbortSignal) => Promise<readonly string[]>;
+
 const tickMs = 1000;
 const lagMs = 10_000;
 
@@ -38,8 +42,10 @@ export class GroupService implements NodeService<'GroupService'> {
   readonly methods: ServiceMethods<'GroupService'>;
   readonly external: ExternalGroups;
   readonly holds: Holds;
-  readonly consumedTopics: (signal: AbortSignal) => Promise<readonly string[]>;
-  readonly kafkaTopics: (signal: AbortSignal) => Promise<readonly string[]>;
+  /** The topics that consumer groups or exports read. */
+  readonly consumedTopics: AskForTopics;
+  /** The topics in which groups of Kafka consumers have offsets. */
+  readonly kafkaTopics: AskForTopics;
   readonly shared: SharedGroupParts;
   readonly #parts: NodeServiceParts;
   readonly #stopping = new AbortController();
@@ -66,8 +72,17 @@ export class GroupService implements NodeService<'GroupService'> {
     const lag = new LagMetrics(coordination, probe, environment.metrics);
     this.#coordination = coordination;
     this.holds = new Holds({ ...parts, ...cluster, table, partitionId, hasReplica, signal });
-    this.consumedTopics = serveConsumedTopics(cluster, table, partitionId);
-    this.kafkaTopics = serveKafkaTopics(cluster, table, partitionId);
+    const serveTopics = (name: string, topicsIn: (entries: GroupEntries) => string[]): AskForTopics => {
+      const call = serveLeaderCall(cluster, {
+        name,
+        request: z.null(),
+        answer: z.array(z.string()),
+        handle: async (_, signal) => [...new Set(topicsIn((await table.read(signal)).entries))],
+      });
+      return (signal) => call(partitionId(), null, signal);
+    };
+    this.consumedTopics = serveTopics('consumed-topics', consumedTopicsIn);
+    this.kafkaTopics = serveTopics('kafka-consumed-topics', kafkaTopicsIn);
     this.shared = { table, probe };
     this.methods = methodsOf(consumers, operators);
     this.external = this.#externalGroups(consumers, operators, table, partitionId);
@@ -154,6 +169,16 @@ export class GroupService implements NodeService<'GroupService'> {
       call.end();
     }
   }
+}
+
+function consumedTopicsIn(entries: GroupEntries): string[] {
+  const groups = [...entries.groupNames(), ...entries.exportGroups].map((name) => entries.group(name));
+  return groups.flatMap((group) => [...topicsOfGroup(group), ...group.export.keys()]);
+}
+
+function kafkaTopicsIn(entries: GroupEntries): string[] {
+  const groups = [...entries.groupNames()].map((name) => entries.group(name));
+  return groups.filter(({ generation }) => generation.has('external')).flatMap(topicsOfGroup);
 }
 
 function methodsOf(consumers: ConsumerMethods, operators: OperatorMethods): ServiceMethods<'GroupService'> {

@@ -1,3 +1,5 @@
+import { firstIndexWhere } from '../../../lib/base/search/binary-search.js';
+
 /**
  * Collects the seqs of one shard's matches as ranges. Each seq arrives once, in the order of event time, which is
  * mostly that of the seqs.
@@ -39,12 +41,5 @@ export class SeqSet {
 
 /** @param ranges in the form of `ShardPositions.ranges` */
 export function isInRanges(ranges: readonly number[], seq: number): boolean {
-  let low = 0;
-  let high = ranges.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((ranges[middle] as number) > seq) high = middle;
-    else low = middle + 1;
-  }
-  return low % 2 === 1;
+  return firstIndexWhere(ranges.length, (at) => (ranges[at] as number) > seq) % 2 === 1;
 }

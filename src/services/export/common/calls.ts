@@ -1,7 +1,6 @@
 /** The messages between the coordinator of exports and the leaders of shards. docs/formats/links.md */
 import * as z from 'zod';
-import { asSeq } from '../../../lib/base/ids.js';
-import { positionSchema } from '../../groups/shards/shard-probe.js';
+import { positionSchema, shardFactsSchema } from '../../groups/shards/shard-probe.js';
 import { definitionSchema, shardStateSchema } from './state.js';
 
 const shardPollRequestSchema = z.object({
@@ -21,18 +20,9 @@ export const pollRequestSchema = z.object({
   shards: z.array(shardPollRequestSchema),
 });
 
-const factsSchema = z.object({
-  epoch: z.int(),
-  forks: z.array(z.object({ epoch: z.int(), seq: z.int().transform(asSeq) })).readonly(),
-  firstSeq: z.int(),
-  endSeq: z.int(),
-  shardCount: z.int(),
-  lagMs: z.int(),
-});
-
 export const reportSchema = z.object({
   /** This field is missing if the stream does not exist. */
-  facts: factsSchema.optional(),
+  facts: shardFactsSchema.extend({ lagMs: z.int() }).optional(),
   /** The error of the last attempt, with the number of attempts that have failed in a row. */
   failure: z.object({ message: z.string(), count: z.int() }).optional(),
 });

@@ -24,12 +24,16 @@ const questionSchema = z.object({
   sinceUnixMs: z.number().optional(),
 });
 
-const reportSchema = z.object({
+/** The schema of `ShardFacts`. */
+export const shardFactsSchema = z.object({
   epoch: z.int(),
   forks: z.array(z.object({ epoch: z.int(), seq: z.int().transform(asSeq) })).readonly(),
   firstSeq: z.int(),
   endSeq: z.int(),
   shardCount: z.int(),
+});
+
+const reportSchema = shardFactsSchema.extend({
   lagMs: z.number().optional(),
   seqSince: z.int().optional(),
 });

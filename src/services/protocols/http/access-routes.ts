@@ -1,8 +1,8 @@
 /** The methods of AccessService, with the field names of proto/. */
 import * as z from 'zod';
 import type { Api } from '../../../server/api/api.js';
-import type { Exchange, HttpRoute } from './server/exchange.js';
-import { parsedBody, route } from './server/json-route.js';
+import type { HttpRoute } from './server/exchange.js';
+import { bodyOf, route } from './server/json-route.js';
 
 const bodyBytesMax = 64 * 1024;
 
@@ -32,9 +32,6 @@ const token = z
 
 const role = z.strictObject({ name: z.string(), groups: texts, rights });
 
-const textOf = async (exchange: Exchange): Promise<string> =>
-  new TextDecoder().decode(await exchange.readBody(bodyBytesMax));
-
 /** A name may have slashes, so it is a parameter and not a part of the path. */
 export function accessRoutes(api: Api): HttpRoute[] {
   const get = (path: string, method: 'ListTokens' | 'ListRoles' | 'ListUsers' | 'WhoAmI'): HttpRoute =>
@@ -51,11 +48,11 @@ export function accessRoutes(api: Api): HttpRoute[] {
     get('/v1/users', 'ListUsers'),
     route('POST', '/v1/tokens', [], async (exchange) => [
       200,
-      await api.call('CreateToken', parsedBody(await textOf(exchange), token), exchange.context),
+      await api.call('CreateToken', await bodyOf(exchange, token, bodyBytesMax), exchange.context),
     ]),
     route('POST', '/v1/roles', [], async (exchange) => [
       200,
-      await api.call('SetRole', { role: parsedBody(await textOf(exchange), role) }, exchange.context),
+      await api.call('SetRole', { role: await bodyOf(exchange, role, bodyBytesMax) }, exchange.context),
     ]),
     remove('/v1/tokens', 'RevokeToken'),
     remove('/v1/roles', 'DeleteRole'),

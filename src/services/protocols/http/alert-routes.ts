@@ -4,8 +4,8 @@ import type { Init } from '../../../lib/proto/codec.js';
 import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { Api } from '../../../server/api/api.js';
 import { isSet } from './records/read-query.js';
-import type { Exchange, HttpRoute } from './server/exchange.js';
-import { parsedBody, route } from './server/json-route.js';
+import type { HttpRoute } from './server/exchange.js';
+import { bodyOf, route } from './server/json-route.js';
 
 /** Parsing a body of this size takes a few milliseconds of the thread that runs consensus. */
 const bodyBytesMax = 1024 * 1024;
@@ -68,10 +68,6 @@ function groupOf(given: z.infer<typeof group>): Init<RuleGroup> {
   };
 }
 
-async function bodyOf<Body>(exchange: Exchange, schema: z.ZodType<Body>): Promise<Body> {
-  return parsedBody(new TextDecoder().decode(await exchange.readBody(bodyBytesMax)), schema);
-}
-
 /** Names may have slashes, so they are parameters and not parts of the path. */
 export function alertRoutes(api: Api): HttpRoute[] {
   return [
@@ -81,7 +77,7 @@ export function alertRoutes(api: Api): HttpRoute[] {
       return [200, await api.call('ListRuleGroups', { ...names, withoutAlerts }, context)];
     }),
     route('POST', '/v1/rules', [], async (exchange) => {
-      const { namespace, groups, replace, dry_run: dryRun } = await bodyOf(exchange, apply);
+      const { namespace, groups, replace, dry_run: dryRun } = await bodyOf(exchange, apply, bodyBytesMax);
       const request = { namespace, groups: groups.map(groupOf), replace, dryRun };
       return [200, await api.call('ApplyRuleGroups', request, exchange.context)];
     }),
@@ -90,7 +86,7 @@ export function alertRoutes(api: Api): HttpRoute[] {
       await api.call('DeleteRuleGroups', { namespace: query.text('namespace'), group: query.text('group') }, context),
     ]),
     route('POST', '/v1/rules/test', [], async (exchange) => {
-      const body = await bodyOf(exchange, test);
+      const body = await bodyOf(exchange, test, bodyBytesMax);
       const { namespace, start_unix_ms: startUnixMs, end_unix_ms: endUnixMs } = body;
       const request = { namespace, group: groupOf(body.group), startUnixMs, endUnixMs };
       return [200, await api.call('TestRule', request, exchange.context)];
@@ -101,7 +97,7 @@ export function alertRoutes(api: Api): HttpRoute[] {
       return [200, await api.call('ListAlerts', request, exchange.context)];
     }),
     route('POST', '/v1/silences', [], async (exchange) => {
-      const { duration_ms: durationMs, ...subject } = await bodyOf(exchange, silence);
+      const { duration_ms: durationMs, ...subject } = await bodyOf(exchange, silence, bodyBytesMax);
       return [200, await api.call('SilenceAlerts', { ...subject, durationMs }, exchange.context)];
     }),
     route('DELETE', '/v1/silences', ['namespace', 'group', 'rule', 'fingerprint'], async ({ context }, query) => {

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import type { ListenerParts } from '../common/listener.js';
 import { requestedTimeOf, timeParameters } from './search/time-range.js';
 import type { HttpRoute } from './server/exchange.js';
-import { parsedBody, route } from './server/json-route.js';
+import { bodyOf, route } from './server/json-route.js';
 import { UrlParameters } from './server/query.js';
 
 /** The limit is high because a scope token names every shard. */
@@ -32,7 +32,7 @@ export function erasureRoutes({ api, environment }: ListenerParts): HttpRoute[] 
       await api.call('ListErasures', { id: query.text('id') }, context),
     ]),
     route('POST', '/v1/erasures', [], async (exchange) => {
-      const body = parsedBody(new TextDecoder().decode(await exchange.readBody(bodyBytesMax)), eraseBody);
+      const body = await bodyOf(exchange, eraseBody, bodyBytesMax);
       // The body's memory is released early, because the search may take long and senders need the budget.
       exchange.release();
       const times = new URLSearchParams();

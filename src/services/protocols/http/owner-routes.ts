@@ -2,9 +2,8 @@
 import * as z from 'zod';
 import type { Api } from '../../../server/api/api.js';
 import type { HttpRoute } from './server/exchange.js';
-import { parsedBody, route } from './server/json-route.js';
+import { bodyOf, route } from './server/json-route.js';
 
-const bodyBytesMax = 16 * 1024;
 const text = z.string().optional();
 const change = z
   .strictObject({ owner: z.string(), new_owner: text, kind: text, name: text })
@@ -14,7 +13,7 @@ export function ownerRoutes(api: Api): HttpRoute[] {
   return [
     route('GET', '/v1/owned', [], async ({ context }) => [200, await api.call('ListOwned', {}, context)]),
     route('POST', '/v1/owned', [], async (exchange) => {
-      const request = parsedBody(new TextDecoder().decode(await exchange.readBody(bodyBytesMax)), change);
+      const request = await bodyOf(exchange, change);
       return [200, await api.call('ChangeOwner', request, exchange.context)];
     }),
   ];

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import type { Api } from '../../../server/api/api.js';
 import { isSet } from './records/read-query.js';
 import type { HttpRoute } from './server/exchange.js';
-import { parsedBody, route } from './server/json-route.js';
+import { bodyOf, route } from './server/json-route.js';
 
 /** The body is parsed on the thread that runs consensus. */
 const bodyBytesMax = 256 * 1024;
@@ -47,7 +47,7 @@ export function viewRoutes(api: Api): HttpRoute[] {
   return [
     route('GET', '/v1/views', [], async ({ context }) => [200, await api.call('ListViews', {}, context)]),
     route('POST', '/v1/views', [], async (exchange) => {
-      const request = parsedBody(new TextDecoder().decode(await exchange.readBody(bodyBytesMax)), apply);
+      const request = await bodyOf(exchange, apply, bodyBytesMax);
       return [200, await api.call('ApplyViews', request, exchange.context)];
     }),
     route('GET', '/v1/view', ['kind', 'name', 'with_earlier'], async ({ context }, query) => {

@@ -1,6 +1,7 @@
 /** Binary operators, and how they match the series of two vectors. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { BinaryOperation, Comparison } from '../common/syntax.js';
+import { comparisons } from '../pipeline/label-filter.js';
 import { formatLabels, grouped, memoized, valueOfLabel, withLabels } from './label-sets.js';
 import type { SeriesLabels, SeriesLabel } from './label-sets.js';
 import type { Sample, Vector } from './range-vector.js';
@@ -15,15 +16,6 @@ const arithmetic: Partial<Record<Operator, (a: number, b: number) => number>> = 
   '%': (a, b) => a % b,
   // IEEE 754 gives 1 in these two cases, but JavaScript gives NaN.
   '^': (a, b) => (a === 1 || (a === -1 && Math.abs(b) === Infinity) ? 1 : a ** b),
-};
-
-const comparisons: Record<Comparison, (a: number, b: number) => boolean> = {
-  '==': (a, b) => a === b,
-  '!=': (a, b) => a !== b,
-  '>': (a, b) => a > b,
-  '>=': (a, b) => a >= b,
-  '<': (a, b) => a < b,
-  '<=': (a, b) => a <= b,
 };
 
 /** A comparison gives 1 or 0. The operator must not be `and`, `or` or `unless`. */

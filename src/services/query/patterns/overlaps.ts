@@ -1,6 +1,6 @@
 /** `<_>` stands for any text, so `job <_>` also finds the lines of `job <_> failed`. A filter has to rule such patterns out. */
 import { inLokiMode } from '../common/loki-mode.js';
-import type { LineBytes } from '../pipeline/needle.js';
+import { lineOf, type LineBytes } from '../pipeline/needle.js';
 import { compilePatternFilter } from '../pipeline/pattern.js';
 import { compilationOf } from '../pipeline/stage.js';
 import type { PatternRow } from './rows.js';
@@ -21,11 +21,6 @@ interface Known {
 }
 
 const wordsOf = (text: string): string[] => text.match(/[a-zA-Z]{2,}/g) ?? [];
-
-function lineOf(text: string): LineBytes {
-  const bytes = Buffer.from(text);
-  return { bytes, start: 0, end: bytes.length };
-}
 
 /**
  * Returns, for each pattern, the other patterns whose lines match it. Another pattern that also matches the first one's

@@ -1,4 +1,5 @@
 /** A priority queue of the parts that remain to be searched, with the most promising first. */
+import { firstIndexWhere } from '../../../lib/base/search/binary-search.js';
 import type { HitsSearch, ShardSearch } from '../common/shard-search.js';
 import { recordsIn } from '../common/spans.js';
 import { firstKey, keyOrder } from '../scan/top-hits.js';
@@ -35,13 +36,8 @@ export class Frontier {
   add(added: readonly ShardPart[]): void {
     const parts = this.#parts;
     for (const part of added.filter((each) => recordsIn(each) > 0).sort((a, b) => this.#order(b, a))) {
-      let low = 0;
-      for (let high = parts.length; low < high;) {
-        const middle = (low + high) >>> 1;
-        if (this.#order(parts[middle] as ShardPart, part) > 0) low = middle + 1;
-        else high = middle;
-      }
-      parts.splice(low, 0, part);
+      const place = firstIndexWhere(parts.length, (at) => this.#order(parts[at] as ShardPart, part) <= 0);
+      parts.splice(place, 0, part);
     }
   }
 

@@ -1,8 +1,9 @@
 /** Logs of Kafka and MQTT programs have a `topic` of their own. A query written for Loki means that one. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { inLokiMode } from '../../../query/common/loki-mode.js';
+import type { TimeRange } from '../../../query/common/records.js';
 import type { Searches } from '../../http/search/searches.js';
-import { rangeFields, type LokiRequest, type Range } from './request.js';
+import { rangeFields, type LokiRequest } from './request.js';
 import type { lokiTopicTask } from './text-tasks.js';
 
 const warning =
@@ -13,7 +14,7 @@ const warning =
 export async function topicWarning(
   searches: Searches,
   request: LokiRequest,
-  range: Range,
+  range: TimeRange,
   hasNoTopic: boolean,
 ): Promise<string | false> {
   const { exchange, tenants } = request;

@@ -2,14 +2,14 @@
 import { ResultType, type ListSourcesResponse } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { RequestInit } from '../../../../lib/proto/methods.js';
 import { inLokiMode } from '../../../query/common/loki-mode.js';
-import { labelName, topicLabel } from '../../../query/common/records.js';
+import { labelName, topicLabel, type TimeRange } from '../../../query/common/records.js';
 import type { EncodedResult, Searches } from '../../http/search/searches.js';
 import { nanosOfMs } from '../../http/search/time-range.js';
 import { badParameter } from '../../http/server/query.js';
 import { write } from '../../http/server/sending.js';
 import type { lokiFieldsTask } from './fields-task.js';
 import type { lokiPatternsTask } from './patterns-task.js';
-import { hourMs, rangeFields, type LokiRequest, type Range } from './request.js';
+import { hourMs, rangeFields, type LokiRequest } from './request.js';
 import type { SourcesJob } from './source-lists.js';
 import { lokiSourcesTask } from './sources-tasks.js';
 import { lokiWarningsOf } from './warnings.js';
@@ -94,7 +94,7 @@ export async function patterns(searches: Searches, request: LokiRequest): Promis
  * Widens the range by a second on each side. For "Show context", Grafana asks for the labels from a line's millisecond
  * up to the same millisecond, and would select by no label if that found none.
  */
-function browsedRange(request: LokiRequest): Range {
+function browsedRange(request: LokiRequest): TimeRange {
   const { startNanos, endNanos } = request.range(6 * hourMs);
   return { startNanos: startNanos - nanosOfMs(1000), endNanos: endNanos + nanosOfMs(1000) };
 }
@@ -102,7 +102,7 @@ function browsedRange(request: LokiRequest): Range {
 export function sourcesOf(
   searches: Searches,
   request: LokiRequest,
-  range: Range,
+  range: TimeRange,
   more: RequestInit<'ListSources'> = {},
 ): Promise<Sources> {
   const given = more.selector ?? request.parameters.text('query') ?? '';

@@ -2,13 +2,14 @@
 import { ResultType, type QueryStats } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { RequestInit } from '../../../../lib/proto/methods.js';
 import { inLokiMode } from '../../../query/common/loki-mode.js';
+import type { TimeRange } from '../../../query/common/records.js';
 import { stepsMax } from '../../../query/fan-out/requests.js';
 import type { Searches } from '../../http/search/searches.js';
 import { asField, nanosOfMs } from '../../http/search/time-range.js';
 import { badParameter } from '../../http/server/query.js';
 import { write } from '../../http/server/sending.js';
 import { topicWarning } from './hidden-topic.js';
-import { hourMs, rangeFields, type LokiRequest, type Range } from './request.js';
+import { hourMs, rangeFields, type LokiRequest } from './request.js';
 import { lokiResultTask, type ResultJob } from './result-task.js';
 import { lokiWarningsOf } from './warnings.js';
 
@@ -36,7 +37,7 @@ export function rangeQuery(searches: Searches, request: LokiRequest): Promise<vo
 const isLogQuery = (query: string): boolean => /^[\s(]*\{/.test(query.replaceAll(/#[^\n]*/g, ''));
 
 /** Grafana leaves it to the server to round the end up to a step. Without that a graph lacks the newest lines. */
-function withLastStep({ startNanos, endNanos }: Range, stepNanos: bigint): Range {
+function withLastStep({ startNanos, endNanos }: TimeRange, stepNanos: bigint): TimeRange {
   const steps = (endNanos - startNanos + stepNanos - 1n) / stepNanos;
   return { startNanos, endNanos: steps > stepsMax ? endNanos : startNanos + steps * stepNanos };
 }
@@ -44,7 +45,7 @@ function withLastStep({ startNanos, endNanos }: Range, stepNanos: bigint): Range
 async function respond(
   searches: Searches,
   request: LokiRequest,
-  range: Range,
+  range: TimeRange,
   time: RequestInit<'Query'>,
 ): Promise<void> {
   const { exchange, isCategorized } = request;

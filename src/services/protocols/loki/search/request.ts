@@ -1,18 +1,14 @@
 /** The parameters and headers of a request, in Loki's formats and with its defaults. Unknown parameters are ignored, as Loki does. */
+import type { TimeRange } from '../../../query/common/records.js';
 import { asField, durationMsOf, nanosOfDate, nanosOfMs } from '../../http/search/time-range.js';
 import type { Exchange } from '../../http/server/exchange.js';
 import { badParameter, UrlParameters } from '../../http/server/query.js';
-
-export interface Range {
-  readonly startNanos: bigint;
-  readonly endNanos: bigint;
-}
 
 export const hourMs = 3_600_000;
 const secondNanos = 1_000_000_000n;
 const uint32Max = 0xffff_ffff;
 
-export function rangeFields({ startNanos, endNanos }: Range): { startUnixNanos: string; endUnixNanos: string } {
+export function rangeFields({ startNanos, endNanos }: TimeRange): { startUnixNanos: string; endUnixNanos: string } {
   return { startUnixNanos: asField(startNanos), endUnixNanos: asField(endNanos) };
 }
 
@@ -83,7 +79,7 @@ export class LokiRequest {
   }
 
   /** @param lengthMs the length of the range if the request has neither `start` nor `since` */
-  range(lengthMs = hourMs): Range {
+  range(lengthMs = hourMs): TimeRange {
     const endNanos = this.time('end') ?? this.nowNanos;
     const sinceNanos = nanosOfMs(this.durationMs('since') ?? lengthMs);
     const startNanos = this.time('start') ?? (endNanos < this.nowNanos ? endNanos : this.nowNanos) - sinceNanos;
@@ -91,7 +87,7 @@ export class LokiRequest {
     return { startNanos, endNanos };
   }
 
-  stepMs({ startNanos, endNanos }: Range): number {
+  stepMs({ startNanos, endNanos }: TimeRange): number {
     const stepMs = this.durationMs('step') ?? Math.max(1, Number((endNanos - startNanos) / 250n / secondNanos)) * 1000;
     if (stepMs === 0) throw badParameter('step', 'must be 1ms or more');
     return Math.min(stepMs, Number.MAX_SAFE_INTEGER);
