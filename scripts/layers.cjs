@@ -395,7 +395,7 @@ const confinedPackages = [
   {
     name: 'duckdb',
     package: '@duckdb/[^/]+',
-    importers: '^src/services/sql/(child/|encoding/|postgres/|common/row-encoder)',
+    importers: '^src/services/sql/(child/|encoding/|postgres/)',
   },
   { name: 'proxy', package: '(agent-base|https?-proxy-agent)', importers: '^src/lib/platform/outgoing/' },
   { name: 'logging', package: 'pino', importers: '^src/lib/platform/' },

@@ -1,14 +1,19 @@
 /** Assembles alerting on one node, and evaluates the rules while that node leads `@alerts`. See docs/decisions/0047-alerts.md. */
+import * as z from 'zod';
 import { orAborted } from '../../lib/async/abort.js';
 import { PeriodicTask } from '../../lib/async/periodic-task.js';
+import { LogboomError } from '../../lib/base/errors.js';
 import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
-import { systemStreams } from '../../lib/base/shards.js';
+import type { PartitionId } from '../../lib/base/ids.js';
+import { alertTopic, systemStreams } from '../../lib/base/shards.js';
 import { shuttingDown } from '../../server/api/common/admission.js';
+import { serveLeaderCall } from '../../server/api/common/leader-call.js';
 import type { OwnedItems } from '../../server/api/common/owned-items.js';
-import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import type { PassSharing } from '../../server/api/common/pass-sharing.js';
+import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import type { Finding } from '../../server/api/diagnosis/finding.js';
 import { SystemTable } from '../../server/api/streams/system-table.js';
+import type { OwnRecord, OwnTopics } from '../../server/api/topics/own-topics.js';
 import type { Authenticator } from '../../server/auth/authenticator.js';
 import { LeaderTerm } from '../../server/api/leader-term.js';
 import {
@@ -17,8 +22,6 @@ import {
   type NodeService,
   type NodeServiceParts,
 } from '../../server/api/node-service.js';
-import { rightsOf } from './access.js';
-import { appendChanges } from './change-topic.js';
 import type { Receiver, RuleLanguage, SampleDestination } from './common/ports.js';
 import type { AlertQueries } from './common/queries.js';
 import { alertMetrics } from './evaluation/metrics.js';
@@ -27,13 +30,12 @@ import { AlertEngine } from './evaluation/engine.js';
 import { applyRuleGroups, deleteRuleGroups } from './methods/changes.js';
 import { alertFindings } from './methods/findings.js';
 import { listAlerts, listRuleGroups } from './methods/listing.js';
-import { ownedRuleGroups } from './methods/owned.js';
+import { ownedRuleGroups } from './methods/access.js';
 import { testRule } from './methods/rule-test.js';
 import { endSilence, silenceAlerts } from './methods/silences.js';
 import { sampleTopicOf } from './sample-topic.js';
-import { serveScrubbing, type ScrubAlerts } from './scrubbing.js';
 import type { PageParts } from './search/pages.js';
-import { AlertEntries, type AlertTableValue } from './state/entries.js';
+import { AlertEntries, type AlertTableValue, type StateChange } from './state/entries.js';
 
 export interface AlertPorts {
   readonly language: RuleLanguage;
@@ -47,6 +49,13 @@ export interface AlertServiceParts extends NodeServiceParts {
   readonly pass: PassSharing;
   readonly authenticator: Authenticator;
 }
+
+/**
+ * Resolves when no record of `@alerts` has text of the erased records, and returns its partition if the stream exists.
+ * A system stream is never sealed, so a purge of that partition removes the dropped records from the files.
+ * A call with the same `erasures` as the last one joins its work.
+ */
+type ScrubAlerts = (erasures: string, signal: AbortSignal) => Promise<PartitionId | undefined>;
 
 const roundMs = 500;
 
@@ -89,7 +98,7 @@ export class AlertService implements NodeService<'AlertService'> {
       begin: () => new AlertEngine(this.#engineParts),
       onEnded: () => (this.#evaluating = undefined),
     });
-    this.scrub = serveScrubbing({ cluster: parts.cluster, pass, table: this.#table, term: this.#term });
+    this.scrub = this.#serveScrubbing();
     this.findings = serveLeaderFindings(parts, {
       stream: systemStreams.alerts,
       name: 'alert-findings',
@@ -154,6 +163,39 @@ export class AlertService implements NodeService<'AlertService'> {
     };
   }
 
+  /** Serves the step of an erasure that takes the text of its records out of `@alerts`. */
+  #serveScrubbing(): ScrubAlerts {
+    const { cluster, pass } = this.#parts;
+    const table = this.#table;
+    const term = this.#term;
+    let last: { readonly erasures: string; readonly isStored: Promise<boolean> } | undefined;
+    const scrub = async ({ withdrawals, parts: { signal } }: AlertEngine): Promise<boolean> => {
+      const { epoch } = await table.read(signal);
+      if (epoch === 0) return false;
+      await pass.share(signal);
+      await withdrawals.scrub();
+      await table.compact(signal);
+      return true;
+    };
+    const call = serveLeaderCall<string, boolean>(cluster, {
+      name: 'alert-scrub',
+      request: z.string(),
+      answer: z.boolean(),
+      handle: async (erasures, signal) => {
+        // The work outlasts the call, because a large table may take longer than its caller waits.
+        const current = last?.erasures === erasures ? last : { erasures, isStored: scrub(term.require()) };
+        last = current;
+        current.isStored.catch((error: unknown) => {
+          if (last === current) last = undefined;
+          term.stopIfBroken(error);
+        });
+        return orAborted(current.isStored, signal);
+      },
+    });
+    return async (erasures, signal) =>
+      (await call(term.partitionId, erasures, signal)) ? term.partitionId : undefined;
+  }
+
   /** Starts the evaluation once there is a rule. Until then it sends no messages. */
   async #round(): Promise<void> {
     const { signal } = this.#stopping;
@@ -171,4 +213,41 @@ export class AlertService implements NodeService<'AlertService'> {
       if (!signal.aborted) this.#parts.environment.logger.debug('the rules cannot be read', { error });
     }
   }
+}
+
+/**
+ * Returns the current read permissions of a rule's author. The rule may read no more than that.
+ * @throws LogboomError TOKEN_INVALID
+ */
+function rightsOf(authenticator: Authenticator, author: string): (topic: string) => boolean {
+  if (authenticator.isOpen) return () => true;
+  const mayRead = authenticator.readRightsOf?.(author);
+  if (mayRead !== undefined) return mayRead;
+  const problem =
+    author === ''
+      ? 'The rule was applied while tokens were off.'
+      : author.startsWith('user=')
+        ? `The rule's owner, ${author}, was removed, has no role, or must sign in again.`
+        : `Token ${author}, which applied the rule, is withdrawn or has expired.`;
+  throw new LogboomError(
+    'TOKEN_INVALID',
+    `${problem} Give it to another with \`logboom owner change\`; see \`logboom owner list\`. ` +
+      'Or apply it again with a token that may read its topics, or * if it names no exact topic.',
+  );
+}
+
+/** Writes the state changes of alerts to the change topic, where users can search them. */
+const appendChanges = (ownTopics: OwnTopics, changes: readonly StateChange[], signal: AbortSignal): Promise<void> =>
+  ownTopics.append({ topic: alertTopic, records: changes.map(recordOf) }, signal);
+
+function recordOf({ timeMs, ...change }: StateChange): OwnRecord {
+  const { state, rule, namespace, group } = change;
+  const level = state === 'firing' ? 'warn' : 'info';
+  const line = {
+    time: new Date(timeMs).toISOString(),
+    level,
+    message: `${change.labels['alertname']} is ${state}`,
+    ...change,
+  };
+  return { line: JSON.stringify(line), attributes: { state, rule, rule_namespace: namespace, rule_group: group } };
 }

@@ -18,7 +18,7 @@ import { Coordination } from './coordination.js';
 import { Expiry } from './expiry.js';
 import type { ExternalGroups } from './external-groups.js';
 import { Holds } from './holds.js';
-import { LagMetrics } from './lag-metrics.js';
+import { LagMetrics } from './lag.js';
 import { OperatorMethods } from './operator-methods.js';
 import type { NodeService, NodeServiceParts } from '../../server/api/node-service.js';
 import { ShardProbe } from './shards/shard-probe.js';

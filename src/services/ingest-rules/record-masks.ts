@@ -2,7 +2,6 @@
 import { replaceContent } from '../../lib/records/writer.js';
 import type { EncodedLabelSet, LabelPair, LabelSets } from '../ingest/label-sets.js';
 import type { OpenRecord, Verdict } from '../ingest/rules.js';
-import { binaryFieldOf, isBinaryName, withBinaryField, type BinaryField } from './binary-fields.js';
 import { SlowMask, type CompiledRules, type RuleId } from './compiled.js';
 import { pairsOf, type RecordView } from './record-view.js';
 
@@ -155,3 +154,29 @@ function withoutFirstWord(value: Buffer): Buffer {
 
 const isSame = (one: readonly LabelPair[], other: readonly LabelPair[]): boolean =>
   one.length === other.length && one.every(([key, value], at) => key === other[at]?.[0] && value === other[at][1]);
+
+/** Kafka's keys and headers that are not UTF-8 are stored in Base64; see docs/formats/kafka-records.md. */
+const keyName = 'kafka.key.base64';
+const headerPrefix = 'kafka.header.base64.';
+
+interface BinaryField {
+  /** The attribute would have this name if its bytes were text. */
+  readonly name: string;
+  readonly bytes: Buffer;
+}
+
+const isBinaryName = (name: string): boolean => name === keyName || name.startsWith(headerPrefix);
+
+/** Returns undefined for an attribute that is text. Another protocol's sender can put text under such a name too. */
+function binaryFieldOf([name, value]: LabelPair): BinaryField | undefined {
+  if (!isBinaryName(name)) return undefined;
+  const bytes = Buffer.from(value, 'base64');
+  if (bytes.toString('base64') !== value) return undefined;
+  return { name: name === keyName ? 'kafka.key' : name.slice(headerPrefix.length), bytes };
+}
+
+/** Returns the attribute with other content. It stays a key if it was one. */
+const withBinaryField = ([stored]: LabelPair, { name, bytes }: BinaryField): LabelPair => [
+  stored === keyName ? keyName : headerPrefix + name,
+  bytes.toString('base64'),
+];

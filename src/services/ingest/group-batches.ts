@@ -1,7 +1,6 @@
 /** Joins the records of several requests into few batches. */
 import type { RecordSetWriter } from '../../lib/records/writer.js';
-import type { BatchMaker, EncodedBatch } from './batch-maker.js';
-import type { ShardBatches } from './shard-batches.js';
+import type { BatchMaker, EncodedBatch, ShardBatches } from './batch-maker.js';
 
 export interface GroupBatch extends EncodedBatch {
   /**

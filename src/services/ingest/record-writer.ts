@@ -20,10 +20,9 @@ import { mayBeMeant } from '../../lib/parsers/event-time/finder.js';
 import { tooManyItems } from './errors.js';
 import { itemsMax, type IngestLimits } from './limits.js';
 import { RecordTimes, type Timing } from './record-times.js';
-import { batchBytesOf, ShardBatches } from './shard-batches.js';
+import { batchBytesOf, ShardBatches, type BatchMaker } from './batch-maker.js';
 import type { Reason } from '../../lib/base/errors.js';
 import type { PreviewedRecord, RequestRules } from './rules.js';
-import type { BatchMaker } from './batch-maker.js';
 import { shardOfLabels, type LabelPair, type EncodedLabelSet, type LabelSets } from './label-sets.js';
 
 export interface Routing {

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { groupingAccuracy } from '../../../bench/patterns/accuracy.js';
 import { Miner } from '../../../src/lib/patterns/miner.js';
 import { OrderedMiner } from '../../../src/lib/patterns/ordered-miner.js';
-import { inLokiMode } from '../../../src/services/query/common/loki-mode.js';
+import { inLokiMode } from '../../../src/services/query/common/modes.js';
 import { compilePatternFilter } from '../../../src/services/query/pipeline/pattern.js';
 import { rounds } from '../../support/rounds.js';
 

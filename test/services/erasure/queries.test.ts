@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { anyone } from '../../../src/server/auth/authenticator.js';
-import { countOtherRecords } from '../../../src/services/erasure/search/other-records.js';
+import { countOtherRecords } from '../../../src/services/erasure/search/node-search.js';
 import { isMisreadByOlderNodes, textSearchOf } from '../../../src/services/erasure/search/queries.js';
 import type { LogQuery } from '../../../src/services/query/common/syntax.js';
 import { formatQuery } from '../../../src/services/query/logql/format.js';

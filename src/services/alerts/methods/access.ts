@@ -1,7 +1,15 @@
-/** Decides who sees and changes a group of rules. */
+/** Decides who sees, changes and owns a group of rules. */
 import { LogboomError } from '../../../lib/base/errors.js';
+import { systemStreams } from '../../../lib/base/shards.js';
+import {
+  requireAsListed,
+  watchedByAll,
+  type OwnedItem,
+  type OwnedItems,
+} from '../../../server/api/common/owned-items.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
 import { mayWatch, type Watched } from '../../../server/auth/watching.js';
+import { keys, type AlertTable } from '../state/entries.js';
 import { patternsOf, rulesOf, type Rule, type StoredRuleGroup } from '../state/rule.js';
 
 export const watchedBy = ({ plan, expr, author }: Rule): Watched => ({
@@ -39,3 +47,25 @@ export function requireToChange(caller: Caller, stored: StoredRuleGroup, isNamed
     'For rules of your own, choose another namespace.';
   throw new LogboomError('PERMISSION_DENIED', message, { facts: { token, right: 'read', namespace } });
 }
+
+function itemOf(stored: StoredRuleGroup): OwnedItem {
+  const { namespace, group, author } = stored;
+  return {
+    kind: 'rules',
+    key: keys.group(namespace, group.name),
+    name: `${namespace}/${group.name}`,
+    owner: author,
+    ...watchedByAll(rulesOf(stored).map(watchedBy)),
+  };
+}
+
+/** A group of rules is owned by its author. With a new one it keeps its ids, and so its alerts and positions. */
+export const ownedRuleGroups = (table: AlertTable): OwnedItems => ({
+  stream: systemStreams.alerts,
+  list: async (signal) => [...(await table.read(signal)).entries.groups.values()].map(itemOf),
+  give: (item, author, signal) =>
+    table.change(signal, ({ entries }) => {
+      const stored = requireAsListed(item, entries.groups.get(item.key), itemOf);
+      return { edits: new Map([[item.key, { ...stored, author }]]), result: undefined };
+    }),
+});

@@ -1,7 +1,6 @@
 /** Detects valid queries that do not behave as their author expects in a rule. */
 import { topicLabel } from '../../query/common/records.js';
-import type { LabelFilter, MetricQuery, Query, Stage } from '../../query/common/syntax.js';
-import { leavesOf } from '../../query/logql/leaves.js';
+import { leavesOf, type LabelFilter, type MetricQuery, type Query, type Stage } from '../../query/common/syntax.js';
 import { errorLabel, extractedSuffix } from '../../query/pipeline/stage.js';
 
 const mirrored: Readonly<Record<string, string>> = { '>': '<', '>=': '<=', '==': '==' };

@@ -2,6 +2,7 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { formatCount } from '../../../lib/base/format.js';
 import { ProtobufReader } from '../../../lib/base/protobuf.js';
+import { firstIndexWhere } from '../../../lib/base/search/binary-search.js';
 import { shardName } from '../../../lib/base/shards.js';
 import type { OtherRecords } from '../../../lib/proto/generated/logboom/v1/erasures.js';
 import { Hit } from '../../../lib/proto/generated/logboom/v1/query.js';
@@ -9,7 +10,6 @@ import type { Caller } from '../../../server/auth/authenticator.js';
 import { encodeTailToken, type TailPosition } from '../../query/fan-out/tail-token.js';
 import { limitReached, limits } from '../common/limits.js';
 import type { ErasureMatches, ShardPositions } from '../common/ports.js';
-import { isInRanges, SeqSet } from './seq-set.js';
 
 const samplesMax = 10;
 const samplesBytesEnough = 1024 * 1024;
@@ -130,4 +130,48 @@ export class Others implements HitSink {
       if (!isInRanges(this.#matches.get(stream) ?? [], seq) && this.#caller.mayOn(topic, ['read'])) this.#records += 1;
     }
   }
+}
+
+/**
+ * Collects the seqs of one shard's matches as ranges. Each seq arrives once, in the order of event time, which is
+ * mostly that of the seqs.
+ */
+class SeqSet {
+  #froms: number[] = [];
+  #tos: number[] = [];
+
+  /** The count is an upper bound until `join` has merged adjacent ranges. */
+  get rangeCount(): number {
+    return this.#froms.length;
+  }
+
+  add(seq: number): void {
+    const last = this.#froms.length - 1;
+    if (this.#tos[last] === seq) this.#tos[last] = seq + 1;
+    else {
+      this.#froms.push(seq);
+      this.#tos.push(seq + 1);
+    }
+  }
+
+  /** Merges adjacent ranges, and returns them in the form of `ShardPositions.ranges`. */
+  join(): number[] {
+    // The ranges do not overlap, so their beginnings and their ends have the same order.
+    const froms = Float64Array.from(this.#froms).sort();
+    const tos = Float64Array.from(this.#tos).sort();
+    const ranges: number[] = [];
+    for (const [at, from] of froms.entries()) {
+      if (ranges.at(-1) === from) ranges.pop();
+      else ranges.push(from);
+      ranges.push(tos[at] as number);
+    }
+    this.#froms = ranges.filter((_, at) => at % 2 === 0);
+    this.#tos = ranges.filter((_, at) => at % 2 === 1);
+    return ranges;
+  }
+}
+
+/** @param ranges in the form of `ShardPositions.ranges` */
+function isInRanges(ranges: readonly number[], seq: number): boolean {
+  return firstIndexWhere(ranges.length, (at) => (ranges[at] as number) > seq) % 2 === 1;
 }

@@ -1,30 +1,31 @@
 /** Finds the positions of an erasure with the pages of an ordinary log query, and then the other records that have its text. */
 import { setImmediate } from 'node:timers/promises';
+import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import { fifthFeatureLevel, fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
 import { auditTopics, topicOfStream } from '../../../lib/base/shards.js';
 import type { Init } from '../../../lib/proto/codec.js';
-import type { EraseRequest } from '../../../lib/proto/generated/logboom/v1/erasures.js';
+import type { EraseRequest, OtherRecords } from '../../../lib/proto/generated/logboom/v1/erasures.js';
 import type { QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { methods } from '../../../lib/proto/methods.js';
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { PassSharing } from '../../../server/api/common/pass-sharing.js';
 import { callLeaderOf } from '../../../server/api/topics/shard-calls.js';
 import { anyone, type Caller } from '../../../server/auth/authenticator.js';
-import { inErasureMode } from '../../query/common/erasure-mode.js';
-import { inLokiMode, isLokiMode } from '../../query/common/loki-mode.js';
+import { inErasureMode, inLokiMode, isLokiMode } from '../../query/common/modes.js';
 import { hasOlderNodes, type QueryParts } from '../../query/common/parts.js';
+import { topicLabel } from '../../query/common/records.js';
 import type { LogQuery } from '../../query/common/syntax.js';
 import { parseInWorker } from '../../query/fan-out/plan.js';
 import { selectedTopicsOf } from '../../query/fan-out/shard-listing.js';
 import { decodeTailToken } from '../../query/fan-out/tail-token.js';
 import { formatQuery } from '../../query/logql/format.js';
 import { fifthLevelSyntaxIn } from '../../query/language/new-syntax.js';
-import type { ErasureSearch } from '../common/ports.js';
-import { Found, type HitSink } from './hits.js';
-import { missingTopicsOf } from './missing-topics.js';
-import { countOtherRecords, type OtherRecordsParts } from './other-records.js';
-import { isMisreadByOlderNodes } from './queries.js';
+import { planTask } from '../../query/shard/pool-tasks.js';
+import type { ErasureSearch, ShardPositions } from '../common/ports.js';
+import { Found, Others, type HitSink } from './hits.js';
+import { isMisreadByOlderNodes, textSearchOf } from './queries.js';
 
 /** This query matches nothing, but lists the shards. */
 const nothing = { query: '{}', startUnixNanos: '0', endUnixNanos: '0', allowMissingTopics: true };
@@ -148,4 +149,75 @@ async function readPage(
   if (gap === undefined) return last;
   const message = `Nothing was erased, because topic ${JSON.stringify(gap.topic)} cannot be searched whole: ${gap.message}`;
   throw new LogboomError(gap.reason as Reason, message);
+}
+
+interface SearchedTopics {
+  /** The topics that the request names beside its query. */
+  readonly named: readonly string[];
+  readonly searched: readonly string[];
+}
+
+/**
+ * Finds mistyped topics, because an erasure that searches nothing would otherwise pass for done. Returns the names and
+ * patterns, of the request or of the selector, that fit none of the searched topics.
+ */
+async function missingTopicsOf(
+  { workers }: Pick<QueryParts, 'workers'>,
+  { selector }: LogQuery,
+  { named, searched }: SearchedTopics,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const matchers = selector.filter(({ name }) => name === topicLabel);
+  // A selector leaves topics out of the search, so the named ones may exist without being searched.
+  const names =
+    matchers.length === 0 ? named : matchers.filter(({ operator }) => operator === '=').map(({ value }) => value);
+  const missing = new Set(names.filter((name) => !searched.includes(name)));
+  for (const matcher of matchers.filter(({ operator }) => operator === '=~')) {
+    // One name of a list may be mistyped while the others match. A list that the request narrows is meant to be wider.
+    const isList = named.length === 0 && /^[\w.*+|-]+$/.test(matcher.value);
+    for (const value of isList ? matcher.value.split('|') : [matcher.value]) {
+      // A user's regular expression runs only in the query pool.
+      const query = formatQuery({ type: 'log', selector: [{ ...matcher, value }], stages: [] });
+      const { topics } = await workers.run(planTask, { query, topics: searched }, [], signal);
+      if (topics.flat().length === 0) missing.add(value);
+    }
+  }
+  return [...missing].filter((name) => name !== '');
+}
+
+interface OtherRecordsParts {
+  readonly clock: Clock;
+  readonly context: Pick<CallContext, 'caller' | 'signal' | 'deadlineUnixMs'>;
+  readonly hasOlderNodes: boolean;
+  readonly search: (query: LogQuery, hits: HitSink, signal: AbortSignal) => Promise<unknown>;
+}
+
+/** The matches stay visible while the others are counted, so a scan of a long history gives way to the index. */
+const scanMsMax = 15_000;
+const indexedMsMax = 10 * 60_000;
+
+/**
+ * Counts the records that have the text of an erasure's query, and that it leaves. The count is only advice, so a
+ * search that fails or is late makes it incomplete, and the erasure goes on.
+ */
+export async function countOtherRecords(
+  { clock, context, hasOlderNodes, search }: OtherRecordsParts,
+  query: LogQuery,
+  matches: readonly ShardPositions[],
+): Promise<OtherRecords | undefined> {
+  const count = async (isIndexed: boolean): Promise<Others> => {
+    const others = new Others(context.caller, matches);
+    const wider = textSearchOf(query, isIndexed);
+    if (wider === undefined) return others;
+    const ms = Math.min(isIndexed ? indexedMsMax : scanMsMax, (context.deadlineUnixMs - clock.wallMs()) / 2);
+    const hasEnded = await ifInTime(clock, { ms, signal: context.signal }, (signal) =>
+      search(wider, others, signal).then(() => true),
+    );
+    others.hasFailed = hasEnded !== true;
+    return others;
+  };
+  const first = await count(hasOlderNodes);
+  if (hasOlderNodes || !first.hasFailed) return first.count;
+  const indexed = await count(true);
+  return { records: Math.max(first.count?.records ?? 0, indexed.count?.records ?? 0), isIncomplete: true };
 }

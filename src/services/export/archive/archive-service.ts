@@ -2,6 +2,9 @@
  * Reads exported files, as pages for the API and as batches for SQL. Any node can do so, because all nodes see the same
  * locations.
  */
+import type { ObjectStore } from '../../../core/object-store/index.js';
+import { inParallel } from '../../../lib/async/in-parallel.js';
+import { shardIndexOf, shardName, topicOfStream, topicShardsMax } from '../../../lib/base/shards.js';
 import type { ArchiveMethods } from '../../../server/api/common/archive-methods.js';
 import type { CallContext } from '../../../server/api/common/context.js';
 import { withTimeout } from '../../../server/api/common/timeout.js';
@@ -10,18 +13,23 @@ import { queuedPagesMax } from '../../../server/api/topic-reads/merged-page.js';
 import { decodeReadArchiveRequest } from '../../../server/api/wire/requests.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { inParallel } from '../../../lib/async/in-parallel.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { Semaphore, waitingReads } from '../../../lib/async/semaphore.js';
-import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { ErasureExport } from '../../../lib/proto/generated/logboom/v1/erasures.js';
 import { anyone } from '../../../server/auth/authenticator.js';
 import { readArchiveResponse } from '../../../lib/proto/hot-messages.js';
 import { forkSeqOf, pageBytes, pageLimit, type ReadStart } from '../../../core/streams/index.js';
+import {
+  areRelated,
+  entriesFrom,
+  epochsOf,
+  otherHistories,
+  storedForks,
+  type StoredHistory,
+} from '../files/stored-histories.js';
 import { readArchivePage } from './archive-pages.js';
-import { earlierHistories, earlierShards } from './earlier-topics.js';
 import { storeFailure } from './errors.js';
 import { LruCache } from '../../../lib/base/caching/lru-cache.js';
 import { ShardArchive, type ShardArchiveParts } from './shard-archive.js';
@@ -239,4 +247,57 @@ function requireTopic({ name, topic }: ExportedTopic, named: string): void {
   if (topic === named) return;
   const message = `Export ${JSON.stringify(name)} is not of topic ${JSON.stringify(named)}. \`logboom export list\` shows each export's topic.`;
   throw new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'archive', archive: name } });
+}
+
+interface EarlierShard extends ExportedShard {
+  readonly shard: number;
+}
+
+/**
+ * An export outlives its topic. Returns the exported histories of earlier topics with the same name.
+ *
+ * @param present is indexed by shard. An earlier topic may have had more shards.
+ */
+async function earlierHistories(
+  store: ObjectStore,
+  present: readonly ExportedShard[],
+  signal: AbortSignal,
+): Promise<StoredHistory[]> {
+  const ofShards = await inParallel(present, { width: shardsAtOnce }, async ({ epoch, forks = [] }, _, shard) => {
+    const others = await otherHistories(
+      store,
+      { fromShard: shard, toShard: shard + 1 },
+      epochsOf({ epoch, forks }),
+      signal,
+    );
+    // The forks of a stream that is deleted, or does not respond, are known only from the index.
+    const own = others.length > 0 && forks.length === 0 ? await storedForks(store, { shard, epoch }, signal) : forks;
+    return others.filter((other) => !areRelated(other, { epoch, forks: own }));
+  });
+  const beyond = await otherHistories(store, { fromShard: present.length, toShard: topicShardsMax }, [], signal);
+  return [...ofShards.flat(), ...beyond];
+}
+
+/**
+ * Returns one shard for each stream, oldest first. Where restores have left a stream several histories, the one that
+ * was appended to last counts.
+ */
+async function earlierShards(
+  store: ObjectStore,
+  histories: readonly StoredHistory[],
+  signal: AbortSignal,
+): Promise<EarlierShard[]> {
+  const isContinued = ({ shard, epoch }: StoredHistory): boolean =>
+    histories.some((other) => other.shard === shard && other.forks.some((fork) => fork.epoch === epoch));
+  const heads = histories.filter((history) => !isContinued(history));
+  const ends = await inParallel(heads, { width: shardsAtOnce }, async (history) => {
+    let end = { nextSeq: 0, lastAppendMs: 0 };
+    for await (const { toSeq, lastAppendMs } of entriesFrom(store, history, 0, signal))
+      end = { nextSeq: toSeq, lastAppendMs };
+    return { ...history, ...end };
+  });
+  ends.sort((one, other) => one.lastAppendMs - other.lastAppendMs);
+  return ends.filter(
+    (end, at) => !ends.slice(at + 1).some((later) => later.shard === end.shard && areRelated(later, end)),
+  );
 }

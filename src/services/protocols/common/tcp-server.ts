@@ -1,14 +1,12 @@
 /** TCP and TLS for protocols that do their own framing: limits on connections and slow senders, and draining. */
 import { once } from 'node:events';
-import { createServer } from 'node:net';
+import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { createServer as createTlsServer } from 'node:tls';
 import { listenHost } from '../../../lib/base/address.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { sleep } from '../../../lib/base/ports/clock.js';
+import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
 import { formatAddress, listenError } from '../../../lib/platform/listen.js';
-import { emptyKernelQueue } from './kernel-queue.js';
-import type { AddressInfo, Server, Socket } from 'node:net';
-import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { ReceiverParts, ReceiverSink } from './receiver.js';
 
 /** Senders keep idle connections for days, so dead peers are found by TCP keep-alive and not by a timeout. */
@@ -234,4 +232,18 @@ function tooSlow(timeoutMs: number): LogboomError {
 
 function tooManyConnections(max: number): LogboomError {
   return new LogboomError('QUEUE_FULL', `the listener has as many connections as ingest.connections (${max}) allows`);
+}
+
+/**
+ * Closing a socket discards the connections or datagrams that the kernel has queued for it, so they are taken first.
+ * Resolves when a whole turn of the event loop has not raised `taken`, or after `withinMs`.
+ */
+export async function emptyKernelQueue(taken: () => number, clock: Clock, withinMs: number): Promise<void> {
+  const untilMs = clock.monotonicMs() + withinMs;
+  for (let before = -1; before !== taken() && clock.monotonicMs() < untilMs;) {
+    before = taken();
+    // The first wait may only end the current turn of the event loop, which has polled the sockets already.
+    await nextTurn();
+    await nextTurn();
+  }
 }

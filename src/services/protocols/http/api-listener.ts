@@ -1,4 +1,7 @@
 /** The listener of the HTTP API, with the routes of every protocol that it serves. */
+import { readFile } from 'node:fs/promises';
+import { parse } from 'yaml';
+import { packageFile } from '../../../lib/platform/package-files.js';
 import { listenerAddress } from '../../../server/config/index.js';
 import { formatAddress } from '../../../lib/platform/listen.js';
 import type { Listener, ListenerParts } from '../common/listener.js';
@@ -9,15 +12,15 @@ import { consoleRoutes, consoleSettingsRoute } from './console-routes.js';
 import { alertRoutes } from './alert-routes.js';
 import { erasureRoutes } from './erasure-routes.js';
 import { accessRoutes } from './access-routes.js';
+import { jsonBody, type ResponseBody } from './server/errors.js';
+import type { HttpRoute } from './server/exchange.js';
 import { viewRoutes } from './view-routes.js';
 import { exportRoutes } from './export-routes.js';
 import { groupRoutes } from './group-routes.js';
-import { openApiRoute } from './openapi-route.js';
 import { ownerRoutes } from './owner-routes.js';
 import { appendRoutes } from './records/append-route.js';
 import { readRoutes } from './records/read-routes.js';
 import { searchRoutes } from './search/search-routes.js';
-import type { HttpRoute } from './server/exchange.js';
 import { HttpServer } from './server/http-server.js';
 import { signInRoutes } from './sign-in-routes.js';
 import { sqlRoute } from './sql-route.js';
@@ -73,5 +76,21 @@ export function apiListener(parts: ListenerParts, otherRoutes: readonly HttpRout
     run: async () => `${tls ? 'https' : 'http'}://${formatAddress(host, await server.run())}`,
     drain: () => server.drain(),
     stop: () => server.stop(),
+  };
+}
+
+const openApiFile = packageFile('proto/openapi.yaml');
+
+/** Serves proto/openapi.yaml. */
+function openApiRoute(): HttpRoute {
+  let body: ResponseBody | undefined;
+  return {
+    method: 'GET',
+    path: '/v1/openapi.json',
+    isPublic: true,
+    async handle(exchange) {
+      body ??= jsonBody(parse(await readFile(openApiFile, 'utf8')));
+      exchange.send(200, body);
+    },
   };
 }

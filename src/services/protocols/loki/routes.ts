@@ -2,13 +2,12 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { IngestResult } from '../../ingest/sink.js';
 import type { ListenerParts } from '../common/listener.js';
-import { withRetryableErrors } from '../http/server/not-there-yet.js';
-import type { ResponseBody } from '../http/server/errors.js';
+import { withRetryableErrors, type ResponseBody } from '../http/server/errors.js';
 import type { Exchange, HttpRoute } from '../http/server/exchange.js';
 import { lokiJson } from './json-format.js';
 import { lokiProtobuf } from './protobuf-format.js';
 import { deleteRoutes } from './delete-routes.js';
-import { rulerRoutes } from './ruler/ruler-routes.js';
+import { rulerRoutes } from './ruler-routes.js';
 import { lokiSearchRoutes } from './search/search-routes.js';
 
 const protocol = 'loki';

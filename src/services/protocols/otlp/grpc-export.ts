@@ -8,7 +8,7 @@ import { bodyTooLarge, isTransient } from '../../ingest/errors.js';
 import { boundedText, encodeStatus, reasonTrailer, statusTrailer } from '../../../lib/proto/status.js';
 import { asBearer } from '../common/basic-authentication.js';
 import type { ListenerParts } from '../common/listener.js';
-import { isNotThereYet } from '../http/server/not-there-yet.js';
+import { isNotThereYet } from '../http/server/errors.js';
 import type { GrpcHandler } from '../grpc/handlers.js';
 import { BodyReader } from '../http/server/body.js';
 import { otlpProtobuf } from './protobuf-format.js';

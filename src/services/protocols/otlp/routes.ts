@@ -2,8 +2,7 @@
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Sink } from '../../ingest/sink.js';
 import { boundedText, encodeStatus } from '../../../lib/proto/status.js';
-import { withRetryableErrors } from '../http/server/not-there-yet.js';
-import { HttpError, jsonBody, type ResponseBody } from '../http/server/errors.js';
+import { HttpError, jsonBody, withRetryableErrors, type ResponseBody } from '../http/server/errors.js';
 import type { Exchange, HttpRoute } from '../http/server/exchange.js';
 import { otlpJson } from './json-format.js';
 import { otlpProtobuf } from './protobuf-format.js';

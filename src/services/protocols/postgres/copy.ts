@@ -1,7 +1,7 @@
 /** `COPY ... TO STDOUT`, by which psql's `\copy`, connectorx and ADBC read. */
 import { isKey, textOfTokens } from '../../sql/catalog/tokens.js';
 import { unescaped } from '../../sql/dialect/spelling.js';
-import { copyHeader, copyTrailer } from '../../sql/postgres/copy.js';
+import { copyHeader, copyTrailer } from '../../sql/postgres/types.js';
 import { commandComplete, copyData, copyDone, copyOutResponse } from './wire/backend.js';
 import { notSupported, PostgresError, shown, SqlState } from './wire/sql-state.js';
 import type { SqlToken } from '../../sql/catalog/tokens.js';

@@ -1,9 +1,9 @@
 /** The listener for PostgreSQL clients. It takes a connection through TLS and authentication to its session. */
 import { randomInt } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
+import { LogboomError } from '../../../lib/base/errors.js';
 import { shuttingDown } from '../../../server/api/common/admission.js';
 import { linkAbort } from '../../../lib/async/abort.js';
-import { LogboomError } from '../../../lib/base/errors.js';
 import { listenerAddress } from '../../../server/config/index.js';
 import { formatAddress } from '../../../lib/platform/listen.js';
 import { databaseName } from '../../sql/common/sql.js';
@@ -11,14 +11,13 @@ import { withPeer } from '../common/node-receiver.js';
 import { TcpConnection, TcpServer } from '../common/tcp-server.js';
 import { PostgresMetrics } from './postgres-metrics.js';
 import { PostgresSession } from './session.js';
-import { askForToken, negotiate, settingsOf, warningsOf } from './startup.js';
+import { initialSettings, warningOf, withSetting, type Settings } from './settings.js';
 import { TlsUpgrade } from './tls-upgrade.js';
-import { authenticationOk, backendKey, report } from './wire/backend.js';
+import { authenticationOk, backendKey, negotiateVersion, passwordRequest, report } from './wire/backend.js';
 import { Channel } from './wire/channel.js';
-import { decodeGreeting } from './wire/frontend.js';
-import { asPostgresError, PostgresError, protocolViolation, SqlState } from './wire/sql-state.js';
+import { decodeGreeting, decodeRequest, type Greeting } from './wire/frontend.js';
+import { asPostgresError, PostgresError, protocolViolation, shown, SqlState } from './wire/sql-state.js';
 import type { Listener, ListenerParts } from '../common/listener.js';
-import type { Startup } from './startup.js';
 
 const keyMax = 2 ** 31;
 const clientLeft = new LogboomError('CANCELLED', 'the client has closed the connection');
@@ -189,3 +188,50 @@ export class PostgresListener implements Listener {
     }
   }
 }
+
+type Startup = Greeting & { readonly type: 'startup' };
+
+const isProtocolOption = (name: string): boolean => name.startsWith('_pq_.');
+
+function negotiate(channel: Channel, { minorVersion, parameters }: Startup): void {
+  const options = [...parameters.keys()].filter(isProtocolOption);
+  if (minorVersion > 0 || options.length > 0) channel.send(negotiateVersion(options));
+}
+
+/**
+ * Returns the header that carries the token, or undefined if the client leaves, as psql does to ask its user. The
+ * password is sent in clear text, because SCRAM would need a verifier, and the node knows only the token's digest.
+ */
+async function askForToken(channel: Channel): Promise<string | undefined> {
+  channel.send(passwordRequest);
+  await channel.flush();
+  const frame = await channel.credentials();
+  const request = frame && decodeRequest(frame.type, frame.body);
+  if (request === undefined || request.type === 'terminate') return undefined;
+  if (request.type !== 'password') throw protocolViolation('the client must send its password first');
+  if (/^[!-~]+$/.test(request.password)) return `Bearer ${request.password}`;
+  throw new LogboomError('TOKEN_MISSING', 'the password must be a token and nothing else');
+}
+
+/** `options` has `-c NAME=VALUE` or `--NAME=VALUE`, with a backslash before a space in a value. */
+function settingsInOptions(options: string): [string, string][] {
+  const words = (options.match(/(?:\\.|[^\s\\])+/gs) ?? []).filter((word) => word !== '-c');
+  return words.map((word) => {
+    const [, name, value = ''] = /^(?:-c|--)?([^=]+)=(.*)$/s.exec(word.replace(/\\(.)/gs, '$1')) ?? [];
+    if (name !== undefined) return [name.replaceAll('-', '_'), value];
+    throw new PostgresError(SqlState.syntaxError, `cannot read the option ${shown(word)}: write -c NAME=VALUE`);
+  });
+}
+
+function givenSettingsOf({ parameters }: Startup): [name: string, value: string][] {
+  const own = [...parameters].filter(
+    ([name]) => !['user', 'database', 'options'].includes(name) && !isProtocolOption(name),
+  );
+  return [...settingsInOptions(parameters.get('options') ?? ''), ...own];
+}
+
+const settingsOf = (startup: Startup): Settings =>
+  givenSettingsOf(startup).reduce((settings, [name, value]) => withSetting(settings, name, value), initialSettings);
+
+const warningsOf = (startup: Startup): PostgresError[] =>
+  givenSettingsOf(startup).flatMap(([name, value]) => warningOf(name, value) ?? []);

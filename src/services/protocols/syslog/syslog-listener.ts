@@ -3,8 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { formatAddress, listenError } from '../../../lib/platform/listen.js';
-import { emptyKernelQueue } from '../common/kernel-queue.js';
-import { peerName, TcpServer } from '../common/tcp-server.js';
+import { emptyKernelQueue, peerName, TcpServer, type TcpConnection } from '../common/tcp-server.js';
 import { entryOverheadBytesMax, syslogFormat } from './format.js';
 import { SyslogFramer, withoutTrailer } from './framing.js';
 import { MessageQueue } from './message-queue.js';
@@ -13,7 +12,6 @@ import type { Socket } from 'node:dgram';
 import type { AddressInfo } from 'node:net';
 import type { Listener } from '../common/listener.js';
 import type { ReceiverParts } from '../common/receiver.js';
-import type { TcpConnection } from '../common/tcp-server.js';
 
 export interface SyslogOptions {
   /** `auto` enables UDP unless TCP uses TLS. */

@@ -3,9 +3,10 @@
  * query's own pipeline. So results are unchanged, and any query works.
  */
 import { escapeByte } from '../../../lib/parsers/common/colors.js';
-import { isErasureMode } from '../common/erasure-mode.js';
+import { isErasureMode } from '../common/modes.js';
 import type { RequiredValue } from '../common/records.js';
 import type { LabelFilter, Stage } from '../common/syntax.js';
+import { LiteralFinder, rangeFinder } from '../filter/literal-finder.js';
 import { withoutSequences } from '../pipeline/decolorize.js';
 import { effectsOf, theLine } from '../pipeline/effects.js';
 import { asksForAbsence } from '../pipeline/field-filter.js';
@@ -18,7 +19,7 @@ import { parserOf } from '../pipeline/pipeline.js';
 import type { Plan } from '../pipeline/plan.js';
 import { compilationOf, errorLabel, isErrorLabel, type Compilation, type StagePosition } from '../pipeline/stage.js';
 import type { Run } from '../segment/group-reader.js';
-import { passed, unsure, type BlockRows } from './block-rows.js';
+import { passed, rejected, unsure, type BlockRows } from './block-rows.js';
 import type { ColumnStep } from './comparison.js';
 import { compileComparison, compileCondition, compileVerdict, fails } from './conditions.js';
 import { unknownColumn } from './derived.js';
@@ -36,7 +37,6 @@ import {
 } from './names.js';
 import { fieldsOf, namesAfterParser } from './parser-names.js';
 import type { SegmentPeriod } from './period.js';
-import { narrowToValue } from './value-test.js';
 
 type LineFilter = Stage & { readonly type: 'line-filter' };
 
@@ -258,4 +258,28 @@ function parserOfFilter(stage: LineFilter, place: StagePosition): StageParser {
     name: () => matchName,
     value: () => 'yes',
   };
+}
+
+const finders = new WeakMap<RequiredValue, LiteralFinder>();
+
+/** Rejects the undecided rows that lack the bytes of a value which the query requires, so that they are not parsed. */
+function narrowToValue(rows: BlockRows, value: RequiredValue): void {
+  const { states, group } = rows;
+  const { names, literals } = value;
+  // A row that has the name as a label or an attribute need not have the value in its line.
+  const runs = rows.runs.filter((run) => rows.hasUnsureIn(run) && !names.some((name) => run.labels.has(name)));
+  if (runs.length === 0 || names.some((name) => group.mayHaveAttribute(name))) return;
+  const finder = finders.get(value) ?? new LiteralFinder(literals);
+  finders.set(value, finder);
+  const isFound = rangeFinder(finder, rows.text);
+  const { bounds } = group;
+  const { textStart } = rows;
+  for (const { from, to } of runs)
+    for (let row = from; row < to; row += 1)
+      if (
+        states[row] === unsure &&
+        !isFound((bounds[row] as number) - textStart, (bounds[row + 1] as number) - textStart)
+      )
+        states[row] = rejected;
+  rows.runs = rows.runs.filter((run) => rows.hasRowsIn(run));
 }

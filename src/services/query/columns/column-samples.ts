@@ -7,7 +7,7 @@ import type { GroupReader, Run } from '../segment/group-reader.js';
 import { noCode, type Column } from '../segment/values.js';
 import { passed, unsure, type BlockRows } from './block-rows.js';
 import type { ColumnPipeline } from './column-pipeline.js';
-import { Intervals, type KeyedPeriod } from './intervals.js';
+import { Intervals, type KeyedPeriod } from './period.js';
 import { classesMax, oneClass, RowClasses } from './row-classes.js';
 import {
   codeCounts as counts,

@@ -2,16 +2,17 @@
  * Makes the columns that a segment does not store from the bytes of one block. They have values only for the rows that
  * are not rejected.
  */
+import { textOfField } from '../common/searched-text.js';
 import { LiteralFinder, rangeFinder } from '../filter/literal-finder.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import type { LineBytes } from '../pipeline/needle.js';
 import type { BytesParser, MutableLine, StageParser } from '../pipeline/parser.js';
 import { errorLabel, extractedSuffix, isErrorLabel } from '../pipeline/stage.js';
+import { Dictionary } from '../segment/dictionary.js';
 import type { FieldKind } from '../segment/field-list.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
-import { noCode, unknownCode, type ByteValues, type Column, type StoredColumn } from '../segment/values.js';
+import { ByteValues, firstCode, noCode, unknownCode, type Column, type StoredColumn } from '../segment/values.js';
 import { findInJson, findInLogfmt, findInShape } from './field-finders.js';
-import { MadeValues } from './made-values.js';
 
 interface Rows {
   readonly group: GroupReader;
@@ -135,5 +136,43 @@ function setField({ name, values }: WantedField, row: number, parser: StageParse
       parser.showValue(index, range);
       values.set(row, range);
     }
+  }
+}
+
+/** A longer value is left to its record, so that a column does not copy a very long line. */
+const valueBytesMax = 4096;
+
+/** Makes a column in memory, for the rows that a search still needs. */
+export class MadeValues {
+  readonly #codes: Uint16Array;
+  readonly #dictionary = new Dictionary();
+  #hasUnknown = false;
+
+  /** @param rowCount of the group */
+  constructor(rowCount: number) {
+    this.#codes = new Uint16Array(rowCount);
+  }
+
+  /** A row's first non-empty value wins, as in a query. */
+  set(row: number, { bytes, start, end }: LineBytes): void {
+    if (start === end || this.#codes[row] !== noCode) return;
+    if (end - start > valueBytesMax) this.setUnknown(row);
+    else this.#codes[row] = firstCode + this.#dictionary.add(bytes, start, end);
+  }
+
+  setText(row: number, text: string): void {
+    if (text !== '') this.set(row, textOfField(text));
+  }
+
+  setUnknown(row: number): void {
+    this.#codes[row] = unknownCode;
+    this.#hasUnknown = true;
+  }
+
+  finish(): ByteValues {
+    const { size, content } = this.#dictionary;
+    const bounds = new Uint32Array(firstCode + size + 1);
+    bounds.set(this.#dictionary.bounds.subarray(0, size + 1), firstCode);
+    return new ByteValues(this.#codes, content.written, bounds, this.#hasUnknown);
   }
 }

@@ -196,3 +196,19 @@ export type MetricQuery =
   | { readonly type: 'literal' | 'vector'; readonly value: number };
 
 export type Query = LogQuery | MetricQuery;
+
+/** Returns the parts of a metric query that read records, from left to right. */
+export function leavesOf(query: MetricQuery): RangeAggregation[] {
+  switch (query.type) {
+    case 'range':
+      return [query];
+    case 'aggregation':
+    case 'label-replace':
+      return leavesOf(query.operand);
+    case 'binary':
+      return [...leavesOf(query.left), ...leavesOf(query.right)];
+    case 'literal':
+    case 'vector':
+      return [];
+  }
+}

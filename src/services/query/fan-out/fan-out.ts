@@ -6,23 +6,29 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { latencyBoundsSeconds, type Counter, type Histogram } from '../../../lib/base/ports/metrics.js';
 import type { Init } from '../../../lib/proto/codec.js';
-import { ResultType, type QueryRequest, type QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
+import {
+  ResultType,
+  type ListSourcesRequest,
+  type QueryRequest,
+  type QueryResponse,
+} from '../../../lib/proto/generated/logboom/v1/query.js';
 import { encodeColdResponse } from '../../../server/api/wire/cold-responses.js';
 import { methods } from '../../../lib/proto/methods.js';
 import { encodeHits, inMessages } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
 import type { Peers } from '../common/peers.js';
 import type { ShardSearcher } from '../common/shard-search.js';
+import { partialsOf } from '../shard/partials.js';
 import { Admission } from './admission.js';
 import { countPage, isCount } from './count-page.js';
 import { LocalSearches } from './local-searches.js';
 import { logPage } from './log-page.js';
 import { metricResult, type MetricParts } from './metric-result.js';
-import { parseInWorker } from './plan.js';
+import { matchingShards, parseInWorker } from './plan.js';
 import { withProgress } from './progress.js';
 import { QueryRun } from './query-run.js';
+import { byOf, invalidField, limitOf, timeOf } from './requests.js';
 import { RoutedSearches } from './routed-searches.js';
-import { sourceList } from './source-list.js';
 import { withTimeLimit } from './time-limit.js';
 
 export function fanOutMethods(
@@ -150,4 +156,31 @@ export class QueryRuns {
       this.#seconds.observe((clock.monotonicMs() - startMs) / 1000);
     }
   }
+}
+
+/** Implements ListSources. Returns an encoded ListSourcesResponse without stats and gaps. */
+async function sourceList(parts: QueryParts, run: QueryRun, request: ListSourcesRequest): Promise<Uint8Array> {
+  const { sources: sourcesMax } = parts.configuration.query;
+  const by = byOf(request);
+  const namesOnly = request.namesOnly;
+  const { signal } = run.context;
+  const selector = request.selector.trim() === '' ? '{}' : request.selector;
+  const limit = limitOf(request.limit ?? sourcesMax, 'query.sources', sourcesMax);
+  const search = { type: 'sources', selector, time: timeOf(request), by, namesOnly, limit } as const;
+  const query = await parseInWorker(run.permit, selector, signal);
+  if (query.type !== 'log' || query.stages.length > 0) {
+    throw invalidField('selector', 'must be a selector alone, such as {app="web"}');
+  }
+  const { shards, gaps } = await matchingShards(
+    { ...parts, ...run.permit },
+    { ...request, text: selector, query },
+    run.context,
+  );
+  for (const gap of gaps) run.miss(gap);
+
+  const held = partialsOf(run.permit.workers, { search, limits: parts.configuration.query }, signal);
+  await run.searchTogether([
+    { shards, search: () => search, take: ({ partial }, { ranks }) => held.add(ranks[0] as number, partial) },
+  ]);
+  return held.finish();
 }

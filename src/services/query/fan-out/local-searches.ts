@@ -1,4 +1,5 @@
 /** Searches of the replicas on this node, for its own queries and for those of other nodes (SearchShard). */
+import { FairQueue } from '../../../lib/async/fair-queue.js';
 import type { CallContext, MessageSink } from '../../../server/api/common/context.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { LogboomError } from '../../../lib/base/errors.js';
@@ -9,19 +10,22 @@ import type { Init } from '../../../lib/proto/codec.js';
 import { methods, type ResponseOf } from '../../../lib/proto/methods.js';
 import type { QueryParts } from '../common/parts.js';
 import type { Peers } from '../common/peers.js';
-import { noSearchStats } from '../common/shard-search.js';
-import type {
-  SamplesSearch,
-  ShardResult,
-  ShardSearch,
-  ShardSearcher,
-  ShardSearchOptions,
-  SearchStats,
+import type { QueryBatch, TimeRange } from '../common/records.js';
+import {
+  isRemoteAt,
+  noSearchStats,
+  type LocalShard,
+  type LocalShards,
+  type SamplesSearch,
+  type SearchStats,
+  type ShardResult,
+  type ShardSearch,
+  type ShardSearcher,
+  type ShardSearchOptions,
 } from '../common/shard-search.js';
-import { leavesOf } from '../logql/leaves.js';
+import { leavesOf } from '../common/syntax.js';
 import { mergeSamplesTask } from '../shard/pool-tasks.js';
 import { Admission, type QueryPermit } from './admission.js';
-import { Loads } from './loads.js';
 import { holdsShard, isInRepository, openShards } from './open-shard.js';
 import { parseInWorker } from './plan.js';
 import { withProgress } from './progress.js';
@@ -32,7 +36,6 @@ import { shardsAtOnce } from './shard-searches.js';
 import type { PinnedShard } from './shards.js';
 import { withTimeLimit } from './time-limit.js';
 import { readPermission } from './shard-listing.js';
-import type { TimeRange } from '../common/records.js';
 import { leafAt } from '../metrics/push-down.js';
 import { timeOfLeaf } from '../metrics/windows.js';
 
@@ -201,4 +204,64 @@ async function timeOfSamples(
 ): Promise<TimeRange | undefined> {
   const parsed = await parseInWorker(permit, query, signal);
   return parsed.type === 'log' ? undefined : timeOfLeaf(leafAt(parsed, leaf).range, steps);
+}
+
+/**
+ * The limit applies to all searches together. A load of many small batches costs the main thread some 10 ms, and those
+ * that end together do so in one turn of the event loop.
+ */
+const loadsAtOnce = 3;
+const loadedBytesPerMs = 200_000;
+
+type Permit = Pick<QueryPermit, 'share' | 'hold'>;
+
+const bytesOf = (batches: readonly QueryBatch[]): number =>
+  batches.reduce((sum, { payload }) => sum + payload.length, 0);
+
+/** Shares the loading of stored batches fairly among searches. */
+export class Loads {
+  readonly #queue = new FairQueue(loadsAtOnce);
+
+  /** @param awaitSlot is awaited unless the load is the first, and from this node's disk */
+  queued(shard: LocalShard, permit: Permit, signal: AbortSignal, awaitSlot?: () => Promise<void>): LocalShard {
+    let loads = 0;
+    return {
+      ...shard,
+      load: async (range, storedBytesMax, options) => {
+        const isRemote = isRemoteAt(shard, range.fromSeq);
+        if (awaitSlot !== undefined && (loads++ > 0 || isRemote)) await awaitSlot();
+        // Loads from the repository have their own budget, and would otherwise hold these slots while they wait.
+        const load = (): Promise<QueryBatch[]> => shard.load(range, storedBytesMax, options);
+        return this.#run(load, bytesOf, permit, isRemote ? undefined : signal);
+      },
+    };
+  }
+
+  allQueued(shards: LocalShards, permit: Permit, signal: AbortSignal, awaitSlot?: () => Promise<void>): LocalShards {
+    const bytesOfAll = (all: (QueryBatch[] | undefined)[]): number =>
+      all.reduce((sum, each = []) => sum + bytesOf(each), 0);
+    return {
+      ...shards,
+      open: (at) => this.queued(shards.open(at), permit, signal, awaitSlot),
+      loadShort: (ranges) => this.#run(() => shards.loadShort(ranges), bytesOfAll, permit, signal),
+    };
+  }
+
+  /** @param signal ends the wait for a slot. Without it, the load takes none. */
+  async #run<Loaded>(
+    load: () => Promise<Loaded>,
+    sizeOf: (loaded: Loaded) => number,
+    permit: Permit,
+    signal: AbortSignal | undefined,
+  ): Promise<Loaded> {
+    const release = signal && (await this.#queue.acquire(permit.share, signal));
+    let bytes = 0;
+    try {
+      const loaded = await load();
+      permit.hold((bytes = sizeOf(loaded)));
+      return loaded;
+    } finally {
+      release?.(bytes / loadedBytesPerMs);
+    }
+  }
 }

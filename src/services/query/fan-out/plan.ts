@@ -3,8 +3,7 @@ import type { CallContext } from '../../../server/api/common/context.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { QueryParts } from '../common/parts.js';
 import { topicLabel } from '../common/records.js';
-import type { Query } from '../common/syntax.js';
-import { leavesOf } from '../logql/leaves.js';
+import { leavesOf, type Query } from '../common/syntax.js';
 import { planTask } from '../shard/pool-tasks.js';
 import {
   listShards,

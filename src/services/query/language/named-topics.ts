@@ -1,8 +1,7 @@
 /** Finds the topics that a search or a LogQL query names, for the permissions of panels and rules. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { topicLabel } from '../common/records.js';
-import type { LabelFilter, LogQuery, Matcher } from '../common/syntax.js';
-import { leavesOf } from '../logql/leaves.js';
+import { leavesOf, type LabelFilter, type LogQuery, type Matcher } from '../common/syntax.js';
 import { queryOf } from '../pipeline/query-cache.js';
 import { compileText } from './compile.js';
 

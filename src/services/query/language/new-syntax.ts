@@ -1,6 +1,5 @@
 /** Finds the LogQL that release 0.4.0 cannot parse. Whatever any node may have to evaluate later waits for feature level 5 to use it. */
-import type { LabelFilter, LogQuery, MetricQuery, Stage } from '../common/syntax.js';
-import { leavesOf } from '../logql/leaves.js';
+import { leavesOf, type LabelFilter, type LogQuery, type MetricQuery, type Stage } from '../common/syntax.js';
 import { lineFiltersIn } from '../pipeline/effects.js';
 
 /** Returns words that name the syntax in an error, or undefined if the query has none. */

@@ -7,7 +7,7 @@
 import { parser } from '@grafana/lezer-logql';
 import type { Tree } from '@lezer/common';
 import { invalidQuery } from '../common/errors.js';
-import { withoutMode } from '../common/loki-mode.js';
+import { withoutMode } from '../common/modes.js';
 import { syntaxError } from './syntax-error.js';
 import { type LogqlToken, tokenize } from './tokens.js';
 import { comparisonOperators, keywords, listWords, stageWords } from './words.js';

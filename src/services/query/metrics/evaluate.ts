@@ -1,19 +1,16 @@
 /** Evaluates a metric query, step by step, from the partial results of its range aggregations. */
 import { assert } from '../../../lib/base/assert.js';
-import { isLokiMode } from '../common/loki-mode.js';
+import { isLokiMode } from '../common/modes.js';
 import type { EvaluationSteps } from '../common/shard-search.js';
-import type { MetricQuery, VectorOperation } from '../common/syntax.js';
-import { compilationOf } from '../pipeline/stage.js';
+import type { LabelReplace, MetricQuery, VectorOperation } from '../common/syntax.js';
+import { compileRegexp } from '../pipeline/regexp/regexp.js';
+import { compilationOf, type Compilation } from '../pipeline/stage.js';
 import { compileAggregation } from './aggregations.js';
-import { compileLabelReplace } from './label-replace.js';
-import { compareLabelSets, noLabels } from './label-sets.js';
-import type { SeriesLabels } from './label-sets.js';
-import { compileMatching, compileWithScalar, scalarOperator } from './operators.js';
+import { compareLabelSets, memoized, noLabels, valueOfLabel, withLabels, type SeriesLabels } from './label-sets.js';
+import { compileMatching, compileWithScalar, sameLabels, scalarOperator } from './operators.js';
 import { pushedDown, type PushedDownLeaf } from './push-down.js';
-import { rangeEvaluator } from './range-vector.js';
-import type { Evaluator } from './range-vector.js';
-import { intermediateFactor, SampleTable, tooManySamples, tooManySeries } from './sample-table.js';
-import type { SampleLimits } from './sample-table.js';
+import { rangeEvaluator, type Evaluator, type Vector } from './range-vector.js';
+import { intermediateFactor, SampleTable, tooManySamples, tooManySeries, type SampleLimits } from './sample-table.js';
 
 export interface MetricEvaluation {
   readonly steps: EvaluationSteps;
@@ -156,4 +153,39 @@ function compile(text: string, root: MetricQuery, { steps, limits, partials }: M
     }
   }
   return visit(root, steps.count === 1 && isSorted(root));
+}
+
+/**
+ * A series whose source label the expression does not match stays as it is.
+ *
+ * @param intern returns the same object for equal label sets
+ * @throws LogboomError QUERY_INVALID; the returned function throws QUERY_FAILED, QUERY_LIMIT_EXCEEDED
+ */
+function compileLabelReplace(
+  compilation: Compilation,
+  query: LabelReplace,
+  limits: SampleLimits,
+  intern: (labels: SeriesLabels) => SeriesLabels,
+): (vector: Vector) => Vector {
+  const regexp = compileRegexp(query.regexp, { ...compilation, position: query.position }, 'whole');
+  const replaced = memoized((labels) => {
+    const groups = regexp.exec(valueOfLabel(labels, query.source));
+    if (groups === undefined) return intern(labels);
+    // Each level of nesting can multiply the length of a value.
+    let length = 0;
+    const value = regexp.expand(query.replacement, groups, (part) => {
+      length += part.length;
+      if (length > limits.resultBytes) throw tooManySamples(limits);
+    });
+    return intern(withLabels(labels, [[query.target, value]]));
+  });
+  return (vector) => {
+    const seen = new Set<SeriesLabels>();
+    return vector.map((sample) => {
+      const labels = replaced(sample.labels);
+      if (seen.has(labels)) throw sameLabels('label_replace', labels);
+      seen.add(labels);
+      return { labels, value: sample.value };
+    });
+  };
 }

@@ -1,5 +1,5 @@
 /** What a range aggregation reads of the entries that pass its log query. */
-import { isLokiMode } from '../common/loki-mode.js';
+import { isLokiMode } from '../common/modes.js';
 import { serviceLabel, serviceSources } from '../common/service-name.js';
 import { looksAtFields, type RangeAggregation, type Stage } from '../common/syntax.js';
 import {

@@ -7,7 +7,7 @@ import type { TaskName } from '../../../lib/platform/worker-pool.js';
 import type { FindPatternsRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
 import { limitExceeded } from '../common/errors.js';
-import { isLokiMode } from '../common/loki-mode.js';
+import { isLokiMode } from '../common/modes.js';
 import type { QueryParts } from '../common/parts.js';
 import { allTime, type TimeRange } from '../common/records.js';
 import type { QueryRuns } from '../fan-out/fan-out.js';

@@ -1,11 +1,16 @@
 /** Runs in the query pool, and turns the hits that were read into the response messages of FindPatterns. */
 import { ProtobufWriter } from '../../../lib/base/protobuf.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
-import { Pattern, PatternRecord, type PatternSummary } from '../../../lib/proto/generated/logboom/v1/query.js';
+import {
+  Pattern,
+  PatternRecord,
+  type LabelShare,
+  type PatternSummary,
+} from '../../../lib/proto/generated/logboom/v1/query.js';
+import type { LabelSet } from '../common/masked-pages.js';
 import { inMessages } from '../common/messages.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import { changesOf } from './changes.js';
-import { labelShares } from './label-shares.js';
 import { overlapsOf } from './overlaps.js';
 import type { ReadCell } from './reading.js';
 import {
@@ -13,10 +18,11 @@ import {
   levelOf,
   patternRowsOf,
   shownLines,
-  trendOf,
   totalWeightOf,
+  trendOf,
   type PatternRow,
   type RowOptions,
+  type SampledLine,
 } from './rows.js';
 import { widened } from './steps.js';
 
@@ -136,4 +142,43 @@ function messagesOf(number: number, items: readonly Uint8Array[]): Uint8Array[] 
     for (const { bytes } of run) writer.bytes(number, bytes);
     return writer.finish();
   });
+}
+
+const shareMin = 0.75;
+/** A label is reported only if its share among the other lines is smaller by at least this factor. */
+const contrast = 1.5;
+const labelsMax = 3;
+
+/** Returns a function that finds the label values in which the lines of one row's pattern are concentrated. */
+function labelShares(all: readonly SampledLine[]): (lines: readonly SampledLine[]) => LabelShare[] {
+  const totals = weightsByLabel(all);
+  const total = totalWeightOf(all);
+  return (lines) => {
+    const weight = totalWeightOf(lines);
+    const found = [...weightsByLabel(lines)].flatMap(([label, own]) => {
+      const share = Math.min(1, own / weight);
+      const elsewhere = ((totals.get(label) ?? 0) - own) / Math.max(1, total - weight);
+      const isTelling = share >= shareMin && share >= contrast * elsewhere && lines.length < all.length;
+      return isTelling ? [{ label, share, excess: share - elsewhere }] : [];
+    });
+    return found
+      .sort((a, b) => b.excess - a.excess || (a.label < b.label ? -1 : 1))
+      .slice(0, labelsMax)
+      .map(({ label, share }) => {
+        const at = label.indexOf('=');
+        return { name: label.slice(0, at), value: label.slice(at + 1), share: Math.round(share * 1000) / 1000 };
+      });
+  };
+}
+
+/** The keys are `name=value`, which is unambiguous because a name has no `=`. */
+function weightsByLabel(lines: readonly SampledLine[]): Map<string, number> {
+  const bySet = new Map<LabelSet, number>();
+  for (const { labels, cell } of lines) bySet.set(labels, (bySet.get(labels) ?? 0) + cell.weight);
+  const weights = new Map<string, number>();
+  for (const [labels, weight] of bySet) {
+    for (const [name, value] of labels)
+      weights.set(`${name}=${value}`, (weights.get(`${name}=${value}`) ?? 0) + weight);
+  }
+  return weights;
 }

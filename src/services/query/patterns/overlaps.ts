@@ -1,5 +1,5 @@
 /** `<_>` stands for any text, so `job <_>` also finds the lines of `job <_> failed`. A filter has to rule such patterns out. */
-import { inLokiMode } from '../common/loki-mode.js';
+import { inLokiMode } from '../common/modes.js';
 import { lineOf, type LineBytes } from '../pipeline/needle.js';
 import { compilePatternFilter } from '../pipeline/pattern.js';
 import { compilationOf } from '../pipeline/stage.js';

@@ -6,7 +6,7 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { TaskName } from '../../../lib/platform/worker-pool.js';
 import type { Direction } from '../../../core/streams/index.js';
-import { inLokiMode, isLokiMode, withoutMode } from '../common/loki-mode.js';
+import { inLokiMode, isLokiMode, withoutMode } from '../common/modes.js';
 import { hitsIn, withinLimit } from '../common/masked-pages.js';
 import { encodeHits } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';

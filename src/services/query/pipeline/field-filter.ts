@@ -1,6 +1,6 @@
 /** Implements `field("name") = "value"`, which reads the stored record, whatever the stages before it have done. */
 import { withoutEndPunctuation } from '../../../lib/parsers/common/logfmt.js';
-import { isErasureMode } from '../common/erasure-mode.js';
+import { isErasureMode } from '../common/modes.js';
 import { detectedLevelLabel, topicLabel } from '../common/records.js';
 import type { FieldCondition } from '../common/syntax.js';
 import { namesOnPath, storedValues, type SentValues } from './sent-values.js';

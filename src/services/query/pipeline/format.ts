@@ -5,7 +5,7 @@
  * Templates are evaluated eagerly. With lazy evaluation each would call the one before it, and a long query could
  * overflow the stack.
  */
-import { isErasureMode } from '../common/erasure-mode.js';
+import { isErasureMode } from '../common/modes.js';
 import { invalidQuery } from '../common/errors.js';
 import type { LabelAssignment } from '../common/syntax.js';
 import type { LineBytes } from './needle.js';

@@ -5,7 +5,7 @@
  * These names exist only in Loki mode. Any other query sees what was stored, so `{service_name=""}` finds the records
  * without one.
  */
-import { isLokiMode, withoutMode } from '../common/loki-mode.js';
+import { isLokiMode, withoutMode } from '../common/modes.js';
 import type { Labels, RecordView } from '../common/records.js';
 import { rememberingLast } from '../common/records.js';
 import { serviceLabel, serviceOf } from '../common/service-name.js';

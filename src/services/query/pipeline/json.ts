@@ -5,7 +5,7 @@
 import { JsonFields } from '../../../lib/parsers/json-fields.js';
 import { JsonError, JsonScanner } from '../../../lib/parsers/common/json-scanner.js';
 import { invalidQuery } from '../common/errors.js';
-import { isLokiMode } from '../common/loki-mode.js';
+import { isLokiMode } from '../common/modes.js';
 import { labelName } from '../common/records.js';
 import type { Extraction } from '../common/syntax.js';
 import type { LineBytes } from './needle.js';

@@ -1,6 +1,6 @@
 /** Implements label filters, such as `| status >= 500 and method = "GET"`. */
 import { assert } from '../../../lib/base/assert.js';
-import { isErasureMode } from '../common/erasure-mode.js';
+import { isErasureMode } from '../common/modes.js';
 import { textOfField } from '../common/searched-text.js';
 import type {
   Comparison,

@@ -1,5 +1,5 @@
 /** Implements `|= "text"`, `|~ "regexp"`, `|> "pattern"`, `|= ip("network")` and their negations. */
-import { isErasureMode } from '../common/erasure-mode.js';
+import { isErasureMode } from '../common/modes.js';
 import type { Labels, Literal, SentField } from '../common/records.js';
 import { rememberingLast } from '../common/records.js';
 import type { SearchedFieldKind } from '../common/searched-text.js';

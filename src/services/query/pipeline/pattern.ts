@@ -1,6 +1,6 @@
 /** Patterns such as `<ip> - <_> "<method> <path>"`: the `pattern` parser, and the line filter `|>`. */
 import { invalidQuery } from '../common/errors.js';
-import { isLokiMode } from '../common/loki-mode.js';
+import { isLokiMode } from '../common/modes.js';
 import type { Literal } from '../common/records.js';
 import type { LineBytes } from './needle.js';
 import { literalOf, Needle } from './needle.js';

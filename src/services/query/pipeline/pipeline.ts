@@ -1,30 +1,38 @@
 /** Compiles the selector and the stages of a log query. */
 import { messageFieldKey } from '../../../lib/base/marks.js';
-import type { PipelineEntry, Labels, QueryPipeline, RecordView, Requirements } from '../common/records.js';
+import type { Labels, PipelineEntry, QueryPipeline, RecordView, Requirements } from '../common/records.js';
 import type { LogQuery, Stage } from '../common/syntax.js';
+import { bothVerdicts, compileMatcher, type CompiledMatcher } from './matcher.js';
 import { SentValues } from './sent-values.js';
 import { compileDecolorize } from './decolorize.js';
 import { detectedLevelLabel } from './detected-level.js';
 import { compileDropOrKeep } from './drop-keep.js';
 import { compileFieldFilter } from './field-filter.js';
 import { compileLabelFormat, compileLineFormat } from './format.js';
-import type { ImpliedNames } from './implied.js';
-import { impliedNamesOf } from './implied.js';
+import { impliedNamesOf, type ImpliedNames } from './implied.js';
 import { jsonExtractor, jsonParser, unpackParser } from './json.js';
 import { compileLabelFilterStage } from './label-filter.js';
 import { compileLineFilter } from './line-filter.js';
 import { logfmtParser } from './logfmt.js';
-import { bothVerdicts } from './matcher.js';
-import type { StageParser } from './parser.js';
-import { parserStage } from './parser.js';
+import { parserStage, type StageParser } from './parser.js';
 import { patternParser } from './pattern.js';
 import { StoredView, ViewEntry } from './plain-entry.js';
 import { planOf, type Plan } from './plan.js';
 import { regexpParser } from './regexp-parser.js';
 import { requirementsOf } from './requirements.js';
-import { compileSelector } from './selector.js';
-import type { Compilation, CompiledStage, Known, StagePosition, MatchVerdict, View } from './stage.js';
-import { compilationOf, errorDetailsLabel, errorLabel, extractedSuffix, isErrorLabel } from './stage.js';
+import {
+  compilationOf,
+  errorDetailsLabel,
+  errorLabel,
+  extractedSuffix,
+  isErrorLabel,
+  type Compilation,
+  type CompiledStage,
+  type Known,
+  type MatchVerdict,
+  type StagePosition,
+  type View,
+} from './stage.js';
 
 export { compileLabelFilter } from './label-filter.js';
 
@@ -174,4 +182,39 @@ export function parserOf(stage: Stage, place: StagePosition): StageParser {
     default:
       return unpackParser();
   }
+}
+
+/** Implements `{name="value", ...}`, which matches labels and attributes. */
+function compileSelector(selector: LogQuery['selector'], query: Compilation, input: View): CompiledStage {
+  const matchers = selector.map((matcher) => compileMatcher(matcher, { ...query, position: matcher.position }));
+  /**
+   * For each label set, the matchers that must still be tested on each record, or false if the set already fails a
+   * matcher.
+   */
+  const remaining = new WeakMap<Labels, readonly CompiledMatcher[] | false>();
+  let lastLabels: Labels | undefined;
+  let lastRemaining: readonly CompiledMatcher[] | false = false;
+
+  function remainingFor(labels: Labels): readonly CompiledMatcher[] | false {
+    const known = (name: string): string | undefined => (isErrorLabel(name) ? '' : labels.get(name));
+    const verdicts = matchers.map((matcher) => matcher.judge(known));
+    const result = !verdicts.includes('none') && matchers.filter((_, index) => verdicts[index] === 'some');
+    remaining.set(labels, result);
+    return result;
+  }
+
+  return {
+    enter() {
+      const { labels } = input.record();
+      if (labels !== lastLabels) {
+        lastLabels = labels;
+        lastRemaining = remaining.get(labels) ?? remainingFor(labels);
+      }
+      if (lastRemaining === false) return false;
+      for (const matcher of lastRemaining) if (!matcher.matches(input.label(matcher.name))) return false;
+      return true;
+    },
+    judge: (known) =>
+      matchers.reduce<MatchVerdict>((verdict, matcher) => bothVerdicts(verdict, matcher.judge(known)), 'all'),
+  };
 }

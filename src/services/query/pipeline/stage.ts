@@ -39,7 +39,7 @@ export interface View {
    * suffix `_extracted`. The label must have a value.
    */
   yields(name: string): boolean;
-  /** Whether the label might have another value if no stage had failed. Only an erasure asks (erasure-mode.ts). */
+  /** Whether the label might have another value if no stage had failed. Only an erasure asks (common/modes.ts). */
   doubts(name: string): boolean;
   /** Like `doubts`, for the line. */
   doubtsLine(): boolean;

@@ -1,7 +1,7 @@
 /** Counts records by their labels, for ListSources. */
 import { passed, unsure, type BlockRows } from '../columns/block-rows.js';
 import { SegmentPeriod } from '../columns/period.js';
-import { isLokiMode } from '../common/loki-mode.js';
+import { isLokiMode } from '../common/modes.js';
 import type { PipelineEntry, Labels, QueryPipeline } from '../common/records.js';
 import { serviceLabel, serviceOf } from '../common/service-name.js';
 import type { SourcesSearch } from '../common/shard-search.js';

@@ -2,7 +2,7 @@
  * Counts a whole segment by its summary. Each count returns the number of sources that match, or counts nothing and
  * returns undefined if the rows of one must be looked at.
  */
-import { Intervals } from '../columns/intervals.js';
+import { Intervals } from '../columns/period.js';
 import type { QueryPipeline } from '../common/records.js';
 import type { SampleCollector } from '../metrics/samples.js';
 import type { Summary } from '../segment/summary.js';

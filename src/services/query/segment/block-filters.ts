@@ -5,7 +5,7 @@ import { asksForHash, idsFirst, keysOfStored, keysOfValue, needleOf } from '../f
 import { blockTraits } from '../filter/traits.js';
 import { keyOfOddName } from '../filter/value-keys.js';
 import type { Block, Directory } from './directory.js';
-import { GroupOddNames } from './odd/group-names.js';
+import { GroupOddNames } from './odd-names.js';
 import { unreadable, type Part } from './part.js';
 import type { SegmentFile } from './segment-file.js';
 import { WordList } from './word-list.js';

@@ -10,7 +10,7 @@ import { unreadable, type Part, type PartReader, type PartWriter } from './part.
  *
  * `compoundKeys` has no values. A name is unknown there if the JSON column differs from what `| json name="name"`
  * gives: a line has an array or an object under that key, or another key that gives the name. If that other key is the
- * only one, the name has its spelling instead (key-spellings.ts).
+ * only one, the name has its spelling instead (`KeySpellings` in write/field-columns.ts).
  */
 export const fieldKinds = ['attributes', 'json', 'logfmt', 'compoundKeys'] as const;
 export type FieldKind = (typeof fieldKinds)[number];

@@ -3,10 +3,8 @@ import { isAscii } from 'node:buffer';
 import type { Labels } from '../common/records.js';
 import { TrigramSet, trigramSetBytes } from '../filter/trigram-set.js';
 import { readLabels } from '../records/fields.js';
-import { ColumnMemory } from './column-memory.js';
-import { nanosPerMs, type Block, type RowGroup, type GroupPart } from './directory.js';
+import { groupRowsMax, nanosPerMs, type Block, type GroupPart, type RowGroup } from './directory.js';
 import { fieldListOf, listsAttribute, otherFields, type FieldKind, type FieldList } from './field-list.js';
-import { NumberColumn, type BlockDecoder } from './number-column.js';
 import { readOutline, type Outline } from './outline.js';
 import { PartReader, unreadable, type Part } from './part.js';
 import type { RowView } from './row-view.js';
@@ -285,5 +283,80 @@ export class GroupReader {
       if (block === wanted) break;
     }
     return runs;
+  }
+}
+
+/** A buffer holds a number for each row, and one more. */
+const bufferBytes = 8 * (groupRowsMax + 1);
+const spareBuffersMax = 48;
+const spare: ArrayBuffer[] = [];
+
+/**
+ * A buffer pool for the columns of a group. Allocating new memory would cost more than decoding into it. The returned
+ * arrays are not zeroed.
+ */
+class ColumnMemory {
+  readonly #buffers: ArrayBuffer[] = [];
+
+  numbers(length: number): Float64Array {
+    return new Float64Array(this.#take(), 0, length);
+  }
+
+  codes(length: number): Uint16Array {
+    return new Uint16Array(this.#take(), 0, length);
+  }
+
+  bytes(length: number): Buffer {
+    return length > bufferBytes ? Buffer.allocUnsafe(length) : Buffer.from(this.#take(), 0, length);
+  }
+
+  /** None of the returned arrays may be used afterwards. */
+  release(): void {
+    for (const buffer of this.#buffers.splice(0)) if (spare.length < spareBuffersMax) spare.push(buffer);
+  }
+
+  #take(): ArrayBuffer {
+    const buffer = spare.pop() ?? new ArrayBuffer(bufferBytes);
+    this.#buffers.push(buffer);
+    return buffer;
+  }
+}
+
+/** Sets the values of a block's rows. */
+type BlockDecoder = (input: PartReader, block: number, values: Float64Array) => void;
+
+/**
+ * A delta-encoded column of numbers. The encoding restarts in each block, so that a search of one block decodes no
+ * other.
+ */
+class NumberColumn {
+  readonly #values: Float64Array;
+  readonly #decode: BlockDecoder;
+  /** The encoded bytes of each block, until it is decoded. */
+  readonly #inputs: (Buffer | undefined)[] = [];
+
+  /** @throws SegmentUnreadable */
+  constructor(input: PartReader, blockCount: number, values: Float64Array, decode: BlockDecoder) {
+    this.#values = values;
+    this.#decode = decode;
+    while (this.#inputs.length < blockCount) this.#inputs.push(input.sized());
+    if (input.left > 0) throw unreadable('a column has more blocks than its group');
+  }
+
+  /** Returns the values by row of the group. If a block is given, only its rows are certain to be set. */
+  of(block: number | undefined): Float64Array {
+    if (block !== undefined) this.#decodeOnce(block);
+    else if (this.#inputs.length > 0) {
+      this.#inputs.forEach((_, each) => this.#decodeOnce(each));
+      this.#inputs.length = 0;
+    }
+    return this.#values;
+  }
+
+  #decodeOnce(block: number): void {
+    const input = this.#inputs[block];
+    if (input === undefined) return;
+    this.#decode(new PartReader(input), block, this.#values);
+    this.#inputs[block] = undefined;
   }
 }

@@ -4,12 +4,12 @@ import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { ProtobufError } from '../../../lib/base/protobuf.js';
 import type { SearchSegment } from '../common/segments.js';
-import { cachedDirectory, forgetDirectory } from './directory-cache.js';
 import { readDirectory, requireName, type Directory } from './directory.js';
 import type { FetchedBytes } from './fetched-bytes.js';
-import { cachedPart, forgetPartsOf } from './part-cache.js';
+import { cacheBytesMax, cachedPart, forgetPartsOf } from './part-cache.js';
 import { PartFile, type FileBytes } from './part-file.js';
 import { unreadable, type Part, type PartReader } from './part.js';
+import { ScanCache } from './scan-cache.js';
 
 /**
  * The file is open while `use` runs.
@@ -111,7 +111,7 @@ function noteDerived(path: string): void {
   forgetPartsOf(deleted);
   for (const each of deleted) {
     derivedPaths.delete(each);
-    forgetDirectory(each);
+    cachedDirectories.delete(each);
   }
 }
 
@@ -135,4 +135,21 @@ function fromDisk<Result>(path: string, call: () => Result): Result {
       throw unreadable(message);
     throw new LogboomError('SEGMENT_UNAVAILABLE', `The sealed segment ${path} cannot be read now: ${message}.`);
   }
+}
+
+/** The approximate memory of a directory: a fixed part, and a part for each block. */
+const directoryBytes = { fixed: 19_000, block: 390 };
+
+/** Caches the directories that a worker has read. Decoding them again would take half the time of a search for an id. */
+const cachedDirectories = new ScanCache<string, { readonly crc: number; readonly directory: Directory }>(cacheBytesMax);
+
+/** @param crc the directory's checksum from the file's trailer */
+function cachedDirectory(path: string, crc: number, read: () => Directory): Directory {
+  const entry = cachedDirectories.get(path);
+  if (entry?.crc === crc) return entry.directory;
+  cachedDirectories.delete(path);
+  const directory = read();
+  const blocks = directory.groups.reduce((sum, group) => sum + group.blocks.length, 0);
+  cachedDirectories.offer(path, { crc, directory }, directoryBytes.fixed + directoryBytes.block * blocks);
+  return directory;
 }

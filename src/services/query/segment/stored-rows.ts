@@ -3,7 +3,6 @@
  * SegmentUnreadable.
  */
 import type { Contents, StoredRowGroup } from './directory.js';
-import { fillErased } from './erased-list.js';
 import type { PartFile } from './part-file.js';
 import { PartReader, unreadable } from './part.js';
 import { readValues, type ByteValues } from './values.js';
@@ -97,4 +96,24 @@ function readByBlock(
     read(new PartReader(input.sized()), values.subarray(row, (row += rowCount)), block),
   );
   return row;
+}
+
+/**
+ * Reads the part of a segment file that lists its erased records, which have no rows.
+ *
+ * Sets `value` at the index of each erased record.
+ *
+ * @param expected how many records of the segment have no rows
+ * @throws SegmentUnreadable
+ */
+function fillErased(input: PartReader, expected: number, target: Int32Array, value: number): void {
+  let end = 0;
+  let count = 0;
+  while (input.left > 0) {
+    const from = end + input.atMost(target.length - end);
+    end = from + input.atMost(target.length - from);
+    target.fill(value, from, end);
+    count += end - from;
+  }
+  if (count !== expected) throw unreadable('its rows and its erased records are not the records of its range');
 }

@@ -2,16 +2,16 @@
 import { firstIndexWhere } from '../../../core/streams/index.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import { orAborted } from '../../../lib/async/abort.js';
-import type { SeqRange } from '../common/records.js';
-import type { SearchSegment } from '../common/segments.js';
+import type { SeqRange, TimeRange } from '../common/records.js';
+import { jointRangesOf, type JointSegments, type SearchIndex, type SearchSegment } from '../common/segments.js';
 import type { ShardMember } from '../common/shard-search.js';
-import { recordsIn, shifted } from '../common/spans.js';
+import { gapsOf, recordsIn, shifted, touches } from '../common/spans.js';
+import { wantedRangesOf } from '../common/wanted-records.js';
 import { isBehind } from '../scan/top-hits.js';
 import { Frontier } from './frontier.js';
-import { batchesPart, type BatchesPart, type ShardPart, type SegmentPart } from './parts.js';
+import { batchesPart, shardPartsOf, type BatchesPart, type SegmentPart, type ShardPart } from './parts.js';
 import { isRuledOut } from './shard-walk.js';
 import { inLoads, isShort } from '../common/short-ranges.js';
-import { batchesInstead, jointPartsOf } from './joint-parts.js';
 import type { MemberWalks } from './member-walks.js';
 import type { PassContext } from './pass-context.js';
 import { resumedParts } from './resumed-parts.js';
@@ -151,4 +151,67 @@ export class PendingParts {
     ]);
     return within({ fromSeq, toSeq });
   }
+}
+
+/**
+ * Cuts the shards of a search into parts, in joint seqs. A derived file is one part, however many of the shards it has.
+ * The caller must skip the parts outside the time range, which are not converted to joint seqs. Derived files outside
+ * it are omitted.
+ */
+async function jointPartsOf(
+  index: SearchIndex,
+  members: readonly ShardMember[],
+  time: TimeRange | undefined,
+): Promise<ShardPart[]> {
+  const [only] = members;
+  if (only !== undefined && members.length === 1)
+    return [...shardPartsOf(only.range, await index.segmentsOf(only.stream, { range: only.range, time }))];
+  const { streams, files } = await index.jointSegmentsOf(members, time);
+  const parts: ShardPart[] = files.map(sharedPart);
+  streams.forEach(({ sealed, derived }, at) => {
+    const member = members[at] as ShardMember;
+    for (const rest of gapsOf(member.range, derived))
+      for (const part of shardPartsOf(rest, sealed))
+        parts.push(time === undefined || touches(part, time) ? inJointSeqs(part, member) : part);
+  });
+  return parts;
+}
+
+function sharedPart({ segment, wanted }: JointSegments['files'][number]): SegmentPart {
+  const { minNanos, maxNanos, blockCount } = segment;
+  let records = 0;
+  let toSeq = 0;
+  for (let at = 0; at < wanted.length; at += 3) {
+    const count = (wanted[at + 1] as number) - (wanted[at] as number);
+    records += count;
+    toSeq = (wanted[at + 2] as number) + count;
+  }
+  return {
+    type: 'segment',
+    segment,
+    wanted,
+    fromSeq: wanted[2] as number,
+    toSeq,
+    minNanos,
+    maxNanos,
+    blockCount,
+    records,
+  };
+}
+
+function inJointSeqs<Part extends ShardPart>(part: Part, member: ShardMember): Part {
+  const { start, topic } = member;
+  const moved = { ...part, fromSeq: part.fromSeq + start, toSeq: part.toSeq + start };
+  if (part.type === 'segment') return { ...moved, topic, wanted: wantedRangesOf(part.segment, part, start) };
+  return part.type === 'bundle'
+    ? { ...moved, open: () => part.open().map((each) => inJointSeqs(each, member)) }
+    : moved;
+}
+
+/** Returns the parts that scan the segment's batches in its place. @param known the bounds that remain true */
+function batchesInstead(part: SegmentPart, known: SegmentPart | undefined): BatchesPart[] {
+  const ranges = part.wanted === undefined ? [part] : jointRangesOf(part.wanted);
+  return ranges.map((range, at) =>
+    batchesPart(range, known && { ...known, blockCount: at === 0 ? known.blockCount : 0 }),
+  );
 }

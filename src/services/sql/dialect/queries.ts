@@ -3,12 +3,11 @@ import { catalogColumns } from '../catalog/columns.js';
 import { bareFunctions } from '../catalog/functions.js';
 import { catalogSchema } from '../catalog/relations.js';
 import { sqlNotAllowed } from '../common/errors.js';
-import { tableColumns } from '../common/sql.js';
+import { tableColumns, type Parameter } from '../common/sql.js';
 import { isQuery } from '../syntax/guard.js';
 import { folded, type SqlNode } from '../syntax/tree.js';
 import { isSetFunction, translateCallAsList } from './calls.js';
 import { requireOrdered, setOfMatches, translateExpression } from './expressions.js';
-import { withDistinctGroups } from './grouping.js';
 import { jsonEachQuery } from './json.js';
 import {
   commonKind,
@@ -24,9 +23,7 @@ import {
 import { functions } from './macros.js';
 import { defaultName } from './names.js';
 import { call, integerLiteralOf, macro, operandsOf, withOperands } from './nodes.js';
-import { withoutRows } from './rows.js';
 import { writtenMark } from './spelling.js';
-import type { Parameter } from '../common/sql.js';
 
 interface Column {
   readonly table?: string;
@@ -273,3 +270,86 @@ const catalogTable = (node: SqlNode, name: string): SqlNode => ({
   table_name: name,
   qualified_name: { path: [catalogSchema, name] },
 });
+
+/**
+ * DuckDB tells the expressions of grouping sets apart by how they are written, so `ROLLUP (1), CUBE (name)` would have two.
+ *
+ * Merges the grouping expressions that mean the same.
+ *
+ * @param tableOf returns the table of a column, or undefined if none of the query's tables has it
+ */
+function withDistinctGroups(query: SqlNode, tableOf: (name: string) => string | undefined): SqlNode {
+  const { group_expressions: groups = [], group_sets: sets = [], select_list: items = [] } = query;
+  if (sets.length < 2) return query;
+  const meant = (node: SqlNode): SqlNode => {
+    const [name, more] = (node.column_names ?? []).map(folded);
+    if (name !== undefined && more === undefined && tableOf(name) === undefined)
+      return items.find(({ alias = '' }) => folded(alias) === name) ?? node;
+    const before = items.slice(0, integerLiteralOf(node) ?? 0);
+    return before.length === integerLiteralOf(node) && before.every((item) => item.class !== 'STAR')
+      ? (before.at(-1) ?? node)
+      : node;
+  };
+  const keyOf = (node: SqlNode): string =>
+    JSON.stringify(meant(node), (key, value: unknown) => {
+      if (key !== 'column_names') return key === 'alias' || key.startsWith('query_location') ? undefined : value;
+      const names = (value as string[]).map(folded);
+      return names.length === 1 ? [tableOf(names.join()), ...names] : names;
+    });
+  const keys = groups.map(keyOf);
+  const distinct = [...new Set(keys)];
+  return {
+    ...query,
+    group_expressions: distinct.map((key) => groups[keys.indexOf(key)] ?? {}),
+    group_sets: sets.map((set) => [...new Set(set.map((index) => distinct.indexOf(keys[index] ?? '')))]),
+  };
+}
+
+const fieldsOf = (node: SqlNode | undefined): SqlNode[] => (node?.function_name === 'row' ? operandsOf(node) : []);
+const joined = (word: 'AND' | 'OR', children: readonly SqlNode[]): SqlNode =>
+  children.length === 1 ? (children[0] ?? {}) : { class: 'CONJUNCTION', type: `CONJUNCTION_${word}`, children };
+
+function compared(type: string, left: readonly SqlNode[], right: readonly SqlNode[]): SqlNode {
+  const field = (relation: string, at: number): SqlNode => ({
+    class: 'COMPARISON',
+    type: relation,
+    left: left[at] ?? {},
+    right: right[at] ?? {},
+  });
+  if (!type.includes('THAN'))
+    return joined(
+      type === 'COMPARE_EQUAL' ? 'AND' : 'OR',
+      left.map((_, at) => field(type, at)),
+    );
+  const from = (at: number): SqlNode =>
+    at === left.length - 1
+      ? field(type, at)
+      : joined('OR', [
+          field(type.replace('OREQUALTO', ''), at),
+          joined('AND', [field('COMPARE_EQUAL', at), from(at + 1)]),
+        ]);
+  return from(0);
+}
+
+/**
+ * Expands a condition on rows, as in `(time, seq) > ($1, $2)`, field by field, because DuckDB takes null in a row for a
+ * value. Any other expression is unchanged.
+ */
+function withoutRows(node: SqlNode): SqlNode {
+  const type = node.type ?? '';
+  const [first = [], ...others] = (node.class === 'COMPARISON' ? [node.left, node.right] : (node.children ?? [])).map(
+    fieldsOf,
+  );
+  if (first.length === 0 || others.some(({ length }) => length !== first.length)) return node;
+  if (/^OPERATOR_IS_(NOT_)?NULL$/.test(type))
+    return joined(
+      'AND',
+      first.map((field) => ({ ...node, children: [field] })),
+    );
+  if (type === 'COMPARE_IN')
+    return joined(
+      'OR',
+      others.map((row) => compared('COMPARE_EQUAL', first, row)),
+    );
+  return /EQUAL|THAN/.test(type) ? compared(type, first, others[0] ?? []) : node;
+}

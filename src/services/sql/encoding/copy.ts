@@ -1,8 +1,7 @@
 /** Encodes rows as PostgreSQL's CopyData messages, one for each row. */
-import { pieceBytes } from '../common/row-encoder.js';
-import { copyHeader } from '../postgres/copy.js';
+import { pieceBytes, type ResultColumn, type RowEncoder } from './row-encoder.js';
+import { copyHeader } from '../postgres/types.js';
 import { postgresEncoder, valueEncoderOf } from './postgres.js';
-import type { ResultColumn, RowEncoder } from '../common/row-encoder.js';
 import type { CopyOptions } from '../common/sql.js';
 
 /** The size of a message's type and length. */

@@ -2,7 +2,7 @@
 import type { DuckDBDataChunk, DuckDBType, DuckDBValue } from '@duckdb/node-api';
 import { spreadsheetSafe } from '../../../lib/base/format.js';
 import { ExecuteSqlResponse } from '../../../lib/proto/generated/logboom/v1/sql.js';
-import { pieceBytes, type ResultColumn, type RowEncoder } from '../common/row-encoder.js';
+import { pieceBytes, type ResultColumn, type RowEncoder } from './row-encoder.js';
 import type { RowEncoding } from '../common/sql.js';
 import { cellOf, jsonOf } from './cells.js';
 import { copyEncoder } from './copy.js';

@@ -1,5 +1,5 @@
 /** Encodes rows as PostgreSQL's DataRow messages. It runs in the child process. */
-import { pieceBytes } from '../common/row-encoder.js';
+import { pieceBytes, type ResultColumn, type RowEncoder } from './row-encoder.js';
 import {
   dateText,
   epochDays,
@@ -21,7 +21,6 @@ import type {
   DuckDBTimeValue,
   DuckDBValue,
 } from '@duckdb/node-api';
-import type { ResultColumn, RowEncoder } from '../common/row-encoder.js';
 import type { ScalarName } from '../postgres/types.js';
 
 type Value = NonNullable<DuckDBValue>;

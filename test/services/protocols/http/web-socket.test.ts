@@ -10,12 +10,15 @@ import { orAborted } from '../../../../src/lib/async/abort.js';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import type { Exchange } from '../../../../src/services/protocols/http/server/exchange.js';
-import { HttpServer, type HttpServerParts } from '../../../../src/services/protocols/http/server/http-server.js';
+import {
+  HttpServer,
+  upgradeOptions,
+  type HttpServerParts,
+} from '../../../../src/services/protocols/http/server/http-server.js';
 import { requireWebSocket, SendingSocket } from '../../../../src/services/protocols/http/server/web-socket.js';
 import { seededRandom } from '../../../core/state-store/support.js';
 import { TestAuthority } from '../../../support/certificates.js';
 import { ManualClock } from '../../../support/manual-clock.js';
-import { upgradeOptions } from '../../../../src/services/protocols/http/server/upgrades.js';
 
 async function greet(exchange: Exchange): Promise<void> {
   const socket = await SendingSocket.accept(exchange);

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
-import { throughElections } from '../../../../src/services/protocols/kafka/cluster/through-elections.js';
+import { throughElections } from '../../../../src/services/protocols/kafka/cluster/topic-admin.js';
 
 const clock = {
   monotonicMs: () => 0,

@@ -2,10 +2,9 @@
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
-import { MadeValues } from '../../../../src/services/query/columns/made-values.js';
+import { MadeValues } from '../../../../src/services/query/columns/line-columns.js';
 import { storedNames } from '../../../../src/services/query/columns/names.js';
-import { inErasureMode } from '../../../../src/services/query/common/erasure-mode.js';
-import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
+import { inErasureMode, inLokiMode } from '../../../../src/services/query/common/modes.js';
 import { allTime, type QueryBatch } from '../../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { ShardSearch, SearchStats } from '../../../../src/services/query/common/shard-search.js';

@@ -5,7 +5,7 @@ import { isLogboomError } from '../../../../src/lib/base/errors.js';
 import { Hit } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
 import { matchBatches } from '../../../../src/services/alerts/search/match-task.js';
 import { BlockRows } from '../../../../src/services/query/columns/block-rows.js';
-import { inErasureMode } from '../../../../src/services/query/common/erasure-mode.js';
+import { inErasureMode } from '../../../../src/services/query/common/modes.js';
 import { decodePages } from '../../../../src/services/query/common/masked-pages.js';
 import { allTime } from '../../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { FairShare } from '../../../../src/lib/async/fair-queue.js';
 import type { LocalShard } from '../../../../src/services/query/common/shard-search.js';
-import { Loads } from '../../../../src/services/query/fan-out/loads.js';
+import { Loads } from '../../../../src/services/query/fan-out/local-searches.js';
 
 test('all searches together load a few runs of batches at a time, and a newcomer passes those that wait', async () => {
   const loads = new Loads();

@@ -1,6 +1,6 @@
 /** Random records, and queries that are cut from them. Each check throws if the index loses a record. Mutants run them too. */
 import { deepStrictEqual, ok } from 'node:assert';
-import { inErasureMode } from '../../../../src/services/query/common/erasure-mode.js';
+import { inErasureMode } from '../../../../src/services/query/common/modes.js';
 import { allTime, type IndexCondition } from '../../../../src/services/query/common/records.js';
 import { filterBatches } from '../../../../src/services/query/scan/batch-scan.js';
 import { unpackHits } from '../../../../src/services/query/scan/packing.js';

@@ -77,7 +77,7 @@ const mutants: Record<keyof typeof checks, Record<string, Patch>> = {
       'return seedOf(text);',
     ),
     'rows are narrowed whose attribute has the value': replace(
-      file('columns/value-test'),
+      file('columns/column-pipeline'),
       'group.mayHaveAttribute(name)',
       'false',
     ),

@@ -2,8 +2,7 @@
 import fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { Hit } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
-import { inErasureMode } from '../../../../src/services/query/common/erasure-mode.js';
-import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
+import { inErasureMode, inLokiMode } from '../../../../src/services/query/common/modes.js';
 import { allTime } from '../../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { SearchStats } from '../../../../src/services/query/common/shard-search.js';

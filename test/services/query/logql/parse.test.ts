@@ -2,14 +2,14 @@ import { readFile } from 'node:fs/promises';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
-import type {
-  LabelFilter,
-  LogQuery,
-  MetricQuery,
-  Query,
-  RangeAggregation,
+import {
+  leavesOf,
+  type LabelFilter,
+  type LogQuery,
+  type MetricQuery,
+  type Query,
+  type RangeAggregation,
 } from '../../../../src/services/query/common/syntax.js';
-import { leavesOf } from '../../../../src/services/query/logql/leaves.js';
 import { parseQuery } from '../../../../src/services/query/logql/parse.js';
 import { keywords } from '../../../../src/services/query/logql/words.js';
 import { rounds } from '../../../support/rounds.js';

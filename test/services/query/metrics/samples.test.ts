@@ -4,7 +4,7 @@ import { allTime } from '../../../../src/services/query/common/records.js';
 import { SummarySamples } from '../../../../src/services/query/scan/whole-counts.js';
 import type { LabelSets } from '../../../../src/services/query/segment/label-sets.js';
 import type { Summary } from '../../../../src/services/query/segment/summary.js';
-import { leavesOf } from '../../../../src/services/query/logql/leaves.js';
+import { leavesOf } from '../../../../src/services/query/common/syntax.js';
 import { exactOf, plus, rounded, exactProduct } from '../../../../src/services/query/metrics/exact.js';
 import { SampleCollector } from '../../../../src/services/query/metrics/samples.js';
 import { slidingMerge } from '../../../../src/services/query/metrics/sliding.js';

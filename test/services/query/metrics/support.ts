@@ -3,8 +3,7 @@ import { QueryResponse } from '../../../../src/lib/proto/generated/logboom/v1/qu
 import type { Series } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
 import type { PipelineEntry } from '../../../../src/services/query/common/records.js';
 import type { EvaluationSteps } from '../../../../src/services/query/common/shard-search.js';
-import type { MetricQuery } from '../../../../src/services/query/common/syntax.js';
-import { leavesOf } from '../../../../src/services/query/logql/leaves.js';
+import { leavesOf, type MetricQuery } from '../../../../src/services/query/common/syntax.js';
 import { parseQuery } from '../../../../src/services/query/logql/parse.js';
 import type { SampleLimits } from '../../../../src/services/query/metrics/sample-table.js';
 import { SampleCollector } from '../../../../src/services/query/metrics/samples.js';

@@ -1,8 +1,7 @@
 /** Comparisons to the last digit, and the filters of an erasure on records that a stage has failed on. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { inErasureMode } from '../../../../src/services/query/common/erasure-mode.js';
-import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
+import { inErasureMode, inLokiMode } from '../../../../src/services/query/common/modes.js';
 import { formatQuery } from '../../../../src/services/query/logql/format.js';
 import { parseQuery } from '../../../../src/services/query/logql/parse.js';
 import { compileOrder } from '../../../../src/services/query/pipeline/quantity-order.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
+import { inLokiMode } from '../../../../src/services/query/common/modes.js';
 import type { Values } from './records.js';
 import { labelsOf, pipelineOf, run } from './records.js';
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { RE2JS } from 're2js';
 import { describe, expect, it } from 'vitest';
-import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
+import { inLokiMode } from '../../../../src/services/query/common/modes.js';
 import type { IndexCondition, Literal, RecordView } from '../../../../src/services/query/common/records.js';
 import { Needle } from '../../../../src/services/query/pipeline/needle.js';
 import { impliedNamesOf } from '../../../../src/services/query/pipeline/implied.js';

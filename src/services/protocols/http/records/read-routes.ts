@@ -5,10 +5,18 @@ import type { BatchSliceMessage } from '../../../../lib/proto/hot-messages.js';
 import type { ResponseOf } from '../../../../lib/proto/methods.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange, HttpRoute } from '../server/exchange.js';
+import { follow, type ResumableTail } from '../server/following.js';
 import { badParameter, UrlParameters } from '../server/query.js';
 import { headersOfLines, SendBudget, write } from '../server/sending.js';
-import { followRecords } from './follow.js';
-import { isSet, sourceOf, sourceParameters, readStartOf, startParameters } from './read-query.js';
+import {
+  isSet,
+  readStartOf,
+  sourceOf,
+  sourceParameters,
+  startParameters,
+  type HttpReadSource,
+  type HttpReadStart,
+} from './read-query.js';
 import { renderChunkBytes, writeRecords, type Rendering } from './rendered-records.js';
 
 export const readParameters = [
@@ -136,4 +144,33 @@ class HttpReads {
       response.end(isJson ? `],${JSON.stringify(facts).slice(1)}\n` : '');
     });
   }
+}
+
+/** Streams the records of a topic, or of one shard, as they arrive. */
+function followRecords(
+  { api, workers, environment }: Pick<ListenerParts, 'api' | 'workers' | 'environment'>,
+  exchange: Exchange,
+  source: HttpReadSource,
+  start: HttpReadStart,
+): Promise<void> {
+  const { name, shard, fields } = source;
+  const isEvents = source.format === 'json';
+  const tail: ResumableTail<Omit<ResponseOf<'Tail'>, 'topicShards'>> = {
+    open(pageToken, context) {
+      const request = { ...fields, ...(pageToken === undefined ? start : { pageToken }) };
+      return shard === undefined
+        ? api.stream('TailTopic', { topic: name, ...request }, context)
+        : api.stream('Tail', { stream: name, ...request }, context);
+    },
+    tokenOf: ({ nextPageToken }) => nextPageToken,
+  };
+  return follow(environment.clock, exchange, tail, {
+    isEvents,
+    isEmpty: ({ batches }) => batches.length === 0,
+    async write({ batches }) {
+      if (isEvents) await write(exchange, '{"records":[');
+      await writeRecords(exchange, workers, batches, { ...source, isBackward: false });
+      if (isEvents) await write(exchange, ']}');
+    },
+  });
 }

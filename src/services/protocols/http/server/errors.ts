@@ -1,5 +1,5 @@
 /** Maps errors to HTTP statuses and bodies. */
-import { GrpcStatus, LogboomError, type ErrorFacts, type Reason } from '../../../../lib/base/errors.js';
+import { GrpcStatus, isLogboomError, LogboomError, type ErrorFacts, type Reason } from '../../../../lib/base/errors.js';
 import { isTransient } from '../../../ingest/errors.js';
 
 /** An error of HTTP itself, whose status does not follow from its reason. */
@@ -64,4 +64,24 @@ export function jsonBody(value: unknown): ResponseBody {
 export function errorJson({ reason, message, facts }: LogboomError, retryable: boolean): object {
   const texts = Object.fromEntries(Object.entries(facts).map(([key, value]) => [key, String(value)]));
   return { error: { reason, message, retryable, facts: texts } };
+}
+
+/** Senders drop a request after 403 or 404, and so would lose the lines that come before their topic or their grant. */
+export const isNotThereYet = (error: unknown): error is LogboomError =>
+  isLogboomError(error, 'PERMISSION_DENIED') || isLogboomError(error, 'STREAM_NOT_FOUND');
+
+/** Gives the error of a missing topic or grant the status after which senders keep their lines. Its reason stays. */
+export function asRetryable(error: unknown): unknown {
+  if (!isNotThereYet(error)) return error;
+  const message = `${error.message.replace(/\.$/, '')}; send again when the topic and its grant exist`;
+  return new HttpError(429, error.reason, message, error.facts);
+}
+
+export function withRetryableErrors<Request>(
+  handle: (request: Request) => Promise<void>,
+): (request: Request) => Promise<void> {
+  return (request) =>
+    handle(request).catch((error: unknown) => {
+      throw asRetryable(error);
+    });
 }

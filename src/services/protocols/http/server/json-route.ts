@@ -30,7 +30,11 @@ export function route<Name extends string>(
  *
  * @throws LogboomError INVALID_ARGUMENT
  */
-export async function bodyOf<Body>(exchange: Exchange, schema: z.ZodType<Body>, bytesMax = bodyBytesMax): Promise<Body> {
+export async function bodyOf<Body>(
+  exchange: Exchange,
+  schema: z.ZodType<Body>,
+  bytesMax = bodyBytesMax,
+): Promise<Body> {
   return parsedBody(new TextDecoder().decode(await exchange.readBody(bytesMax)), schema);
 }
 

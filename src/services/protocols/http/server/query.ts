@@ -1,4 +1,4 @@
-/** The parameters in the URL of a request. */
+/** The parameters of a request, in its URL or in a form. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import {
   notATime,
@@ -6,6 +6,7 @@ import {
   type DefaultZone,
   type RequestTime,
 } from '../../../../lib/parsers/time/request-time.js';
+import type { Exchange } from './exchange.js';
 
 export function badParameter(name: string, problem: string): LogboomError {
   const parameter = name.slice(0, 100);
@@ -67,4 +68,41 @@ export function timeParameter(
   const expected = 'must be a time such as 2026-01-31T12:00:00Z (write + as %2B), or a duration such as 10m';
   if (time === undefined) throw badParameter(name, `${expected}; for Unix time, use ${unixName}`);
   throw badParameter(name, time === notATime ? expected : `${expected}; this one ${time.problem}`);
+}
+
+/** The limit is low because the body is parsed on the thread that runs consensus. */
+const bodyBytesMax = 256 * 1024;
+
+/**
+ * Parameters that are too long for a URL come in the body of a POST.
+ *
+ * Returns the parameters of the URL and of the body, which is a form or a JSON object. `Content-Type` is ignored,
+ * because `curl -d` declares both as a form.
+ *
+ * @throws LogboomError INVALID_ARGUMENT, REQUEST_TOO_LARGE
+ */
+export async function parametersOf(exchange: Exchange): Promise<URLSearchParams> {
+  if (exchange.request.method !== 'POST') return exchange.query;
+  const text = new TextDecoder().decode(await exchange.readBody(bodyBytesMax));
+  // The body's memory is released early, because a tail stays open and senders need the budget.
+  exchange.release();
+  const ofBody = /^\s*\{/.test(text) ? pairsOfJson(text) : new URLSearchParams(text);
+  return new URLSearchParams([...exchange.query, ...ofBody]);
+}
+
+function pairsOfJson(text: string): [string, string][] {
+  let fields: object;
+  try {
+    fields = JSON.parse(text) as object;
+  } catch (cause) {
+    const message = `the body must be a form such as query=..., or a JSON object: ${(cause as Error).message}`;
+    throw new LogboomError('INVALID_ARGUMENT', message);
+  }
+  return Object.entries(fields).flatMap(([name, given]: [string, unknown]) =>
+    [given ?? []].flat().map((value: unknown): [string, string] => {
+      if (typeof value === 'string' || typeof value === 'boolean' || Number.isSafeInteger(value))
+        return [name, String(value)];
+      throw badParameter(name, 'must be a string, a boolean, a whole number below 2^53, or a list of these');
+    }),
+  );
 }

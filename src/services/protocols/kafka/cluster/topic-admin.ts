@@ -1,28 +1,28 @@
 /** Serves CreateTopics, CreatePartitions and DeleteTopics. Each is answered when it is done; its timeout only ends the repeats. */
+import { backoffMs } from '../../../../lib/async/backoff.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
+import { sleep, type Clock } from '../../../../lib/base/ports/clock.js';
 import { topicShardsMax } from '../../../../lib/base/shards.js';
 import { leavesRetentionOpen, localLimitNames, pickSettings } from '../../../../lib/base/topic-settings.js';
 import { defaultRetentionOf } from '../../../../server/api/topics/new-topics.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
-import { handler } from '../wire/handler.js';
+import { handler, type Handler, type KafkaCall } from '../wire/handler.js';
 import { createPartitions, createTopics, deleteTopics } from './messages.js';
-import { throughElections, type Repeat } from './through-elections.js';
 import { requireRepository } from './tier-configs.js';
 import { changedSettingsOf, configsOf } from './topic-configs.js';
 import {
   byName,
   eachTopic,
-  topicErrorOf,
   findTopic,
   requireAdmin,
   requireKafkaName,
   shardCountOf,
+  topicErrorOf,
   topicIdOf,
+  type KafkaClusterParts,
 } from './topics.js';
 import type { RequestContext } from '../../../../server/api/api.js';
-import type { Handler, KafkaCall } from '../wire/handler.js';
 import type { KafkaRequestOf } from '../wire/schema.js';
-import type { KafkaClusterParts } from './topics.js';
 
 interface ChangeOptions {
   readonly context: RequestContext;
@@ -182,4 +182,36 @@ function requireShardCount(count: number, min: number): void {
   if (count >= min && count <= topicShardsMax) return;
   const problem = count < min ? `must be at least ${min}` : `is limited to ${topicShardsMax}`;
   throw new KafkaRefusal(ErrorCode.invalidPartitions, `the number of partitions ${problem}; ${count} were asked for`);
+}
+
+/**
+ * A change of a topic touches many partitions, and an election in any of them interrupts it. Kafka's controller has no
+ * such failure, so its admin clients do not expect one, and the listener repeats the change for them.
+ */
+const interruptions: ReadonlySet<string> = new Set(['NOT_LEADER', 'LEADERSHIP_LOST', 'TOPIC_CHANGE_INTERRUPTED']);
+const backoff = { minMs: 200, maxMs: 2000 };
+/** The last error should reach the client before its own request timeout, which is usually 30 s. */
+const patienceMsMax = 20_000;
+
+/** Repeats a step until it succeeds, or the time is up. The step is told whether an earlier attempt may have taken effect. */
+type Repeat = <Result>(step: (mayBeApplied: boolean) => Promise<Result>) => Promise<Result>;
+
+/** The timeout begins now, and all steps of the request share it. */
+export function throughElections(clock: Clock, signal: AbortSignal, timeoutMs: number): Repeat {
+  const deadlineMs = clock.monotonicMs() + Math.min(timeoutMs, patienceMsMax);
+  return async (step) => {
+    let mayBeApplied = false;
+    for (let failures = 1; ; failures += 1) {
+      try {
+        return await step(mayBeApplied);
+      } catch (error) {
+        if (!isLogboomError(error) || !interruptions.has(error.reason)) throw error;
+        const pauseMs = backoffMs(backoff, failures);
+        if (clock.monotonicMs() + pauseMs > deadlineMs) throw error;
+        mayBeApplied ||= error.reason !== 'NOT_LEADER';
+        await sleep(clock, pauseMs, signal);
+        if (signal.aborted) throw error;
+      }
+    }
+  };
 }

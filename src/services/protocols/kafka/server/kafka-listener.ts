@@ -1,25 +1,34 @@
 /** The listener for Kafka clients. */
+import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { shuttingDown } from '../../../../server/api/common/admission.js';
 import { listenerAddress } from '../../../../server/config/index.js';
 import { formatAddress } from '../../../../lib/platform/listen.js';
 import { withPeer } from '../../common/node-receiver.js';
 import { TcpServer } from '../../common/tcp-server.js';
-import { BrokerDirectory } from '../cluster/brokers.js';
+import { BrokerDirectory, type KafkaCluster } from '../cluster/brokers.js';
 import { configHandlers } from '../cluster/config-admin.js';
 import { logDirsHandler } from '../cluster/log-dirs.js';
 import { metadataHandlers } from '../cluster/metadata.js';
 import { topicAdminHandlers } from '../cluster/topic-admin.js';
-import { groupHandlers } from '../groups/index.js';
-import { recordHandlers } from '../records/index.js';
+import { adminHandlers } from '../groups/admin.js';
+import { ClassicCoordinator } from '../groups/coordinator.js';
+import { findCoordinatorHandler } from '../groups/find-coordinator.js';
+import { classicGroupLimits } from '../groups/limits.js';
+import { membershipHandlers } from '../groups/membership.js';
+import { offsetHandlers } from '../groups/offsets.js';
+import { deleteRecordsHandler } from '../records/delete-records.js';
+import { epochEndsHandler } from '../records/epoch-ends.js';
+import { fetchHandler } from '../records/fetch.js';
+import { listOffsetsHandler } from '../records/list-offsets.js';
+import { initProducerIdHandler, produceHandler } from '../records/produce.js';
 import { FaultLog } from '../wire/fault-log.js';
+import type { Handler, KafkaParts } from '../wire/handler.js';
 import { KafkaMetrics } from './kafka-metrics.js';
 import { requestMemory } from './request-memory.js';
 import { KafkaSession } from './session.js';
 import type { Listener, ListenerParts } from '../../common/listener.js';
-import type { KafkaCluster } from '../cluster/brokers.js';
 import type { KafkaClusterParts } from '../cluster/topics.js';
-import type { Handler } from '../wire/handler.js';
 
 /** The dependencies that this listener has in addition to `ListenerParts`. */
 export interface KafkaNode {
@@ -34,8 +43,31 @@ function allHandlers(parts: KafkaClusterParts): Handler[] {
     ...topicAdminHandlers(parts),
     ...configHandlers(parts),
     logDirsHandler(parts),
-    ...recordHandlers(parts),
+    produceHandler(parts),
+    initProducerIdHandler(parts),
+    fetchHandler(parts),
+    listOffsetsHandler(parts),
+    epochEndsHandler(parts),
+    deleteRecordsHandler(parts),
     ...groupHandlers(parts),
+  ];
+}
+
+/** These handlers serve Kafka's classic consumer groups and their offsets. */
+function groupHandlers(parts: KafkaParts): Handler[] {
+  const coordinator = new ClassicCoordinator({
+    clock: parts.environment.clock,
+    groups: parts.groups,
+    limits: classicGroupLimits,
+    newMemberId: (prefix) => `${prefix}-${randomUUID()}`,
+  });
+  parts.groups.attach(coordinator);
+  for (const signal of [parts.draining, parts.stopped]) signal.addEventListener('abort', () => coordinator.close());
+  return [
+    findCoordinatorHandler(parts),
+    ...offsetHandlers(parts, coordinator),
+    ...membershipHandlers(parts, coordinator),
+    ...adminHandlers(parts, coordinator),
   ];
 }
 

@@ -1,16 +1,17 @@
 /** Implements Loki's `query` and `query_range`. */
+import { isLogboomError } from '../../../../lib/base/errors.js';
 import { ResultType, type QueryStats } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { RequestInit } from '../../../../lib/proto/methods.js';
-import { inLokiMode } from '../../../query/common/loki-mode.js';
+import { inLokiMode } from '../../../query/common/modes.js';
 import type { TimeRange } from '../../../query/common/records.js';
 import { stepsMax } from '../../../query/fan-out/requests.js';
 import type { Searches } from '../../http/search/searches.js';
 import { asField, nanosOfMs } from '../../http/search/time-range.js';
 import { badParameter } from '../../http/server/query.js';
 import { write } from '../../http/server/sending.js';
-import { topicWarning } from './hidden-topic.js';
 import { hourMs, rangeFields, type LokiRequest } from './request.js';
 import { lokiResultTask, type ResultJob } from './result-task.js';
+import type { lokiTopicTask } from './text-tasks.js';
 import { lokiWarningsOf } from './warnings.js';
 
 const metricTypes: Readonly<Record<number, ResultJob['type']>> = {
@@ -104,4 +105,35 @@ function statsOf(stats: QueryStats | undefined, count: number): object {
       execTime: elapsedMs / 1000,
     },
   };
+}
+
+/** Logs of Kafka and MQTT programs have a `topic` of their own. A query written for Loki means that one. */
+const hiddenTopicWarning =
+  'In Logboom, the label topic names the topic that a record is stored in. ' +
+  'These records have a label or field of that name too: write topic_extracted for it.';
+
+/** @param range the query's time range, not extended by its windows */
+async function topicWarning(
+  searches: Searches,
+  request: LokiRequest,
+  range: TimeRange,
+  hasNoTopic: boolean,
+): Promise<string | false> {
+  const { exchange, tenants } = request;
+  const query = request.query();
+  if (!query.includes('topic')) return false;
+  const plan = await searches.run<typeof lokiTopicTask>(exchange, 'loki-topic', { query, hasNoTopic });
+  if (plan === true) return hiddenTopicWarning;
+  const startNanos = range.startNanos - plan.reachNanos;
+  const asked = { ...tenants, ...rangeFields({ ...range, startNanos }), direction: 1, limit: 1 } as const;
+  try {
+    for (const probe of plan.probes) {
+      const { count } = await searches.query(exchange, { ...asked, query: inLokiMode(probe), allowPartial: true });
+      if (count > 0) return hiddenTopicWarning;
+    }
+    return false;
+  } catch (error) {
+    if (!isLogboomError(error)) throw error;
+    return `It is not known whether these records have a topic of their own, which is named topic_extracted: ${error.message}`;
+  }
 }

@@ -1,8 +1,7 @@
 /** The query pool's tasks that parse the text of a query for Loki's routes. */
 import { topicLabel } from '../../../query/common/records.js';
-import type { LogQuery, Stage } from '../../../query/common/syntax.js';
 import { formatQuery } from '../../../query/logql/format.js';
-import { leavesOf } from '../../../query/logql/leaves.js';
+import { leavesOf, type LogQuery, type Stage } from '../../../query/common/syntax.js';
 import { parseQuery } from '../../../query/logql/parse.js';
 import { tokenize } from '../../../query/logql/tokens.js';
 import { labelNamesIn } from '../../../query/pipeline/implied.js';

@@ -2,7 +2,7 @@
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import type { Gap } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import { invalidQuery } from '../../../query/common/errors.js';
-import { inLokiMode } from '../../../query/common/loki-mode.js';
+import { inLokiMode } from '../../../query/common/modes.js';
 import { labelName, topicLabel } from '../../../query/common/records.js';
 import { readSources } from '../../../query/common/source-messages.js';
 import { parseInWorker } from '../../../query/fan-out/plan.js';

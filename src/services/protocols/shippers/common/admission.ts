@@ -3,8 +3,7 @@
  * after 429 or 5xx, and many never retry single items. So a request waits as a whole, or else loses the items at fault.
  */
 import { isLogboomError, type LogboomError } from '../../../../lib/base/errors.js';
-import { asRetryable, isNotThereYet } from '../../http/server/not-there-yet.js';
-import { httpStatusOf } from '../../http/server/errors.js';
+import { asRetryable, httpStatusOf, isNotThereYet } from '../../http/server/errors.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange } from '../../http/server/exchange.js';
 

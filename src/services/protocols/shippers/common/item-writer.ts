@@ -2,8 +2,7 @@
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import { hasOwnMemory } from '../../../../lib/platform/free-bytes.js';
-import { asRetryable } from '../../http/server/not-there-yet.js';
-import { HttpError } from '../../http/server/errors.js';
+import { asRetryable, HttpError } from '../../http/server/errors.js';
 import { isOfItems, TopicAdmission } from './admission.js';
 import { topicOfIndex } from './index-names.js';
 import { splitBody, type ItemFormat, type Part, type Split } from './split.js';

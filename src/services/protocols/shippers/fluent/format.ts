@@ -6,15 +6,17 @@
  *     [tag, bytes]             entries one after the other, in gzip if the options say so
  */
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
+import { JsonScanner, skippedNestingMax } from '../../../../lib/parsers/common/json-scanner.js';
 import { decompressBody } from '../../../ingest/content-encoding.js';
 import { bodyTooLarge } from '../../../ingest/errors.js';
+import type { RecordWriter } from '../../../ingest/record-writer.js';
+import type { PreviewedRecord } from '../../../ingest/rules.js';
+import { jsonProblemOf } from '../common/documents.js';
 import { EntryWriter } from './entry-writer.js';
-import { writeJsonMessages } from './json-messages.js';
-import { LineParts, partIdKey, type OpenLine } from './line-parts.js';
-import { maskedCopyOf } from './masked-copy.js';
+import { LineParts, partIdKey, type JoinedLine, type OpenLine } from './line-parts.js';
 import { Kind, PackReader } from './message-pack.js';
 import type { Format } from '../../../ingest/format.js';
-import type { RecordWriter } from '../../../ingest/record-writer.js';
+import { mapHead, packed, packedMessage, packedNil } from './packing.js';
 
 export interface ForwardOptions {
   /** The parts of a line are joined up to this size. */
@@ -140,4 +142,108 @@ class MessageWriter {
       return undefined;
     }
   }
+}
+
+/**
+ * Fluentd also takes its messages as JSON: `[tag, time, record]` and `[tag, [[time, record], ...]]`, with optional options.
+ */
+interface JsonMessage {
+  readonly tag: string;
+  /** Each event has three numbers: its time in seconds, and the start and end of its record. */
+  readonly events: number[];
+  readonly chunk: string | undefined;
+}
+
+const notAMessage = 'expected a message of Fluent Forward: a tag and its events';
+
+/** Returns the responses that the messages ask for, in Latin-1. */
+function writeJsonMessages(body: Buffer, ends: readonly number[], entries: EntryWriter): string {
+  const scanner = new JsonScanner(skippedNestingMax);
+  let acks = '';
+  for (const [place, end] of ends.entries()) {
+    const start = ends[place - 1] ?? 0;
+    let message: JsonMessage | string;
+    try {
+      scanner.reset(body, start, end);
+      message = readMessage(scanner) ?? notAMessage;
+    } catch (error) {
+      message = jsonProblemOf(error, start);
+    }
+    entries.setTag(typeof message === 'string' ? undefined : Buffer.from(message.tag));
+    if (typeof message === 'string') {
+      entries.keepText(body.subarray(start, end), message);
+      continue;
+    }
+    const { events, chunk } = message;
+    for (let at = 0; at < events.length; at += 3)
+      entries.writeJson(events[at] as number, body.subarray(events[at + 1], events[at + 2]));
+    if (chunk !== undefined) acks += Buffer.from(JSON.stringify({ ack: chunk })).toString('latin1');
+  }
+  return acks;
+}
+
+/** @throws JsonError */
+function readMessage(scanner: JsonScanner): JsonMessage | undefined {
+  scanner.enterArray();
+  if (!scanner.nextItem() || scanner.readValue() !== 'string') return undefined;
+  const tag = scanner.text();
+  const events: number[] = [];
+  const readEvent = (): boolean => {
+    const kind = scanner.readValue();
+    const seconds = kind === 'number' ? Number(scanner.text()) : kind === 'null' ? 0 : NaN;
+    if (!scanner.nextItem() || scanner.readValue() !== 'object') return false;
+    events.push(seconds, scanner.start, scanner.end);
+    return true;
+  };
+  if (!scanner.nextItem()) return undefined;
+  if (scanner.peek() !== 'array') {
+    if (!readEvent()) return undefined;
+  } else {
+    for (scanner.enterArray(); scanner.nextItem();) {
+      scanner.enterArray();
+      if (!scanner.nextItem() || !readEvent() || scanner.nextItem()) return undefined;
+    }
+  }
+  let chunk: string | undefined;
+  if (scanner.nextItem() && scanner.peek() === 'object') {
+    for (scanner.enterObject(); scanner.nextKey();) {
+      const key = scanner.text();
+      if (scanner.readValue() === 'string' && key === 'chunk') chunk = scanner.text();
+    }
+  }
+  return { tag, events, chunk };
+}
+
+/**
+ * Makes the copy of an unfinished line that may lie on a disk. After a crash such a line is stored as it is, so the
+ * copy needs no more than what the rules would leave of it then. Only the parts in memory are joined with the rest.
+ *
+ * Returns a message of Fluent Forward, or undefined if no rules apply. A dropped line gives a heartbeat.
+ */
+function maskedCopyOf(line: JoinedLine, out: RecordWriter): Uint8Array | undefined {
+  let message = [packedNil];
+  const preview = out.preview((record) => (message = messageOf(record, timeOf(line))));
+  if (preview === undefined) return undefined;
+  new EntryWriter(preview).writeLine(line);
+  // A Buffer would be sent to the main thread with its whole slab of Node's pool.
+  return new Uint8Array(Buffer.concat(message));
+}
+
+/** The names of the fields decide again which of them are labels, and `message` is the first choice for the value. */
+function messageOf({ value, fields }: PreviewedRecord, time: Buffer): Buffer[] {
+  const tag = fields.find(([name]) => name === 'tag');
+  const others = fields.filter((field) => field !== tag);
+  const members = [...others.flat(), 'message', value].flatMap(packed);
+  return packedMessage(tag?.[1] ?? '', [time, mapHead(others.length + 1), ...members]);
+}
+
+/** Returns the time without its metadata, which are among the record's fields. */
+function timeOf({ pair }: JoinedLine): Buffer {
+  const reader = new PackReader(pair);
+  if (reader.peek() === Kind.array) reader.next();
+  const start = reader.position;
+  const kind = reader.next();
+  return kind === Kind.number || (kind === Kind.extension && reader.isEventTime)
+    ? pair.subarray(start, reader.position)
+    : packedNil;
 }

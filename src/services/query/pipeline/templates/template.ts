@@ -7,11 +7,10 @@ import type { StageFailure, StagePosition, View } from '../stage.js';
 import { compilationOf } from '../stage.js';
 import type { Context, Functions, TemplateFunction } from './function.js';
 import { numberFunctions } from './number-functions.js';
-import { recordFunctions, requireView } from './record-functions.js';
+import { itemOf, recordFunctions, requireView, valueFunctions } from './value-functions.js';
 import { textFunctions } from './text-functions.js';
 import type { TemplateToken } from './tokens.js';
 import { tokensOf } from './tokens.js';
-import { itemOf, valueFunctions } from './value-functions.js';
 import type { Budget, TemplateValue } from './values.js';
 import { isTrue, sortedEntries, TemplateError, templateTextOf, typeOf } from './values.js';
 

@@ -1,9 +1,20 @@
-/** The functions of templates that compare values, or look into them. `and` and `or` are part of the language. */
+/**
+ * The functions of templates that compare values, look into them, or read the record. `and` and `or` are part of the language.
+ */
+import { assert } from '../../../../lib/base/assert.js';
 import { JsonError, JsonScanner } from '../../../../lib/parsers/common/json-scanner.js';
-import type { Functions, TemplateFunction } from './function.js';
-import { fixed, variadic } from './function.js';
-import type { Budget, TemplateValue } from './values.js';
-import { compareTexts, isTrue, TemplateError, templateTextOf, typeOf } from './values.js';
+import type { View } from '../stage.js';
+import { fixed, variadic, type Context, type Functions, type TemplateFunction } from './function.js';
+import {
+  compareTexts,
+  isTrue,
+  TemplateError,
+  templateTextOf,
+  Time,
+  typeOf,
+  type Budget,
+  type TemplateValue,
+} from './values.js';
 
 const ordering = (holds: (order: number) => boolean): TemplateFunction =>
   fixed(['value', 'value'], (a, b) => holds(compare(a, b)));
@@ -82,4 +93,18 @@ function readValue(scanner: JsonScanner, budget: Budget): TemplateValue {
   const text = scanner.text();
   if (kind === 'number') return /^-?\d{1,20}$/.test(text) ? BigInt(text) : Number(text);
   return kind === 'string' ? text : kind === 'null' ? null : text === 'true';
+}
+
+/** The functions of templates that read the record. */
+export const recordFunctions: Functions = {
+  __line__: fixed([], (context) => {
+    const { bytes, start, end } = requireView(context).line();
+    return bytes.toString('utf8', start, end);
+  }),
+  __timestamp__: fixed([], (context) => new Time(requireView(context).record().timeNanos())),
+};
+
+export function requireView({ view }: Context): View {
+  assert(view !== undefined, () => 'only the templates of a query read a record');
+  return view;
 }

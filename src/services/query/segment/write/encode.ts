@@ -1,21 +1,24 @@
 /** Makes a segment file of batches. */
+import { Codec } from '../../../../lib/base/ports/compressor.js';
 import { weightOf } from '../../../../lib/base/ports/segment-codec.js';
+import { isErasedRecord } from '../../../../lib/records/erased.js';
+import { RecordSetSplitter, type RecordSetFrame } from '../../../../lib/records/parts.js';
 import { corruptBatch } from '../../../../lib/records/reader.js';
 import type { SearchSegment } from '../../common/segments.js';
 import { sizings, stripeCounts, type FilterKind } from '../../filter/bloom.js';
 import { looksRandom } from '../../filter/looks-random.js';
-import type { WholeBatch } from '../batch-facts.js';
+import type { BatchFacts, WholeBatch } from '../batch-facts.js';
 import { writeHeaders, writeSpans } from '../batch-table.js';
+import { writeBatchFrame } from '../frames.js';
+import { noPart, PartWriter, type Part } from '../part.js';
 import { placeColumns, withFieldList } from './column-layout.js';
 import { derivedVersion as newestVersion, nanosOf, sketchBytesMax, spanOf, type WordListParts } from '../directory.js';
 import { otherFields } from '../field-list.js';
 import { SegmentFileWriter } from './file-writer.js';
 import { writeGroup, type SegmentWriteState } from './group-writer.js';
 import { groupRows } from './grouping.js';
-import { noPart, type Part, type PartWriter } from '../part.js';
 import { namesOfLines } from '../summary.js';
 import { withKernels, type Kernels } from './kernels.js';
-import { addBatches } from './records.js';
 
 export type SegmentFacts = Omit<SearchSegment, 'path'>;
 
@@ -173,3 +176,69 @@ const storeWords = ({ kernels, file, filters }: SegmentWriteState): WordListPart
   blocks: file.storeBytes(kernels.bytes(kernels.call.writeWordBlocks())),
   sketch: kernels.filter(kernels.call.letterKeys(), sketchBytesMax(filters.length), sizings.sketch),
 });
+
+/**
+ * Gives the records of a segment's batches to the kernels, and writes the frames that put them together again.
+ *
+ * Returns the part of frames.
+ *
+ * @param starts the address of each batch's content
+ * @param storeCopy stores a batch that its frame would not give back byte for byte
+ * @throws LogboomError DATA_CORRUPT
+ */
+function addBatches(
+  kernels: Kernels,
+  batches: readonly Omit<WholeBatch, 'content'>[],
+  starts: readonly number[],
+  storeCopy: (content: Buffer) => Part,
+): Buffer {
+  const { call } = kernels;
+  const frames = new PartWriter(1024);
+  let index = 0;
+  batches.forEach(({ facts, topicPrefix }, at) => {
+    if (topicPrefix !== undefined && topicPrefix !== batches[at - 1]?.topicPrefix)
+      call.setTopicPrefix(...kernels.pass(topicPrefix));
+    const start = starts[at] as number;
+    const end = start + facts.uncompressedBytes;
+    const frame = call.addBatch(
+      start,
+      end,
+      facts.codec === Codec.zstdLabels,
+      index,
+      facts.recordCount,
+      facts.appendTimeMs,
+    );
+    if (frame !== 0) frames.sized(kernels.bytes(frame));
+    else {
+      const content = Buffer.from(kernels.heap.subarray(start, end));
+      writeBatchFrame(frames, addUnusualBatch(kernels, facts, content, start, index) ?? { copy: storeCopy(content) });
+    }
+    index += facts.recordCount;
+  });
+  return frames.written;
+}
+
+function addUnusualBatch(
+  kernels: Kernels,
+  facts: BatchFacts,
+  content: Buffer,
+  start: number,
+  firstIndex: number,
+): RecordSetFrame | undefined {
+  const { call } = kernels;
+  const splitter = new RecordSetSplitter();
+  const { reader } = splitter;
+  const sourceOfSet: number[] = [];
+  for (splitter.open(content, facts.codec === Codec.zstdLabels, facts.recordCount); splitter.next();) {
+    if (isErasedRecord(content, reader.start, reader.end)) continue;
+    const ms = reader.timestampMs(facts.appendTimeMs);
+    const source = (sourceOfSet[reader.labelSet] ??= call.addSource(
+      start + reader.labelsStart(),
+      start + reader.labelsEnd(),
+    ));
+    const shape = call.addShape(...kernels.pass(splitter.shape.written));
+    const { index, valueStart, valueEnd } = reader;
+    call.addRecord(firstIndex + index, ms, reader.nanosAfter(ms), start + valueStart, start + valueEnd, source, shape);
+  }
+  return splitter.frame();
+}

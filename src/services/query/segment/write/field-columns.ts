@@ -1,4 +1,5 @@
 /** Names the columns of a group's attributes, level, and JSON and logfmt fields, which the kernels fill. */
+import { compressZstd } from '../../../../lib/zstd/sync.js';
 import { detectedLevelLabel, labelName } from '../../common/records.js';
 import { seedOf, seedsBeforeUnderscores } from '../../filter/value-keys.js';
 import { errorLabel, isErrorLabel } from '../../pipeline/stage.js';
@@ -6,15 +7,15 @@ import {
   fieldKinds,
   oddPrefix,
   otherFields,
+  spellingOf,
   type FieldKind,
   type FieldList,
   type ListedColumn,
 } from '../field-list.js';
 import type { Part } from '../part.js';
-import { ColumnBuilder, type ColumnStore } from './column-builder.js';
+import { unknownCode } from '../values.js';
 import type { SegmentFileWriter } from './file-writer.js';
 import type { ColumnHost, Kernels } from './kernels.js';
-import { KeySpellings } from './key-spellings.js';
 
 /** These limits apply per kind and group, and bound the memory and time that thousands of distinct keys take. */
 const columnsMax = 256;
@@ -171,5 +172,102 @@ class Columns implements ColumnHost {
   #listCompound(name: string): void {
     const hasCapacity = this.compoundKeys.size < columnsMax && name.length <= nameLengthMax;
     this.compoundKeys.set(hasCapacity ? name : otherFields, undefined);
+  }
+}
+
+/** An optional column is given up if its entries compress to more than this each, as random ids do. */
+const optionalEntryBytesMax = 12;
+/** The size of compressed entries is estimated from this many bytes of them. */
+const sampleBytes = 2 ** 13;
+
+interface ColumnStore {
+  readonly file: SegmentFileWriter;
+  /** The bytes that optional columns may still take. */
+  spareBytes: number;
+}
+
+/** Decides whether and how to store a column that kernels/columns/column.ts gathers. */
+class ColumnBuilder {
+  readonly address: number;
+  readonly #kernels: Kernels;
+  readonly #allowsOptional: boolean;
+  /** The compressed size of an entry, which is estimated once the column is found to be optional. */
+  #entryBytes: number | undefined;
+
+  constructor(kernels: Kernels, rowCount: number, allowsOptional: boolean) {
+    this.address = kernels.call.newColumn(rowCount);
+    this.#kernels = kernels;
+    this.#allowsOptional = allowsOptional;
+  }
+
+  /** Returns about the bytes that the column takes if it is optional, and otherwise 0. All rows must have been set. */
+  optionalBytes(): number {
+    const { call } = this.#kernels;
+    if (call.isOptional(this.address) === 0) return 0;
+    return (this.#entryBytes ?? this.judge()) * call.entryCountOf(this.address);
+  }
+
+  finish(target: ColumnStore): ListedColumn {
+    const { call } = this.#kernels;
+    const optionalBytes = this.optionalBytes();
+    if (optionalBytes > 0) {
+      const mayFit = target.spareBytes > optionalBytes / 2;
+      const part = mayFit ? target.file.storeWithin(this.#encoded(), target.spareBytes) : undefined;
+      target.spareBytes -= part?.length ?? 0;
+      if (part !== undefined) return part;
+      call.giveUpColumn(this.address);
+    }
+    const code = call.commonCodeOf(this.address);
+    if (code < 0) return target.file.storeBytes(this.#encoded());
+    return code === unknownCode ? undefined : this.#entries().toString();
+  }
+
+  /**
+   * Returns the estimated size of an entry, and gives the column up if that is too large. Times get no column either,
+   * because queries take them from the records' own.
+   */
+  judge(): number {
+    const { call } = this.#kernels;
+    const count = call.entryCountOf(this.address);
+    const entries = this.#entries();
+    const sample = entries.subarray(0, sampleBytes);
+    const isWanted = this.#allowsOptional && !/^\d{4}-\d\d-\d\d[T ]\d/.test(sample.toString('latin1', 0, 12));
+    this.#entryBytes = isWanted ? (compressZstd(sample).length / sample.length) * (entries.length / count) : 0;
+    if (!isWanted || this.#entryBytes > optionalEntryBytesMax) call.giveUpColumn(this.address);
+    return this.#entryBytes;
+  }
+
+  #entries(): Buffer {
+    return this.#kernels.bytes(this.#kernels.call.entriesOf(this.address));
+  }
+
+  #encoded(): Buffer {
+    return this.#kernels.bytes(this.#kernels.call.writeColumn(this.address));
+  }
+}
+
+/**
+ * Many JSON keys give the name `a_b`: `a_b`, `a-b`, `a.b`, and `b` within `a`. If a group has only one of them, and no
+ * array or object there, the name's column is also what `| json x="a.b"` or `| json x="[\"a-b\"]"` extracts.
+ */
+class KeySpellings {
+  /** A name that has several spellings, or is that of an array or object, has none here. */
+  readonly #byName = new Map<string, string | undefined>();
+
+  /** @param key the keys of the field and its parents, joined by dots */
+  add(key: string, depth: number): void {
+    const name = labelName(key);
+    const spelling = spellingOf(key, depth);
+    this.#byName.set(name, !this.#byName.has(name) || this.#byName.get(name) === spelling ? spelling : undefined);
+    for (let dot = key.indexOf('.'); dot >= 0; dot = key.indexOf('.', dot + 1))
+      this.exclude(labelName(key.slice(0, dot)));
+  }
+
+  exclude(name: string): void {
+    this.#byName.set(name, undefined);
+  }
+
+  addTo(compoundKeys: Map<string, ListedColumn>): void {
+    for (const [name, spelling] of this.#byName) if (compoundKeys.has(name)) compoundKeys.set(name, spelling);
   }
 }

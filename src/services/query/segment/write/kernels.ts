@@ -4,7 +4,15 @@
  */
 import { unescapeLogfmt } from '../../../../lib/parsers/common/logfmt.js';
 import { levelOfLine } from '../../../../lib/parsers/level-of-line.js';
-import { levelOfFields } from '../../../../lib/parsers/level.js';
+import {
+  keyList,
+  levelLetters,
+  levelOfFields,
+  showsLevel,
+  spellings,
+  type Key,
+  type Level,
+} from '../../../../lib/parsers/level.js';
 import { endOfQuery } from '../../../../lib/parsers/url-query.js';
 import { readAttributes } from '../../../../lib/records/reader.js';
 import { writeAttributes } from '../../../../lib/records/writer.js';
@@ -13,7 +21,6 @@ import { loadModule, WasmInstance } from '../../filter/wasm.js';
 import { foldBeyondAscii } from '../../filter/words.js';
 import { PartReader, PartWriter } from '../part.js';
 import { compiled, type KernelFunctions } from './compiled.js';
-import { defineLevels, numberedLevels } from './level-tables.js';
 
 /** What the kernels ask about the fields of one kind. kernels/base/host.ts documents the functions. */
 export interface ColumnHost {
@@ -188,4 +195,30 @@ export class Kernels {
       },
     };
   }
+}
+
+const numberedLevels: readonly (Level | undefined)[] = [undefined, ...(Object.keys(spellings) as Level[])];
+const usages = ['word', 'capitals', 'apart', 'value'] as const;
+const roles = { none: 0, first: 1, second: 2, lesser: 3, conditional: 4, message: 5 };
+
+function roleOf(key: Key): number {
+  if (key.isMessage) return roles.message;
+  if (key.rank === undefined || key.rank > 1) return showsLevel(key) ? roles.lesser : roles.none;
+  if ((key.initials ?? key.needs ?? key.value) !== undefined) return roles.conditional;
+  return key.rank === 0 ? roles.first : roles.second;
+}
+
+/** Hands the words and keys of levels to kernels/text/level-tables.ts, whose enums have the same numbers. */
+function defineLevels(call: KernelFunctions, pass: (text: string) => [start: number, end: number]): void {
+  numberedLevels.forEach((level, number) => {
+    call.defineLevelName(...pass(level ?? 'unknown'), number);
+    if (level === undefined) return;
+    for (const [index, usage] of usages.entries())
+      for (const word of spellings[level][usage]?.split(' ') ?? []) call.defineLevelWord(...pass(word), number, index);
+  });
+  for (const [letter, level] of Object.entries(levelLetters))
+    call.defineLevelLetter(letter.charCodeAt(0), numberedLevels.indexOf(level));
+  for (const [names, key] of keyList)
+    for (const name of names.replaceAll('.', '').split(' '))
+      call.defineLevelKey(...pass(name), roleOf(key), key.rank !== undefined);
 }

@@ -2,21 +2,21 @@
  * Finds the names under which a record of a group has an array or several fields, in the group's own parts and once for each
  * worker. Before derived version 3 the index does not have these names, and from then on its filter can give false positives.
  */
-import { messageFieldKey } from '../../../../lib/base/marks.js';
-import { escapeByte } from '../../../../lib/parsers/common/colors.js';
-import { indexOfByte } from '../../../../lib/parsers/common/fields.js';
-import { shapeFieldsStart } from '../../../../lib/records/parts.js';
-import { visitAttributes } from '../../../../lib/records/reader.js';
-import { labelName } from '../../common/records.js';
-import { isInBase64 } from '../../common/searched-text.js';
-import { errorLabel, extractedSuffix } from '../../pipeline/stage.js';
-import { afterTopic } from '../../records/fields.js';
-import { Dictionary } from '../dictionary.js';
-import { groupRowsMax, type RowGroup } from '../directory.js';
-import { fieldListOf, listsAttribute, oddPrefix, otherFields, type FieldKind, type FieldList } from '../field-list.js';
-import type { Part } from '../part.js';
-import type { SegmentFile } from '../segment-file.js';
-import { firstCode, readValues } from '../values.js';
+import { messageFieldKey } from '../../../lib/base/marks.js';
+import { escapeByte } from '../../../lib/parsers/common/colors.js';
+import { indexOfByte } from '../../../lib/parsers/common/fields.js';
+import { shapeFieldsStart } from '../../../lib/records/parts.js';
+import { visitAttributes } from '../../../lib/records/reader.js';
+import { labelName } from '../common/records.js';
+import { isInBase64 } from '../common/searched-text.js';
+import { errorLabel, extractedSuffix } from '../pipeline/stage.js';
+import { afterTopic } from '../records/fields.js';
+import { Dictionary } from './dictionary.js';
+import { groupRowsMax, type RowGroup } from './directory.js';
+import { fieldListOf, listsAttribute, oddPrefix, otherFields, type FieldKind, type FieldList } from './field-list.js';
+import type { Part } from './part.js';
+import type { SegmentFile } from './segment-file.js';
+import { firstCode, readValues } from './values.js';
 
 interface StoredNames {
   /** No column has a value of these names: they are hidden, or the line. A set is undefined if it has too many to keep. */
