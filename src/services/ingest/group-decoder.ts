@@ -6,11 +6,10 @@ import { BatchMaker } from './batch-maker.js';
 import { decompressBody, type Decompress } from './content-encoding.js';
 import { GroupBatches, type BatchesOfShard } from './group-batches.js';
 import { LabelSets } from './label-sets.js';
-import { RecordWriter } from './record-writer.js';
+import { RecordWriter, type Remarks, type Routing, type Workspace } from './record-writer.js';
 import type { Format } from './format.js';
 import type { IngestLimits } from './limits.js';
 import type { TakenTimes, Timing } from './record-times.js';
-import type { Remarks, Routing, Workspace } from './record-writer.js';
 import type { OpenRules, RulePlan, RuleReport } from './rules.js';
 
 export interface RequestJob extends Timing {

@@ -1,9 +1,8 @@
 /** The metrics and log messages about senders, by protocol. */
 import { isLogboomError } from '../../lib/base/errors.js';
-import { latencyBoundsSeconds } from '../../lib/base/ports/metrics.js';
+import { latencyBoundsSeconds, type Counter, type Histogram, type MetricLabels } from '../../lib/base/ports/metrics.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
-import type { Counter, Histogram, MetricLabels } from '../../lib/base/ports/metrics.js';
 import type { Remarks } from './record-writer.js';
 
 const logIntervalMs = 10_000;

@@ -3,7 +3,7 @@
  * make the append refuse its whole batch.
  */
 import { parseErrorKey } from '../../lib/base/marks.js';
-import { LogboomError } from '../../lib/base/errors.js';
+import { LogboomError, type Reason } from '../../lib/base/errors.js';
 import { isUtf8 } from '../../lib/base/protobuf.js';
 import {
   beginAttribute,
@@ -21,7 +21,6 @@ import { tooManyItems } from './errors.js';
 import { itemsMax, type IngestLimits } from './limits.js';
 import { RecordTimes, type Timing } from './record-times.js';
 import { batchBytesOf, ShardBatches, type BatchMaker } from './batch-maker.js';
-import type { Reason } from '../../lib/base/errors.js';
 import type { PreviewedRecord, RequestRules } from './rules.js';
 import { shardOfLabels, type LabelPair, type EncodedLabelSet, type LabelSets } from './label-sets.js';
 

@@ -1,9 +1,7 @@
 /** Writes and reads Parquet with hyparquet. A piece is a row group. */
 import { isUtf8 } from 'node:buffer';
-import { parquetRead } from 'hyparquet';
-import type { ColumnChunk, CompressionCodec, RowGroup, SchemaElement } from 'hyparquet';
-import { ByteWriter, ParquetWriter } from 'hyparquet-writer';
-import type { ColumnSource } from 'hyparquet-writer';
+import { parquetRead, type ColumnChunk, type CompressionCodec, type RowGroup, type SchemaElement } from 'hyparquet';
+import { ByteWriter, ParquetWriter, type ColumnSource } from 'hyparquet-writer';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { compressions } from './compression.js';
 import { eventNanos, fixedColumns, microsOf } from './rows.js';

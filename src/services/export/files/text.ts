@@ -3,8 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { spreadsheetSafe } from '../../../lib/base/format.js';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { compressions } from './compression.js';
-import { eventNanos, fixedColumns, microsOf } from './rows.js';
-import type { ExportRow, RowFormat, RowToWrite } from './rows.js';
+import { eventNanos, fixedColumns, microsOf, type ExportRow, type RowFormat, type RowToWrite } from './rows.js';
 import type { FileSpec } from './types.js';
 
 interface TextFormat {

@@ -3,8 +3,7 @@
  * requests could hold the whole budget and wait for one another. To rule that out, one at a time may be finished beyond the
  * budget.
  */
-import { sleep } from '../../../lib/base/ports/clock.js';
-import type { Clock } from '../../../lib/base/ports/clock.js';
+import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
 import type { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ReceiverSink } from './receiver.js';
 

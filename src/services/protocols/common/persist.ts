@@ -1,9 +1,7 @@
 /** Retries for senders that will not send their messages again. */
 import { backoffMs } from '../../../lib/async/backoff.js';
-import { isLogboomError } from '../../../lib/base/errors.js';
-import { sleep } from '../../../lib/base/ports/clock.js';
-import type { LogboomError, Reason } from '../../../lib/base/errors.js';
-import type { Clock } from '../../../lib/base/ports/clock.js';
+import { isLogboomError, type LogboomError, type Reason } from '../../../lib/base/errors.js';
+import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
 
 const retryBackoff = { minMs: 50, maxMs: 5000 };
 /**

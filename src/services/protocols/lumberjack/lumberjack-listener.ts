@@ -8,15 +8,13 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import { formatAddress } from '../../../lib/platform/listen.js';
 import { GrowingMemory } from '../common/growing-memory.js';
 import { StallWatch } from '../common/stall-watch.js';
-import { TcpServer } from '../common/tcp-server.js';
+import { TcpServer, type TcpConnection } from '../common/tcp-server.js';
 import { lumberjackFormat } from './format.js';
-import { ackFrame, countEvents } from './frames.js';
+import { ackFrame, countEvents, type CountJob, type EventCount } from './frames.js';
 import { WindowReader } from './window-reader.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Listener } from '../common/listener.js';
 import type { ReceiverParts } from '../common/receiver.js';
-import type { TcpConnection } from '../common/tcp-server.js';
-import type { CountJob, EventCount } from './frames.js';
 
 /** Beats give up on a server that is silent for 30 s. */
 const keepAliveMs = 2000;

@@ -1,9 +1,8 @@
 /** Separates the statements that concern the session from queries, which go to the SQL engine. */
-import { textOfTokens } from '../../sql/catalog/tokens.js';
+import { textOfTokens, type SqlToken } from '../../sql/catalog/tokens.js';
 import { parseCopy, type Copy } from './copy.js';
 import { CommandParser } from './parser.js';
 import { notSupported } from './wire/sql-state.js';
-import type { SqlToken } from '../../sql/catalog/tokens.js';
 
 /** An undefined name stands for ALL. */
 export type Command =

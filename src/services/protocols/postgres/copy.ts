@@ -1,10 +1,9 @@
 /** `COPY ... TO STDOUT`, by which psql's `\copy`, connectorx and ADBC read. */
-import { isKey, textOfTokens } from '../../sql/catalog/tokens.js';
+import { isKey, textOfTokens, type SqlToken } from '../../sql/catalog/tokens.js';
 import { unescaped } from '../../sql/dialect/spelling.js';
 import { copyHeader, copyTrailer } from '../../sql/postgres/types.js';
 import { commandComplete, copyData, copyDone, copyOutResponse } from './wire/backend.js';
 import { notSupported, PostgresError, shown, SqlState } from './wire/sql-state.js';
-import type { SqlToken } from '../../sql/catalog/tokens.js';
 import type { CopyOptions } from '../../sql/common/sql.js';
 import type { CommandParser } from './parser.js';
 import type { ResultRows } from './rows.js';

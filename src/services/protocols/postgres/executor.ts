@@ -1,20 +1,17 @@
 /** Describes and runs the portals of one session. */
 import { postgresType } from '../../sql/postgres/types.js';
 import { sendCopy } from './copy.js';
-import { portals, preparedStatements } from './portals.js';
+import { portals, preparedStatements, type Portal } from './portals.js';
 import { settingOf, warningOf, withSetting } from './settings.js';
-import { commandComplete, emptyQuery, portalSuspended, report, textRow } from './wire/backend.js';
-import { isBinaryAt } from './wire/frontend.js';
+import { commandComplete, emptyQuery, portalSuspended, report, textRow, type ResultField } from './wire/backend.js';
+import { isBinaryAt, type Formats } from './wire/frontend.js';
 import { notSupported, PostgresError, protocolViolation, shown, SqlState } from './wire/sql-state.js';
 import type { Parameter } from '../../sql/common/sql.js';
 import type { Command } from './commands.js';
-import type { Portal } from './portals.js';
 import type { Queries } from './queries.js';
 import type { ResultRows } from './rows.js';
 import type { Transaction } from './transaction.js';
-import type { ResultField } from './wire/backend.js';
 import type { Channel } from './wire/channel.js';
-import type { Formats } from './wire/frontend.js';
 
 export interface ExecutorParts {
   readonly channel: Channel;

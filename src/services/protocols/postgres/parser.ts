@@ -1,7 +1,6 @@
 /** Reads the tokens of a statement that the listener runs itself. */
-import { isKey, identifierOf } from '../../sql/catalog/tokens.js';
+import { identifierOf, isKey, type SqlToken } from '../../sql/catalog/tokens.js';
 import { PostgresError, shown, SqlState } from './wire/sql-state.js';
-import type { SqlToken } from '../../sql/catalog/tokens.js';
 
 /** PostgreSQL's own limit is 63. */
 const nameLengthMax = 255;

@@ -1,9 +1,8 @@
 /** Calls the SQL engine for a session, with its token and with PostgreSQL's dialect and catalog. */
-import { isKey, tokenizeSql } from '../../sql/catalog/tokens.js';
+import { isKey, tokenizeSql, type SqlToken } from '../../sql/catalog/tokens.js';
 import { needsTranslation } from '../../sql/dialect/translate.js';
 import { postgresType } from '../../sql/postgres/types.js';
 import { ResultRows } from './rows.js';
-import type { SqlToken } from '../../sql/catalog/tokens.js';
 import type {
   CopyOptions,
   StatementDescription,

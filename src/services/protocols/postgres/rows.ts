@@ -2,10 +2,9 @@
 import { linkAbort, orAborted } from '../../../lib/async/abort.js';
 import { gapText } from '../../../lib/base/shards.js';
 import { typeOfDuckdb } from '../../sql/postgres/types.js';
-import { report } from './wire/backend.js';
+import { report, type ResultField } from './wire/backend.js';
 import { PostgresError, SqlState } from './wire/sql-state.js';
 import type { StatementDescription, SqlEvent } from '../../sql/common/sql.js';
-import type { ResultField } from './wire/backend.js';
 import type { Channel } from './wire/channel.js';
 import type { Formats } from './wire/frontend.js';
 

@@ -7,18 +7,16 @@ import { parseCommand } from './commands.js';
 import { Executor } from './executor.js';
 import { parameterCountOf, Queries, writtenTypesOf } from './queries.js';
 import { resultFieldsOf } from './rows.js';
-import { settingDurationMs, reportedChanges, versionText } from './settings.js';
+import { reportedChanges, settingDurationMs, versionText, type Settings } from './settings.js';
 import { Transaction } from './transaction.js';
 import * as backend from './wire/backend.js';
-import { decodeRequest, isBinaryAt } from './wire/frontend.js';
+import { decodeRequest, isBinaryAt, type Bind, type Request } from './wire/frontend.js';
 import { decodeParameter, needsType } from './wire/parameters.js';
 import { asPostgresError, PostgresError, protocolViolation, SqlState } from './wire/sql-state.js';
 import type { ListenerParts } from '../common/listener.js';
 import type { Portal, Prepared } from './portals.js';
 import type { PostgresMetrics } from './postgres-metrics.js';
-import type { Settings } from './settings.js';
 import type { Channel, PostgresFrame } from './wire/channel.js';
-import type { Bind, Request } from './wire/frontend.js';
 
 export interface PostgresSessionParts extends Pick<ListenerParts, 'environment' | 'configuration' | 'sql' | 'version'> {
   readonly metrics: PostgresMetrics;

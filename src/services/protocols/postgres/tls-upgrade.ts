@@ -2,10 +2,9 @@
  * TLS on a connection that began without it. Sockets go through a `tls.Server` that does not listen, because only a server
  * verifies client certificates: a `TLSSocket` by itself asks for one and accepts any.
  */
-import { createServer } from 'node:tls';
+import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Socket } from 'node:net';
-import type { Server, TLSSocket } from 'node:tls';
 import type { ListenerTls } from '../common/listener.js';
 
 /** A TLS socket does not expose which socket it wraps, but has the same addresses. */

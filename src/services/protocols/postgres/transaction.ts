@@ -1,7 +1,6 @@
 /** A session's transaction. Nothing is written, so all that it can undo is SET. */
-import { withSetting } from './settings.js';
+import { withSetting, type Settings } from './settings.js';
 import { PostgresError, shown, SqlState } from './wire/sql-state.js';
-import type { Settings } from './settings.js';
 import type { TransactionStatus } from './wire/backend.js';
 
 interface Values {

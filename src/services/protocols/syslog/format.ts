@@ -9,14 +9,12 @@ import { assert } from '../../../lib/base/assert.js';
 import { LogClock } from '../../../lib/parsers/common/log-clock.js';
 import { senderTextMarkOf } from '../../../lib/parsers/common/valid-text.js';
 import { syslogAttributesOf, parseSyslog } from '../../../lib/parsers/syslog/parser.js';
-import { absurdity } from '../../../lib/parsers/syslog/time.js';
-import { findTimeZone } from '../../../lib/parsers/time/time-zone.js';
+import { absurdity, type SyslogContext } from '../../../lib/parsers/syslog/time.js';
+import { findTimeZone, type TimeZone } from '../../../lib/parsers/time/time-zone.js';
 import { fieldOverheadBytes, fieldsFit, markUnparsed, writeFittingValue } from '../common/fitting.js';
 import type { Format } from '../../ingest/format.js';
 import type { EncodedLabelSet } from '../../ingest/label-sets.js';
 import type { MessageOutput } from '../common/fitting.js';
-import type { SyslogContext } from '../../../lib/parsers/syslog/time.js';
-import type { TimeZone } from '../../../lib/parsers/time/time-zone.js';
 
 export interface SyslogEntry {
   readonly message: Buffer;

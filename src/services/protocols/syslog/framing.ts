@@ -1,10 +1,8 @@
 /** Cuts a stream of bytes into syslog messages: by RFC 6587, and by the habits of senders that do not follow it. */
 import { isAscii } from 'node:buffer';
-import { OctetCounts } from './octet-count.js';
+import { OctetCounts, type InputState } from './octet-count.js';
 import { countAt, endOfPlainLine, startOfCounted } from './plain-frames.js';
-import { findMessageStarts, findNextMessage, syslogHeaderAt, headerBytesMax } from './undelimited.js';
-import type { InputState } from './octet-count.js';
-import type { Header } from './undelimited.js';
+import { findMessageStarts, findNextMessage, headerBytesMax, syslogHeaderAt, type Header } from './undelimited.js';
 
 /**
  * @param message is valid only during the call

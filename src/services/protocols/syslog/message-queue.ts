@@ -1,9 +1,8 @@
 /** Gathers the messages of all senders into few writes. One write is in flight at a time, which keeps their order. */
 import { persist } from '../common/persist.js';
-import { entryBytes, writeSyslogEntry } from './format.js';
+import { entryBytes, writeSyslogEntry, type SyslogEntry } from './format.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
-import type { SyslogEntry } from './format.js';
 
 export interface MessageQueueParts {
   readonly clock: Clock;

@@ -1,14 +1,12 @@
 /** Syslog over UDP, TCP and TLS. The protocol has no acknowledgement, so the only way to refuse without loss is not to read. */
-import { createSocket } from 'node:dgram';
+import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { formatAddress, listenError } from '../../../lib/platform/listen.js';
 import { emptyKernelQueue, peerName, TcpServer, type TcpConnection } from '../common/tcp-server.js';
-import { entryOverheadBytesMax, syslogFormat } from './format.js';
+import { entryOverheadBytesMax, syslogFormat, type SyslogEntry } from './format.js';
 import { SyslogFramer, withoutTrailer } from './framing.js';
 import { MessageQueue } from './message-queue.js';
-import type { SyslogEntry } from './format.js';
-import type { Socket } from 'node:dgram';
 import type { AddressInfo } from 'node:net';
 import type { Listener } from '../common/listener.js';
 import type { ReceiverParts } from '../common/receiver.js';

@@ -5,8 +5,7 @@
 import { messageFieldKey, parseErrorKey } from '../../../lib/base/marks.js';
 import { withoutColors } from '../../../lib/parsers/common/colors.js';
 import { decodeEscapes, type UnescapedText } from '../../../lib/parsers/common/escapes.js';
-import type { RecordView } from './records.js';
-import { topicLabel } from './records.js';
+import { topicLabel, type RecordView } from './records.js';
 
 export type Text = Pick<RecordView, 'bytes' | 'start' | 'end'>;
 

@@ -1,12 +1,9 @@
 /** Defines the state that each range aggregation keeps for the samples of one series in one interval. */
-import type { RecordView } from '../common/records.js';
-import { topicLabel } from '../common/records.js';
+import { topicLabel, type RecordView } from '../common/records.js';
 import type { RangeAggregation } from '../common/syntax.js';
-import { exactOf, plus, rounded, exactProduct, RunningSum } from './exact.js';
-import type { Exact } from './exact.js';
+import { exactOf, exactProduct, plus, rounded, RunningSum, type Exact } from './exact.js';
 import { slidingQuantile } from './quantiles.js';
-import { slidingMerge } from './sliding.js';
-import type { Slider } from './sliding.js';
+import { slidingMerge, type Slider } from './sliding.js';
 import { ValueList } from './value-list.js';
 
 /** The fields of a record by which its sample is ordered. */

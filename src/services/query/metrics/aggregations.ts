@@ -1,8 +1,7 @@
 /** Aggregations over the series of one step. */
 import type { VectorAggregation, VectorOperation } from '../common/syntax.js';
 import { greater, lesser } from './accumulators.js';
-import { compareLabelSets, grouped, noLabels, memoized } from './label-sets.js';
-import type { SeriesLabels } from './label-sets.js';
+import { compareLabelSets, grouped, memoized, noLabels, type SeriesLabels } from './label-sets.js';
 import { oneGroup } from './push-down.js';
 import type { Sample, Vector } from './range-vector.js';
 

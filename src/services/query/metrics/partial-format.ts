@@ -16,8 +16,7 @@ import { asBuffer, viewOf } from '../../../lib/base/byte-buffer.js';
 import type { Dictionary } from '../segment/dictionary.js';
 import type { Accumulator, PackedState } from './accumulators.js';
 import type { Cells } from './cells.js';
-import { labelSetOf } from './label-sets.js';
-import type { SeriesLabels, SeriesLabel } from './label-sets.js';
+import { labelSetOf, type SeriesLabel, type SeriesLabels } from './label-sets.js';
 
 interface Table {
   readonly accumulator: Accumulator;

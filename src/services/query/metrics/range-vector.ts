@@ -2,10 +2,8 @@
 import type { EvaluationSteps } from '../common/shard-search.js';
 import type { RangeAggregation } from '../common/syntax.js';
 import type { WindowSlider } from './accumulators.js';
-import { compareLabelSets, labelSetOf } from './label-sets.js';
-import type { SeriesLabels, SeriesLabel } from './label-sets.js';
-import { tooManySamples } from './sample-table.js';
-import type { SampleLimits, SampleTable } from './sample-table.js';
+import { compareLabelSets, labelSetOf, type SeriesLabel, type SeriesLabels } from './label-sets.js';
+import { tooManySamples, type SampleLimits, type SampleTable } from './sample-table.js';
 import { firstStepOf, lastStepOf } from './windows.js';
 
 export interface Sample {

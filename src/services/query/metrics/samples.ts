@@ -1,7 +1,6 @@
 /** Turns the records that pass the pipeline of a range aggregation into a partial result. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { topicLabel } from '../common/records.js';
-import type { Labels, PipelineEntry, TimeRange } from '../common/records.js';
+import { topicLabel, type Labels, type PipelineEntry, type TimeRange } from '../common/records.js';
 import type { EvaluationSteps } from '../common/shard-search.js';
 import type { Grouping, LabelFilter, MetricQuery, RangeAggregation, Stage, Unwrap } from '../common/syntax.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
@@ -14,11 +13,9 @@ import { parseLogqlBytes, parseDurationSeconds, parseNumber } from '../pipeline/
 import { excerpt, labelSetOf } from './label-sets.js';
 import { leafAt } from './push-down.js';
 import { countsBytes, mayFail, sourceLabelsOf } from './reads.js';
-import { SampleTable } from './sample-table.js';
-import type { SampleLimits } from './sample-table.js';
+import { SampleTable, type SampleLimits } from './sample-table.js';
 import { SeriesKey } from './series-key.js';
-import { intervalAt, timeOfLeaf } from './windows.js';
-import type { Interval } from './windows.js';
+import { intervalAt, timeOfLeaf, type Interval } from './windows.js';
 
 /** Loki keeps only these errors for a query that asks for them. Those of label filters and of `unwrap` still fail it. */
 const parserErrors: readonly string[] = ['JSONParserErr', 'LogfmtParserErr'];

@@ -5,13 +5,11 @@ import { QueryResponse, ResultType } from '../../../lib/proto/generated/logboom/
 import { resultMessageBytes } from '../common/messages.js';
 import type { EvaluationSteps } from '../common/shard-search.js';
 import { metricQueryOf } from '../pipeline/query-cache.js';
-import { evaluate, sampleBytes, scalarOf } from './evaluate.js';
-import type { MetricEvaluation } from './evaluate.js';
+import { evaluate, sampleBytes, scalarOf, type MetricEvaluation } from './evaluate.js';
 import { compareLabelSets, labelSetOf, type SeriesLabels } from './label-sets.js';
 import { encodeJsonPartial } from './partial-format.js';
 import { leafAt } from './push-down.js';
-import { SampleTable, tooManySamples, tooManySeries } from './sample-table.js';
-import type { SampleLimits } from './sample-table.js';
+import { SampleTable, tooManySamples, tooManySeries, type SampleLimits } from './sample-table.js';
 
 interface MergeSamplesInput {
   readonly query: string;

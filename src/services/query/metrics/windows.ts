@@ -1,6 +1,5 @@
 /** The windows of a range aggregation, one for each step, and the intervals between their edges. */
-import { allTime } from '../common/records.js';
-import type { TimeRange } from '../common/records.js';
+import { allTime, type TimeRange } from '../common/records.js';
 import type { EvaluationSteps } from '../common/shard-search.js';
 import type { RangeAggregation } from '../common/syntax.js';
 

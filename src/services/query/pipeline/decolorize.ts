@@ -1,9 +1,7 @@
 /** `| decolorize`: removes a terminal's control sequences, such as colours. */
 import { endOfControlSequence } from '../../../lib/parsers/common/escapes.js';
-import type { LineBytes } from './needle.js';
-import { literalOf, Needle } from './needle.js';
-import type { CompiledStage, View } from './stage.js';
-import { Layer } from './stage.js';
+import { literalOf, Needle, type LineBytes } from './needle.js';
+import { Layer, type CompiledStage, type View } from './stage.js';
 
 const introducer = new Needle(literalOf('\u001b['));
 

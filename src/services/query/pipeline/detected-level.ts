@@ -1,8 +1,7 @@
 /** `detected_level`: how severe a record is, in one of a few words. */
 import { levelOfLine } from '../../../lib/parsers/level-of-line.js';
 import { levelOfFields } from '../../../lib/parsers/level.js';
-import type { RecordView } from '../common/records.js';
-import { rememberingLast } from '../common/records.js';
+import { rememberingLast, type RecordView } from '../common/records.js';
 
 export { detectedLevelLabel } from '../common/records.js';
 

@@ -8,8 +8,7 @@
 import { isErasureMode } from '../common/modes.js';
 import { invalidQuery } from '../common/errors.js';
 import type { LabelAssignment } from '../common/syntax.js';
-import type { LineBytes } from './needle.js';
-import { lineOf } from './needle.js';
+import { lineOf, type LineBytes } from './needle.js';
 import type { SentValues } from './sent-values.js';
 import type { CompiledStage, StageFailure, StageFields, Known, StagePosition, View } from './stage.js';
 import {

@@ -6,14 +6,12 @@
  * without one.
  */
 import { isLokiMode, withoutMode } from '../common/modes.js';
-import type { Labels, RecordView } from '../common/records.js';
-import { rememberingLast } from '../common/records.js';
+import { rememberingLast, type Labels, type RecordView } from '../common/records.js';
 import { serviceLabel, serviceOf } from '../common/service-name.js';
 import type { LogQuery } from '../common/syntax.js';
 import { tokenize } from '../logql/tokens.js';
 import { detectedLevelLabel } from './detected-level.js';
-import type { StageFields } from './stage.js';
-import { extractedSuffix, isErrorLabel } from './stage.js';
+import { extractedSuffix, isErrorLabel, type StageFields } from './stage.js';
 
 /**
  * The attributes in which the OTLP listener stores each field. The listener uses the first name if the record has its

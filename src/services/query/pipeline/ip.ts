@@ -3,8 +3,7 @@ import { isIPv4, isIPv6 } from 'node:net';
 import { invalidQuery } from '../common/errors.js';
 import type { Literal } from '../common/records.js';
 import { quotedExcerpt } from '../logql/tokens.js';
-import type { LineBytes } from './needle.js';
-import { literalOf } from './needle.js';
+import { literalOf, type LineBytes } from './needle.js';
 import type { StagePosition } from './stage.js';
 
 interface Address {

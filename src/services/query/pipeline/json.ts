@@ -9,8 +9,7 @@ import { isLokiMode } from '../common/modes.js';
 import { labelName } from '../common/records.js';
 import type { Extraction } from '../common/syntax.js';
 import type { LineBytes } from './needle.js';
-import type { BytesParser, StageParser } from './parser.js';
-import { isKeyOf, nameOfKey, setLineRange, textStart } from './parser.js';
+import { isKeyOf, nameOfKey, setLineRange, textStart, type BytesParser, type StageParser } from './parser.js';
 import type { StageFailure, StagePosition } from './stage.js';
 
 export const nestingMax = 200;

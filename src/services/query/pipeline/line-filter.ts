@@ -1,7 +1,6 @@
 /** Implements `|= "text"`, `|~ "regexp"`, `|> "pattern"`, `|= ip("network")` and their negations. */
 import { isErasureMode } from '../common/modes.js';
-import type { Labels, Literal, SentField } from '../common/records.js';
-import { rememberingLast } from '../common/records.js';
+import { rememberingLast, type Labels, type Literal, type SentField } from '../common/records.js';
 import type { SearchedFieldKind } from '../common/searched-text.js';
 import {
   holdsWhenPlain,
@@ -13,8 +12,7 @@ import {
 } from '../common/searched-text.js';
 import { looksAtFields, type Stage } from '../common/syntax.js';
 import { compileIp } from './ip.js';
-import type { LineBytes } from './needle.js';
-import { literalOf, Needle } from './needle.js';
+import { literalOf, Needle, type LineBytes } from './needle.js';
 import { compilePatternFilter } from './pattern.js';
 import { compileRegexp } from './regexp/regexp.js';
 import { sentFieldsOf } from './sent-values.js';

@@ -4,8 +4,7 @@ import { LogfmtPairs } from '../../../lib/parsers/common/logfmt.js';
 import { labelName } from '../common/records.js';
 import type { Stage } from '../common/syntax.js';
 import { lineOf } from './needle.js';
-import type { BytesParser, StageParser } from './parser.js';
-import { isKeyOf, nameOfKey, setLineRange, textStart } from './parser.js';
+import { isKeyOf, nameOfKey, setLineRange, textStart, type BytesParser, type StageParser } from './parser.js';
 
 const quote = 0x22;
 const backslash = 0x5c;

@@ -2,8 +2,7 @@
 import { invalidQuery } from '../common/errors.js';
 import { isLokiMode } from '../common/modes.js';
 import type { Literal } from '../common/records.js';
-import type { LineBytes } from './needle.js';
-import { literalOf, Needle } from './needle.js';
+import { literalOf, Needle, type LineBytes } from './needle.js';
 import { setLineRange, type StageParser } from './parser.js';
 import type { StagePosition } from './stage.js';
 

@@ -4,8 +4,7 @@ import { labelName } from '../common/records.js';
 import { lineOf, Needle } from './needle.js';
 import { setLineRange, type StageParser } from './parser.js';
 import { CaptureFinder } from './regexp/captures.js';
-import type { CaptureGroups } from './regexp/regexp.js';
-import { compileRegexp } from './regexp/regexp.js';
+import { compileRegexp, type CaptureGroups } from './regexp/regexp.js';
 import type { StagePosition } from './stage.js';
 
 export function regexpParser(expression: string, place: StagePosition): StageParser {

@@ -6,11 +6,9 @@ import type { RecordPlace } from '../records/batch-reader.js';
 import { encodeHit } from '../records/hit.js';
 import { Candidates } from './candidates.js';
 import { pipelineOf } from './compiled.js';
-import { compileSearch } from './compiled-search.js';
-import type { CompiledSearch, SearchTaskInput } from './compiled-search.js';
+import { compileSearch, type CompiledSearch, type SearchTaskInput } from './compiled-search.js';
 import { TopHits, keyOrder } from './top-hits.js';
-import { packHits, unpackBatches } from './packing.js';
-import type { PackedBatches, PackedHits } from './packing.js';
+import { packHits, unpackBatches, type PackedBatches, type PackedHits } from './packing.js';
 import { oneShard, shardAt } from '../common/joint-seqs.js';
 
 export interface ScanInput extends SearchTaskInput {

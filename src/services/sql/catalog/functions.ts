@@ -1,9 +1,8 @@
 /** PostgreSQL's functions on the catalog and the session, as macros of DuckDB. */
-import { databaseName } from '../common/sql.js';
+import { databaseName, type SessionFacts } from '../common/sql.js';
 import { postgresTypes } from '../postgres/types.js';
 import { literal, namespaceOids, owner, tablesRelation } from './relations.js';
 import { quoteString } from './tokens.js';
-import type { SessionFacts } from '../common/sql.js';
 
 /** An expression over the arguments of a call, which are `_1`, `_2` and so on. */
 export type MacroBody = string | ((count: number, session: SessionFacts) => string);

@@ -1,10 +1,9 @@
 /** The rows of pg_catalog and information_schema, as queries over the list of tables that the caller may read. */
 import { crc32 } from 'node:zlib';
-import { databaseName, tableColumns } from '../common/sql.js';
+import { databaseName, tableColumns, type SessionFacts, type TableName } from '../common/sql.js';
 import { postgresType, postgresTypes, typeOfDuckdb } from '../postgres/types.js';
 import { catalogColumns } from './columns.js';
 import { quoteString } from './tokens.js';
-import type { SessionFacts, TableName } from '../common/sql.js';
 
 type Constant = string | number | boolean | null;
 

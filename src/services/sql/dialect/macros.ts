@@ -2,8 +2,7 @@
  * Macros for the functions of PostgreSQL that DuckDB lacks or computes differently, and for parts of other
  * translations.
  */
-import { catalogFunctions, each } from '../catalog/functions.js';
-import type { MacroBody } from '../catalog/functions.js';
+import { catalogFunctions, each, type MacroBody } from '../catalog/functions.js';
 
 export const macroParameters = (count: number, from = 1): string =>
   Array.from({ length: count - from + 1 }, (_, index) => `_${from + index}`).join(', ');

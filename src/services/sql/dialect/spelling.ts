@@ -2,9 +2,8 @@
  * Rewrites a PostgreSQL statement before DuckDB parses it, where the parser would refuse a construct or lose how it was
  * written.
  */
-import { isKey, identifierOf, quoteString, textOfTokens } from '../catalog/tokens.js';
+import { identifierOf, isKey, quoteString, textOfTokens, type SqlToken } from '../catalog/tokens.js';
 import { unsupported } from './nodes.js';
-import type { SqlToken } from '../catalog/tokens.js';
 
 /**
  * The parser turns `~`, SIMILAR TO and EXTRACT into calls of these functions. An explicit call gets `writtenMark`

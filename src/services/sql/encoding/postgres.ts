@@ -10,7 +10,7 @@ import {
   timestampText,
   timeText,
 } from '../postgres/scalars.js';
-import { postgresType, typeOfDuckdb } from '../postgres/types.js';
+import { postgresType, typeOfDuckdb, type ScalarName } from '../postgres/types.js';
 import { jsonOf, shortestFloat } from './cells.js';
 import type {
   DuckDBBlobValue,
@@ -21,7 +21,6 @@ import type {
   DuckDBTimeValue,
   DuckDBValue,
 } from '@duckdb/node-api';
-import type { ScalarName } from '../postgres/types.js';
 
 type Value = NonNullable<DuckDBValue>;
 /** A returned string is sent as UTF-8. */

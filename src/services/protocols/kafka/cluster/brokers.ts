@@ -1,7 +1,6 @@
 /** The nodes of the cluster as Kafka's brokers. A broker's id is its node's. */
-import { listenerAddress } from '../../../../server/config/index.js';
+import { listenerAddress, type Configuration } from '../../../../server/config/index.js';
 import { formatAddress, reachableAddress } from '../../../../lib/platform/listen.js';
-import type { Configuration } from '../../../../server/config/index.js';
 import type { Broker, Brokers } from '../wire/handler.js';
 
 /** This node's view of its cluster, any part of which may be stale. */

@@ -1,15 +1,13 @@
 /** Serves DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. */
 import { shortensRetention } from '../../../../lib/base/topic-settings.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
-import { handler } from '../wire/handler.js';
+import { handler, type Handler, type KafkaCall } from '../wire/handler.js';
 import { alterConfigs, describeConfigs, incrementalAlterConfigs } from './messages.js';
 import { requireRepository } from './tier-configs.js';
 import { brokerConfigsOf, configsOf, changedSettingsOf, allSettingsOf } from './topic-configs.js';
-import { eachTopic, topicErrorOf, findTopic, requireAdmin } from './topics.js';
+import { eachTopic, findTopic, requireAdmin, topicErrorOf, type KafkaClusterParts } from './topics.js';
 import type { RequestContext } from '../../../../server/api/api.js';
-import type { Handler, KafkaCall } from '../wire/handler.js';
 import type { KafkaConfigChange, ConfigEntry, KafkaSettings } from './topic-configs.js';
-import type { KafkaClusterParts } from './topics.js';
 
 const resourceTypes = { topic: 2, broker: 4 };
 

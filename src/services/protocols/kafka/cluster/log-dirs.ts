@@ -1,12 +1,10 @@
 /** Serves DescribeLogDirs, with the stored bytes of the shards that have a replica on this node. */
 import { shardIndexOf } from '../../../../lib/base/shards.js';
 import { errorCodeOf } from '../wire/error-codes.js';
-import { handler } from '../wire/handler.js';
+import { handler, type Handler } from '../wire/handler.js';
 import { describeLogDirs } from './messages.js';
-import { listTopics } from './topics.js';
+import { listTopics, type KafkaClusterParts } from './topics.js';
 import type { Stream } from '../../../../lib/proto/generated/logboom/v1/streams.js';
-import type { Handler } from '../wire/handler.js';
-import type { KafkaClusterParts } from './topics.js';
 
 /** This name replaces the path of the data directory, which a token for topics must not learn. */
 const logDir = 'logboom';

@@ -1,11 +1,9 @@
 /** Handles DescribeGroups, ListGroups, DeleteGroups and OffsetDelete, for native groups too. */
 import type { RequestContext } from '../../../../server/api/api.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
-import { GroupProtocol } from '../../../../lib/proto/generated/logboom/v1/groups.js';
-import type { GroupSummary } from '../../../../lib/proto/generated/logboom/v1/groups.js';
+import { GroupProtocol, type GroupSummary } from '../../../../lib/proto/generated/logboom/v1/groups.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
-import { handler } from '../wire/handler.js';
-import type { Handler, KafkaParts } from '../wire/handler.js';
+import { handler, type Handler, type KafkaParts } from '../wire/handler.js';
 import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
 import type { ClassicGroup } from './classic-group.js';
 import { consumerProtocolType, encodeAssignment, encodeSubscription } from './consumer-protocol.js';

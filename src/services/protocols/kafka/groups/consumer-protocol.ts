@@ -2,8 +2,7 @@
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { isSystemStream, topicOfStream, topicShardsMax } from '../../../../lib/base/shards.js';
 import { KafkaReader, KafkaWriter } from '../wire/bytes.js';
-import { array, bytes, int16, int32, string, struct } from '../wire/schema.js';
-import type { KafkaField } from '../wire/schema.js';
+import { array, bytes, int16, int32, string, struct, type KafkaField } from '../wire/schema.js';
 
 export const consumerProtocolType = 'consumer';
 

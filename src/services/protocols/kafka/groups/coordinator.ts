@@ -6,8 +6,7 @@ import type { ExternalGroups, ExternalMember, ExternalMembership } from '../../.
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { ClassicGroup } from './classic-group.js';
 import { decodeAssignment, isReserving } from './consumer-protocol.js';
-import { Usage } from './limits.js';
-import type { GroupLimits } from './limits.js';
+import { Usage, type GroupLimits } from './limits.js';
 
 export interface ClassicCoordinatorParts {
   readonly clock: Clock;

@@ -5,8 +5,7 @@
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { requireFeatureLevel, secondFeatureLevel } from '../../../../lib/base/feature-level.js';
 import { ErrorCode, errorMessageOf } from '../wire/error-codes.js';
-import { handler } from '../wire/handler.js';
-import type { Broker, Handler, KafkaParts } from '../wire/handler.js';
+import { handler, type Broker, type Handler, type KafkaParts } from '../wire/handler.js';
 import { findCoordinator } from './messages.js';
 
 const keyTypes = { group: 0, transaction: 1 };

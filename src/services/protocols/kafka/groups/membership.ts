@@ -1,15 +1,13 @@
 /** Handles JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
 import { fifthFeatureLevel, requireFeatureLevel } from '../../../../lib/base/feature-level.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
-import { handler } from '../wire/handler.js';
-import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
+import { handler, type Handler, type KafkaCall, type KafkaParts } from '../wire/handler.js';
 import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
 import type { ClassicGroup, GenerationIdentity } from './classic-group.js';
 import { decodeSubscription, isReserving } from './consumer-protocol.js';
 import type { ClassicCoordinator } from './coordinator.js';
 import { classicGroupLimits } from './limits.js';
-import { metadataBytes, ownCopy } from './member.js';
-import type { Profile } from './member.js';
+import { metadataBytes, ownCopy, type Profile } from './member.js';
 import { heartbeat, joinGroup, leaveGroup, syncGroup } from './messages.js';
 import { groupErrorCode } from './refusal.js';
 

@@ -1,8 +1,7 @@
 /** Handles OffsetCommit and OffsetFetch. An offset is stored as the shard checkpoint that native consumers use too. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RequestContext } from '../../../../server/api/api.js';
-import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
-import type { Reason } from '../../../../lib/base/errors.js';
+import { isLogboomError, LogboomError, type Reason } from '../../../../lib/base/errors.js';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { topicShardsMax } from '../../../../lib/base/shards.js';
 import type { ExternalCommit } from '../../../groups/external-groups.js';
@@ -11,8 +10,7 @@ import type { CommitResult, GroupCheckpoint } from '../../../../lib/proto/genera
 import { currentEpoch, isOwnEpoch, noEpoch, truncationOf } from '../cluster/leader-epochs.js';
 import { currentState, streamOf } from '../records/shards.js';
 import { ErrorCode } from '../wire/error-codes.js';
-import { handler } from '../wire/handler.js';
-import type { Handler, KafkaParts } from '../wire/handler.js';
+import { handler, type Handler, type KafkaParts } from '../wire/handler.js';
 import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
 import { byTopic } from './consumer-protocol.js';
 import type { ClassicCoordinator } from './coordinator.js';

@@ -1,10 +1,9 @@
 /** Handles DeleteRecords. Only whole batches are deleted, and the response has the partition's new start. */
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
-import { handler } from '../wire/handler.js';
+import { handler, type Handler, type KafkaParts } from '../wire/handler.js';
 import { eachPartition } from './each-partition.js';
 import { deleteRecordsApi } from './messages.js';
 import { currentState } from './shards.js';
-import type { Handler, KafkaParts } from '../wire/handler.js';
 
 const highWatermark = -1;
 

@@ -1,10 +1,9 @@
 /** Handles OffsetForLeaderEpoch, by which a consumer checks its position when a partition has another leader or epoch. */
 import { endOfEpoch, requireCurrentEpoch } from '../cluster/leader-epochs.js';
-import { handler } from '../wire/handler.js';
+import { handler, type Handler, type KafkaParts } from '../wire/handler.js';
 import { eachPartition } from './each-partition.js';
 import { offsetForLeaderEpochApi } from './messages.js';
 import { currentState } from './shards.js';
-import type { Handler, KafkaParts } from '../wire/handler.js';
 
 export function epochEndsHandler(parts: KafkaParts): Handler {
   return handler(offsetForLeaderEpochApi, async (request, call) => ({

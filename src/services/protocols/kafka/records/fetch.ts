@@ -3,20 +3,17 @@ import { setImmediate } from 'node:timers/promises';
 import { withAnySignal } from '../../../../lib/async/abort.js';
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
-import { requireCurrentEpoch, truncationOf } from '../cluster/leader-epochs.js';
+import { requireCurrentEpoch, truncationOf, type LeaderEpoch } from '../cluster/leader-epochs.js';
 import { ErrorCode } from '../wire/error-codes.js';
-import { handler } from '../wire/handler.js';
-import { fail, longPoll } from './long-poll.js';
+import { handler, type Handler, type KafkaCall, type KafkaParts } from '../wire/handler.js';
+import { fail, longPoll, type PartitionFetch } from './long-poll.js';
 import { fetchApi } from './messages.js';
 import { PrefetchCache } from './prefetch-cache.js';
 import { RecordLoader, shardTimeoutMs } from './record-loader.js';
 import { codeOf } from './refusal.js';
 import { currentState, streamOf } from './shards.js';
 import { Watches } from './watches.js';
-import type { LeaderEpoch } from '../cluster/leader-epochs.js';
-import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { ResponseInit } from '../wire/schema.js';
-import type { PartitionFetch } from './long-poll.js';
 
 interface RequestedPartition extends PartitionFetch {
   readonly topic: string;

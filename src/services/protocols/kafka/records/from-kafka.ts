@@ -20,13 +20,12 @@ import {
 } from '../../../../lib/records/writer.js';
 import { compressZstd } from '../../../../lib/zstd/sync.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
-import { kafkaHeaderBytes, readKafkaHeader } from './batch-header.js';
+import { kafkaHeaderBytes, readKafkaHeader, type KafkaBatchHeader, type Sequence } from './batch-header.js';
 import { decompress, zstdCodec } from './codecs.js';
 import { batchTooLarge, invalidBatch } from './refusal.js';
 import { reserved, reservedOf, trueText } from './reserved-names.js';
 import type { IngestLimits } from '../../../ingest/limits.js';
 import type { EncodedBatch } from '../../../ingest/batch-maker.js';
-import type { KafkaBatchHeader, Sequence } from './batch-header.js';
 
 type Limits = IngestLimits['records'];
 

@@ -1,12 +1,11 @@
 /** The batches of one connection for one shard. They are appended in the order in which they came, without waiting for each other. */
-import { isLogboomError } from '../../../../lib/base/errors.js';
+import { isLogboomError, type Reason } from '../../../../lib/base/errors.js';
 import { secondFeatureLevel } from '../../../../lib/base/feature-level.js';
 import { asBuffer } from '../../../../lib/base/byte-buffer.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { isBefore, kafkaEpochOf, nextSequenceOf, outOfOrder, numberingPositionOf, producerIdOf } from './numbering.js';
 import type { RequestContext } from '../../../../server/api/api.js';
-import type { Reason } from '../../../../lib/base/errors.js';
 import type { RequestInit, ResponseOf } from '../../../../lib/proto/methods.js';
 import type { KafkaParts } from '../wire/handler.js';
 import type { Sequence } from './batch-header.js';

@@ -4,13 +4,11 @@
  */
 import { Direction } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import { currentEpoch, requireCurrentEpoch } from '../cluster/leader-epochs.js';
-import { handler } from '../wire/handler.js';
+import { handler, type Handler, type KafkaParts } from '../wire/handler.js';
 import { eachPartition } from './each-partition.js';
 import { listOffsetsApi } from './messages.js';
-import { currentState } from './shards.js';
+import { currentState, type KafkaShardState } from './shards.js';
 import type { Api, RequestContext } from '../../../../server/api/api.js';
-import type { Handler, KafkaParts } from '../wire/handler.js';
-import type { KafkaShardState } from './shards.js';
 
 /**
  * The special values of a request's timestamp. The last two are about tiered storage, and Kafka's clients see no tiers

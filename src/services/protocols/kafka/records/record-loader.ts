@@ -7,17 +7,15 @@ import { nextInteger } from '../../../../lib/base/ports/random.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { freeBytes } from '../../../../lib/platform/free-bytes.js';
 import { currentEpoch } from '../cluster/leader-epochs.js';
-import { fail, updateShardEnds, storedBytesFrom } from './long-poll.js';
+import { fail, storedBytesFrom, updateShardEnds, type PartitionFetch } from './long-poll.js';
 import { SlowReads, type SlowShards } from './slow-reads.js';
-import { asStored } from './watches.js';
+import { asStored, type BatchPage } from './watches.js';
 import type { Init } from '../../../../lib/proto/codec.js';
 import type { ReadRequest } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
-import type { PartitionFetch } from './long-poll.js';
 import type { PrefetchCache } from './prefetch-cache.js';
 import type { KafkaShardState } from './shards.js';
 import type { FetchedBatch, FetchedPartition, FetchJob, KafkaBatches } from './to-kafka.js';
-import type { BatchPage } from './watches.js';
 
 const mib = 2 ** 20;
 /** Clients allow 50 MiB. A smaller response costs them another round trip, but occupies a worker for less time. */

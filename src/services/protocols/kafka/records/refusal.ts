@@ -1,7 +1,6 @@
 /** Maps the failures of record requests to Kafka's error codes. */
-import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
+import { isLogboomError, LogboomError, type Reason } from '../../../../lib/base/errors.js';
 import { ErrorCode, errorCodeOf, KafkaRefusal } from '../wire/error-codes.js';
-import type { Reason } from '../../../../lib/base/errors.js';
 
 /**
  * The shard or the producer changed during the request, or the shard has no replica here. A retry sees the current

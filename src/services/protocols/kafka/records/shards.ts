@@ -1,9 +1,8 @@
 /** Maps a Kafka partition to its shard, and looks up the shard's state. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { shardName, topicShardsMax } from '../../../../lib/base/shards.js';
-import { leaderEpochsOf } from '../cluster/leader-epochs.js';
+import { leaderEpochsOf, type LeaderEpoch } from '../cluster/leader-epochs.js';
 import type { Api, RequestContext } from '../../../../server/api/api.js';
-import type { LeaderEpoch } from '../cluster/leader-epochs.js';
 
 /** @throws LogboomError STREAM_NAME_INVALID, STREAM_NOT_FOUND */
 export function streamOf(topic: string, partition: number): string {

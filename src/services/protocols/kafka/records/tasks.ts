@@ -1,16 +1,13 @@
 /** The worker tasks of Produce and Fetch. */
-import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
+import { isLogboomError, LogboomError, type Reason } from '../../../../lib/base/errors.js';
 import { freeBytes } from '../../../../lib/platform/free-bytes.js';
 import { asBuffer } from '../../../../lib/base/byte-buffer.js';
-import { fromKafka } from './from-kafka.js';
+import { fromKafka, type ProducedBatch } from './from-kafka.js';
 import { codeOf } from './refusal.js';
-import { toKafka } from './to-kafka.js';
-import type { Reason } from '../../../../lib/base/errors.js';
+import { toKafka, type FetchJob, type KafkaBatches } from './to-kafka.js';
 import type { IngestLimits } from '../../../ingest/limits.js';
 import type { Task } from '../../../../lib/platform/worker-pool.js';
 import type { ErrorCode } from '../wire/error-codes.js';
-import type { ProducedBatch } from './from-kafka.js';
-import type { FetchJob, KafkaBatches } from './to-kafka.js';
 
 export interface ProduceJob {
   /** The request has one batch per partition. */

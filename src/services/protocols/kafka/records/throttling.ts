@@ -9,9 +9,8 @@
 import { withAnySignal } from '../../../../lib/async/abort.js';
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { sleep } from '../../../../lib/base/ports/clock.js';
-import { Backlog, backlogQuietMs, partitionKeyOf } from './backlog.js';
+import { Backlog, backlogQuietMs, partitionKeyOf, type PartitionBatch } from './backlog.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
-import type { PartitionBatch } from './backlog.js';
 
 /** From this version of Produce on, clients may wait for the throttle time themselves (KIP-219). */
 const waitingVersion = 6;

@@ -1,10 +1,9 @@
 /** SASL/PLAIN (RFC 4616) on one connection. The password is a token, and the user name is ignored. */
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import { ErrorCode, errorMessageOf } from '../wire/error-codes.js';
-import { handler } from '../wire/handler.js';
+import { handler, type Handler } from '../wire/handler.js';
 import { saslAuthenticate, saslHandshake } from './messages.js';
 import type { Authenticator, Caller } from '../../../../server/auth/authenticator.js';
-import type { Handler } from '../wire/handler.js';
 
 const mechanisms = ['PLAIN'];
 

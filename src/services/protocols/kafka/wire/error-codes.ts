@@ -1,7 +1,6 @@
 /** Kafka's error codes, and which of them stands for a failure of the internal API. */
-import { GrpcStatus, isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
+import { GrpcStatus, isLogboomError, LogboomError, type Reason } from '../../../../lib/base/errors.js';
 import { isTransient } from '../../../ingest/errors.js';
-import type { Reason } from '../../../../lib/base/errors.js';
 
 export const ErrorCode = {
   unknownServerError: -1,

@@ -1,8 +1,7 @@
 /** Logs the node's own faults. Clients retry them in silence, and most responses have no field for a message. */
 import { LogRate } from '../../../../lib/base/log-rate.js';
-import { isInternal } from './error-codes.js';
+import { isInternal, type ErrorScope } from './error-codes.js';
 import type { Environment } from '../../../../lib/base/ports/environment.js';
-import type { ErrorScope } from './error-codes.js';
 
 const logIntervalMs = 10_000;
 

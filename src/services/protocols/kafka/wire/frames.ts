@@ -4,9 +4,8 @@
  *     request header    key int16, version int16, correlation id int32, client id string, [tagged fields]
  *     response header   correlation id int32, [tagged fields]
  */
-import { KafkaReader, KafkaWriter } from './bytes.js';
+import { KafkaReader, KafkaWriter, type ReadLimits } from './bytes.js';
 import { wireEncodingOf, int16, int32, string, struct } from './schema.js';
-import type { ReadLimits } from './bytes.js';
 import type { AnyApi, KafkaRequestOf, ResponseInit } from './schema.js';
 
 /** These limits keep the decoding of a request, which runs on the main thread, to some tens of milliseconds at worst. */

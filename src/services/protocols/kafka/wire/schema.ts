@@ -12,8 +12,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '../../../../lib/base/assert.js';
-import { malformed, stringBytesMax, KafkaWriter } from './bytes.js';
-import type { KafkaReader } from './bytes.js';
+import { KafkaWriter, malformed, stringBytesMax, type KafkaReader } from './bytes.js';
 
 export interface WireEncoding {
   readonly version: number;

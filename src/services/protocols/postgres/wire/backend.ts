@@ -1,7 +1,6 @@
 /** Encodes the server's messages. The rows of queries come encoded from the query's process. */
-import { isBinaryAt } from './frontend.js';
+import { isBinaryAt, type Formats } from './frontend.js';
 import type { PostgresType } from '../../../sql/postgres/types.js';
-import type { Formats } from './frontend.js';
 import type { PostgresError } from './sql-state.js';
 
 export interface ResultField {

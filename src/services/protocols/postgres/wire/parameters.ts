@@ -8,11 +8,10 @@ import {
   timestampText,
   timeText,
 } from '../../../sql/postgres/scalars.js';
-import { duckdbNameOf, typeOfOid } from '../../../sql/postgres/types.js';
+import { duckdbNameOf, typeOfOid, type ScalarName } from '../../../sql/postgres/types.js';
 import { decodeText, PostgresReader } from './frontend.js';
 import { notSupported, PostgresError, protocolViolation, SqlState } from './sql-state.js';
 import type { Parameter } from '../../../sql/common/sql.js';
-import type { ScalarName } from '../../../sql/postgres/types.js';
 
 /** Without this limit, a few bytes could expand to 130,000 digits. */
 const numericDigitsMax = 80;

@@ -1,6 +1,5 @@
 /** Errors as PostgreSQL clients know them: by SQLSTATE (appendix A of PostgreSQL's manual). */
-import { GrpcStatus, isLogboomError } from '../../../../lib/base/errors.js';
-import type { LogboomError } from '../../../../lib/base/errors.js';
+import { GrpcStatus, isLogboomError, type LogboomError } from '../../../../lib/base/errors.js';
 
 export const SqlState = {
   warning: '01000',

@@ -1,7 +1,6 @@
 /** The literals that a text must contain for a regular expression to match in it. */
 import type { Literal } from '../../common/records.js';
-import type { RegexpNode } from '../../../../lib/parsers/regexp-tree.js';
-import { ignoresCase, operatorOf } from '../../../../lib/parsers/regexp-tree.js';
+import { ignoresCase, operatorOf, type RegexpNode } from '../../../../lib/parsers/regexp-tree.js';
 import { unfoldedLetters } from '../../filter/words.js';
 
 const alternativesMax = 32;

@@ -1,11 +1,9 @@
 /** Regular expressions of RE2's syntax. A match takes time linear in the length of the text. */
 import { RE2JS, type Matcher } from 're2js';
-import type { RegexpNode } from '../../../../lib/parsers/regexp-tree.js';
-import { parseRegexp } from '../../../../lib/parsers/regexp-tree.js';
+import { parseRegexp, type RegexpNode } from '../../../../lib/parsers/regexp-tree.js';
 import { invalidQuery } from '../../common/errors.js';
 import type { Literal } from '../../common/records.js';
-import type { LineBytes } from '../needle.js';
-import { bytesOfLine, Needle } from '../needle.js';
+import { bytesOfLine, Needle, type LineBytes } from '../needle.js';
 import { Dfa } from '../../../../lib/parsers/regexp-dfa.js';
 import { literalsOfRegexp } from './literals.js';
 import { programOf, type Program } from '../../../../lib/parsers/regexp-program.js';

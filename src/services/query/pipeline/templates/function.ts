@@ -1,8 +1,7 @@
 /** The helpers with which template functions are declared. */
 import type { Regexp } from '../regexp/regexp.js';
 import type { View } from '../stage.js';
-import type { Budget, TemplateValue } from './values.js';
-import { floatOf, integerOf, TemplateError, templateTextOf, Time } from './values.js';
+import { floatOf, integerOf, TemplateError, templateTextOf, Time, type Budget, type TemplateValue } from './values.js';
 
 /** The context of one evaluation, for a record or for an alert. An alert has no view. */
 export interface Context {

@@ -1,9 +1,7 @@
 /** The functions of templates that work on numbers and times. */
-import type { TimeZone } from '../../../../lib/parsers/time/time-zone.js';
-import { findTimeZone } from '../../../../lib/parsers/time/time-zone.js';
+import { findTimeZone, type TimeZone } from '../../../../lib/parsers/time/time-zone.js';
 import { parseLogqlBytes, parseDurationSeconds } from '../units.js';
-import type { Functions, TemplateFunction } from './function.js';
-import { fixed, variadic } from './function.js';
+import { fixed, variadic, type Functions, type TemplateFunction } from './function.js';
 import { formatGoTime, parseGoTime } from './time-layout.js';
 import { TemplateError, Time } from './values.js';
 

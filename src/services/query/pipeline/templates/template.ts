@@ -1,16 +1,13 @@
 /** Compiles a Go template (text/template) into functions. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { invalidQuery } from '../../common/errors.js';
-import type { Regexp } from '../regexp/regexp.js';
-import { compileRegexp } from '../regexp/regexp.js';
-import type { StageFailure, StagePosition, View } from '../stage.js';
-import { compilationOf } from '../stage.js';
+import { compileRegexp, type Regexp } from '../regexp/regexp.js';
+import { compilationOf, type StageFailure, type StagePosition, type View } from '../stage.js';
 import type { Context, Functions, TemplateFunction } from './function.js';
 import { numberFunctions } from './number-functions.js';
 import { itemOf, recordFunctions, requireView, valueFunctions } from './value-functions.js';
 import { textFunctions } from './text-functions.js';
-import type { TemplateToken } from './tokens.js';
-import { tokensOf } from './tokens.js';
+import { tokensOf, type TemplateToken } from './tokens.js';
 import type { Budget, TemplateValue } from './values.js';
 import { isTrue, sortedEntries, TemplateError, templateTextOf, typeOf } from './values.js';
 

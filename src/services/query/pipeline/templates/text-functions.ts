@@ -1,10 +1,8 @@
 /** The functions of templates that work on text. */
 import type { CaptureGroups, RegexpMatch, Regexp } from '../regexp/regexp.js';
-import type { Context, Functions } from './function.js';
-import { fixed, variadic } from './function.js';
+import { fixed, variadic, type Context, type Functions } from './function.js';
 import { printf } from './printf.js';
-import type { TemplateValue } from './values.js';
-import { charactersOf, sliceCharacters, TemplateError, templateTextOf } from './values.js';
+import { charactersOf, sliceCharacters, TemplateError, templateTextOf, type TemplateValue } from './values.js';
 
 const lower = fixed(['text'], (text) => text.toLowerCase());
 const upper = fixed(['text'], (text) => text.toUpperCase());
