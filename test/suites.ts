@@ -77,7 +77,7 @@ export const slow = [
   'collect/{agent/files,tailer}/model',
   'contracts/{disks,object-stores}',
   'core/object-store/{file,gcs}',
-  'core/partition/archive/{history-guard,purge,recovery-point,snapshot-failures,snapshots}',
+  'core/partition/{archive/{recovery-point,snapshot-failures,snapshots},repository/{history-guard,purge}}',
   'core/partition/{consensus/storage-faults,install/fetched-snapshots,install/import-permits,install/peer-snapshots}',
   'core/partition/{apply/store-failures,install/segments,replica/crashes}',
   'core/snapshot/{faults,tiering/descriptor-memory}',

@@ -38,9 +38,9 @@ export interface Held {
 interface HeldReplica {
   readonly partitionId: number;
   readonly isLeader: boolean;
-  readonly proposals: { readonly bytes: number; readonly items: number };
-  readonly readsWaiting: { readonly linearizable: number; readonly bounded: number };
-  readonly lastStats: { readonly dirtyBytes: number; readonly heldBytes: number };
+  readonly proposals: { readonly pending: { readonly bytes: number } };
+  readonly reads: Readonly<Record<'linearizable' | 'bounded', { readonly waiting: number }>>;
+  readonly processor: { readonly storeStats: { readonly dirtyBytes: number; readonly heldBytes: number } };
   readonly raftStatus: Pick<RaftStatus, 'progress'>;
 }
 
@@ -78,11 +78,12 @@ export class MemoryLimits {
     const groupBytes = settings.groupEntriesMax * this.#commandBytes + indexMemtableBytesMax;
     let dirtyBytes = 0;
     for (const replica of replicas) {
-      const { partitionId, proposals, lastStats } = replica;
+      const { partitionId, proposals } = replica;
+      const { storeStats } = replica.processor;
       const where = `node ${id}, partition ${partitionId}`;
-      dirtyBytes += lastStats.dirtyBytes;
-      this.#keeps(where, 'proposals', proposals.bytes, settings.proposalBytesMax + this.#commandBytes);
-      this.#keeps(where, 'held writes', lastStats.heldBytes, settings.heldBytesMax + groupBytes);
+      dirtyBytes += storeStats.dirtyBytes;
+      this.#keeps(where, 'proposals', proposals.pending.bytes, settings.proposalBytesMax + this.#commandBytes);
+      this.#keeps(where, 'held writes', storeStats.heldBytes, settings.heldBytesMax + groupBytes);
       this.#lookAtReads(where, replica);
       if (replica.isLeader) this.#lookAtFollowers(where, replica, settings);
     }
@@ -98,8 +99,9 @@ export class MemoryLimits {
     this.#keeps(`node ${id}`, 'messages that wait for a connection', queuedBytes, defaultLinkOptions.queueBytesMax);
   }
 
-  #lookAtReads(where: string, { readsWaiting }: HeldReplica): void {
-    for (const [kind, count] of Object.entries(readsWaiting)) {
+  #lookAtReads(where: string, { reads }: HeldReplica): void {
+    for (const kind of ['linearizable', 'bounded'] as const) {
+      const count = reads[kind].waiting;
       if (count === readsMax) this.#onFullReads();
       this.#verdict.require(
         count <= readsMax,

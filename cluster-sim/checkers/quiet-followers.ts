@@ -22,9 +22,8 @@ export interface Sleeper {
   readonly partitionId: number;
   readonly replicaId: number;
   readonly isLeader: boolean;
-  readonly isQuiet: boolean;
-  /** Of its group, as it believes. */
-  readonly leader: number;
+  /** The leader is the one in which this replica believes. */
+  readonly group: { readonly isQuiet: boolean; readonly leadership: { readonly leader: number } };
 }
 
 export interface QuietFollowersParts {
@@ -50,21 +49,22 @@ export class QuietFollowers {
     const before = new Map(this.#sinceMs);
     this.#sinceMs.clear();
     for (const sleeper of sleepers) {
-      if (!sleeper.isQuiet || sleeper.isLeader || this.#hasLeader(sleeper, nodeRuns)) continue;
+      if (!sleeper.group.isQuiet || sleeper.isLeader || this.#hasLeader(sleeper, nodeRuns)) continue;
       const sinceMs = before.get(sleeper) ?? nowMs;
       this.#sinceMs.set(sleeper, sinceMs);
       verdict.require(
         nowMs - sinceMs <= this.#patienceMs,
         'quiet-followers-have-a-leader',
         () =>
-          `replica ${sleeper.replicaId} of partition ${sleeper.partitionId} is quiet; replica ${sleeper.leader} has not led for ` +
+          `replica ${sleeper.replicaId} of partition ${sleeper.partitionId} is quiet; replica ${sleeper.group.leadership.leader} has not led for ` +
           `${nowMs - sinceMs} ms`,
       );
     }
   }
 
   /** The leader that it believes in leads, in the term that it knows. */
-  #hasLeader({ partitionId, replicaId, leader }: Sleeper, nodeRuns: (nodeId: number) => boolean): boolean {
+  #hasLeader({ partitionId, replicaId, group }: Sleeper, nodeRuns: (nodeId: number) => boolean): boolean {
+    const { leader } = group.leadership;
     const { checker } = this.#parts;
     const record = checker.record(partitionId, leader);
     if (record === undefined || !record.isLeader || record.discarded || !nodeRuns(record.nodeId)) return false;

@@ -99,7 +99,7 @@ function depose({ cluster, random }: Race, partition: number, leader: SimulatedN
   const to = others.find((node) => replica?.confState.voters.includes(asReplicaId(node.replicaIdIn(partition))));
   if (replica === undefined || to === undefined) return;
   try {
-    replica.transferLeader(asReplicaId(to.replicaIdIn(partition)));
+    replica.group.transferLeader(asReplicaId(to.replicaIdIn(partition)));
   } catch (error) {
     if (!isLogboomError(error)) throw error;
   }

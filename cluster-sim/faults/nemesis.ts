@@ -449,10 +449,10 @@ export class Nemesis {
     if (target.replicaIdIn(partition) === 0) return;
     const successor = asReplicaId(target.replicaIdIn(partition));
     if (Math.floor(atMs) % 2 === 0) {
-      this.#ask(() => replica.transferLeader(successor));
+      this.#ask(() => replica.group.transferLeader(successor));
     } else {
       this.#cluster.count('leaderships handed over');
-      void replica.handOver(successor, { timeoutMs: 5000 }).then(
+      void replica.group.handOver(successor, { timeoutMs: 5000 }).then(
         () => this.#cluster.count('leaderships handed over in the end'),
         // Refusals are answers; a node that crashes meanwhile answers nothing.
         (error: unknown) => this.#ask(() => rethrow(error)),
@@ -474,7 +474,7 @@ export class Nemesis {
       pick,
     );
     if (change === undefined) return;
-    this.#ask(() => replica.proposeConfChange(change));
+    this.#ask(() => replica.proposals.proposeConfChange(change));
     cluster.count('configuration changes proposed');
     const steps = change.steps.map((step) => `${step.type} ${step.replica}`).join(', ');
     cluster.note(leader?.id ?? 0, `p${partition}: proposes ${change.transition} ${steps || 'leave joint'}`);

@@ -74,7 +74,7 @@ function advance(
   }
   if (steps.length === 0) return isDone;
   try {
-    replica.proposeConfChange({ transition: 'auto', steps, context: new Uint8Array(0) });
+    replica.proposals.proposeConfChange({ transition: 'auto', steps, context: new Uint8Array(0) });
     cluster.note(
       leader?.id ?? 0,
       `p${partitionId}: proposes ${steps.map((step) => `${step.type} ${step.replica}`).join(', ')}`,

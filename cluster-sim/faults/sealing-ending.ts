@@ -82,7 +82,7 @@ export class SealingEnding {
   #tickQuietReplicas(): void {
     for (const { node, partitionId } of this.#parts.members()) {
       const replica = replicaOn(node, partitionId);
-      if (replica?.isQuiet === true) replica.sampleSnapshots();
+      if (replica?.group.isQuiet === true) replica.tickBackground();
     }
   }
 

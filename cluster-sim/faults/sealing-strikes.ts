@@ -137,7 +137,7 @@ export class SealingStrikes {
       return;
     }
     try {
-      replica.transferLeader(this.#random.pick(others));
+      replica.group.transferLeader(this.#random.pick(others));
     } catch (error) {
       if (!isLogboomError(error)) throw error;
     }

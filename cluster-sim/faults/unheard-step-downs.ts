@@ -48,7 +48,7 @@ function quietLeaders({ nodes }: Cluster): { readonly node: SimulatedNode; reado
       .flatMap((node) => (node.manager?.replicas ?? []).map((replica) => ({ node, replica })))
       // Operators change the metadata at any time.
       .filter(({ replica }) => replica.partitionId !== 0)
-      .filter(({ replica }) => replica.isLeader && replica.isQuiet && replica.confState.voters.length > 2)
+      .filter(({ replica }) => replica.isLeader && replica.group.isQuiet && replica.confState.voters.length > 2)
       .filter(({ replica }) => isQuorum(replica.confState, (other) => other !== replica.status.replicaId))
   );
 }
@@ -56,7 +56,7 @@ function quietLeaders({ nodes }: Cluster): { readonly node: SimulatedNode; reado
 /** A change of nothing: an entry, and no more. */
 function writeSomething(replica: Replica): void {
   try {
-    replica.proposeConfChange({ transition: 'auto', steps: [], context: new Uint8Array(0) });
+    replica.proposals.proposeConfChange({ transition: 'auto', steps: [], context: new Uint8Array(0) });
   } catch (error) {
     if (!isLogboomError(error)) throw error;
   }

@@ -2,7 +2,7 @@
 import { remove, replace } from './patches.js';
 import type { ProvenMutant } from './sealing-mutants.js';
 
-const historyGuard = 'src/core/partition/archive/history-guard.ts';
+const historyGuard = 'src/core/partition/repository/history-guard.ts';
 
 export const operatorMutants = {
   'any-repository-will-do': {
@@ -67,7 +67,7 @@ export const operatorMutants = {
     provenBy: 'files-go-with-the-proof-of-a-trim',
     patches: [
       remove(
-        'src/core/partition/archive/eviction-proof.ts',
+        'src/core/partition/repository/eviction-proof.ts',
         '&& voters.unverified(repositoryId, reports).length === 0',
       ),
     ],

@@ -3,7 +3,7 @@ import { remove, replace } from './patches.js';
 import type { ProvenMutant } from './sealing-mutants.js';
 
 const tiers = 'src/core/sealing/tiers.ts';
-const remoteReads = 'src/core/partition/archive/remote-reads.ts';
+const remoteReads = 'src/core/partition/repository/remote-reads.ts';
 /** The server's own assertion would fire first, and these mutants are to prove the simulator's checkers. */
 const withoutAssertion = remove(tiers, 'this.#assertEvictable(segment);');
 

@@ -10,9 +10,9 @@ export function watchQuiet(
   deliver: () => void,
 ): void {
   const replica = manager.findReplica(asPartitionId(partitionId));
-  const wasQuiet = replica?.isQuiet === true;
+  const wasQuiet = replica?.group.isQuiet === true;
   deliver();
-  if (replica === undefined || replica.isQuiet === wasQuiet) return;
+  if (replica === undefined || replica.group.isQuiet === wasQuiet) return;
   cluster.tell(nodeId, partitionId, wasQuiet ? 'is quiet no longer' : 'falls quiet');
   if (wasQuiet) return cluster.count('quiet replicas woken by messages');
   if (!replica.isLeader) return cluster.count('followers fallen quiet');

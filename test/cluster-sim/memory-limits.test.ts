@@ -50,9 +50,9 @@ function broken(bytes: Bytes): string | undefined {
   const leader = {
     partitionId: 1,
     isLeader: true,
-    proposals: { bytes: proposals, items: 1 },
-    readsWaiting: { linearizable: 0, bounded: reads },
-    lastStats: { heldBytes: held, dirtyBytes: dirty },
+    proposals: { pending: { bytes: proposals } },
+    reads: { linearizable: { waiting: 0 }, bounded: { waiting: reads } },
+    processor: { storeStats: { heldBytes: held, dirtyBytes: dirty } },
     raftStatus: { progress: [follower] },
   };
   const node: Held = {

@@ -21,10 +21,11 @@ function group() {
     record: (_partition: number, replica: number) => records.get(replica),
   } as unknown as ClusterChecker;
   const followers = new QuietFollowers({ verdict, checker, plan });
-  const sleeper: Sleeper = { partitionId: 1, replicaId: 2, isLeader: false, isQuiet: true, leader: 1 };
+  const group = { isQuiet: true, leadership: { leader: 1 } };
+  const sleeper: Sleeper = { partitionId: 1, replicaId: 2, isLeader: false, group };
   /** Looks for a while, once a second, and answers what is broken by then. */
-  const looksBroken = (forMs: number, change: Partial<Sleeper> = {}, runs = [1, 2]): string | undefined => {
-    Object.assign(sleeper, change);
+  const looksBroken = (forMs: number, change: Partial<Sleeper['group']> = {}, runs = [1, 2]): string | undefined => {
+    Object.assign(group, change);
     for (const endMs = nowMs + forMs; nowMs < endMs; nowMs += 1000)
       followers.look(nowMs, [sleeper], (nodeId) => runs.includes(nodeId));
     return verdict.violation?.invariant;

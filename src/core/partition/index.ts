@@ -18,9 +18,9 @@ export {
 } from './archive/repository-access.js';
 export { defaultArchivingOptions, type ArchivingOptions } from './common/snapshot-options.js';
 export { beginLogs, restoreReplica, type RestoredLog, type RestoredReplica } from './install/restored-replica.js';
-export { segmentTarget } from './install/segment-target.js';
+export { segmentTarget } from './install/snapshot-import.js';
 export { SegmentFiles, segmentsDirectory } from './segments/segment-files.js';
 export { applyRestOfLog } from './apply/rest-of-log.js';
 export { isMachineCommand } from './common/partition-command.js';
 export { FencedReplicas } from './manager/fenced-replicas.js';
-export { pastState, pastStateFrom } from './replica/replica-history.js';
+export { pastState, pastStateFrom } from './repair/past-state.js';

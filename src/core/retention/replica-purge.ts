@@ -17,7 +17,7 @@ import { firstIndexWhere, type StreamsResult, type StreamsStateMachine } from '.
 
 export type PurgedReplica = Pick<
   Replica<StreamsResult, StreamsStateMachine>,
-  'partitionId' | 'machine' | 'store' | 'segments' | 'stopped' | 'fail' | 'discardImport'
+  'partitionId' | 'machine' | 'store' | 'segments' | 'stopped' | 'fail' | 'snapshotImport'
 >;
 
 export interface ReplicaPurgeParts {
@@ -143,7 +143,7 @@ export class ReplicaPurge {
       await this.#withPermit(() => goal.store.purge((stage) => (this.#waitsFor = stages[stage])));
       goal.isStorePurged = true;
     }
-    if (!(await replica.discardImport())) return 'has a snapshot that it is importing, or has begun to delete';
+    if (!(await replica.snapshotImport.discard())) return 'has a snapshot that it is importing, or has begun to delete';
     const id = this.#straySegment(goal);
     if (id !== undefined) return `still has the file of segment ${id}, which a snapshot or the sealing may be using`;
     await replica.segments.files.dropUnfinished();

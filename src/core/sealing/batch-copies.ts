@@ -23,8 +23,8 @@ export class BatchCopies {
     const lsn = asLsn(batch.lsn);
     const peers = membersOf(replica.confState).filter((id) => id !== replica.replicaId);
     const sources = [
-      () => replica.commandAt(lsn).then((command) => command && replayAppend(command, batch)),
-      ...peers.map((id) => () => replica.recordsOfPeer(id, lsn, this.#signal)),
+      () => replica.repair.commandAt(lsn).then((command) => command && replayAppend(command, batch)),
+      ...peers.map((id) => () => replica.repair.recordsOfPeer(id, lsn, this.#signal)),
       () => this.#inAnySnapshot(lsn),
     ];
     let doubt: LogboomError | undefined;
@@ -62,7 +62,7 @@ export class BatchCopies {
   async #inAnySnapshot(lsn: Lsn): Promise<Uint8Array | undefined> {
     let value = await this.#inSnapshot(lsn);
     for (let belowLsn = Infinity; value === undefined;) {
-      this.#snapshot = await this.#replica.pastState({ lsn, belowLsn, signal: this.#signal });
+      this.#snapshot = await this.#replica.repair.pastState({ lsn, belowLsn, signal: this.#signal });
       if (this.#snapshot === undefined || this.#snapshot.baseLsn < lsn) return undefined;
       belowLsn = this.#snapshot.baseLsn;
       value = await this.#inSnapshot(lsn);

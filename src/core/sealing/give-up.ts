@@ -79,7 +79,7 @@ async function examine(
     sources.set(`replica ${id}`, () => segments.askToCopy(id, encodeSegmentValue(segment), signal));
   const fromRepository = (): Promise<unknown> =>
     segments.fromRepository(segment, signal).catch(async (error: unknown) => {
-      await replica.requireOwnRepository(signal);
+      await replica.repair.requireOwnRepository(signal);
       throw error;
     });
   if (segments.hasRepository || segments.remote.holds(segment)) sources.set(repository, fromRepository);

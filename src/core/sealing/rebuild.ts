@@ -14,10 +14,12 @@ import type { ReplicaSealingParts, SealedReplica } from './types.js';
 
 /** A restore provides these for a replica that does not run. */
 interface RebuildParts extends Pick<ReplicaSealingParts, 'environment' | 'signal'> {
-  readonly replica: Pick<SealedReplica, 'partitionId' | 'machine' | 'pastState' | 'requireOwnRepository'> & {
+  readonly replica: Pick<SealedReplica, 'partitionId' | 'machine'> & {
     readonly reader: StateReader;
     readonly segments: Pick<SealedReplica['segments'], 'codec' | 'files' | 'fromRepository'>;
-    readonly leftHistories: Pick<SealedReplica['leftHistories'], 'valuesOf'>;
+    readonly repair: Pick<SealedReplica['repair'], 'pastState' | 'requireOwnRepository'> & {
+      readonly leftHistories: Pick<SealedReplica['repair']['leftHistories'], 'valuesOf'>;
+    };
   };
 }
 
@@ -53,7 +55,7 @@ export class SegmentRebuilds {
   async #fromOwnHistory(segment: SealedSegment): Promise<Uint8Array | undefined> {
     const { replica, environment, signal } = this.#parts;
     for (let belowLsn = segment.sealLsn; belowLsn > 0;) {
-      const past = await replica.pastState({ lsn: segment.last.lsn, belowLsn, signal });
+      const past = await replica.repair.pastState({ lsn: segment.last.lsn, belowLsn, signal });
       if (past === undefined) break;
       belowLsn = past.baseLsn;
       try {
@@ -79,7 +81,7 @@ export class SegmentRebuilds {
     const { generation, streamId, fromSeq, toSeq, last } = segment;
     if (generation === 0) return undefined;
     const holdersBelow = async (seq: number): Promise<SealedSegment[]> =>
-      (await replica.leftHistories.valuesOf(segmentKey(streamId, seq), last.lsn, signal))
+      (await replica.repair.leftHistories.valuesOf(segmentKey(streamId, seq), last.lsn, signal))
         .map(decodeSegmentValue)
         .filter((old) => old.streamId === streamId && old.fromSeq < seq && old.toSeq >= seq);
     for (const newest of await holdersBelow(toSeq)) {
@@ -103,7 +105,7 @@ export class SegmentRebuilds {
       return await fetchOldBatches(replica, old, signal);
     } catch (error) {
       if (!lacksObject(error)) throw error;
-      await replica.requireOwnRepository(signal);
+      await replica.repair.requireOwnRepository(signal);
       return undefined;
     }
   }

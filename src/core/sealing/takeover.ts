@@ -73,7 +73,11 @@ export class Takeover {
   ): Promise<boolean> {
     const { replica, environment, options } = this.#parts;
     const isGone = (): boolean => replica.machine.segments.byId(lost.id) === undefined;
-    const values = await replica.leftHistories.valuesOf(segmentKey(lost.streamId, lost.toSeq), lost.sealLsn, signal);
+    const values = await replica.repair.leftHistories.valuesOf(
+      segmentKey(lost.streamId, lost.toSeq),
+      lost.sealLsn,
+      signal,
+    );
     const rewritten = values.map(decodeSegmentValue).find((other) => mayHold(other, lost));
     if (rewritten === undefined) return false;
     if (isGone()) return true;

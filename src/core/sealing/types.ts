@@ -50,12 +50,8 @@ export type SealedReplica = Pick<
   | 'propose'
   | 'awaitApplied'
   | 'askToPurge'
-  | 'pastState'
-  | 'commandAt'
-  | 'recordsOfPeer'
-  | 'leftHistories'
+  | 'repair'
   | 'findCorruption'
-  | 'requireOwnRepository'
   | 'watchLeadership'
   | 'fail'
 >;

@@ -57,4 +57,13 @@ export class SingleFlight<Result = void> {
     this.#running = this.#jobs?.track(running) ?? running;
     return this.#running;
   }
+
+  /**
+   * Begins a run that no caller waits for, unless one is in flight. Its failure goes to `onError` before the next run can
+   * begin, unless the owner has stopped.
+   */
+  start(this: SingleFlight, work: () => Promise<void>, onError: (error: unknown) => void): void {
+    const report = (error: unknown): void => (this.#jobs?.signal.aborted === true ? undefined : onError(error));
+    void this.run(() => work().catch(report));
+  }
 }

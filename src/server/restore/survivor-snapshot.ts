@@ -127,14 +127,16 @@ class SegmentFinder {
             return bytes;
           },
         },
-        async pastState(request) {
-          if (log === undefined) return undefined;
-          if (before.appliedLsn < request.belowLsn)
-            return pastStateFrom(before, await machine.logicalView(before), log, request);
-          return pastState(log, () => archives[0], request);
+        repair: {
+          async pastState(request) {
+            if (log === undefined) return undefined;
+            if (before.appliedLsn < request.belowLsn)
+              return pastStateFrom(before, await machine.logicalView(before), log, request);
+            return pastState(log, () => archives[0], request);
+          },
+          leftHistories: { valuesOf: () => Promise.resolve([]) },
+          requireOwnRepository: () => Promise.resolve(),
         },
-        leftHistories: { valuesOf: () => Promise.resolve([]) },
-        requireOwnRepository: () => Promise.resolve(),
       },
     });
   }

@@ -1,7 +1,7 @@
 /** Snapshots whose manifests have pages. A page has four segments here. */
 import { createHash } from 'node:crypto';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { ArchivedNames } from '../../../src/core/partition/archive/archived-names.js';
+import { ArchivedNames } from '../../../src/core/partition/repository/archived-names.js';
 import { descriptorChunksOf } from '../../../src/core/snapshot/format/manifest.js';
 import {
   CollectionMemory,

@@ -38,7 +38,7 @@ const leading: readonly DeadlyStep[] = [
     'core/partition/archive/trim-proposer.js',
     'await this.#parts.committed.propose({ ...relied,',
   ),
-  step('the log is to be trimmed', 'core/partition/archive/log-trimming.js', 'log.setTrimPoint(trimPoint,'),
+  step('the log is to be trimmed', 'core/partition/replica/replica.js', 'log.setTrimPoint(trimPoint,'),
 ];
 
 /** Of a leader, too. */
@@ -63,15 +63,15 @@ const collecting: readonly DeadlyStep[] = [
 /** Of a replica that fetches, each on the way on which the one before has died. */
 const fetching: readonly DeadlyStep[] = [
   step('a snapshot is found', 'core/partition/install/bootstrap.js', 'await restore(archive, manifest, {'),
-  step('a segment is fetched', 'core/partition/install/segment-target.js', 'await files.store(segment,'),
+  step('a segment is fetched', 'core/partition/install/snapshot-import.js', 'await files.store(segment,'),
   step('a segment is on the disk', 'core/snapshot/restore/restorer.js', 'this.#advance(item.fileBytes);'),
   step('a chunk is fetched', 'core/snapshot/read/archived-objects.js', 'return this.#getNamed(this.objectOf(chunk),'),
   step(
     'the store is built',
-    'core/partition/replica/snapshot-import.js',
+    'core/partition/install/snapshot-import.js',
     'await prepareInstallation(environment.disk,',
   ),
-  step('the import is decided', 'core/partition/replica/snapshot-import.js', 'await markReady(environment.disk,'),
+  step('the import is decided', 'core/partition/install/snapshot-import.js', 'await markReady(environment.disk,'),
   step(
     'it is renamed',
     'core/partition/install/installation.js',

@@ -2,13 +2,13 @@ import { describe, expect, test } from 'vitest';
 import { BackgroundJobs, SingleFlight } from '../../../src/lib/async/background-jobs.js';
 
 function deferred() {
-  const ends = {};
-  const promise = new Promise((resolve, reject) => Object.assign(ends, { resolve, reject }));
+  const ends = { resolve: () => {}, reject: (_error: Error) => {} };
+  const promise = new Promise<void>((resolve, reject) => Object.assign(ends, { resolve, reject }));
   return { promise, ...ends };
 }
 
 /** Whether the promise has settled once all microtasks have run. */
-const hasSettled = (promise) =>
+const hasSettled = (promise: Promise<void>) =>
   Promise.race([promise.then(() => true), new Promise((resolve) => setImmediate(resolve, false))]);
 
 describe('BackgroundJobs', () => {
@@ -55,6 +55,23 @@ describe('SingleFlight', () => {
     for (const run of runs) await expect(run).rejects.toThrow('no disk');
     expect(flight.running).toBeUndefined();
     expect(await flight.run(async () => 'second')).toBe('second');
+  });
+
+  test('start reports a failure before the next run can begin, and not after the owner has stopped', async () => {
+    const jobs = new BackgroundJobs();
+    const flight = new SingleFlight(jobs);
+    const reported: unknown[] = [];
+    const failWith = (text: string) =>
+      flight.start(
+        () => Promise.reject(new Error(text)),
+        (error) => reported.push([String(error), flight.isRunning]),
+      );
+    failWith('no disk');
+    failWith('not begun');
+    await jobs.settled();
+    failWith('aborted');
+    await jobs.stop();
+    expect(reported).toEqual([['Error: no disk', true]]);
   });
 
   test('its owner waits for the run', async () => {

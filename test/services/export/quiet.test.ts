@@ -25,7 +25,7 @@ test('partitions quiesce without exports, and with one that has nothing to do', 
         let quietMs = 0;
         for (let waitedMs = 0; quietMs < 12_000 && waitedMs < 120_000; waitedMs += 100) {
           const replicas = cluster.nodes.flatMap(({ manager }) => manager?.replicas ?? []);
-          quietMs = replicas.filter(({ isQuiet }) => isQuiet).length === 12 ? quietMs + 100 : 0;
+          quietMs = replicas.filter(({ group }) => group.isQuiet).length === 12 ? quietMs + 100 : 0;
           await world.sleep(100);
         }
         expect(quietMs).toBe(12_000);

@@ -1,7 +1,7 @@
 /** Lets a test say when the nodes of its process seal. They need `tinySegmentFlags`, and seal nothing in between. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { setTimeout as pause } from 'node:timers/promises';
-import { RemoteReads } from '../../../src/core/partition/archive/remote-reads.js';
+import { RemoteReads } from '../../../src/core/partition/repository/remote-reads.js';
 import { SegmentFiles } from '../../../src/core/partition/segments/segment-files.js';
 import { RetentionSchedule } from '../../../src/core/retention/retention-schedule.js';
 import type { RetentionTask } from '../../../src/core/retention/retention-task.js';

@@ -14,48 +14,20 @@
 import { linkAbort } from '../../../lib/async/abort.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import type { Lsn, PartitionId, Term } from '../../../lib/base/ids.js';
-import type { LogicalView, SealedSummary, StateScan } from '../../../lib/base/state-machine.js';
-import type { ConfState } from '../../raft/types.js';
-import type { SnapshotFacts, WriteSnapshotParts } from '../../snapshot/index.js';
-import type { StateSnapshot } from '../../state-store/common/types.js';
+import type { PartitionId } from '../../../lib/base/ids.js';
+import type { SealedSummary } from '../../../lib/base/state-machine.js';
 import type { ArchiveState } from '../common/archive-state.js';
-import type { ArchivingMetrics } from '../common/archiving-metrics.js';
 import { isFencing } from '../common/state-errors.js';
 import { trimHolds, type TrimHold } from '../common/trim-holds.js';
 import type { SnapshotInProgress } from '../common/types.js';
-import type { ReplicaSegments } from '../segments/replica-segments.js';
-import type { ArchivingContext } from './archiving-context.js';
+import type { ArchivingContext, RepositoryGuards } from './archiving-context.js';
 import type { GarbageCollection } from './garbage-collection.js';
-import type { HistoryGuard } from './history-guard.js';
 import type { SnapshotSchedule } from './snapshot-schedule.js';
-import type { SnapshotThrottle } from './snapshot-throttle.js';
-
-/** A view of the state at exactly one LSN. The receiver must close `state`. */
-export interface PinnedCheckpoint {
-  readonly state: StateSnapshot;
-  readonly lsn: Lsn;
-  readonly term: Term;
-  readonly confState: ConfState;
-}
 
 export interface ArchiverParts extends ArchivingContext {
+  readonly guards: RepositoryGuards;
   readonly schedule: SnapshotSchedule;
-  readonly collection: Pick<GarbageCollection, 'tick' | 'ended'>;
-  readonly throttle: SnapshotThrottle;
-  readonly history: Pick<HistoryGuard, 'claim'>;
-  readonly loadFromBeforeFork: NonNullable<WriteSnapshotParts['loadFromBeforeFork']>;
-  readonly onAbsent: NonNullable<WriteSnapshotParts['onAbsent']>;
-  readonly facts: Pick<SnapshotFacts, 'nodeId' | 'softwareVersion'>;
-  readonly metrics: ArchivingMetrics;
-  readonly segments: Pick<ReplicaSegments, 'files' | 'load'>;
-  /**
-   * @param onApplied is called while the published state is that of the checkpoint
-   * @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, ...
-   */
-  readonly checkpoint: (onApplied: () => void) => Promise<PinnedCheckpoint>;
-  readonly sealedSummary: (sinceLsn: Lsn) => SealedSummary | undefined;
-  readonly logicalView: (state: StateScan) => Promise<LogicalView>;
+  readonly collection: Pick<GarbageCollection, 'tick' | 'job'>;
 }
 
 export class Archiver {
@@ -112,9 +84,9 @@ export class Archiver {
     if (!this.#parts.replica.isLeader) this.#job?.abort.abort(notLeading());
   }
 
-  /** Settles when nothing is in progress any more, after the signal has aborted. */
-  async ended(): Promise<void> {
-    await this.#job?.done;
+  /** Resolves when the snapshot in progress has succeeded or failed. */
+  async settled(): Promise<void> {
+    await this.#job?.done.catch(() => {});
   }
 
   /**
@@ -162,12 +134,13 @@ export class Archiver {
     const either = new AbortController();
     linkAbort(either, abort.signal);
     const unlink = linkAbort(either, this.#parts.signal);
-    const done = this.#run(either.signal, this.#waitingForLive > 0).finally(() => {
+    const running = this.#run(either.signal, this.#waitingForLive > 0).finally(() => {
       unlink();
       this.#job = undefined;
       this.#inProgress = undefined;
       this.#hasAskedForCheckpoint = false;
     });
+    const done = this.#parts.jobs.track(running);
     this.#job = { done, abort };
     return done;
   }
@@ -213,20 +186,21 @@ export class Archiver {
   }
 
   async #archiveState(signal: AbortSignal, isOnlyLive: boolean): Promise<ArchiveState> {
-    const { replica, repository, facts, options, environment, metrics, throttle, committed } = this.#parts;
+    const { replica, repository, options, environment, metrics, throttle, committed } = this.#parts;
+    const { nodeId, softwareVersion, machine, segments, commands, guards } = this.#parts;
     if (repository === undefined) throw noRepository(this.#parts.partitionId);
     let archive = repository.archive(this.#parts.partitionId);
     // A partition's snapshot does not overlap its garbage collection. Wait before taking a slot, so that no other
     // partition waits too.
-    await this.#parts.collection.ended();
+    await this.#parts.collection.job.running;
     const release = await repository.takeSlot(signal);
-    const unpin = this.#parts.segments.files.pin(replica.raftStatus.applied);
+    const unpin = segments.files.pin(replica.raftStatus.applied);
     try {
       await archive.requireSameRepository({ signal });
       this.#hasAskedForCheckpoint = true;
       let sealed: SealedSummary | undefined;
-      const checkpoint = await this.#parts.checkpoint(() => {
-        if (repository.pin?.mayClaim === true) sealed = this.#parts.sealedSummary(committed.state.archivedLsn);
+      const checkpoint = await commands.checkpoint(() => {
+        if (repository.pin?.mayClaim === true) sealed = machine.sealedSummary?.(committed.state.archivedLsn);
       });
       const { state, lsn, term, confState } = checkpoint;
       this.#inProgress = { lsn, progress: undefined };
@@ -235,15 +209,23 @@ export class Archiver {
       try {
         // A node that has just started may have learned only now which repository and prefix are the cluster's.
         archive = repository.archive(this.#parts.partitionId);
-        await this.#parts.history.claim(archive, signal);
+        await guards.history.claim(archive, signal);
         const written = await archive.write({
           state,
-          view: await this.#parts.logicalView(state),
-          facts: { lsn, term, confState, stateHash: state.stateHash, replicaId: replica.replicaId, ...facts },
-          loadSegment: (segment, loading) => this.#parts.segments.load(segment, loading),
-          hasFile: (segment) => this.#parts.segments.files.takesSpace(segment),
-          loadFromBeforeFork: this.#parts.loadFromBeforeFork,
-          onAbsent: this.#parts.onAbsent,
+          view: await machine.logicalView(state),
+          facts: {
+            lsn,
+            term,
+            confState,
+            stateHash: state.stateHash,
+            replicaId: replica.replicaId,
+            nodeId,
+            softwareVersion,
+          },
+          loadSegment: (segment, loading) => segments.load(segment, loading),
+          hasFile: (segment) => segments.files.takesSpace(segment),
+          loadFromBeforeFork: (segment, loading) => guards.archivedSegments.loadFromBeforeFork(segment, loading),
+          onAbsent: (ids) => guards.archivedSegments.noteAbsent(ids),
           remoteLsn: committed.remoteLsn,
           isFirst: committed.state.archivedLsn === 0,
           signal,

@@ -21,10 +21,7 @@ export class CheckpointResponder {
 
   constructor(parts: CheckpointResponderParts) {
     this.#parts = parts;
-    const { partitionId, repository, environment, signal, replica } = parts;
-    this.#probe = new RepositoryProbe(partitionId, repository, environment.clock, signal, (error) =>
-      replica.fail(error),
-    );
+    this.#probe = new RepositoryProbe(parts);
   }
 
   onMessage(from: ReplicaId, payload: Uint8Array): void {
@@ -46,11 +43,6 @@ export class CheckpointResponder {
     }
   }
 
-  /** Resolves when nothing is in progress any more, after the signal has aborted. */
-  ended(): Promise<void> {
-    return this.#probe.ended();
-  }
-
   /** Reports this replica's state hash at a checkpoint, and the repository that it can read. */
   #respond(to: ReplicaId, request: CheckpointRequest): void {
     const { replica } = this.#parts;
@@ -66,7 +58,7 @@ export class CheckpointResponder {
       lsn: request.lsn,
       hashBefore,
       appliedLsn: replica.raftStatus.applied,
-      persistedLsn: replica.persistedLsn,
+      persistedLsn: replica.lsns.persisted,
       repositoryId: request.type === 'compare' ? '' : this.#reportOn(to, request),
     });
   }

@@ -10,17 +10,16 @@ import {
   restoredKey,
   type ArchiveState,
 } from '../common/archive-state.js';
+import type { PartitionCommands } from '../consensus/partition-commands.js';
 import type { RepositoryAccess } from './repository-access.js';
 
 export interface CommittedArchiveParts {
   readonly partitionId: PartitionId;
-  /** Resolves when the entry is applied. @throws LogboomError */
-  readonly propose: (archive: ArchiveState) => Promise<void>;
+  readonly commands: Pick<PartitionCommands, 'propose'>;
   readonly signal: AbortSignal;
 }
 
 export class CommittedArchive {
-  readonly propose: CommittedArchiveParts['propose'];
   /** This callback receives each archived snapshot that this replica has read back. */
   onRead: ((name: string, manifest: Manifest) => void) | undefined;
   readonly #parts: CommittedArchiveParts;
@@ -32,7 +31,6 @@ export class CommittedArchive {
 
   constructor(parts: CommittedArchiveParts, reader: StateReader) {
     this.#parts = parts;
-    this.propose = parts.propose;
     this.#state = decodeArchive(reader.getIndex(archiveKey));
     this.#restoredLsn = decodeRestoredLsn(reader.getIndex(restoredKey));
   }
@@ -53,6 +51,11 @@ export class CommittedArchive {
   /** Whether `verify` has found the newest archived snapshot missing or damaged. */
   get isLost(): boolean {
     return this.#lostLsn === this.#state.archivedLsn;
+  }
+
+  /** Resolves when the entry is applied, which leads to `update` on every replica. @throws LogboomError */
+  propose(state: ArchiveState): Promise<void> {
+    return this.#parts.commands.propose({ type: 'archive', ...state });
   }
 
   /** Calls back whenever the archived LSN has risen. */

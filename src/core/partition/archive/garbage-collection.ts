@@ -4,21 +4,21 @@
  * replica scans the repository, and only the leader deletes. While a snapshot is in progress or queued, the leader only
  * scans. It must keep scanning, because a snapshot can last so long that earlier observations would expire.
  */
+import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { CollectionMemory, type ManifestEntry } from '../../snapshot/index.js';
-import type { ArchivingContext } from './archiving-context.js';
+import type { ArchivingContext, RepositoryGuards } from './archiving-context.js';
 import type { BootstrapHolds } from './bootstrap-holds.js';
-import type { HistoryGuard } from './history-guard.js';
 import type { RepositoryAccess } from './repository-access.js';
 
 export interface GarbageCollectionParts extends ArchivingContext {
   readonly bootstrapHolds: Pick<BootstrapHolds, 'isAnyFetching'>;
-  readonly history: Pick<HistoryGuard, 'verify'>;
-  /** Requests a repair of the object that the manifest references for this segment. */
-  readonly onDamagedSegment: (id: number) => void;
+  readonly guards: RepositoryGuards;
 }
 
 export class GarbageCollection {
+  /** A run never fails. */
+  readonly job: SingleFlight;
   readonly #parts: GarbageCollectionParts;
   #memory = new CollectionMemory();
   #observedPlace = '';
@@ -30,11 +30,11 @@ export class GarbageCollection {
   #nextMs: number;
   /** When the next scan is due while a snapshot is in progress. */
   #nextScanMs: number;
-  #inProgress: Promise<void> | undefined;
   #keepsDeletedHistory = false;
 
   constructor(parts: GarbageCollectionParts) {
     this.#parts = parts;
+    this.job = new SingleFlight(parts.jobs);
     const { environment, options, jitter } = parts;
     this.#scanEveryMs = Math.max(options.collectEveryMs, (jitter * options.graceMs) / 4);
     this.#nextMs = environment.clock.monotonicMs() + this.#scanEveryMs;
@@ -51,20 +51,17 @@ export class GarbageCollection {
     const { environment, options, replica, signal } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
     const dueMs = isSnapshotInProgress ? this.#nextScanMs : this.#nextMs;
-    if (nowMs < dueMs || this.#inProgress !== undefined || repository.problem !== '') return;
+    if (nowMs < dueMs || this.job.isRunning || repository.problem !== '') return;
     this.#nextScanMs = nowMs + this.#scanEveryMs;
     // A scan during a snapshot does not postpone the collection that is due after the snapshot.
     if (!isSnapshotInProgress) this.#nextMs = replica.isLeader ? nowMs + options.collectEveryMs : this.#nextScanMs;
-    this.#inProgress = this.#collect(repository, isSnapshotInProgress || !replica.isLeader)
-      .catch((error: unknown) => {
+    const collect = (): Promise<void> =>
+      this.#collect(repository, isSnapshotInProgress || !replica.isLeader).catch((error: unknown) => {
         if (signal.aborted) return;
         this.#bringForward();
         environment.logger.warn('snapshot garbage collection failed', { error: String(error) });
-      })
-      .finally(() => {
-        this.#inProgress = undefined;
-        this.#forgetNames();
       });
+    void this.job.run(collect).then(() => this.#forgetNames());
   }
 
   onLeadership(): void {
@@ -72,16 +69,11 @@ export class GarbageCollection {
     else this.#forgetNames();
   }
 
-  /** Resolves when no collection is in progress. */
-  async ended(): Promise<void> {
-    await this.#inProgress;
-  }
-
   async #collect(repository: RepositoryAccess, isScanOnly: boolean): Promise<void> {
-    const { partitionId, environment, options, committed, signal } = this.#parts;
+    const { partitionId, environment, options, committed, guards, signal } = this.#parts;
     const archive = repository.archive(partitionId);
     if (!isScanOnly) {
-      await this.#parts.history.verify(archive, signal);
+      await guards.history.verify(archive, signal);
       await this.#verifyArchived(repository);
     }
     // What was seen unused in another repository or prefix says nothing about this one.
@@ -92,7 +84,7 @@ export class GarbageCollection {
     const isPinned = (manifest: ManifestEntry): boolean => this.#isPinned(manifest);
     const rule = { keep, keepHourly, recoverableMs, graceMs, isPinned, archived: committed.state.manifest };
     const report = await archive.collect(this.#memory, { ...rule, isScanOnly, signal });
-    for (const id of report.damagedSegments) this.#parts.onDamagedSegment(id);
+    for (const id of report.damagedSegments) guards.archivedSegments.suspect(id);
     this.#keepsDeletedHistory = report.keepsDeletedHistory;
     environment.logger.debug('snapshot garbage collection finished', { ...report });
   }
@@ -127,6 +119,6 @@ export class GarbageCollection {
 
   /** Drops the cache of chunk names on non-leaders: it can be very large, and only a leader needs it again soon. */
   #forgetNames(): void {
-    if (this.#inProgress === undefined && !this.#parts.replica.isLeader) this.#memory.named.clear();
+    if (!this.job.isRunning && !this.#parts.replica.isLeader) this.#memory.named.clear();
   }
 }

@@ -2,6 +2,7 @@
  * A node's access to the snapshot repository. It connects when it can, and periodically rechecks the id. A repository
  * that is not the cluster's is only read (safety rule "A cluster knows its repository").
  */
+import { BackgroundJobs, SingleFlight } from '../../../lib/async/background-jobs.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
@@ -115,7 +116,8 @@ export class RepositoryConnection implements RepositoryAccess {
   firstCheck: Promise<unknown> = Promise.resolve();
   readonly #environment: Environment;
   readonly #options: RepositoryConnectionOptions;
-  readonly #stopping = new AbortController();
+  readonly #jobs = new BackgroundJobs();
+  readonly #checking = new SingleFlight<boolean>(this.#jobs);
   readonly #slots: Semaphore;
   #repository: SnapshotRepository | undefined;
   /** One archive per partition is kept, because it remembers the chunks that this process has uploaded. */
@@ -127,8 +129,6 @@ export class RepositoryConnection implements RepositoryAccess {
   #loggedMismatch = '';
   #reachedMs = 0;
   #lastRead = { problem: '', atMs: 0 };
-  #checking: Promise<boolean> | undefined;
-  #loop: Promise<void> | undefined;
 
   constructor(environment: Environment, options: RepositoryConnectionOptions) {
     this.#environment = environment;
@@ -137,7 +137,7 @@ export class RepositoryConnection implements RepositoryAccess {
   }
 
   run(): void {
-    this.#loop = this.#keepChecking();
+    void this.#jobs.track(this.#keepChecking());
   }
 
   get isConnecting(): boolean {
@@ -258,16 +258,14 @@ export class RepositoryConnection implements RepositoryAccess {
     return this.#slots.acquire(1, signal);
   }
 
-  async stop(): Promise<void> {
-    this.#stopping.abort(new LogboomError('SHUTTING_DOWN', 'the node is stopping'));
-    await this.#loop;
-    await this.#checking;
+  stop(): Promise<void> {
+    return this.#jobs.stop(new LogboomError('SHUTTING_DOWN', 'the node is stopping'));
   }
 
   async #keepChecking(): Promise<void> {
     const { clock } = this.#environment;
     const { retryMsMin, retryMsMax } = this.#options;
-    const { signal } = this.#stopping;
+    const { signal } = this.#jobs;
     let failures = 0;
     while (!signal.aborted) {
       const check = this.check();
@@ -282,7 +280,7 @@ export class RepositoryConnection implements RepositoryAccess {
   async #awaitNextCheck(): Promise<void> {
     const { clock } = this.#environment;
     const { checkEveryMs, retryMsMin } = this.#options;
-    const { signal } = this.#stopping;
+    const { signal } = this.#jobs;
     const dueMs = clock.monotonicMs() + checkEveryMs;
     // The first check usually ends before the node has its metadata, without which no mismatch shows.
     while (this.pin?.isKnown === false && clock.monotonicMs() < dueMs && !signal.aborted)
@@ -291,13 +289,12 @@ export class RepositoryConnection implements RepositoryAccess {
   }
 
   check(): Promise<boolean> {
-    this.#checking ??= this.#check().finally(() => (this.#checking = undefined));
-    return this.#checking;
+    return this.#checking.run(() => this.#check());
   }
 
   async #check(): Promise<boolean> {
     const { logger } = this.#environment;
-    const { signal } = this.#stopping;
+    const { signal } = this.#jobs;
     try {
       const repository = await this.#options.open(signal);
       const before = this.#repository;

@@ -3,10 +3,11 @@
  * result is the id of the repository in which the snapshot was found. The id alone is not enough, because a copy of the
  * repository at another location has the same id.
  */
+import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
-import type { Lsn, PartitionId } from '../../../lib/base/ids.js';
-import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { Lsn } from '../../../lib/base/ids.js';
+import type { ArchivingContext } from './archiving-context.js';
 import type { RepositoryAccess } from './repository-access.js';
 
 /** An older result is checked again: a leader may ask long after archiving the snapshot, when its trim becomes due. */
@@ -32,28 +33,14 @@ interface ProbeResult {
 }
 
 export class RepositoryProbe {
-  readonly #partitionId: PartitionId;
-  readonly #repository: RepositoryAccess | undefined;
-  readonly #clock: Clock;
-  readonly #signal: AbortSignal;
-  readonly #onBug: (error: unknown) => void;
+  readonly #parts: ArchivingContext;
+  readonly #probing: SingleFlight<boolean>;
   #seen: ProbeResult | undefined;
   #missed: { readonly lsn: Lsn; readonly count: number; readonly untilMs: number } | undefined;
-  #probing: Promise<void> | undefined;
 
-  /** @param onBug called with unexpected errors, that is, those not caused by the repository */
-  constructor(
-    partitionId: PartitionId,
-    repository: RepositoryAccess | undefined,
-    clock: Clock,
-    signal: AbortSignal,
-    onBug: (error: unknown) => void,
-  ) {
-    this.#partitionId = partitionId;
-    this.#repository = repository;
-    this.#clock = clock;
-    this.#signal = signal;
-    this.#onBug = onBug;
+  constructor(parts: ArchivingContext) {
+    this.#parts = parts;
+    this.#probing = new SingleFlight(parts.jobs);
   }
 
   /**
@@ -64,29 +51,24 @@ export class RepositoryProbe {
    * follow each other quickly, the leader's next request would already be about a newer one
    */
   reportOn(lsn: Lsn, use: SnapshotUse, onSeen: () => void): string {
-    const repositoryId = this.#repository?.verifiedId ?? '';
-    if (this.#repository === undefined || repositoryId === '' || this.#signal.aborted) return '';
+    const { repository, environment, replica, signal } = this.#parts;
+    const repositoryId = repository?.verifiedId ?? '';
+    if (repository === undefined || repositoryId === '' || signal.aborted) return '';
     const seen = this.#seenOf(repositoryId, lsn);
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = environment.clock.monotonicMs();
     if (seen !== undefined && nowMs - seen.atMs < seenMsMax) return repositoryId;
-    if (this.#missed?.lsn === lsn && nowMs < this.#missed.untilMs) return '';
-    this.#probing ??= this.#probe(this.#repository, lsn, use)
-      .finally(() => (this.#probing = undefined))
+    if (this.#probing.isRunning || (this.#missed?.lsn === lsn && nowMs < this.#missed.untilMs)) return '';
+    this.#probing
+      .run(() => this.#probe(repository, lsn, use))
       .then((isThere) => {
-        if (isThere && !this.#signal.aborted) onSeen();
+        if (isThere && !signal.aborted) onSeen();
       })
-      .catch(this.#onBug);
+      .catch((error: unknown) => replica.fail(error));
     return '';
   }
 
   #seenOf(repositoryId: string, lsn: Lsn): ProbeResult | undefined {
     return this.#seen?.repositoryId === repositoryId && this.#seen.lsn === lsn ? this.#seen : undefined;
-  }
-
-  /** Resolves when no check is in progress any more, after the signal has aborted. */
-  async ended(): Promise<void> {
-    await this.#probing;
-    this.#repository?.noteArchived(this.#partitionId, true);
   }
 
   async #probe(repository: RepositoryAccess, lsn: Lsn, use: SnapshotUse): Promise<boolean> {
@@ -95,31 +77,32 @@ export class RepositoryProbe {
     // A snapshot that is not archived yet gets no backoff, because it may appear at any moment.
     const isMissed = !isThere && use !== 'none';
     this.#missed = isMissed
-      ? { lsn, count, untilMs: this.#clock.monotonicMs() + backoffMs(retryLimits, count) }
+      ? { lsn, count, untilMs: this.#parts.environment.clock.monotonicMs() + backoffMs(retryLimits, count) }
       : undefined;
     return isThere;
   }
 
   async #find(repository: RepositoryAccess, lsn: Lsn, use: SnapshotUse): Promise<boolean> {
+    const { partitionId, environment, replica, signal } = this.#parts;
     const repositoryId = repository.verifiedId;
-    const options = { signal: this.#signal };
+    const options = { signal };
     try {
-      const atMs = this.#clock.monotonicMs();
-      const archive = repository.archive(this.#partitionId);
+      const atMs = environment.clock.monotonicMs();
+      const archive = repository.archive(partitionId);
       const wholeAtMs = this.#seenOf(repositoryId, lsn)?.wholeAtMs ?? Number.NEGATIVE_INFINITY;
       const isBrief = use === 'trimmed' && atMs - wholeAtMs < wholeMsMax;
       const isThere = await (isBrief ? archive.hasManifestOf(lsn, options) : archive.hasSnapshotOf(lsn, options));
       // The result is dated at the end of the check, which can take minutes on a large repository, so that it does not
       // expire at once.
-      const seenAtMs = this.#clock.monotonicMs();
+      const seenAtMs = environment.clock.monotonicMs();
       this.#seen = isThere
         ? { repositoryId, lsn, atMs: seenAtMs, wholeAtMs: isBrief ? wholeAtMs : seenAtMs }
         : undefined;
-      if (isThere || use !== 'none') repository.noteArchived(this.#partitionId, isThere);
+      if (isThere || use !== 'none') repository.noteArchived(partitionId, isThere);
       return isThere;
     } catch (error) {
       // An unreachable repository counts as "not found". The node has already logged the problem.
-      if (!this.#signal.aborted && !isLogboomError(error)) this.#onBug(error);
+      if (!signal.aborted && !isLogboomError(error)) replica.fail(error);
       return false;
     }
   }

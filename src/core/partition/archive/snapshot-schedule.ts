@@ -45,12 +45,12 @@ export class SnapshotSchedule {
 
   constructor(parts: SnapshotScheduleParts) {
     this.#parts = parts;
-    const { environment, committed, replica } = parts;
-    this.#isRestarted = replica.persistedLsn > 0;
+    const { environment, committed, replica, processor } = parts;
+    this.#isRestarted = replica.lsns.persisted > 0;
     this.#lastArchivedMs = environment.clock.monotonicMs();
     committed.watch((archivedLsn) => {
       this.#lastArchivedMs = environment.clock.monotonicMs();
-      this.#archivedBytes = this.#bytesAt.get(archivedLsn) ?? replica.appliedBytes;
+      this.#archivedBytes = this.#bytesAt.get(archivedLsn) ?? processor.appliedBytes;
       if (this.#begunMs !== undefined && replica.isLeader) this.#tookMs = this.#lastArchivedMs - this.#begunMs;
       this.#begunMs = undefined;
     });
@@ -58,7 +58,7 @@ export class SnapshotSchedule {
 
   /** Bytes that were applied since the newest snapshot, as far as this process knows. */
   get unarchivedBytes(): number {
-    return this.#parts.replica.appliedBytes - this.#archivedBytes;
+    return this.#parts.processor.appliedBytes - this.#archivedBytes;
   }
 
   /**
@@ -74,16 +74,16 @@ export class SnapshotSchedule {
    * segments.
    */
   request(): void {
-    const { replica, options } = this.#parts;
+    const { replica, log, options } = this.#parts;
     const { archivedLsn } = this.#parts.committed.state;
     // No new snapshot is needed if an archived one still waits for its trim, or covers everything applied.
-    const isAllArchived = archivedLsn > replica.trimPoint || archivedLsn >= replica.raftStatus.applied;
+    const isAllArchived = archivedLsn > log.trimPoint || archivedLsn >= replica.raftStatus.applied;
     if (replica.isLeader && options.automatic && !isAllArchived) this.#isWanted = true;
   }
 
   /** A checkpoint was applied. */
   onCheckpoint(lsn: Lsn): void {
-    this.#bytesAt.set(lsn, this.#parts.replica.appliedBytes);
+    this.#bytesAt.set(lsn, this.#parts.processor.appliedBytes);
     if (this.#bytesAt.size > 16) this.#bytesAt.delete([...this.#bytesAt.keys()][0] as Lsn);
   }
 
@@ -111,11 +111,11 @@ export class SnapshotSchedule {
   }
 
   get isDue(): boolean {
-    const { replica, options, committed, trims, jitter } = this.#parts;
+    const { log, options, committed, trims, jitter } = this.#parts;
     // Replace a lost snapshot even if the partition is idle: a replica that needs it could not be recovered.
     if (committed.isLost) return true;
     // A restored group's log begins after its initial state, and the repository has no snapshot of this group yet.
-    if (trims && committed.state.archivedLsn === 0 && replica.trimPoint > 0) return true;
+    if (trims && committed.state.archivedLsn === 0 && log.trimPoint > 0) return true;
     return this.#isWanted || this.unarchivedBytes >= options.logBytes * jitter || this.#isAged || this.#displaces;
   }
 

@@ -3,6 +3,7 @@
  * voter's node has reported, directly or in the metadata, that it can read this repository. The leader also reads the
  * snapshot back once more before it proposes.
  */
+import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import { asLsn, type Lsn, type ReplicaId } from '../../../lib/base/ids.js';
 import { holdsText, trimHolds, type TrimHold } from '../common/trim-holds.js';
 import type { Archiver } from './archiver.js';
@@ -11,20 +12,20 @@ import type { BootstrapHolds } from './bootstrap-holds.js';
 import type { RepositoryAccess } from './repository-access.js';
 import type { SpacePressure } from './space-pressure.js';
 import { proposeTrim, withArchived, type ArchivedAt, type TrimProposal } from './trim.js';
-import { silenceMs, type ReportFilter, type VoterAccess } from './voter-access.js';
+import { silenceMs, VoterAccess, type ReportFilter } from './voter-access.js';
 
 export interface TrimProposerParts extends ArchivingContext {
   readonly archiver: Pick<Archiver, 'holds'>;
   readonly bootstrapHolds: BootstrapHolds;
   readonly pressure: Pick<SpacePressure, 'isOn' | 'neededLsn'>;
-  readonly voters: VoterAccess;
 }
 
 export class TrimProposer {
   readonly #parts: TrimProposerParts;
+  readonly #voters: VoterAccess;
+  readonly #trimming: SingleFlight;
   /** LSNs that were archived while this process ran, and when; ascending. */
   #archived: readonly ArchivedAt[] = [];
-  #trimming: Promise<void> | undefined;
   #trimHeld: readonly TrimHold[] = [];
   #nextVerifyMs = 0;
   /** When leadership has last changed. */
@@ -32,6 +33,8 @@ export class TrimProposer {
 
   constructor(parts: TrimProposerParts) {
     this.#parts = parts;
+    this.#voters = new VoterAccess(parts);
+    this.#trimming = new SingleFlight(parts.jobs);
     const { environment, committed, options } = parts;
     const { archivedLsn } = committed.state;
     this.#leadershipMs = environment.clock.monotonicMs();
@@ -59,20 +62,13 @@ export class TrimProposer {
     const { replica, repository, trims } = this.#parts;
     if (!replica.isLeader || repository === undefined) {
       this.#trimHeld = [];
-    } else if (trims && this.#trimming === undefined) {
-      this.#trimming = this.#trim(repository)
-        .catch((error: unknown) => replica.fail(error))
-        .finally(() => (this.#trimming = undefined));
+    } else if (trims && !this.#trimming.isRunning) {
+      this.#trimming.run(() => this.#trim(repository)).catch((error: unknown) => replica.fail(error));
     }
   }
 
   onLeadership(): void {
     this.#leadershipMs = this.#parts.environment.clock.monotonicMs();
-  }
-
-  /** Settles when nothing is in progress any more, after the signal has aborted. */
-  async ended(): Promise<void> {
-    await this.#trimming;
   }
 
   /** Trims as far as allowed now; `dryRun` only computes how far. Returns the group's trim point and the holds. */
@@ -83,8 +79,7 @@ export class TrimProposer {
       const { trimPoint, holds } = this.#decideTrim(repository);
       return { trimPoint, holds: this.#holdsWith(holds) };
     }
-    this.#trimming ??= this.#trim(repository).finally(() => (this.#trimming = undefined));
-    await this.#trimming;
+    await this.#trimming.run(() => this.#trim(repository));
     return { trimPoint: this.#parts.committed.state.trimPoint, holds: this.holds };
   }
 
@@ -131,7 +126,7 @@ export class TrimProposer {
     let failed = trimHolds.snapshotNotReadable;
     try {
       // Earlier reports may be out of date, so ask again.
-      const reports = await this.#parts.voters.ask(repository.verifiedId, archive.archivedLsn);
+      const reports = await this.#voters.ask(repository.verifiedId, archive.archivedLsn);
       // A newer snapshot may have been archived meanwhile. No node has reported on it, so trim at most to `reports.lsn`.
       const relied = this.#parts.committed.state;
       const proposed = this.#decideTrim(repository, this.#unverified(repository.verifiedId, reports));
@@ -166,6 +161,6 @@ export class TrimProposer {
   }
 
   #unverified(repositoryId: string, reports = this.#earlierReports): readonly ReplicaId[] {
-    return this.#parts.voters.unverified(repositoryId, reports);
+    return this.#voters.unverified(repositoryId, reports);
   }
 }

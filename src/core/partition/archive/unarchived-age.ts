@@ -5,15 +5,8 @@
  */
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { EntryKind, type RaftEntry } from '../../raft/types.js';
-import type { PartitionLog } from '../../wal/types.js';
 import { isPartitionCommand } from '../common/partition-command.js';
 import type { ArchivingContext } from './archiving-context.js';
-
-export interface UnarchivedAgeParts extends Pick<ArchivingContext, 'environment' | 'committed' | 'signal'> {
-  readonly log: Pick<PartitionLog, 'oldestLsn' | 'read'>;
-  /** The leader's wall time in a command; undefined if it has none. */
-  readonly timeOf: (command: Uint8Array) => number | undefined;
-}
 
 /** A command, and the monotonic time at which it was proposed. */
 interface Proposed {
@@ -29,7 +22,7 @@ const firstsMax = 64;
 const readBytesMax = 64 << 10;
 
 export class UnarchivedAge {
-  readonly #parts: UnarchivedAgeParts;
+  readonly #parts: ArchivingContext;
   /** The first unarchived command after each checkpoint that this process has applied; ascending. */
   #firsts: Proposed[] = [];
   #awaitsFirst = true;
@@ -45,7 +38,7 @@ export class UnarchivedAge {
   #isLowerBound = false;
   #searching: Promise<void> = Promise.resolve();
 
-  constructor(parts: UnarchivedAgeParts) {
+  constructor(parts: ArchivingContext) {
     this.#parts = parts;
     parts.committed.watch((archivedLsn) => {
       this.#firsts = this.#firsts.filter(({ lsn }) => lsn > archivedLsn);
@@ -87,20 +80,15 @@ export class UnarchivedAge {
     if (this.#firsts.length > firstsMax) this.#firsts.splice(1, 1);
   }
 
-  /** Resolves when the log is no longer being read, after the signal has aborted. */
-  ended(): Promise<void> {
-    return this.#searching;
-  }
-
   /** A time ahead of this node's clock counts as now, so that a wrong clock cannot postpone a snapshot. */
   #proposedMs({ data }: RaftEntry): number {
     const { clock } = this.#parts.environment;
     const nowMs = clock.wallMs();
-    return clock.monotonicMs() - Math.max(0, nowMs - (this.#parts.timeOf(data) ?? nowMs));
+    return clock.monotonicMs() - Math.max(0, nowMs - (this.#parts.machine.timeOf?.(data) ?? nowMs));
   }
 
   #searchEarlier(): void {
-    const { committed, environment, log } = this.#parts;
+    const { committed, environment, log, jobs } = this.#parts;
     const { archivedLsn } = committed.state;
     const start = this.#start;
     // Until the log has been read, any entry may be a command.
@@ -115,9 +103,10 @@ export class UnarchivedAge {
       if (first !== undefined) this.#earlierMs = Math.min(start.atMs, this.#proposedMs(first));
       else if (!this.#isLowerBound) this.#earlierMs = undefined;
     };
-    this.#searching = this.#searching.then(search).catch((error: unknown) => {
+    const searching = this.#searching.then(search).catch((error: unknown) => {
       environment.logger.info('the age of the oldest unarchived entry is unknown', { error: String(error) });
     });
+    this.#searching = jobs.track(searching);
   }
 
   async #firstCommand(firstLsn: number, lastLsn: Lsn): Promise<RaftEntry | undefined> {

@@ -7,11 +7,6 @@ import { sleep } from '../../../lib/base/ports/clock.js';
 import { askEveryMs } from '../checkpoint/state-agreement.js';
 import type { ArchivingContext } from './archiving-context.js';
 
-export interface VoterAccessParts extends ArchivingContext {
-  /** The repository id that the metadata records for another replica's node; empty if there is none. */
-  readonly recordedRepository: (replica: ReplicaId) => string;
-}
-
 /**
  * Selects the reports that count: those on the snapshot of `lsn`, received since `sinceMs`. With `isAway`, a node
  * without such a report is considered unreachable, and its record in the metadata is used instead.
@@ -26,9 +21,9 @@ export interface ReportFilter {
 export const silenceMs = 5000;
 
 export class VoterAccess {
-  readonly #parts: VoterAccessParts;
+  readonly #parts: ArchivingContext;
 
-  constructor(parts: VoterAccessParts) {
+  constructor(parts: ArchivingContext) {
     this.#parts = parts;
   }
 

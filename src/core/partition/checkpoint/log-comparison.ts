@@ -13,7 +13,6 @@ import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { EntryKind, type RaftEntry, type RaftMessage, type RaftStatus } from '../../raft/types.js';
 import type { PartitionLog } from '../../wal/types.js';
-import { shuttingDown } from '../common/errors.js';
 import { decodePartitionCommand, isPartitionCommand } from '../common/partition-command.js';
 import type { ReplicaHost } from '../common/replica-host.js';
 import { lostByLeader } from '../common/state-errors.js';
@@ -38,6 +37,8 @@ export interface LogComparisonParts {
     awaitLinearizable(signal: AbortSignal): Promise<void>;
     fail(error: unknown): void;
   };
+  /** The signal aborts when the replica stops. */
+  readonly signal: AbortSignal;
   /** Passes a message to the Raft core. */
   readonly deliver: (message: RaftMessage) => void;
 }
@@ -64,7 +65,6 @@ export class LogComparison {
   readonly #parts: LogComparisonParts;
   readonly #peers = new Map<ReplicaId, Peer>();
   readonly #lastLsnAtStart: Lsn;
-  readonly #stopping = new AbortController();
   /** A replica that starts empty gets all its entries from its peers, so it accepts them. */
   #firstVerdict: Peer['verdict'];
 
@@ -89,7 +89,7 @@ export class LogComparison {
     if (isSuspect) peer.comparedTerm = message.term;
     peer.held = [message];
     this.#compare(message.from, peer).catch((error: unknown) => {
-      if (!this.#stopping.signal.aborted) replica.fail(error);
+      if (!this.#parts.signal.aborted) replica.fail(error);
     });
   }
 
@@ -107,10 +107,6 @@ export class LogComparison {
     // A leader must have every committed entry, even if it does not know yet that the entry is committed.
     const lastLsn = isLeader ? log.lastLsn : this.#committedLsn;
     return encodeSampleResponse({ ...(await this.#sample(asLsn(Math.min(lsn, lastLsn)))), isLeader });
-  }
-
-  stop(): void {
-    this.#stopping.abort(shuttingDown());
   }
 
   #peerOf(id: ReplicaId): Peer {
@@ -143,8 +139,7 @@ export class LogComparison {
   }
 
   async #compare(id: ReplicaId, peer: Peer): Promise<void> {
-    const { environment, replica, log } = this.#parts;
-    const { signal } = this.#stopping;
+    const { environment, replica, log, signal } = this.#parts;
     const lsn = this.#guardedLsn;
     let outcome = await this.#ask(id, lsn, false);
     if (outcome?.differs === true) {
@@ -175,9 +170,8 @@ export class LogComparison {
     lsn: Lsn,
     hasDiffered: boolean,
   ): Promise<{ readonly differs: boolean; readonly isLeader: boolean } | undefined> {
-    const { host, log, replica } = this.#parts;
+    const { host, log, replica, signal } = this.#parts;
     const { clock } = this.#parts.environment;
-    const { signal } = this.#stopping;
     const request = encodeSampleRequest({ from: replica.replicaId, lsn, hasDiffered });
     const untilMs = clock.monotonicMs() + patienceMs;
     do {
@@ -202,7 +196,7 @@ export class LogComparison {
     const term = log.termAt(lsn);
     const termMin = term ?? host.trimmedTerms.lowerBound(log, lsn);
     const termMax = term ?? log.termAt(log.trimPoint) ?? Number.MAX_SAFE_INTEGER;
-    const limits = { ms: readMsMax, signal: this.#stopping.signal };
+    const limits = { ms: readMsMax, signal: this.#parts.signal };
     const checksum = await ifInTime(environment.clock, limits, () => this.#checksum(lsn));
     return { lsn, termMin, termMax, checksum: checksum ?? 0 };
   }

@@ -9,7 +9,7 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
 import { membersOf, isQuorum } from '../../raft/index.js';
-import type { ConfState } from '../../raft/types.js';
+import type { ConfState, Leadership } from '../../raft/types.js';
 import { equalStateHashes, formatStateHash } from '../../state-store/index.js';
 import type { StateHash } from '../../state-store/common/types.js';
 import { checkpointsKey, decodeCheckpoints } from '../common/archive-state.js';
@@ -19,17 +19,18 @@ import {
   type CheckpointRequest,
   type CheckpointReport,
 } from './checkpoint-messages.js';
+import type { ReplicaHost } from '../common/replica-host.js';
 import { diverged, noMajority, snapshotNotConfirmed } from '../common/state-errors.js';
 
 export interface StateAgreementParts {
   readonly partitionId: PartitionId;
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
+  readonly host: Pick<ReplicaHost, 'send'>;
   readonly replica: {
     readonly replicaId: ReplicaId;
     readonly confState: ConfState;
-    /** The current or most recent store instance. */
-    readonly store: StateReader;
-    sendToHost(to: ReplicaId, payload: Uint8Array): void;
+    readonly group: { readonly leadership: Leadership };
+    readonly processor: { readonly lastStore: StateReader };
     /** Stops the replica, for example because its state is wrong. */
     fail(error: unknown): void;
   };
@@ -59,7 +60,7 @@ export class StateAgreement {
   /** This replica's state hash just before a checkpoint; undefined if it is unknown or cannot be read now. */
   hashBefore(lsn: Lsn): StateHash | undefined {
     try {
-      const marks = decodeCheckpoints(this.#parts.replica.store.getIndex(checkpointsKey));
+      const marks = decodeCheckpoints(this.#parts.replica.processor.lastStore.getIndex(checkpointsKey));
       return marks.find((mark) => mark.lsn === lsn)?.hashBefore;
     } catch (error) {
       // The store is being reopened; the leader asks again.
@@ -69,7 +70,10 @@ export class StateAgreement {
   }
 
   send(to: ReplicaId, message: CheckpointMessage): void {
-    this.#parts.replica.sendToHost(to, encodeCheckpointMessage(message));
+    const { host, partitionId, replica } = this.#parts;
+    const { term } = replica.group.leadership;
+    const payload = encodeCheckpointMessage(message);
+    host.send(partitionId, [{ type: 'host', from: replica.replicaId, to, term, payload }]);
   }
 
   /**
@@ -112,7 +116,7 @@ export class StateAgreement {
 
   async #hearOthers(signal: AbortSignal): Promise<void> {
     const { replica, environment, partitionId } = this.#parts;
-    const mark = decodeCheckpoints(replica.store.getIndex(checkpointsKey)).at(-1);
+    const mark = decodeCheckpoints(replica.processor.lastStore.getIndex(checkpointsKey)).at(-1);
     if (mark === undefined) return;
     // The set is updated at every poll, because reports on other checkpoints can evict the reports on this one.
     const differing = new Set<ReplicaId>();

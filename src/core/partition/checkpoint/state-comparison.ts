@@ -6,6 +6,8 @@
  * state hashes at it as they do for a snapshot. No state is pinned or read. An idle group is woken for this only once
  * after its last append.
  */
+import { linkAbort } from '../../../lib/async/abort.js';
+import { SingleFlight, type BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -22,19 +24,19 @@ export interface StateComparisonParts {
     readonly replicaId: ReplicaId;
     readonly isLeader: boolean;
     readonly confState: ConfState;
-    readonly appliedBytes: number;
     fail(error: unknown): void;
   };
+  readonly processor: { readonly appliedBytes: number };
   readonly agreement: Pick<StateAgreement, 'compareStates'>;
   readonly metrics: Pick<ArchivingMetrics, 'statesCompared'>;
-  readonly compareMs: number;
+  readonly options: { readonly compareMs: number };
+  readonly jobs: BackgroundJobs;
   /**
-   * A snapshot is in progress, and compares the states itself. Replicas remember only a few checkpoints, and those of
+   * A snapshot that is in progress compares the states itself. Replicas remember only a few checkpoints, and those of
    * comparisons must not evict the snapshot's before it is confirmed.
    */
-  readonly isSnapshotInProgress: () => boolean;
-  /** @throws LogboomError NOT_LEADER, QUEUE_FULL, ... */
-  readonly proposeCheckpoint: () => Lsn;
+  readonly archiver: { readonly inProgress: object | undefined };
+  readonly commands: { markCheckpoint(): Lsn };
 }
 
 export class StateComparison {
@@ -43,59 +45,51 @@ export class StateComparison {
   #bytesCompared = 0;
   #lastMs: number;
   readonly #everyMs: number;
-  #inProgress: { readonly done: Promise<void>; readonly abort: AbortController } | undefined;
-  #halted = false;
+  readonly #job: SingleFlight;
+  /** A change of leadership aborts the comparison in flight. */
+  #abort: AbortController | undefined;
 
   constructor(parts: StateComparisonParts) {
     this.#parts = parts;
+    this.#job = new SingleFlight(parts.jobs);
     this.#lastMs = parts.environment.clock.monotonicMs();
     // Jitter keeps the partitions of a node from comparing at the same time.
     this.#everyMs =
-      parts.compareMs * (0.8 + ((parts.partitionId * 7919 + parts.replica.replicaId * 104_729) % 400) / 1000);
+      parts.options.compareMs * (0.8 + ((parts.partitionId * 7919 + parts.replica.replicaId * 104_729) % 400) / 1000);
   }
 
   /** Call about once a second. */
   tick(): void {
-    const { environment, replica, isSnapshotInProgress } = this.#parts;
-    if (this.#halted || this.#inProgress !== undefined || !replica.isLeader || isSnapshotInProgress()) return;
+    const { environment, replica, processor, archiver, jobs } = this.#parts;
+    if (jobs.signal.aborted || this.#job.isRunning || !replica.isLeader || archiver.inProgress !== undefined) return;
     const nowMs = environment.clock.monotonicMs();
-    if (nowMs - this.#lastMs < this.#everyMs || replica.appliedBytes === this.#bytesCompared) return;
+    if (nowMs - this.#lastMs < this.#everyMs || processor.appliedBytes === this.#bytesCompared) return;
     if (membersOf(replica.confState).length < 2) return;
     this.#lastMs = nowMs;
-    const abort = new AbortController();
-    const done = this.#compare(abort.signal).finally(() => (this.#inProgress = undefined));
-    this.#inProgress = { done, abort };
+    const abort = (this.#abort = new AbortController());
+    const unlink = linkAbort(abort, jobs.signal);
+    void this.#job.run(() => this.#compare(abort.signal).finally(unlink));
   }
 
   /** A checkpoint was applied. A follower counts it as compared, because its proposer checks the agreement. */
   onCheckpoint(): void {
-    const { replica, environment } = this.#parts;
+    const { replica, processor, environment } = this.#parts;
     if (replica.isLeader) return;
-    this.#bytesCompared = replica.appliedBytes;
+    this.#bytesCompared = processor.appliedBytes;
     this.#lastMs = environment.clock.monotonicMs();
   }
 
   onLeadership(reason: LogboomError): void {
-    this.#inProgress?.abort.abort(reason);
-  }
-
-  halt(reason: LogboomError): void {
-    this.#halted = true;
-    this.#inProgress?.abort.abort(reason);
-  }
-
-  /** Resolves when no comparison is in progress any more, after `halt`. */
-  async ended(): Promise<void> {
-    await this.#inProgress?.done;
+    this.#abort?.abort(reason);
   }
 
   /** The returned promise never rejects. */
   async #compare(signal: AbortSignal): Promise<void> {
-    const { environment, replica, agreement, metrics, proposeCheckpoint } = this.#parts;
+    const { environment, replica, processor, agreement, metrics, commands } = this.#parts;
     // Entries applied between now and the checkpoint are compared again next time.
-    const bytes = replica.appliedBytes;
+    const bytes = processor.appliedBytes;
     try {
-      await agreement.compareStates(proposeCheckpoint(), signal);
+      await agreement.compareStates(commands.markCheckpoint(), signal);
       this.#bytesCompared = bytes;
       metrics.statesCompared('agreed');
     } catch (error) {

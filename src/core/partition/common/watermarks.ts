@@ -95,12 +95,3 @@ export class Watermarks {
     );
   }
 }
-
-export function lsnStatusOf({ durable, commit, applied, persisted }: WatermarkValues): {
-  readonly durableLsn: Lsn;
-  readonly commitLsn: Lsn;
-  readonly appliedLsn: Lsn;
-  readonly persistedLsn: Lsn;
-} {
-  return { durableLsn: durable, commitLsn: commit, appliedLsn: applied, persistedLsn: persisted };
-}

@@ -12,7 +12,7 @@ import type { StateAgreement } from '../checkpoint/state-agreement.js';
 import type { CoreDependencies } from './core-start.js';
 
 interface FollowerSpaceParts extends CoreDependencies {
-  readonly agreement: () => Pick<StateAgreement, 'send'>;
+  readonly agreement: Pick<StateAgreement, 'send'>;
   readonly raftStatus: () => RaftStatus;
 }
 
@@ -49,7 +49,7 @@ export class FollowerSpace {
     const { role, commit, lastLsn, progress } = this.#parts.raftStatus();
     const isVoter = progress.some(({ replica, learner }) => replica === from && !learner);
     if (role === 'leader' && isVoter && commit === message.lsn && commit < lastLsn)
-      this.#parts.agreement().send(from, { type: 'needed', lsn: commit });
+      this.#parts.agreement.send(from, { type: 'needed', lsn: commit });
   }
 
   #allows(entries: readonly RaftEntry[], { from, commit }: AppendEntriesRequest): boolean {
@@ -68,7 +68,7 @@ export class FollowerSpace {
       return true;
     }
     // This replica is sent committed entries first, so only the leader can tell an idle group from a stuck one.
-    agreement().send(from, { type: 'behind', lsn: commit });
+    agreement.send(from, { type: 'behind', lsn: commit });
     this.#dropped = { commit, atMs: nowMs };
     return false;
   }

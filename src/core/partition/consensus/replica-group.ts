@@ -1,7 +1,7 @@
 /** The Raft side of a replica: the core and its driver, the current leadership, and the configuration history. */
 import { assert } from '../../../lib/base/assert.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
-import { decodeConfChange, isOnlyVoter, type RaftCore } from '../../raft/index.js';
+import { decodeConfChange, isOnlyVoter, membersOf, type RaftCore } from '../../raft/index.js';
 import type {
   ConfChange,
   ConfState,
@@ -26,21 +26,23 @@ import { Watchers } from '../common/watchers.js';
 import { makeCore, type CoreDependencies, type StartState } from './core-start.js';
 
 /** The dependencies that the replica provides. */
-export interface ReplicaGroupParts extends Pick<
-  CoreDriverParts,
-  | 'watermarks'
-  | 'observer'
-  | 'isInstalling'
-  | 'onAppliable'
-  | 'onReadConfirmed'
-  | 'onReadDropped'
-  | 'onSnapshotNeeded'
-  | 'onFault'
-> {
-  readonly dependencies: CoreDependencies;
+export interface ReplicaGroupParts
+  extends
+    CoreDependencies,
+    Pick<
+      CoreDriverParts,
+      | 'watermarks'
+      | 'observer'
+      | 'isInstalling'
+      | 'onAppliable'
+      | 'onReadConfirmed'
+      | 'onReadDropped'
+      | 'onSnapshotNeeded'
+      | 'onFault'
+    > {
   readonly start: StartState;
   readonly metrics: Pick<PartitionMetrics, 'leadershipGivenUp'>;
-  readonly agreement: () => StateAgreement;
+  readonly agreement: StateAgreement;
   /** Whether this replica has no work that requires the group to stay awake. */
   readonly isIdle: () => boolean;
   readonly proposalsInFlight: () => number;
@@ -68,21 +70,16 @@ export class ReplicaGroup {
 
   constructor(parts: ReplicaGroupParts) {
     this.#parts = parts;
-    const { dependencies, start, watermarks, observer, metrics } = parts;
-    const { environment, host, options } = dependencies;
-    this.#partitionId = dependencies.log.partitionId;
+    const { environment, host, options, start, watermarks, observer, metrics } = parts;
+    this.#partitionId = parts.log.partitionId;
     this.#confHistory = new ConfHistory(watermarks.applied, start.confState);
     // Constructing the replica can still fail on a corrupt store, so loads that finish before `begin` are ignored.
-    const log = new LoadingLog(dependencies.log, {
+    const log = new LoadingLog(parts.log, {
       onLoaded: () => this.#hasBegun && this.#driver.report(() => this.#core.onLogLoaded()),
       onFailed: (error) => this.#hasBegun && parts.onFault(error),
     });
-    this.#core = makeCore(dependencies, { ...start, log, applied: watermarks.applied }, parts.isIdle);
-    this.followerSpace = new FollowerSpace({
-      ...dependencies,
-      agreement: parts.agreement,
-      raftStatus: () => this.raftStatus,
-    });
+    this.#core = makeCore(parts, { ...start, log, applied: watermarks.applied }, parts.isIdle);
+    this.followerSpace = new FollowerSpace({ ...parts, raftStatus: () => this.raftStatus });
     this.#storageFaults = new StorageFaults({
       core: this.#core,
       host,
@@ -99,7 +96,7 @@ export class ReplicaGroup {
     this.#leadership = { role: this.#core.role, leader: this.#core.leader, term: this.#core.term };
     this.#driver = new CoreDriver({
       core: this.#core,
-      log: dependencies.log,
+      log: parts.log,
       watermarks,
       observer,
       send: (messages) => host.send(this.#partitionId, messages),
@@ -171,11 +168,24 @@ export class ReplicaGroup {
     return isOnlyVoter(this.#confHistory.latest, this.#parts.start.replicaId);
   }
 
+  /** Whether this replica is the only voter, and has no learners either. */
+  get isOnlyMember(): boolean {
+    return this.isSoleVoter && membersOf(this.#confHistory.latest).length === 1;
+  }
+
+  /** The group's other members, the leader first. */
+  get peers(): ReplicaId[] {
+    const { leader } = this.#leadership;
+    const others = membersOf(this.#confHistory.latest).filter((id) => id !== this.#parts.start.replicaId);
+    return others.sort((a, b) => Number(b === leader) - Number(a === leader));
+  }
+
   /** See `RaftCore.hearsLeader`. */
   get hearsLeader(): boolean {
     return this.#core.hearsLeader;
   }
 
+  /** Whether the replica has quiesced. It needs no ticks until its group wakes. */
   get isQuiet(): boolean {
     return this.#core.isQuiet;
   }
@@ -198,12 +208,14 @@ export class ReplicaGroup {
     this.#driver.report(() => this.#core.step(message));
   }
 
+  /** Messages sent to another replica of the group may be lost. */
   peerUnreachable(replicaId: ReplicaId): void {
     this.#driver.report(() => this.#core.onUnreachable(replicaId));
   }
 
+  /** A node has sent no heartbeat for `ticks`, or has changed its epoch. Also called for former members' nodes. */
   nodeSilent(nodeId: NodeId, ticks: number): void {
-    const { nodeHeartbeats } = this.#parts.dependencies.host;
+    const { nodeHeartbeats } = this.#parts.host;
     const isSilent = (member: ReplicaId): boolean => (nodeHeartbeats?.nodeOf(member) ?? nodeId) === nodeId;
     if (this.isQuiet) this.#driver.report(() => this.#core.onSilence(isSilent, ticks));
   }
@@ -247,7 +259,12 @@ export class ReplicaGroup {
     this.#core.forgetRead(context);
   }
 
-  /** @throws LogboomError NOT_LEADER, INVALID_ARGUMENT (no voter), PARTITION_STOPPED */
+  /**
+   * Starts a leadership transfer at once. It can fail silently, so the caller must check `leadership`. Appends in flight
+   * may fail with LEADERSHIP_LOST; `handOver` avoids that.
+   *
+   * @throws LogboomError NOT_LEADER, INVALID_ARGUMENT (no voter), PARTITION_STOPPED
+   */
   transferLeader(to: ReplicaId): void {
     const result = this.#request(() => this.#core.transferLeader(to));
     if (!result.ok && result.reason !== 'forwarded') throw refused(this.#partitionId, result);
@@ -298,7 +315,7 @@ export class ReplicaGroup {
 
   /** Changes the node's epoch if this replica has led, as it can no longer wake its followers (src/core/raft/quiet.ts). */
   #withdraw(): void {
-    if (this.#hasLed) this.#parts.dependencies.host.nodeHeartbeats?.withdraw();
+    if (this.#hasLed) this.#parts.host.nodeHeartbeats?.withdraw();
     this.#hasLed = this.#core.role === 'leader';
   }
 
@@ -307,7 +324,7 @@ export class ReplicaGroup {
     const isLost = before.role === 'leader' && (leadership.role !== 'leader' || leadership.term !== before.term);
     this.#leadership = leadership;
     this.#hasLed ||= leadership.role === 'leader';
-    const { logger } = this.#parts.dependencies.environment;
+    const { logger } = this.#parts.environment;
     logger.debug('leadership', { partition: this.#partitionId, ...leadership });
     this.#parts.onLeadership(isLost);
     this.#leadershipWatchers.wakeAll();

@@ -15,7 +15,7 @@ export interface StorageFaultsParts {
   readonly host: Pick<ReplicaHost, 'storageFault' | 'isShortOfSpace'>;
   readonly watermarks: Pick<WatermarkValues, 'commit' | 'applied'>;
   /** The agreement asks the other replicas for their applied LSNs. */
-  readonly agreement: () => Pick<StateAgreement, 'askApplied' | 'reports'>;
+  readonly agreement: Pick<StateAgreement, 'askApplied' | 'reports'>;
   readonly electionTicks: number;
   readonly logger: Logger;
   readonly onLeadershipGivenUp: (fault: StorageFault) => void;
@@ -187,9 +187,9 @@ export class StorageFaults {
     this.#asksInTicks -= 1;
     if (this.#asksInTicks <= 0) {
       this.#asksInTicks = electionTicks;
-      agreement().askApplied();
+      agreement.askApplied();
     }
-    const { reports } = agreement();
+    const { reports } = agreement;
     let best: { readonly replica: ReplicaId; readonly applied: Lsn } | undefined;
     for (const replica of others) {
       const applied = reports.appliedBy(replica);

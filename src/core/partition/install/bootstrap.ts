@@ -4,6 +4,7 @@
  * leader's own state. It builds a new store beside the current one, and hands it to the replica to install. It retries
  * for as long as the snapshot is needed, and never falls back to an empty state.
  */
+import type { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
@@ -15,7 +16,6 @@ import { noRepository } from '../archive/archiver.js';
 import type { ArchivingMetrics } from '../common/archiving-metrics.js';
 import { bootstrapProblemCode } from './bootstrap-problem.js';
 import type { ImportPermits } from './import-permits.js';
-import type { ImportedStart } from './installation.js';
 import type { SnapshotReceiver } from './snapshot-receiver.js';
 import type { RepositoryAccess } from '../archive/repository-access.js';
 import type { BootstrapProblemCode, BootstrapStatus } from '../common/types.js';
@@ -25,6 +25,7 @@ export interface BootstrapParts {
   readonly environment: Environment;
   readonly repository: RepositoryAccess | undefined;
   readonly metrics: ArchivingMetrics;
+  readonly jobs: BackgroundJobs;
   /** The node's import permits. One is held for the duration of an import. */
   readonly permits: ImportPermits;
   readonly retryMsMin: number;
@@ -63,7 +64,7 @@ export interface BootstrapParts {
    * Installs the staged store. Resolves with false if nothing was installed, for example because the log has caught up.
    * `from` is the replica that sent the state; undefined if it came from the repository.
    */
-  readonly install: (start: ImportedStart, from: ReplicaId | undefined) => Promise<boolean>;
+  readonly install: (start: LogStart, from: ReplicaId | undefined) => Promise<boolean>;
 }
 
 /** Attempts on an unavailable repository before another replica is asked for its state. */
@@ -76,7 +77,6 @@ type Status = Omit<BootstrapStatus, 'problem' | 'problemCode'>;
 
 export class Bootstrap {
   readonly #parts: BootstrapParts;
-  readonly #stopping = new AbortController();
   #running: Promise<void> | undefined;
   /** The attempt in progress, and the log position that it must reach. */
   #attempting: { readonly start: LogStart; readonly abort: AbortController } | undefined;
@@ -102,9 +102,14 @@ export class Bootstrap {
     return this.#status;
   }
 
+  /** Whether the last attempt found the disk full, and the next one has fetched nothing yet. */
+  get lacksSpace(): boolean {
+    return this.#status?.problemCode === 'DISK_FULL' && this.#status.progress === undefined;
+  }
+
   /** Starts a bootstrap, because the leader has trimmed entries that this replica needs. */
   begin(start: LogStart): void {
-    if (this.#stopping.signal.aborted) return;
+    if (this.#parts.jobs.signal.aborted) return;
     if (this.#running !== undefined) {
       this.#next = start;
       return;
@@ -114,7 +119,7 @@ export class Bootstrap {
 
   /** Removes an earlier process's staging directory, once, unless a bootstrap is using it. */
   discardLeftovers(): void {
-    if (!this.#mayHaveLeftovers || this.#running !== undefined || this.#stopping.signal.aborted) return;
+    if (!this.#mayHaveLeftovers || this.#running !== undefined || this.#parts.jobs.signal.aborted) return;
     this.#track(this.#cleanUp());
   }
 
@@ -122,7 +127,7 @@ export class Bootstrap {
   async discardImport(): Promise<boolean> {
     if (this.#running === undefined) {
       this.discardLeftovers();
-      await this.ended();
+      await this.#running;
     }
     return !this.#mayHaveLeftovers && this.#running === undefined;
   }
@@ -137,18 +142,9 @@ export class Bootstrap {
       this.#attempting.abort.abort(new Error('the snapshot is no longer needed'));
   }
 
-  halt(reason: LogboomError): void {
-    this.#stopping.abort(reason);
-  }
-
-  /** Resolves when nothing is in progress any more, after `halt`. */
-  async ended(): Promise<void> {
-    await this.#running;
-  }
-
   /** Runs one task at a time. A failure outside the retried attempts is logged, and the leader must ask again. */
   #track(work: Promise<void>): void {
-    this.#running = work
+    const running = work
       .catch((error: unknown) => {
         this.#parts.environment.logger.warn('snapshot installation did not finish cleanly', { error: String(error) });
       })
@@ -162,6 +158,7 @@ export class Bootstrap {
         this.#next = undefined;
         if (next !== undefined) this.begin(next);
       });
+    this.#running = this.#parts.jobs.track(running);
   }
 
   async #cleanUp(): Promise<void> {
@@ -172,7 +169,7 @@ export class Bootstrap {
 
   async #run(start: LogStart): Promise<void> {
     const { environment, retryMsMin, retryMsMax, isNeeded, metrics } = this.#parts;
-    const { signal } = this.#stopping;
+    const { signal } = this.#parts.jobs;
     const { logger, clock } = environment;
     let failures = 0;
     this.#mayHaveLeftovers = true;

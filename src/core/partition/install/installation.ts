@@ -17,20 +17,13 @@
  * durable before acting on it. Otherwise a power loss could undo the rename and keep the steps after it.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { asLsn, asTerm, noReplica, type Lsn, type Term } from '../../../lib/base/ids.js';
+import { asLsn, asTerm, noReplica } from '../../../lib/base/ids.js';
 import { replaceFile, syncIfThere, type Disk } from '../../../lib/base/ports/disk.js';
-import type { ConfState, HardState } from '../../raft/types.js';
+import type { HardState, LogStart } from '../../raft/types.js';
 import { removeProgress } from '../../snapshot/index.js';
 import type { PartitionLog } from '../../wal/types.js';
 import { segmentsDirectory } from '../segments/segment-files.js';
 import { decodeConfState, encodeConfState } from '../common/conf-state.js';
-
-/** The position at which a replica starts after its state was imported. */
-export interface ImportedStart {
-  readonly lsn: Lsn;
-  readonly term: Term;
-  readonly confState: ConfState;
-}
 
 export const stagingDirectory = (directory: string): string => `${directory}.staging`;
 const readyDirectory = (directory: string): string => `${directory}.ready`;
@@ -41,7 +34,7 @@ const recordPath = (ready: string): string => `${ready}/install.json`;
  * write must not leave the replica with neither its old state nor the snapshot. The staging directory must hold a
  * complete, closed, durable store.
  */
-export async function prepareInstallation(disk: Disk, directory: string, start: ImportedStart): Promise<void> {
+export async function prepareInstallation(disk: Disk, directory: string, start: LogStart): Promise<void> {
   const staging = stagingDirectory(directory);
   await replaceFile(disk, recordPath(staging), encodeStart(start));
   // Remove the progress file last, so that the next attempt can resume if there is no space for install.json.
@@ -120,7 +113,7 @@ export async function syncRemovals(disk: Disk, directory: string): Promise<void>
 
 async function resetLog(
   log: PartitionLog,
-  { lsn, term, confState }: ImportedStart,
+  { lsn, term, confState }: LogStart,
   held: Pick<HardState, 'term' | 'vote'>,
 ): Promise<void> {
   // A vote is valid only for its term. If the snapshot's term is later, this replica has not voted in it.
@@ -129,12 +122,12 @@ async function resetLog(
   await log.resetTo({ lsn, term, confState, hardState });
 }
 
-function encodeStart({ lsn, term, confState }: ImportedStart): Uint8Array {
+function encodeStart({ lsn, term, confState }: LogStart): Uint8Array {
   const configuration: unknown = JSON.parse(new TextDecoder().decode(encodeConfState(confState)));
   return new TextEncoder().encode(`${JSON.stringify({ format: 1, lsn, term, configuration }, undefined, 2)}\n`);
 }
 
-function decodeStart(path: string, bytes: Uint8Array): ImportedStart {
+function decodeStart(path: string, bytes: Uint8Array): LogStart {
   const corrupt = (problem: string): LogboomError =>
     new LogboomError('DATA_CORRUPT', `${path} ${problem}: see "A damaged data directory" in docs/operate/recovery.md`, {
       facts: { file: path },

@@ -16,13 +16,13 @@ import { asLsn, noReplica, type Lsn, type PartitionId, type ReplicaId } from '..
 import type { Disk } from '../../../lib/base/ports/disk.js';
 import type { Crc32, Environment } from '../../../lib/base/ports/environment.js';
 import type { StateReader, StateTransaction } from '../../../lib/base/state-machine.js';
-import type { ConfState } from '../../raft/types.js';
+import type { ConfState, LogStart } from '../../raft/types.js';
 import { hasRemoteSegments, type Manifest } from '../../snapshot/index.js';
 import { ApplyTransaction, type StateStore } from '../../state-store/index.js';
 import { Wal, type WalOptions } from '../../wal/index.js';
 import { archiveKey, checkpointsKey, encodeRestoredLsn, restoredKey } from '../common/archive-state.js';
 import { confStateKey, encodeConfState, highestReplicaKey } from '../common/conf-state.js';
-import { stagingDirectory, type ImportedStart } from './installation.js';
+import { stagingDirectory } from './installation.js';
 
 /** The number of streams that get a new epoch at one LSN, limited so that they fit in one store write. */
 const streamsAtOnce = 1000;
@@ -58,7 +58,7 @@ export interface RestoredReplicaParts {
 }
 
 export interface RestoredReplica {
-  readonly start: ImportedStart;
+  readonly start: LogStart;
   readonly streams: number;
 }
 
@@ -143,7 +143,7 @@ function pathsOf(directory: string): { readonly parent: string; readonly restore
 export interface RestoredLog {
   readonly partitionId: PartitionId;
   readonly replicaId: ReplicaId;
-  readonly start: ImportedStart;
+  readonly start: LogStart;
 }
 
 /**

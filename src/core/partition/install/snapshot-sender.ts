@@ -8,43 +8,18 @@
  * period ends.
  */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { asLsn, type Lsn, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
-import type { Environment } from '../../../lib/base/ports/environment.js';
+import { asLsn, type Lsn, type NodeId } from '../../../lib/base/ids.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
-import type { LogicalView, StateScan } from '../../../lib/base/state-machine.js';
 import { PinnedSnapshot, type SnapshotProgress, type SnapshotSizes } from '../../snapshot/index.js';
-import type { SnapshotFacts } from '../../snapshot/common/types.js';
-import type { PinnedCheckpoint } from '../archive/archiver.js';
+import type { ArchivingContext } from '../archive/archiving-context.js';
+import { pinOfferedState } from './offered-state.js';
 import { decodePeerRequest, encodeOpenResponse, manifestPartBytes } from './peer-messages.js';
 
-export interface SnapshotSenderParts {
-  readonly partitionId: PartitionId;
+export interface SnapshotSenderParts extends ArchivingContext {
   readonly clusterId: string;
-  readonly environment: Environment;
-  readonly facts: Pick<SnapshotFacts, 'replicaId' | 'nodeId' | 'softwareVersion'>;
-  readonly isLeader: () => boolean;
-  /**
-   * Pins a state that the group has checked.
-   *
-   * @throws LogboomError NOT_LEADER, SNAPSHOT_NOT_CONFIRMED, STATE_DIVERGED, ...
-   */
-  readonly pin: (signal: AbortSignal) => Promise<PinnedCheckpoint>;
-  readonly logicalView: (state: StateScan) => Promise<LogicalView>;
-  /**
-   * Keeps the files of all segments that are live from now on, so that receivers can fetch them. Returns a function
-   * that releases them.
-   */
-  readonly pinSegments: () => () => void;
-  /** See `CommittedArchive.remoteLsn`. */
-  readonly remoteLsn: () => number;
   /** Limits how many states the node offers at once. */
-  readonly slots: Semaphore;
-  readonly sizes: SnapshotSizes;
-  readonly bytesPerSecondMax: number;
-  /** An offer is released after this long without a request. */
-  readonly idleMs: number;
-  /** An offer is released at this age, even if it is still being requested. */
-  readonly maxAgeMs: number;
+  readonly offerSlots: Semaphore;
+  readonly snapshotSizes: SnapshotSizes;
 }
 
 /**
@@ -55,7 +30,6 @@ const unclaimedMsMax = 90_000;
 
 interface Preparing {
   readonly abort: AbortController;
-  done: Promise<void>;
   lsn: Lsn;
   progress: SnapshotProgress;
 }
@@ -75,17 +49,18 @@ interface Offered {
 
 export class SnapshotSender {
   readonly #parts: SnapshotSenderParts;
-  readonly #stopping = new AbortController();
   #preparing: Preparing | undefined;
   #offered: Offered | undefined;
-  /** Withdrawn offers that are still closing. Each waits for its chunk reads to finish. */
-  readonly #closing = new Set<Promise<void>>();
   /** The error of the last preparation, which the next `open` request receives. */
   #failure: Error | undefined;
   #usedMs = 0;
 
   constructor(parts: SnapshotSenderParts) {
     this.#parts = parts;
+    parts.signal.addEventListener('abort', () => {
+      this.#preparing?.abort.abort(parts.signal.reason);
+      this.#withdraw();
+    });
   }
 
   /**
@@ -95,7 +70,7 @@ export class SnapshotSender {
    * pinned
    */
   async answer(from: NodeId, bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
-    this.#stopping.signal.throwIfAborted();
+    this.#parts.signal.throwIfAborted();
     const request = decodePeerRequest(bytes);
     this.#usedMs = this.#parts.environment.clock.monotonicMs();
     switch (request.type) {
@@ -116,28 +91,17 @@ export class SnapshotSender {
 
   /** Call about once a second. */
   tick(): void {
+    const { offerIdleMs, offerMaxAgeMs } = this.#parts.options;
     const nowMs = this.#parts.environment.clock.monotonicMs();
     // The age limit applies even to a slow fetch in progress: a pinned state keeps the store from reclaiming deleted
     // data.
-    if (this.#offered !== undefined && nowMs - this.#offered.sinceMs >= this.#parts.maxAgeMs) this.#withdraw();
+    if (this.#offered !== undefined && nowMs - this.#offered.sinceMs >= offerMaxAgeMs) this.#withdraw();
     const idleMs = nowMs - this.#usedMs;
     // An offer without a receiver expires sooner, because other partitions may be waiting for the node's slot.
     const isClaimed = this.#offered !== undefined && this.#offered.receivers.size > 0;
-    if (idleMs < (isClaimed ? this.#parts.idleMs : Math.min(this.#parts.idleMs, unclaimedMsMax))) return;
+    if (idleMs < (isClaimed ? offerIdleMs : Math.min(offerIdleMs, unclaimedMsMax))) return;
     this.#preparing?.abort.abort(new Error('no replica is requesting the snapshot any more'));
     if (this.#offered?.inProgress === 0) this.#withdraw();
-  }
-
-  halt(reason: LogboomError): void {
-    this.#stopping.abort(reason);
-    this.#preparing?.abort.abort(reason);
-    this.#withdraw();
-  }
-
-  /** Resolves when nothing is pinned any more, after `halt`. */
-  async ended(): Promise<void> {
-    await this.#preparing?.done;
-    while (this.#closing.size > 0) await Promise.all(this.#closing);
   }
 
   #open(from: NodeId, minLsn: Lsn): Uint8Array {
@@ -158,8 +122,8 @@ export class SnapshotSender {
   }
 
   #prepare(): Preparing {
-    const { partitionId, isLeader } = this.#parts;
-    if (!isLeader()) {
+    const { partitionId, replica, jobs } = this.#parts;
+    if (!replica.isLeader) {
       throw new LogboomError(
         'NOT_LEADER',
         `this replica of partition ${partitionId} is not the leader and has no snapshot to send`,
@@ -173,42 +137,51 @@ export class SnapshotSender {
     this.#withdraw();
     const preparing: Preparing = {
       abort: new AbortController(),
-      done: Promise.resolve(),
       lsn: asLsn(0),
       progress: { bytesDone: 0, bytesTotal: 0 },
     };
-    preparing.done = this.#pinAndMeasure(preparing)
+    const prepared = this.#pinAndMeasure(preparing)
       .catch((error: unknown) => {
         if (!preparing.abort.signal.aborted) this.#failure = error instanceof Error ? error : new Error(String(error));
       })
       .finally(() => (this.#preparing = undefined));
+    void jobs.track(prepared);
     return preparing;
   }
 
   async #pinAndMeasure(preparing: Preparing): Promise<void> {
-    const { partitionId, clusterId, environment, facts, slots, sizes, bytesPerSecondMax, pin, logicalView } =
-      this.#parts;
+    const { partitionId, clusterId, environment, options, replica, machine, segments, committed } = this.#parts;
+    const { nodeId, softwareVersion, offerSlots, snapshotSizes: sizes } = this.#parts;
     const { signal } = preparing.abort;
-    const releaseSlot = await slots.acquire(1, signal);
-    const unpin = this.#parts.pinSegments();
+    const releaseSlot = await offerSlots.acquire(1, signal);
+    // The receivers must be able to fetch all segments that are live from now on.
+    const unpin = segments.files.pin(replica.raftStatus.applied);
     const release = (): void => {
       unpin();
       releaseSlot();
     };
     try {
-      const { state, lsn, term, confState } = await pin(signal);
+      const { state, lsn, term, confState } = await pinOfferedState(this.#parts, signal);
       preparing.lsn = lsn;
       const snapshot = await PinnedSnapshot.of({
         environment,
         clusterId,
         partitionId,
         state,
-        logicalView,
-        remoteLsn: this.#parts.remoteLsn(),
-        facts: { lsn, term, confState, stateHash: state.stateHash, ...facts },
+        logicalView: (scan) => machine.logicalView(scan),
+        remoteLsn: committed.remoteLsn,
+        facts: {
+          lsn,
+          term,
+          confState,
+          stateHash: state.stateHash,
+          replicaId: replica.replicaId,
+          nodeId,
+          softwareVersion,
+        },
         sizes,
         signal,
-        bytesPerSecondMax,
+        bytesPerSecondMax: options.bytesPerSecondMax,
         onProgress: (progress) => (preparing.progress = progress),
       });
       if (signal.aborted) await snapshot.close();
@@ -274,7 +247,7 @@ export class SnapshotSender {
     const offered = this.#offered;
     if (offered === undefined) return;
     this.#offered = undefined;
-    const { partitionId, environment } = this.#parts;
+    const { partitionId, environment, jobs } = this.#parts;
     const gone = new LogboomError(
       'SNAPSHOT_NOT_FOUND',
       `the snapshot of partition ${partitionId} is not offered any more`,
@@ -288,10 +261,7 @@ export class SnapshotSender {
       .catch((error: unknown) =>
         environment.logger.warn('state store view of a sent snapshot could not be closed', { error: String(error) }),
       )
-      .finally(() => {
-        offered.release();
-        this.#closing.delete(closing);
-      });
-    this.#closing.add(closing);
+      .finally(offered.release);
+    void jobs.track(closing);
   }
 }

@@ -8,7 +8,7 @@ import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import type { FlushScheduler } from '../../state-store/index.js';
 import type { WriteAheadLog } from '../../wal/types.js';
-import { trimObstacle } from '../archive/archive-purge.js';
+import { trimObstacle } from '../repository/archive-purge.js';
 import { holdsText } from '../common/trim-holds.js';
 import type { Replica } from '../replica/replica.js';
 import { SetAsideFiles } from './set-aside-files.js';
@@ -53,7 +53,7 @@ export class LogPurge<Result, Machine extends StateMachine<Result>> {
       if (replica.stopped !== undefined) return waits(stoppedText(replica));
       if (replica.lsns.applied < lsn) return waits(`partition ${replica.partitionId} has yet to apply LSN ${lsn}`);
     }
-    const uploads = here.map(({ replica, lsn }) => replica.purgeUploads(lsn)).find(({ isDone }) => !isDone);
+    const uploads = here.map(({ replica, lsn }) => replica.purge.onReplica(lsn)).find(({ isDone }) => !isDone);
     if (this.#covers(lsns)) return uploads ?? this.#setAside.progress(lsns);
     if (this.#inProgress === undefined) this.#begin();
     return waits(this.#waitsFor);

@@ -12,7 +12,9 @@ export async function awaitReplay<Result, Machine extends StateMachine<Result>>(
   onProgress: ((progress: ReplayProgress) => void) | undefined,
 ): Promise<void> {
   // Wait only for sole voters. Other groups depend on other nodes; their status shows whether they can serve.
-  const goals = replicas.filter((replica) => replica.isSoleVoter).map((replica) => ({ replica, ...replica.replayed }));
+  const goals = replicas
+    .filter((replica) => replica.group.isSoleVoter)
+    .map((replica) => ({ replica, ...replica.replayed }));
   const entriesTotal = goals.reduce((sum, { from, to }) => sum + to - from, 0);
   const report = (): void => {
     const entriesDone = goals.reduce(
@@ -30,7 +32,7 @@ export async function awaitReplay<Result, Machine extends StateMachine<Result>>(
   };
   reportLater();
   try {
-    await Promise.all(goals.map(({ replica }) => replica.caughtUp()));
+    await Promise.all(goals.map(({ replica }) => replica.reads.caughtUp()));
   } finally {
     reporting?.cancel();
   }

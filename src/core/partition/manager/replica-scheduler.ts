@@ -138,16 +138,16 @@ export class ReplicaScheduler<Result, Machine extends StateMachine<Result>> {
   }
 
   #onSilence(nodeId: NodeId, ticks: number): void {
-    const quiet = [...this.#parts.replicas.values()].filter(({ isQuiet }) => isQuiet);
-    for (const replica of quiet) replica.nodeSilent(nodeId, ticks);
-    this.#metrics.wokenBySilence(quiet.filter(({ isQuiet }) => !isQuiet).length);
+    const quiet = [...this.#parts.replicas.values()].filter(({ group }) => group.isQuiet);
+    for (const replica of quiet) replica.group.nodeSilent(nodeId, ticks);
+    this.#metrics.wokenBySilence(quiet.filter(({ group }) => !group.isQuiet).length);
   }
 
   #sample(): void {
     this.#metrics.quietReplicas(this.#active.quietCount);
     for (const { replica, isQuiet } of this.#active.next()) {
       replica.sampleMetrics({ all: isQuiet });
-      replica.sampleSnapshots();
+      replica.tickBackground();
     }
     this.#parts.onSample();
   }

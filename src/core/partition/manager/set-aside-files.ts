@@ -1,4 +1,5 @@
 /** Finds the copies of a log or a state in the data directory that the node does not use. Only an operator may delete them. */
+import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import { type Disk, syncIfThere } from '../../../lib/base/ports/disk.js';
 import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
@@ -14,9 +15,9 @@ interface SetAside {
 export class SetAsideFiles {
   readonly #disk: Disk;
   readonly #directory: string;
+  readonly #scanning = new SingleFlight();
   /** The files that the last scan found, or its error message. */
   #found: readonly SetAside[] | string | undefined;
-  #scanning: Promise<void> | undefined;
 
   constructor(disk: Disk, directory: string) {
     this.#disk = disk;
@@ -37,13 +38,11 @@ export class SetAsideFiles {
   }
 
   #scan(): void {
-    if (this.#scanning !== undefined) return;
-    this.#scanning = this.#find()
-      .catch((error: unknown) => `the data directory cannot be listed: ${String(error)}`)
-      .then((found) => {
-        this.#found = found;
-        this.#scanning = undefined;
-      });
+    void this.#scanning.run(async () => {
+      this.#found = await this.#find().catch(
+        (error: unknown) => `the data directory cannot be listed: ${String(error)}`,
+      );
+    });
   }
 
   async #find(): Promise<SetAside[]> {

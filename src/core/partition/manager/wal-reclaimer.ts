@@ -40,14 +40,14 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   replica?.trimPersisted();
   if (walHealth.isOutOfSpace || walHealth.space.isRunningOut(bytes)) return reclaimAll(parts);
   if (!isLong || replica === undefined) return;
-  const { status } = replica;
-  const isLittleUsed = replica.unarchivedBytes * littleUsedShare < bytes / replicas.size;
+  const { status, group, archiving } = replica;
+  const isLittleUsed = archiving.schedule.unarchivedBytes * littleUsedShare < bytes / replicas.size;
   // A flush frees the segment if trimming follows the persisted LSN, or if the group's trim point is already above it.
   if (isHeldByPersistence(status)) flushScheduler.flushSoon(oldestSegmentHeldBy);
   // Otherwise only a snapshot frees the log. A busy partition takes one when it reaches its size threshold. But a few
   // entries of a low-traffic or idle partition would retain all later WAL segments for up to snapshots.maxAgeMs.
-  else if (status.trimMode === 'archived' && (replica.isQuiet || isLittleUsed)) {
-    replica.snapshotSoon();
+  else if (status.trimMode === 'archived' && (group.isQuiet || isLittleUsed)) {
+    group.report(() => archiving.schedule.request());
     scheduler.sampleSoon(oldestSegmentHeldBy);
   }
 }
@@ -58,8 +58,8 @@ function reclaimAll<Result, Machine extends StateMachine<Result>>(parts: WalRecl
     const replica = parts.replicas.get(partitionId);
     if (replica === undefined) continue;
     replica.trimPersisted();
-    const { status } = replica;
+    const { status, group, archiving } = replica;
     if (isHeldByPersistence(status)) parts.flushScheduler.flushSoon(partitionId);
-    else if (status.trimMode === 'archived') replica.askForSpace();
+    else if (status.trimMode === 'archived') group.report(() => archiving.pressure.ask());
   }
 }

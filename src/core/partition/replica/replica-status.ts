@@ -1,25 +1,33 @@
 /** Derives a replica's status from its components. */
-import type { StateMachine } from '../../../lib/base/state-machine.js';
-import { holdsText } from '../common/trim-holds.js';
-import type { ReplicaStatus } from '../common/types.js';
-import { lsnStatusOf } from '../common/watermarks.js';
+import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import type { PartitionLog } from '../../wal/types.js';
+import type { ApplyProcessor } from '../apply/processor.js';
+import type { Archiving } from '../archive/archiving.js';
+import { holdsText, type TrimHold } from '../common/trim-holds.js';
+import type { ReplicaStatus, TrimMode } from '../common/types.js';
+import type { WatermarkValues } from '../common/watermarks.js';
 import type { ReplicaGroup } from '../consensus/replica-group.js';
-import type { ReplicaComponents } from './replica-components.js';
+import type { SnapshotImport } from '../install/snapshot-import.js';
 
-/** Returns why the replica has stopped, or cannot lead or store; undefined if it is healthy or only waits for space. */
-export function describeFault(group: ReplicaGroup, fault: Error | undefined): string | undefined {
-  const { isFull, diskFault } = group.storageFaults;
-  return fault?.message ?? (isFull ? undefined : diskFault);
+interface DescribedReplica {
+  readonly partitionId: PartitionId;
+  readonly replicaId: ReplicaId;
+  readonly lsns: WatermarkValues;
+  readonly group: ReplicaGroup;
+  readonly processor: Pick<ApplyProcessor<unknown>, 'lastStore' | 'storeStats'>;
+  readonly archiving: Archiving;
+  readonly snapshotImport: SnapshotImport;
 }
 
 /** @param fault the error that stopped the replica; undefined while it runs */
-export function replicaStatus<Result, Machine extends StateMachine<Result>>(
-  components: ReplicaComponents<Result, Machine>,
+export function replicaStatus(
+  replica: DescribedReplica,
+  parts: { readonly nodeId: NodeId; readonly log: PartitionLog; readonly options: { readonly trimMode: TrimMode } },
   fault: Error | undefined,
+  trimHolds: readonly TrimHold[],
 ): ReplicaStatus {
-  const { partitionId, replicaId, parts, group, watermarks, snapshots, trimming, processor } = components;
+  const { partitionId, replicaId, lsns, group, processor, archiving } = replica;
   const { leadership, storageFaults } = group;
-  const { holds } = trimming.decide();
   return {
     partitionId,
     replicaId,
@@ -28,14 +36,18 @@ export function replicaStatus<Result, Machine extends StateMachine<Result>>(
     leader: leadership.leader,
     term: leadership.term,
     firstLsn: parts.log.firstLsn,
-    ...lsnStatusOf(watermarks),
-    ...snapshots.status,
+    durableLsn: lsns.durable,
+    commitLsn: lsns.commit,
+    appliedLsn: lsns.applied,
+    persistedLsn: lsns.persisted,
+    ...archiving.status,
+    bootstrap: replica.snapshotImport.bootstrap.status,
     trimPoint: parts.log.durableTrimPoint,
     trimMode: parts.options.trimMode,
-    trimHolds: holds,
-    trimHeldBecause: holdsText(holds),
+    trimHolds,
+    trimHeldBecause: holdsText(trimHolds),
     stateHash: processor.lastStore.stateHash,
     dirtyBytes: processor.storeStats.dirtyBytes,
-    fault: describeFault(group, fault) ?? storageFaults.diskFault ?? storageFaults.stall,
+    fault: fault?.message ?? storageFaults.diskFault ?? storageFaults.stall,
   };
 }

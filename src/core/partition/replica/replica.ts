@@ -1,78 +1,93 @@
-/** A replica's interface to the node. replica-assembly.ts builds the components to which it delegates. */
+/**
+ * One replica of a partition, and the loop on which Logboom rests:
+ *
+ * ```
+ * committed ──▶ applied ──┬──▶ persisted ────────────────┬──▶ the log is trimmed ──▶ a replica that lacks trimmed
+ * by the group  by the    │    by a flush of the store   │    to the lower one       entries installs a snapshot
+ *               processor └──▶ archived ──▶ trim point ──┘
+ *                              the leader proposes both
+ * ```
+ *
+ * The constructor connects the components. The section "The loop", which follows it, has one method for each step.
+ */
+import { setMaxListeners } from 'node:events';
+import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
+import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
-import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
+import type { Lsn, NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { PurgeProgress, VersionsProgress } from '../../../lib/base/ports/purge.js';
-import type { PastState, StateMachine, StateReader } from '../../../lib/base/state-machine.js';
-import type { ConfChange, ConfState, RaftStatus, WireMessage } from '../../raft/types.js';
-import type { StateStore, StateStoreStats } from '../../state-store/index.js';
+import { nextInteger } from '../../../lib/base/ports/random.js';
+import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
+import { membersOf } from '../../raft/index.js';
+import type { ConfState, LogStart, RaftEntry, RaftStatus, WireMessage } from '../../raft/types.js';
+import type { StateStore } from '../../state-store/index.js';
+import { ApplyProcessor } from '../apply/processor.js';
+import { ReplicaReads } from '../apply/replica-reads.js';
+import { Archiving } from '../archive/archiving.js';
+import { CommittedArchive } from '../archive/committed-archive.js';
+import { decideTrim, type TrimDecision } from '../archive/trim.js';
 import { LogComparison } from '../checkpoint/log-comparison.js';
 import { isSampleRequest } from '../checkpoint/log-sample.js';
+import { StateAgreement } from '../checkpoint/state-agreement.js';
+import { StateComparison } from '../checkpoint/state-comparison.js';
 import type { ArchiveState } from '../common/archive-state.js';
+import { archivingMetrics } from '../common/archiving-metrics.js';
 import { highestReplicaId, highestReplicaKey } from '../common/conf-state.js';
-import { notLeader } from '../common/errors.js';
+import { leadershipLost, notApplied, partitionStopped, shuttingDown } from '../common/errors.js';
+import { partitionMetrics, type PartitionMetrics } from '../common/metrics.js';
+import type { ReplicaObserver } from '../common/observer.js';
+import type { PartitionCommand } from '../common/partition-command.js';
 import { holdsText } from '../common/trim-holds.js';
-import type {
-  Applied,
-  PartitionReplica,
-  ProposalOptions,
-  ReplicaStatus,
-  TrimOutcome,
-  ReplicaVerification,
-  VerificationProgress,
-} from '../common/types.js';
-import type { WatermarkValues } from '../common/watermarks.js';
-import type { TransferOptions } from '../consensus/leadership-transfer.js';
-import type { ReplicaSegments } from '../segments/replica-segments.js';
+import type { Applied, PartitionReplica, ProposalOptions, ReplicaStatus, TrimOutcome } from '../common/types.js';
+import type { ReplicaVerification, VerificationProgress } from '../common/types.js';
+import type { Watermarks } from '../common/watermarks.js';
+import { startState } from '../consensus/core-start.js';
+import { PartitionCommands } from '../consensus/partition-commands.js';
+import { ReplicaProposals } from '../consensus/proposals.js';
+import { ReplicaGroup } from '../consensus/replica-group.js';
+import { encodeArchivedLsn, isArchivedLsnRequest } from '../install/archived-lsn.js';
+import { SnapshotImport } from '../install/snapshot-import.js';
+import { SnapshotSender } from '../install/snapshot-sender.js';
+import { ReplicaRepair } from '../repair/replica-repair.js';
+import { ArchivePurge } from '../repository/archive-purge.js';
+import { RepositoryUpkeep } from '../repository/upkeep.js';
+import { ReplicaSegments } from '../segments/replica-segments.js';
 import { SegmentFiles, segmentsDirectory } from '../segments/segment-files.js';
 import { isSegmentRequest } from '../segments/segment-messages.js';
-import { LeftHistories } from '../archive/left-histories.js';
-import { CorruptionHandover } from './corruption-handover.js';
-import { answerSpareRequest, isSpareRequest } from './spare-replica.js';
-import { answerVerifyRequest, isVerifyRequest } from './intact-peer.js';
-import { answerRecordsRequest, askForRecords, isRecordsRequest } from './peer-records.js';
-import { ReplicaAssembly } from './replica-assembly.js';
-import { commandAt, pastState, type PastStateRequest } from './replica-history.js';
 import type { ReplicaParts } from './replica-options.js';
-import type { PendingProposals } from './replica-proposals.js';
-import type { ReplicaReads } from './replica-reads.js';
-import { checkFit, StoreGenerations } from './replica-start.js';
-import { describeFault, replicaStatus } from './replica-status.js';
-import { verifyReplica } from './replica-verification.js';
+import { checkFit, observeStart, startWatermarks, StoreGenerations } from './replica-start.js';
+import { replicaStatus } from './replica-status.js';
 
-/** One replica: its Raft group member, log, apply processor, state store and snapshots. */
 export class Replica<Result, Machine extends StateMachine<Result>> implements PartitionReplica<Result, Machine> {
   readonly partitionId: PartitionId;
   readonly replicaId: ReplicaId;
   /** The store's applied LSN and the log's last LSN at open. The entries between them are replayed. */
   readonly replayed: { readonly from: Lsn; readonly to: Lsn };
+  readonly lsns: Watermarks;
+  readonly group: ReplicaGroup;
+  readonly processor: ApplyProcessor<Result>;
+  readonly proposals: ReplicaProposals<Result>;
+  readonly reads: ReplicaReads;
   readonly segments: ReplicaSegments;
-  readonly #components: ReplicaAssembly<Result, Machine>;
-  readonly leftHistories: LeftHistories;
-  readonly #corruptionHandover: CorruptionHandover<Result, Machine>;
+  readonly archiving: Archiving;
+  readonly snapshotImport: SnapshotImport;
+  readonly purge: ArchivePurge;
+  readonly repair: ReplicaRepair;
+  confirmedAtMs = -Infinity;
+  readonly #parts: ReplicaParts<Result, Machine>;
+  readonly #observer: ReplicaObserver | undefined;
+  readonly #metrics: PartitionMetrics;
+  readonly #agreement: StateAgreement;
+  readonly #commands: PartitionCommands;
+  readonly #committed: CommittedArchive;
+  readonly #upkeep: RepositoryUpkeep;
+  readonly #sender: SnapshotSender;
+  readonly #stateComparison: StateComparison;
   readonly #logComparison: LogComparison;
-  /** The closure is allocated once, because it is called about twenty times a second. */
-  readonly #tickNow = (): void => {
-    const { group, reads } = this.#components;
-    group.tick();
-    if (group.leadership.role !== 'leader') reads.tick();
-  };
-
-  private constructor(components: ReplicaAssembly<Result, Machine>) {
-    this.#components = components;
-    this.partitionId = components.partitionId;
-    this.replicaId = components.replicaId;
-    this.segments = components.segments;
-    this.leftHistories = new LeftHistories(components.partitionId, components.parts.repository, (sealLsn) =>
-      this.segments.remote.holds({ sealLsn }),
-    );
-    this.#corruptionHandover = new CorruptionHandover(components);
-    this.#logComparison = new LogComparison({
-      ...components.parts,
-      replica: this,
-      deliver: (message) => components.group.deliver(message),
-    });
-    this.replayed = { from: components.watermarks.applied, to: components.parts.log.lastLsn };
-  }
+  readonly #jobs = new BackgroundJobs();
+  /** The error that stopped the replica; undefined while it runs. */
+  #fault: Error | undefined;
+  #servedBytes = 0;
 
   /**
    * Opens the store, loads the machine, and starts the core. The only voter of its group campaigns at once.
@@ -88,9 +103,10 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     try {
       checkFit(parts.log, store);
       await parts.machine.load(store);
-      const components = new ReplicaAssembly(parts, store, stores, files);
-      const replica = new Replica(components);
-      components.begin();
+      const replica = new Replica(parts, store, stores, files);
+      // A trim point becomes durable only with a later write, so a crash may have lost the last one.
+      replica.#trimLog();
+      replica.group.begin();
       return replica;
     } catch (error) {
       await store.close({ flush: false });
@@ -98,42 +114,456 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     }
   }
 
-  /** @throws LogboomError PARTITION_STOPPED; STATE_STORE_FAILED while a reopened store is behind earlier reads */
-  get machine(): Machine {
-    const { lifecycle, processor, parts } = this.#components;
-    lifecycle.throwIfStopped();
-    processor.throwIfBehind();
-    return parts.machine;
+  private constructor(
+    parts: ReplicaParts<Result, Machine>,
+    store: StateStore,
+    stores: StoreGenerations,
+    files: SegmentFiles,
+  ) {
+    const { environment, options, host, log, repository } = parts;
+    const jobs = this.#jobs;
+    const start = startState(log, store);
+    this.#parts = parts;
+    const partitionId = (this.partitionId = log.partitionId);
+    this.replicaId = start.replicaId;
+    this.replayed = { from: store.appliedLsn, to: log.lastLsn };
+    const unarchivedBytes = repository && ((): number => this.archiving.schedule.unarchivedBytes);
+    const metrics = (this.#metrics = partitionMetrics(environment.metrics, partitionId, unarchivedBytes));
+    const observer = (this.#observer = observeStart(parts, start, store));
+    const watermarks = (this.lsns = startWatermarks(log, store));
+    const shared = { ...parts, partitionId, replica: this, watermarks, observer, metrics, jobs, signal: jobs.signal };
+    setMaxListeners(0, jobs.signal);
+
+    const agreement = (this.#agreement = new StateAgreement({ ...shared, agreementMs: options.archiving.agreementMs }));
+    const group = (this.group = new ReplicaGroup({
+      ...shared,
+      start,
+      agreement,
+      isIdle: () => this.#isIdle,
+      isInstalling: () => this.snapshotImport.isInstalling,
+      proposalsInFlight: () => this.proposals.pending.items,
+      fault: () => this.#fault,
+      onAppliable: (lsn) => this.#onCommitted(lsn),
+      onSnapshotNeeded: (logStart) => this.#onSnapshotNeeded(logStart),
+      onReadConfirmed: (read) => this.reads.linearizable.confirmed(read),
+      onReadDropped: (context) => this.reads.linearizable.dropped(context),
+      onLeadership: (isLost) => this.#onLeadership(isLost),
+      onFault: (error) => this.fail(error),
+    }));
+    const processor = (this.processor = new ApplyProcessor<Result>({
+      ...shared,
+      options: options.processor,
+      store,
+      openStore: () => stores.open(),
+      events: {
+        awaitCapacity: () => host.awaitCapacity(),
+        onConfChange: (entry) => group.applyConfChange(entry),
+        onApplied: (appliedLsn, topics) => this.#onApplied(appliedLsn, topics),
+        onResult: (entry, result) => this.#onResult(entry, result),
+        onPartitionCommand: (entry, command) => this.#onPartitionCommand(entry, command),
+        onHeldUp: (error) => this.#onHeldUp(error),
+        onStoreReopened: (appliedLsn) => observer?.onStoreReopened(appliedLsn),
+        onFault: (error) => this.fail(error),
+      },
+    }));
+    stores.onPersisted = (persistedLsn) => this.#onPersisted(persistedLsn);
+    stores.onFailed = (error) => this.#onStoreFailed(error);
+    const proposals = (this.proposals = new ReplicaProposals({ ...shared, group, processor }));
+    const commands = (this.#commands = new PartitionCommands({ ...shared, group, processor, proposals }));
+    this.reads = new ReplicaReads({
+      ...shared,
+      group,
+      processor,
+      isBootstrapping: () => this.snapshotImport.isInProgress,
+    });
+    const segments = (this.segments = new ReplicaSegments({
+      partitionId,
+      replicaId: this.replicaId,
+      files,
+      batchTools: environment,
+      cache: parts.segmentCache,
+      coldCache: parts.coldCache,
+      ask: host.ask,
+      peers: () => group.peers,
+      fromRepository: repository && ((segment, signal) => this.#upkeep.archivedSegments.readAny(segment, signal)),
+      remote: () => this.#upkeep.remoteReads,
+    }));
+
+    const context = {
+      ...shared,
+      options: options.archiving,
+      metrics: archivingMetrics(environment.metrics, partitionId),
+      group,
+      processor,
+      proposals,
+      commands,
+      agreement,
+      committed: (this.#committed = new CommittedArchive({ ...shared, commands }, store)),
+      segments,
+      trims: options.trimMode === 'archived',
+      jitter: 0.8 + nextInteger(environment.random, 400) / 1000,
+    };
+    const upkeep = (this.#upkeep = new RepositoryUpkeep(context));
+    const archiving = (this.archiving = new Archiving(context, upkeep, () => this.#tickRepositoryWork()));
+    this.snapshotImport = new SnapshotImport({
+      ...context,
+      age: archiving.age,
+      readSegment: (segment, signal) => upkeep.archivedSegments.read(segment, signal),
+      onInstalled: (logStart) => this.#onInstalled(logStart),
+    });
+    this.#sender = new SnapshotSender(context);
+    this.purge = new ArchivePurge({ ...context, archiving, upkeep, flushAndTrim: () => this.#flushAndTrim() });
+    this.repair = new ReplicaRepair(context);
+    this.#stateComparison = new StateComparison({ ...context, archiver: archiving.archiver });
+    this.#logComparison = new LogComparison({ ...shared, deliver: (message) => group.deliver(message) });
+    const unwatch = parts.throttle.watch(() => this.movedBytes);
+    jobs.signal.addEventListener('abort', unwatch);
+    log.setPersistedLsn(store.persistedLsn);
   }
 
-  get reader(): StateReader {
-    const { lifecycle, processor } = this.#components;
-    lifecycle.throwIfStopped();
-    return processor.store;
+  // The loop. `group.report` stops the replica if a step throws, and then lets the Raft core act on what has changed.
+
+  /** The entries up to the LSN are durable here and on a quorum, so they may be applied. */
+  #onCommitted(commitLsn: Lsn): void {
+    this.processor.advanceTo(commitLsn);
   }
 
-  served(bytes: number): void {
-    this.#components.snapshots.servedBytes += bytes;
+  /** The store shows the effects of the entries up to the LSN, but a power loss would still take them back. */
+  #onApplied(appliedLsn: Lsn, topics: Iterable<number>): void {
+    this.group.report(() => {
+      this.#observer?.onApplied(appliedLsn, this.processor.lastStore.stateHash);
+      this.group.applied(appliedLsn);
+      this.reads.applied(topics);
+    });
   }
 
-  /** The store itself, for callers that flush it. */
-  get store(): StateStore {
-    return this.#components.processor.store;
+  /** A command of the state machine was applied. Its proposer gets the result, and its age counts toward the next snapshot. */
+  #onResult(entry: RaftEntry, result: Result): void {
+    this.archiving.age.onCommand(entry);
+    this.proposals.pending.applied(entry.lsn, entry.term, result);
   }
 
-  /** The statistics for the flush scheduler, which are available even while the store is being reopened. */
-  get lastStats(): StateStoreStats {
-    return this.#components.processor.storeStats;
+  /** The store has flushed, so a restart of this replica will not replay the entries up to the LSN. */
+  #onPersisted(persistedLsn: Lsn): void {
+    this.group.report(() => {
+      this.lsns.persistedAdvanced(persistedLsn);
+      this.#observer?.onPersisted(persistedLsn);
+      this.#parts.log.setPersistedLsn(persistedLsn);
+      this.#trimLog();
+    });
   }
 
-  /** The consensus core's own view of the group. */
+  /**
+   * Archiving goes through the log, so that every replica learns of it. The leader takes a snapshot at a `checkpoint` entry, and
+   * then proposes an `archive` entry with the archived LSN (archive/archiver.ts), and later one with a trim point
+   * (archive/trim-proposer.ts).
+   */
+  #onPartitionCommand(entry: RaftEntry, command: PartitionCommand): void {
+    if (command.type === 'archive') this.#onArchived();
+    if (command.type === 'checkpoint') {
+      this.archiving.schedule.onCheckpoint(entry.lsn);
+      this.archiving.age.onCheckpoint(entry.lsn);
+      this.#stateComparison.onCheckpoint();
+    }
+    this.#commands.onApplied(entry, command);
+  }
+
+  /** The group has committed a higher archived LSN or trim point, so no other replica needs the entries up to that point. */
+  #onArchived(): void {
+    this.#committed.update(this.processor.lastStore);
+    this.#observer?.onArchive(this.#committed.state);
+    this.#trimLog();
+  }
+
+  /**
+   * Trims this replica's own log, and nothing else does. Up to the persisted LSN, this replica does without the entries (safety
+   * rule "A replica keeps what it must replay"). Up to the archived LSN, all others do, because they can install the snapshot
+   * (safety rule "A cluster trims only what is archived").
+   */
+  #trimLog(): void {
+    const { log, host, options } = this.#parts;
+    const { trimPoint } = this.#decideTrim();
+    if (trimPoint <= log.trimPoint) return;
+    const { persisted } = this.lsns;
+    const { archivedLsn } = this.#committed.state;
+    assert(trimPoint <= persisted, () => `trim point ${trimPoint} is above the persisted LSN ${persisted}`);
+    assert(
+      options.trimMode !== 'archived' || trimPoint <= archivedLsn,
+      () => `trim point ${trimPoint} is above the archived LSN ${archivedLsn}`,
+    );
+    if (this.#nodesKnown > 1) host.trimmedTerms.beforeTrim(log, trimPoint);
+    this.#observer?.onTrimPoint(trimPoint);
+    log.setTrimPoint(trimPoint, this.group.confHistory.atTrimPoint(trimPoint));
+    this.group.confHistory.forgetBelow(trimPoint);
+  }
+
+  #decideTrim(leaderHolds = this.archiving.trimProposer.holds): TrimDecision {
+    const { log, options, repository } = this.#parts;
+    return decideTrim({
+      mode: options.trimMode,
+      hasRepository: repository !== undefined,
+      trimPoint: log.trimPoint,
+      persistedLsn: this.lsns.persisted,
+      archive: this.#committed.state,
+      leaderHolds,
+      nodesKnown: this.#nodesKnown,
+    });
+  }
+
+  /** The leader has trimmed entries that this replica lacks, so it fetches a snapshot to replace its state and its log. */
+  #onSnapshotNeeded(start: LogStart): void {
+    this.snapshotImport.bootstrap.begin(start);
+  }
+
+  /** The state, the log and all LSNs of this replica begin at the snapshot. The leader sends the entries after it. */
+  #onInstalled(start: LogStart): void {
+    this.group.report(() => {
+      this.#observer?.onInstalled(start, this.processor.lastStore.stateHash);
+      this.group.installed(start);
+      this.reads.installed();
+    });
+  }
+
+  // What moves the loop on: the node's timers, other replicas, and callers.
+
+  /** Advances the Raft core's time. */
+  tick(): void {
+    this.group.report(this.#tickNow);
+  }
+
+  /** The closure is allocated once, because it is called about twenty times a second. */
+  readonly #tickNow = (): void => {
+    this.group.tick();
+    if (this.group.leadership.role !== 'leader') this.reads.linearizable.tick();
+  };
+
+  /** Starts the snapshots, trims and checks that are due. Call about once a second. */
+  tickBackground(): void {
+    this.group.report(() => {
+      if (!this.#jobs.signal.aborted) this.#tickRepositoryWork();
+      // A snapshot that is due has started above, and compares the states itself.
+      this.#stateComparison.tick();
+      this.#sender.tick();
+      this.snapshotImport.tick();
+      if (this.snapshotImport.bootstrap.lacksSpace) this.archiving.pressure.reportNoRoom();
+    });
+  }
+
+  #tickRepositoryWork(): void {
+    this.archiving.tick();
+    this.#upkeep.tick(this.snapshotImport.isInProgress);
+  }
+
+  /** Delivers a message from another replica of the group. */
+  deliver(message: WireMessage): void {
+    if (message.type !== 'host') this.#logComparison.receive(message);
+    else if (message.to === this.replicaId) {
+      this.group.report(() => {
+        this.group.followerSpace.onMessage(message.from, message.payload);
+        this.archiving.responder.onMessage(message.from, message.payload);
+      });
+    }
+  }
+
+  /** Responds to another replica's request. @throws LogboomError as the component that answers does */
+  answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    if (isSampleRequest(request)) return this.#logComparison.answer(request, signal);
+    if (isSegmentRequest(request)) return this.segments.answer(request, signal);
+    if (isArchivedLsnRequest(request)) return Promise.resolve(encodeArchivedLsn(this.#committed.state.archivedLsn));
+    return this.repair.answer(request, signal) ?? this.#sender.answer(from, request, signal);
+  }
+
+  propose(command: Uint8Array, options?: ProposalOptions): Promise<Applied<Result>> {
+    return this.proposals.propose(command, options);
+  }
+
+  /** Flushes the state store, which leads to `#onPersisted`. After a failed flush the store is reopened. */
+  async flush(): Promise<Lsn> {
+    this.#throwIfStopped();
+    return this.processor.lastStore.flush();
+  }
+
+  async snapshot(): Promise<ArchiveState> {
+    this.proposals.requireLeading();
+    return this.archiving.archiver.snapshot();
+  }
+
+  async trim({ dryRun }: { readonly dryRun: boolean }): Promise<TrimOutcome> {
+    this.proposals.requireLeading();
+    const mode = this.#parts.options.trimMode;
+    // In this mode the log is trimmed to the persisted LSN, which a flush advances.
+    if (!dryRun && mode === 'persisted') {
+      await this.flush();
+      this.trimPersisted();
+    }
+    const proposal = mode === 'archived' ? await this.archiving.trimProposer.trim(dryRun) : undefined;
+    const { trimPoint, holds } = this.#decideTrim(proposal?.holds);
+    const { archivedLsn } = this.#committed.state;
+    return { trimPoint: proposal?.trimPoint ?? trimPoint, archivedLsn, mode, holds, heldBecause: holdsText(holds) };
+  }
+
+  /** Catches up on trimming that a known second node had blocked. An idle partition has no flush to trigger it. */
+  trimPersisted(): void {
+    if (this.#parts.options.trimMode === 'persisted') this.group.report(() => this.#trimLog());
+  }
+
+  /** A failed flush is ignored here, because the store reports it to `#onStoreFailed`. */
+  #flushAndTrim(): void {
+    this.processor.lastStore.flush().catch(() => {});
+    this.group.report(() => this.#trimLog());
+  }
+
+  purgeArchive(lsn: Lsn): PurgeProgress {
+    return this.purge.onLeader(lsn, this.status);
+  }
+
+  purgeVersions(lsn: Lsn): VersionsProgress {
+    return this.purge.ofVersions(lsn);
+  }
+
+  /** Asks the leader to archive and trim up to the LSN as soon as it safely can. */
+  askToPurge(lsn: Lsn): void {
+    this.group.report(() => this.archiving.pressure.askToPurge(lsn));
+  }
+
+  // Changes of leadership, faults and stopping.
+
+  #onLeadership(isLost: boolean): void {
+    if (isLost) this.#rejectProposals(leadershipLost());
+    this.#agreement.reports.clear();
+    this.archiving.onLeadership();
+    this.#upkeep.onLeadership();
+    this.#stateComparison.onLeadership(leadershipLost());
+    this.reads.settleCaughtUp();
+  }
+
+  #onStoreFailed(error: Error): void {
+    // Not awaited, because reopening can take as long as the disk stays full.
+    if (isLogboomError(error, 'STATE_STORE_FAILED')) void this.processor.reopenStore(this.processor.lastStore, error);
+    else this.fail(error);
+  }
+
+  /**
+   * Releases the requests that wait for entries which cannot be applied, because they would otherwise wait for as long
+   * as the disk is full. Appends fail with an unknown outcome. Reads get everything acknowledged so far, or fail and
+   * must use another replica.
+   */
+  #onHeldUp(error: LogboomError): void {
+    this.#rejectProposals(notApplied(error));
+    this.reads.recheck();
+  }
+
+  /** Rejects new proposals, and waits up to `timeoutMs` for those in flight. The rest fail with an unknown outcome. */
+  async drain(timeoutMs: number): Promise<void> {
+    await this.proposals.drain(timeoutMs);
+    this.#rejectProposals(shuttingDown());
+  }
+
+  /**
+   * Flushes, unless the replica is being removed, and closes the store. Requests in flight fail with SHUTTING_DOWN. The
+   * log stays open.
+   */
+  async stop({ flush }: { readonly flush: boolean } = { flush: true }): Promise<void> {
+    const { environment, repository } = this.#parts;
+    if (!flush) this.#observer?.onDiscarded();
+    this.proposals.takeNoMore();
+    this.#halt(shuttingDown());
+    this.segments.cold.stop(shuttingDown());
+    await this.#jobs.stop();
+    // The node must not go on reporting a snapshot as missing that only this replica has looked for.
+    repository?.noteArchived(this.partitionId, true);
+    await this.segments.files.settled();
+    await this.processor.stop();
+    if (flush && this.#fault === undefined) {
+      await this.flush().catch((error: unknown) => {
+        const facts = { error: String(error) };
+        environment.logger.warn('final state store flush failed; the next start replays more of the WAL', facts);
+      });
+    }
+    this.#fault ??= shuttingDown();
+    this.#onStopped(shuttingDown());
+    await this.processor.lastStore.close({ flush: false });
+  }
+
+  /**
+   * Stops the replica after a broken invariant or a failed WAL. It no longer drives the core, applies, sends or acknowledges.
+   * Reads stop too, because even the applied state may be wrong. Requests fail with the cause.
+   */
+  fail(error: unknown): void {
+    const { environment, host } = this.#parts;
+    if (this.#fault !== undefined) return;
+    const fault = (this.#fault = error instanceof Error ? error : new Error(String(error)));
+    this.#halt(partitionStopped(this.partitionId, fault));
+    this.#observer?.onFault(fault);
+    environment.logger.error('partition stopped after a fault', { error: fault.message, stack: fault.stack });
+    this.#onStopped(partitionStopped(this.partitionId, fault));
+    host.onFault(this.partitionId, fault);
+  }
+
+  /** Aborts the background jobs, and ends what they may wait for: entries that are never applied, or a store that cannot be opened. */
+  #halt(reason: LogboomError): void {
+    this.#jobs.abort(reason);
+    this.#commands.rejectAll(reason);
+    this.processor.halt();
+  }
+
+  #onStopped(error: LogboomError): void {
+    this.#rejectProposals(error);
+    this.reads.end(error);
+    this.group.end();
+  }
+
+  #rejectProposals(error: LogboomError): void {
+    this.proposals.pending.rejectAll(error);
+    this.#commands.rejectAll(error);
+  }
+
+  #throwIfStopped(): void {
+    if (this.stopped !== undefined) throw this.stopped;
+  }
+
+  // The state of the replica, and reading it. `PartitionReplica` describes the members that have no comment here.
+
+  /** The error that requests get after the replica has stopped; undefined while it runs. */
+  get stopped(): LogboomError | undefined {
+    return this.#fault && partitionStopped(this.partitionId, this.#fault);
+  }
+
+  get status(): ReplicaStatus {
+    return replicaStatus(this, this.#parts, this.#fault, this.#decideTrim().holds);
+  }
+
+  /** Why the replica has stopped, or cannot lead or store; undefined if it is healthy or only waits for space. */
+  get fault(): string | undefined {
+    const { isFull, diskFault } = this.group.storageFaults;
+    return this.#fault?.message ?? (isFull ? undefined : diskFault);
+  }
+
+  /** Whether the disk is full. The replica serves its applied state, and resumes automatically when there is space. */
+  get waitsForSpace(): boolean {
+    return this.group.storageFaults.isFull || this.processor.heldUp?.reason === 'DISK_FULL';
+  }
+
+  get isLeader(): boolean {
+    return this.group.leadership.role === 'leader' && this.#fault === undefined;
+  }
+
+  /** The group's leader; 0 if none is known. */
+  get leader(): ReplicaId {
+    return this.group.leadership.leader;
+  }
+
+  get hearsLeader(): boolean {
+    return this.group.hearsLeader;
+  }
+
   get raftStatus(): RaftStatus {
-    return this.#components.group.raftStatus;
+    return this.group.raftStatus;
   }
 
   /** The configuration that is in force. */
   get confState(): ConfState {
-    return this.#components.group.confHistory.latest;
+    return this.group.confHistory.latest;
   }
 
   /** The highest replica id that the configuration of the group ever had, as applied here. */
@@ -141,329 +571,76 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return highestReplicaId(this.reader.getIndex(highestReplicaKey), this.confState);
   }
 
-  /** See `ReplicaLifecycle.stopped`. */
-  get stopped(): LogboomError | undefined {
-    return this.#components.lifecycle.stopped;
+  get machine(): Machine {
+    this.#throwIfStopped();
+    this.processor.throwIfBehind();
+    return this.#parts.machine;
   }
 
-  get isLeader(): boolean {
-    const { group, lifecycle } = this.#components;
-    return group.leadership.role === 'leader' && lifecycle.fault === undefined;
+  get reader(): StateReader {
+    this.#throwIfStopped();
+    return this.processor.store;
   }
 
-  /** Whether this leader rejects proposals because it is transferring leadership. */
-  get isTransferringLeadership(): boolean {
-    return this.isLeader && this.#components.group.isTransferringLeadership;
+  /** The store itself, for callers that flush it. */
+  get store(): StateStore {
+    return this.processor.store;
   }
 
-  get leader(): ReplicaId {
-    return this.#components.group.leadership.leader;
-  }
-
-  get hearsLeader(): boolean {
-    return this.#components.group.hearsLeader;
-  }
-
-  get confirmedAtMs(): number {
-    return this.#components.confirmedAtMs;
-  }
-
-  get term(): Term {
-    return this.#components.group.leadership.term;
-  }
-
-  get readsWaiting(): ReplicaReads['waiting'] {
-    return this.#components.reads.waiting;
-  }
-
-  /** This leader's unapplied proposals. */
-  get proposals(): Pick<PendingProposals<Result>, 'items' | 'bytes'> {
-    return this.#components.proposals.pending;
-  }
-
-  get lsns(): WatermarkValues {
-    return this.#components.watermarks;
-  }
-
-  /** See {@link describeFault}. */
-  get fault(): string | undefined {
-    const { group, lifecycle } = this.#components;
-    return describeFault(group, lifecycle.fault);
-  }
-
-  /** Whether the disk is full. The replica serves its applied state, and resumes automatically when there is space. */
-  get waitsForSpace(): boolean {
-    const { group, processor } = this.#components;
-    return group.storageFaults.isFull || processor.heldUp?.reason === 'DISK_FULL';
-  }
-
-  get status(): ReplicaStatus {
-    return replicaStatus(this.#components, this.#components.lifecycle.fault);
-  }
-
-  propose(command: Uint8Array, options?: ProposalOptions): Promise<Applied<Result>> {
-    return this.#components.proposals.propose(command, options);
-  }
-
-  /**
-   * Proposes a configuration change on the leader, and returns its LSN. The change takes effect when it is applied,
-   * unless the core finds it invalid.
-   *
-   * @throws LogboomError NOT_LEADER, QUEUE_FULL, DISK_FULL, PARTITION_STOPPED, SHUTTING_DOWN
-   */
-  proposeConfChange(change: ConfChange): Lsn {
-    return this.#components.proposals.proposeConfChange(change);
-  }
-
-  /** See {@link PartitionReplica.snapshot}. */
-  async snapshot(): Promise<ArchiveState> {
-    const { proposals, snapshots } = this.#components;
-    proposals.requireTaking();
-    if (!this.isLeader) throw notLeader(this.partitionId, this.leader);
-    return snapshots.take();
-  }
-
-  /** See {@link PartitionReplica.trim}. */
-  async trim({ dryRun }: { readonly dryRun: boolean }): Promise<TrimOutcome> {
-    const { proposals, parts, snapshots, trimming } = this.#components;
-    proposals.requireTaking();
-    if (!this.isLeader) throw notLeader(this.partitionId, this.leader);
-    const mode = parts.options.trimMode;
-    // In this mode the log is trimmed to the persisted LSN, which a flush advances.
-    if (!dryRun && mode === 'persisted') {
-      await this.flush();
-      this.trimPersisted();
-    }
-    const proposal = mode === 'archived' ? await snapshots.trim(dryRun) : undefined;
-    const { trimPoint, holds } = trimming.decide(proposal?.holds);
-    const { archivedLsn } = snapshots.archive;
-    return { trimPoint: proposal?.trimPoint ?? trimPoint, archivedLsn, mode, holds, heldBecause: holdsText(holds) };
-  }
-
-  /**
-   * Starts a leadership transfer at once. It can fail silently, so the caller must check `leader`. Appends in flight
-   * may fail with LEADERSHIP_LOST; `handOver` avoids that.
-   *
-   * @throws LogboomError NOT_LEADER, INVALID_ARGUMENT (no voter), PARTITION_STOPPED
-   */
-  transferLeader(to: ReplicaId): void {
-    this.#components.group.transferLeader(to);
-  }
-
-  /** See {@link GracefulTransfer.run}. */
-  handOver(to: ReplicaId, options: TransferOptions): Promise<void> {
-    return this.#components.group.handOver(to, options);
+  async storeBytes(): Promise<number> {
+    return this.store.sizeBytes();
   }
 
   watch(topic: number, onChange: () => void): () => void {
-    return this.#components.events.watch(topic, onChange);
+    return this.reads.watchers.watch(topic, onChange);
   }
 
   watchLeadership(onChange: () => void): () => void {
-    return this.#components.group.watchLeadership(onChange);
+    return this.group.watchLeadership(onChange);
   }
 
-  awaitLinearizable(signal?: AbortSignal): Promise<void> {
-    return this.#components.awaitLinearizable(signal);
+  async awaitLinearizable(signal?: AbortSignal): Promise<void> {
+    this.#throwIfStopped();
+    const startMs = this.#parts.environment.clock.monotonicMs();
+    await this.reads.linearizable.wait(signal);
+    this.confirmedAtMs = Math.max(this.confirmedAtMs, startMs);
   }
 
   async awaitApplied(lsn: Lsn, signal?: AbortSignal): Promise<void> {
-    const { lifecycle, reads } = this.#components;
-    lifecycle.throwIfStopped();
-    await reads.atLeast(lsn, signal);
+    this.#throwIfStopped();
+    await this.reads.bounded.wait(lsn, signal);
   }
 
-  async verify(
-    onProgress?: (progress: VerificationProgress) => void,
-    signal?: AbortSignal,
-  ): Promise<ReplicaVerification> {
-    const { lifecycle, processor, parts } = this.#components;
-    lifecycle.throwIfStopped();
-    const { files, remote } = this.segments;
-    const isRemote = (sealLsn: number): boolean => remote.holds({ sealLsn });
-    const stored = { store: processor.store, machine: parts.machine, files, isRemote };
-    const verification = await verifyReplica(stored, onProgress, signal);
-    // If the replica was removed meanwhile, its missing files must not be reported as damage.
-    if (isLogboomError(lifecycle.fault, 'SHUTTING_DOWN')) lifecycle.throwIfStopped();
-    return verification;
+  verify(onProgress?: (progress: VerificationProgress) => void, signal?: AbortSignal): Promise<ReplicaVerification> {
+    return this.repair.verify(onProgress, signal);
   }
 
   findCorruption(): Promise<string | undefined> {
-    return this.#components.processor.lastStore.findCorruption();
+    return this.processor.lastStore.findCorruption();
   }
 
-  /** See {@link CorruptionHandover.step}. */
-  handOverIfCorrupt(): Promise<boolean> {
-    return this.stopped === undefined ? this.#corruptionHandover.step() : Promise.resolve(false);
-  }
-
-  /** See {@link pastState}. */
-  pastState(request: PastStateRequest): Promise<PastState | undefined> {
-    const { log, repository } = this.#components.parts;
-    return pastState(log, () => repository?.archive(this.partitionId), request);
-  }
-
-  /** See {@link commandAt}. */
-  commandAt(lsn: Lsn): Promise<Uint8Array | undefined> {
-    return commandAt(this.#components.parts.log, lsn);
-  }
-
-  /** See {@link askForRecords}. */
-  recordsOfPeer(to: ReplicaId, lsn: Lsn, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    return askForRecords(this.#components.parts.host.ask, { partitionId: this.partitionId, to, lsn }, signal);
-  }
-
-  /** An object's absence proves nothing without this. @throws LogboomError REPOSITORY_MISMATCH, REPOSITORY_UNAVAILABLE */
-  async requireOwnRepository(signal: AbortSignal): Promise<void> {
-    await this.#components.parts.repository?.archive(this.partitionId).requireSameRepository({ signal });
+  served(bytes: number): void {
+    this.#servedBytes += bytes;
   }
 
   /** A running total of the bytes applied and sent to readers, which tells how busy the replica is. */
   get movedBytes(): number {
-    const { processor, snapshots } = this.#components;
-    return processor.appliedBytes + snapshots.servedBytes;
-  }
-
-  async storeBytes(): Promise<number> {
-    return this.#components.processor.store.sizeBytes();
-  }
-
-  /** Whether the replica has quiesced. It needs no ticks until its group wakes. */
-  get isQuiet(): boolean {
-    return this.#components.group.isQuiet;
-  }
-
-  tick(): void {
-    this.#components.group.report(this.#tickNow);
-  }
-
-  /** A node has sent no heartbeat for `ticks`, or has changed its epoch. Also called for former members' nodes. */
-  nodeSilent(nodeId: NodeId, ticks: number): void {
-    this.#components.group.nodeSilent(nodeId, ticks);
+    return this.processor.appliedBytes + this.#servedBytes;
   }
 
   sampleMetrics({ all }: { readonly all: boolean }): void {
-    const { metrics, watermarks, group } = this.#components;
-    metrics.sample(() => this.status, watermarks, group.leadership, all);
+    this.#metrics.sample(() => this.status, this.lsns, this.group.leadership, all);
   }
 
-  /** Catches up on trimming that a known second node had blocked. An idle partition has no flush to trigger it. */
-  trimPersisted(): void {
-    const { parts, group, trimming } = this.#components;
-    if (parts.options.trimMode === 'persisted') group.report(() => trimming.trim());
+  /** Whether this replica has no work that requires the group to stay awake. */
+  get #isIdle(): boolean {
+    const hasSnapshotWork = this.snapshotImport.isInProgress || this.archiving.archiver.inProgress !== undefined;
+    const isBusy = this.proposals.pending.items > 0 || hasSnapshotWork || this.processor.heldUp !== undefined;
+    return this.lsns.persisted === this.lsns.applied && !isBusy && this.#parts.host.isSound();
   }
 
-  /** On a leader, requests a snapshot soon, so that the partition's entries can be trimmed from the WAL. */
-  snapshotSoon(): void {
-    const { group, snapshots } = this.#components;
-    group.report(() => snapshots.takeSoon());
-  }
-
-  /** Asks the leader to archive and trim as soon as it safely can, because this node's disk is running out. */
-  askForSpace(): void {
-    const { group, snapshots } = this.#components;
-    group.report(() => snapshots.askForSpace());
-  }
-
-  /** Asks the leader to archive and trim up to the LSN as soon as it safely can. */
-  askToPurge(lsn: Lsn): void {
-    const { group, snapshots } = this.#components;
-    group.report(() => snapshots.askToPurge(lsn));
-  }
-
-  purgeArchive(lsn: Lsn): PurgeProgress {
-    return this.#components.snapshots.purge.onLeader(lsn, this.status);
-  }
-
-  purgeVersions(lsn: Lsn): VersionsProgress {
-    return this.#components.snapshots.purge.ofVersions(lsn);
-  }
-
-  /** See {@link ArchivePurge.onReplica}. */
-  purgeUploads(lsn: Lsn): PurgeProgress {
-    return this.#components.snapshots.purge.onReplica(lsn);
-  }
-
-  /** Bytes applied since the newest snapshot, as far as this process knows. */
-  get unarchivedBytes(): number {
-    return this.#components.snapshots.unarchivedBytes;
-  }
-
-  /**
-   * Responds to another replica's request. @throws LogboomError as `SnapshotSender.answer` and `ReplicaSegments.answer`
-   * do
-   */
-  answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
-    if (isSampleRequest(request)) return this.#logComparison.answer(request, signal);
-    if (isVerifyRequest(request)) return answerVerifyRequest(this, request, signal);
-    if (isRecordsRequest(request)) return answerRecordsRequest(this, request, signal);
-    if (isSpareRequest(request)) return answerSpareRequest(this.#components, request, signal);
-    if (isSegmentRequest(request)) return this.segments.answer(request, signal);
-    return this.#components.snapshots.answerPeer(from, request, signal);
-  }
-
-  /** Deletes the files of an interrupted import. Returns false while an import is in progress. */
-  discardImport(): Promise<boolean> {
-    return this.#components.snapshots.discardImport();
-  }
-
-  sampleSnapshots(): void {
-    const { group, snapshots } = this.#components;
-    group.report(() => snapshots.tick());
-  }
-
-  /** Delivers a message from another replica of the group. */
-  deliver(message: WireMessage): void {
-    const { group, snapshots } = this.#components;
-    if (message.type !== 'host') this.#logComparison.receive(message);
-    else if (message.to === this.replicaId) {
-      group.report(() => {
-        group.followerSpace.onMessage(message.from, message.payload);
-        snapshots.onMessage(message.from, message.payload);
-      });
-    }
-  }
-
-  /** Messages sent to another replica of the group may be lost. */
-  peerUnreachable(replicaId: ReplicaId): void {
-    this.#components.group.peerUnreachable(replicaId);
-  }
-
-  /**
-   * Resolves when all entries that were in the log at startup are applied and a leader is known. Also resolves if the
-   * replica stops, or if the replay reveals other voters, because further progress then depends on them.
-   */
-  caughtUp(): Promise<void> {
-    const { lifecycle, events } = this.#components;
-    // The replica may have stopped while other partitions were being opened.
-    if (lifecycle.fault !== undefined) return Promise.resolve();
-    return events.caughtUp();
-  }
-
-  /** See `ReplicaLifecycle.flush`. */
-  flush(): Promise<Lsn> {
-    return this.#components.lifecycle.flush();
-  }
-
-  /** See `ReplicaLifecycle.drain`. */
-  drain(timeoutMs: number): Promise<void> {
-    return this.#components.lifecycle.drain(timeoutMs);
-  }
-
-  /** See `ReplicaLifecycle.stop`. */
-  stop(options: { readonly flush: boolean } = { flush: true }): Promise<void> {
-    this.#corruptionHandover.stop();
-    this.#logComparison.stop();
-    return this.#components.lifecycle.stop(options);
-  }
-
-  /** Whether this replica is the only voter of its group. */
-  get isSoleVoter(): boolean {
-    return this.#components.group.isSoleVoter;
-  }
-
-  /** See `ReplicaLifecycle.fail`. */
-  fail(error: unknown): void {
-    this.#components.lifecycle.fail(error);
+  /** Another member in the configuration implies another node, even if the node's own list lacks it. */
+  get #nodesKnown(): number {
+    return Math.max(this.#parts.host.nodesKnown(), membersOf(this.confState).length);
   }
 }

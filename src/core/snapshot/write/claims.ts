@@ -1,4 +1,4 @@
-/** Stores and reads a partition's claims, objections and fork point. src/core/partition/archive/history-guard.ts decides by them. */
+/** Stores and reads a partition's claims, objections and fork point. src/core/partition/repository/history-guard.ts decides by them. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import { onObject } from '../common/failures.js';

@@ -20,7 +20,7 @@ export interface TransferredReplica {
   readonly partitionId: PartitionId;
   readonly isLeader: boolean;
   readonly raftStatus: RaftStatus;
-  handOver(to: ReplicaId, options: TransferOptions): Promise<void>;
+  readonly group: { handOver(to: ReplicaId, options: TransferOptions): Promise<void> };
 }
 
 export interface TransferParts {
@@ -69,7 +69,7 @@ export class TransferMethod {
     // The hold is sent first, so that balancing has no moment in which to undo the transfer.
     const hold = this.#hold(partitionId, successor);
     try {
-      await replica.handOver(to, { timeoutMs, successorName: `node ${successor}` });
+      await replica.group.handOver(to, { timeoutMs, successorName: `node ${successor}` });
     } catch (error) {
       // After an overlapping transfer the successor may lead all the same, and must keep that one's hold.
       const hasStayed = replica.isLeader && !isLogboomError(error, 'TRANSFER_IN_PROGRESS');

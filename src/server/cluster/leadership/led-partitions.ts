@@ -86,11 +86,11 @@ class Lead implements LeadingReplica {
   }
 
   get isLeader(): boolean {
-    return this.#isConfirmed && this.#replica.isLeader && !this.#replica.isTransferringLeadership;
+    return this.#isConfirmed && this.#replica.isLeader && !this.#replica.group.isTransferringLeadership;
   }
 
   get isBecomingLeader(): boolean {
-    return !this.#isConfirmed && this.#replica.isLeader && !this.#replica.isTransferringLeadership;
+    return !this.#isConfirmed && this.#replica.isLeader && !this.#replica.group.isTransferringLeadership;
   }
 
   get leader(): ReplicaId {
@@ -98,7 +98,7 @@ class Lead implements LeadingReplica {
   }
 
   get replicaTerm(): number {
-    return this.#replica.term;
+    return this.#replica.group.leadership.term;
   }
 
   watchLeadership(onChange: () => void): () => void {

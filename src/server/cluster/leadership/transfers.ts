@@ -42,7 +42,7 @@ export async function transferLocally(
       retryAfterMs: 1000,
     });
   }
-  await replica.handOver(replicaId, { timeoutMs: transferTimeoutMs });
+  await replica.group.handOver(replicaId, { timeoutMs: transferTimeoutMs });
 }
 
 const attemptsMax = 2;
@@ -64,7 +64,7 @@ async function handOver(replica: NodeReplica, succession: Succession): Promise<v
     tried.add(successor);
     const timeoutMs = (untilMs - clock.monotonicMs()) / (1 + attemptsMax - tried.size);
     try {
-      await replica.handOver(successor, { timeoutMs });
+      await replica.group.handOver(successor, { timeoutMs });
     } catch (error) {
       if (!isLogboomError(error)) throw error;
     }

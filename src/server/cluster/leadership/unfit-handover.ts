@@ -56,7 +56,7 @@ export class UnfitHandover {
       const excluded = new Set([...noFitter, ...this.#pauses.of(partitionId)]);
       to = await nextSuccessor(replica, excluded, { clock, handicapOf, untilMs: clock.monotonicMs() + transferMs });
       if (to === undefined) return;
-      await replica.handOver(to, { timeoutMs: transferMs, isLeaderSlow: true });
+      await replica.group.handOver(to, { timeoutMs: transferMs, isLeaderSlow: true });
       this.#pauses.transferred(partitionId);
       logger.info('transferred leadership to a fitter node', { partition: partitionId, to });
     } catch (error) {

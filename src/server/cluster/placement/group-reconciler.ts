@@ -105,7 +105,8 @@ export class GroupReconciler {
   /** Returns true if the group needs no work. */
   #check(replica: NodeReplica): boolean {
     const { environment, view, electionTimeoutMs } = this.#parts;
-    const { partitionId, confState, term } = replica;
+    const { partitionId, confState } = replica;
+    const { term } = replica.group.leadership;
     const desired = view.partition(partitionId);
     const known = this.#groups.get(partitionId);
     if (known?.settled !== undefined && isSame(known.settled, { term, desired, confState })) return true;
@@ -144,11 +145,11 @@ export class GroupReconciler {
         const steps = step.operations.map(({ type, replicaId }) => ({ type, replica: replicaId }));
         const what = steps.map(({ type, replica: id }) => `${type} ${id}`).join(', ');
         environment.logger.info('changing Raft membership', { partition: partitionId, change: what });
-        replica.proposeConfChange({ transition: 'auto', steps, context });
+        replica.proposals.proposeConfChange({ transition: 'auto', steps, context });
         return;
       }
       case 'leave-joint':
-        replica.proposeConfChange({ transition: 'auto', steps: [], context });
+        replica.proposals.proposeConfChange({ transition: 'auto', steps: [], context });
         return;
       case 'transfer-leadership':
         // The Raft core abandons a transfer after an election timeout.
@@ -171,14 +172,16 @@ export class GroupReconciler {
   #isTested(replica: NodeReplica, { activity }: LedGroup): boolean {
     if (activity.endTest()) return true;
     // Outside a joint configuration, a request to leave one just appends an entry that changes nothing.
-    activity.beginTest(replica.proposeConfChange({ transition: 'auto', steps: [], context: new Uint8Array(0) }));
+    activity.beginTest(
+      replica.proposals.proposeConfChange({ transition: 'auto', steps: [], context: new Uint8Array(0) }),
+    );
     return false;
   }
 
   #transferLeadership(replica: NodeReplica, to: ReplicaId): void {
     const { environment, electionTimeoutMs } = this.#parts;
     const { partitionId } = replica;
-    replica.handOver(to, { timeoutMs: 2 * electionTimeoutMs }).then(
+    replica.group.handOver(to, { timeoutMs: 2 * electionTimeoutMs }).then(
       () => this.#pauses.transferred(partitionId),
       (error: unknown) => {
         if (!isLogboomError(error)) throw error;

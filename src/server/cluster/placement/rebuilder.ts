@@ -18,7 +18,7 @@ export interface RebuilderParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   readonly replicas: {
     readonly diverged: readonly Pick<NodeReplica, 'partitionId' | 'replicaId'>[];
-    readonly all: readonly Pick<NodeReplica, 'partitionId' | 'replicaId' | 'handOverIfCorrupt'>[];
+    readonly all: readonly Pick<NodeReplica, 'partitionId' | 'replicaId' | 'repair'>[];
   };
   readonly proposals: Pick<MetadataProposals, 'report'>;
 }
@@ -49,7 +49,7 @@ export class Rebuilder {
     }
     for (const replica of this.#parts.replicas.all) {
       const { partitionId, replicaId } = replica;
-      if ((await replica.handOverIfCorrupt()) && this.#isDue(partitionId))
+      if ((await replica.repair.corruptionHandover.step()) && this.#isDue(partitionId))
         await this.#ask(partitionId, { type: 'replace-replica', partitionId, replicaId });
     }
   }

@@ -110,7 +110,7 @@ export class RollbackGuard implements MessageGate {
     if (message.term === this.#forgottenTerms.get(replica)) return true;
     if (message.type !== 'heartbeat' && message.type !== 'quiet') return false;
     if (message.commit <= replica.lsns.durable || replica.stopped !== undefined) return false;
-    if (message.term < replica.term || message.commit <= replica.raftStatus.lastLsn) return false;
+    if (message.term < replica.group.leadership.term || message.commit <= replica.raftStatus.lastLsn) return false;
     this.#forgottenTerms.set(replica, message.term);
     const tableVersion = this.#exchange.answerOf(witness)?.tableVersion ?? 0;
     this.repair.begin({ witness, tableVersion, epoch: this.#file.content.own.epoch });

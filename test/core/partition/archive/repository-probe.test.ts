@@ -1,7 +1,6 @@
 /** What it costs to say, again and again, that a snapshot is seen. */
 import { expect, test } from 'vitest';
-import { asLsn, asPartitionId } from '../../../../src/lib/base/ids.js';
-import type { RepositoryAccess } from '../../../../src/core/partition/index.js';
+import { asLsn } from '../../../../src/lib/base/ids.js';
 import { RepositoryProbe, type SnapshotUse } from '../../../../src/core/partition/archive/repository-probe.js';
 import { appendMany, archived, three, trimmedTo } from '../support/archived-groups.js';
 import { sharedObjects } from '../support/nodes.js';
@@ -27,14 +26,8 @@ class Watched {
     const repository = { verifiedId: 'id', archive: () => archive, noteArchived: () => {} };
     const clock = { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs, setTimer: () => ({ cancel: () => {} }) };
     const { signal } = new AbortController();
-    const onBug = (error: unknown): void => expect.unreachable(String(error));
-    this.#sight = new RepositoryProbe(
-      asPartitionId(1),
-      repository as unknown as RepositoryAccess,
-      clock,
-      signal,
-      onBug,
-    );
+    const replica = { fail: (error: unknown): void => expect.unreachable(String(error)) };
+    this.#sight = new RepositoryProbe({ partitionId: 1, repository, environment: { clock }, signal, replica });
   }
 
   /** Answers what the last word was. */

@@ -1,6 +1,7 @@
 /** Snapshots and bootstraps that are interrupted: twice, by a disk or a log that fails, by a stop, without a quorum. */
 import { describe, expect, it } from 'vitest';
 import type { DiskOperation } from '../../../../cluster-sim/simulated-disk.js';
+import { BackgroundJobs } from '../../../../src/lib/async/background-jobs.js';
 import { asLsn, asReplicaId, asTerm } from '../../../../src/lib/base/ids.js';
 import {
   RepositoryConnection,
@@ -354,7 +355,9 @@ describe('a bootstrap', () => {
   it('that cannot remove what it has built ends, and is begun again when the leader asks again', async () => {
     const warnings: string[] = [];
     let removals = 0;
+    const jobs = new BackgroundJobs();
     const bootstrap = new Bootstrap({
+      jobs,
       partitionId,
       environment: {
         clock: new TestGroup(1, 1).node(1).clock,
@@ -379,8 +382,8 @@ describe('a bootstrap', () => {
     const start = { lsn: asLsn(9), term: asTerm(1), confState: confState(1) };
     bootstrap.begin(start);
     bootstrap.begin(start);
-    await bootstrap.ended();
-    await bootstrap.ended();
+    await jobs.settled();
+    await jobs.settled();
     expect(removals).toBe(2);
     expect(warnings).toHaveLength(2);
     expect(bootstrap.status).toBeUndefined();
@@ -510,7 +513,9 @@ describe('a bootstrap', () => {
       candidates: () => Promise.resolve([{ name: 'm', lsn: asLsn(9), term: asTerm(1) }]),
       readConfirmed: () => Promise.resolve({}),
     };
+    const jobs = new BackgroundJobs();
     const bootstrap = new Bootstrap({
+      jobs,
       partitionId,
       environment: { clock, logger: noLogger } as unknown as Environment,
       repository: { archive: () => archive } as unknown as RepositoryConnection,
@@ -536,7 +541,7 @@ describe('a bootstrap', () => {
     expect(bootstrap.status).toBeDefined();
     isNeeded = false;
     bootstrap.tick();
-    await bootstrap.ended();
+    await jobs.settled();
     expect(bootstrap.status).toBeUndefined();
   });
 

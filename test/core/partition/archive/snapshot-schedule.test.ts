@@ -15,7 +15,9 @@ describe('an idle partition', () => {
     let nowMs = 0;
     const schedule = new SnapshotSchedule({
       environment: { clock: { monotonicMs: () => nowMs } },
-      replica: { isLeader: true, persistedLsn: 9, appliedBytes: 0 },
+      replica: { isLeader: true, lsns: { persisted: 9 } },
+      processor: { appliedBytes: 0 },
+      log: { trimPoint: 0 },
       committed: { state: { archivedLsn: 8 }, watch: () => undefined },
       options: { logBytes: 1000, ageMs: 1000 },
       collection: { keepsDeletedHistory: false },

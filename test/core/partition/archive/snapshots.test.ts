@@ -151,7 +151,7 @@ describe('a snapshot of a group of three', () => {
       recorded.set(away.id, recordedOf(leader.repository!.verifiedId));
       away.crash('process');
       const other = group.nodes.find((node) => node !== leader && node !== away)!;
-      leader.replica.transferLeader(asReplicaId(other.id));
+      leader.replica.group.transferLeader(asReplicaId(other.id));
       await group.until(() => other.replica.isLeader);
       const { archivedLsn } = await other.replica.snapshot();
       if (isTrimmed) return trimmedTo(group, archivedLsn);
@@ -173,7 +173,7 @@ describe('a snapshot of a group of three', () => {
       await group.until(() => group.nodes.every(({ repository }) => repository?.problem === ''));
       for (const { id } of group.nodes) recorded.set(id, group.node(1).repository!.verifiedId);
       const leader = await group.leader();
-      if (leader.id === 3) leader.replica.transferLeader(asReplicaId(1));
+      if (leader.id === 3) leader.replica.group.transferLeader(asReplicaId(1));
       await group.until(() => group.nodes.some(({ id, replica }) => id !== 3 && replica.isLeader));
       await appendMany(group, 5);
       await (await group.leader()).replica.snapshot();
@@ -269,7 +269,7 @@ describe('a snapshot of a group of three', () => {
       expect(moved.repository?.recordableId).toBe('');
       // It leads, whom nobody asks, and finds all of it again.
       for (const [name, bytes] of place.objects) copy.objects.set(name, bytes);
-      leader.replica.transferLeader(moved.replica.replicaId);
+      leader.replica.group.transferLeader(moved.replica.replicaId);
       await group.until(() => moved.replica.isLeader);
       await group.until(() => moved.replica.status.groupTrimPoint === archivedLsn);
       expect(moved.repository?.recordableId).toBe(leader.repository?.verifiedId);
@@ -501,7 +501,7 @@ describe('a snapshot of a group of three', () => {
         written.push((await leader.replica.snapshot()).manifest);
         await group.world.sleep(4000);
         const next = group.nodes[(group.nodes.indexOf(leader) + 1) % 3]!;
-        await leader.replica.handOver(next.replica.status.replicaId, { timeoutMs: 5000 });
+        await leader.replica.group.handOver(next.replica.status.replicaId, { timeoutMs: 5000 });
       }
       expect(isThere(written[0]!)).toBe(false);
       expect(isThere(written.at(-1)!)).toBe(true);

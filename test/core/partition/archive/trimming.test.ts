@@ -68,7 +68,7 @@ describe('the log of a replica', () => {
     singleNode(1, { nodesKnown: () => 1 }, async (node, group) => {
       await group.propose(node, 'a');
       const trimPoint = await node.replica.flush();
-      const changedLsn = node.replica.proposeConfChange(addLearner(2));
+      const changedLsn = node.replica.proposals.proposeConfChange(addLearner(2));
       await group.until(() => node.replica.status.appliedLsn >= changedLsn);
       await node.replica.flush();
       expect(node.replica.status).toMatchObject({ trimPoint, persistedLsn: changedLsn });
@@ -111,7 +111,7 @@ describe('the log of a replica', () => {
 describe('a configuration change', () => {
   it('is in force again after a restart, from the store, from the trim point, and from the log', () =>
     singleNode(1, { nodesKnown: () => 1 }, async (node, group) => {
-      const changedLsn = node.replica.proposeConfChange(addLearner(2));
+      const changedLsn = node.replica.proposals.proposeConfChange(addLearner(2));
       await group.until(() => node.replica.status.appliedLsn >= changedLsn);
       for (const restart of ['power', 'clean', 'power'] as const) {
         if (restart === 'clean') await node.stop();
@@ -125,7 +125,7 @@ describe('a configuration change', () => {
     singleNode(1, { manager: { flush: { ageMs: 3_600_000 } } }, async (node, group) => {
       await group.propose(node, 'a');
       for (const replica of [2, 3]) {
-        const lsn = node.replica.proposeConfChange(addLearner(replica));
+        const lsn = node.replica.proposals.proposeConfChange(addLearner(replica));
         await group.until(() => node.replica.status.appliedLsn >= lsn);
       }
       node.stores.faults.writeFailuresPerMille = 1000;
@@ -155,7 +155,7 @@ describe('a replica that needs what was trimmed', () => {
       await first.replica.flush();
       await second.start();
       group.onAsk = () => 'lose';
-      first.replica.proposeConfChange(addLearner(2));
+      first.replica.proposals.proposeConfChange(addLearner(2));
       await group.until(() =>
         second.replica.status.bootstrap?.problem.includes('no snapshot repository is configured'),
       );

@@ -78,12 +78,12 @@ test.each(shapes)('only node 1 is fenced, at once, whatever the log of the major
   three(1, archived(sharedObjects()), async (group) => {
     await fork(group, lost, kept);
     const leader = await group.leader();
-    const { term } = leader.replica;
+    const { term } = leader.replica.raftStatus;
     await group.node(1).start();
     await group.until(() => fencedIn(group).length > 0, 500);
     await group.propose(leader, 'later');
     expect(fencedIn(group)).toEqual([1]);
-    expect(leader.replica.term).toBe(term);
+    expect(leader.replica.raftStatus.term).toBe(term);
     expect(await textsOf(leader.replica.reader)).not.toContain('lost');
   }),
 );

@@ -43,7 +43,7 @@ describe('a group without a repository', () => {
       expect(leader.replica.status.commitLsn).toBe(commitLsn + 1);
       // Whoever leads next knows that there is nothing new.
       const next = group.nodes.find((node) => node !== leader)!;
-      leader.replica.transferLeader(next.replica.replicaId);
+      leader.replica.group.transferLeader(next.replica.replicaId);
       await group.until(() => next.replica.isLeader);
       await group.world.sleep(1000);
       const after = next.replica.status.commitLsn;

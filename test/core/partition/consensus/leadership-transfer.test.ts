@@ -27,7 +27,7 @@ async function group(
 }
 
 const idOf = (node: TestNode): ReturnType<typeof asReplicaId> => node.replica.status.replicaId;
-const handOver = (from: TestNode, to: TestNode): Promise<void> => from.replica.handOver(idOf(to), { timeoutMs });
+const handOver = (from: TestNode, to: TestNode): Promise<void> => from.replica.group.handOver(idOf(to), { timeoutMs });
 
 /** The reason of a refusal. */
 const reasonOf = (promise: Promise<unknown>): Promise<string> =>
@@ -44,7 +44,7 @@ function appendAll(
   const reasons = new Map<string, number>();
   const one = async (writer: number): Promise<void> => {
     for (let number = 0; !until(); number += 1) {
-      const leader = nodes.nodes.find((node) => node.replica.isLeader && !node.replica.isTransferringLeadership);
+      const leader = nodes.nodes.find((node) => node.replica.isLeader && !node.replica.group.isTransferringLeadership);
       const reason = leader === undefined ? 'no leader' : await reasonOf(nodes.propose(leader, `${writer}-${number}`));
       reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
       if (reason !== 'done') await nodes.world.sleep(1);
@@ -86,7 +86,7 @@ test('who leads already needs no transfer, and who does not lead cannot make one
 
 test('a replica that the group does not have', () =>
   group(1, async ({ leader, group: nodes }) => {
-    expect(await reasonOf(leader.replica.handOver(asReplicaId(9), { timeoutMs }))).toBe('NODE_HAS_NO_REPLICA');
+    expect(await reasonOf(leader.replica.group.handOver(asReplicaId(9), { timeoutMs }))).toBe('NODE_HAS_NO_REPLICA');
     await nodes.propose(leader, 'goes on');
   }));
 
@@ -97,7 +97,7 @@ test('a successor that is cut off: appends go on throughout', () =>
     const answer = reasonOf(handOver(leader, silent as TestNode));
     for (let number = 0; number < 50; number += 1) await nodes.propose(leader, `meanwhile ${number}`);
     expect(await answer).toBe('REPLICA_NOT_ANSWERING');
-    expect(leader.replica.isTransferringLeadership).toBe(false);
+    expect(leader.replica.group.isTransferringLeadership).toBe(false);
   }));
 
 const withEntries = (message: WireMessage): boolean => message.type === 'append' && message.entries.length > 0;
@@ -118,7 +118,7 @@ test('a successor that does not catch up in time: appends are taken again', () =
     nodes.travel = (message, _from, to) => (to === behind?.id && withEntries(message) ? undefined : 1);
     const answer = reasonOf(handOver(leader, behind as TestNode));
     const late = nodes.propose(leader, 'not there');
-    await nodes.until(() => leader.replica.isTransferringLeadership);
+    await nodes.until(() => leader.replica.group.isTransferringLeadership);
     const startedMs = nodes.world.nowMs;
     expect(await reasonOf(nodes.propose(leader, 'refused'))).toBe('NOT_LEADER');
     expect(await answer).toBe('TRANSFER_FAILED');
@@ -171,7 +171,7 @@ test('a replica that stops during a transfer ends it', () =>
     nodes.travel = (message, _from, to) => (to === behind?.id && withEntries(message) ? undefined : 1);
     const answer = reasonOf(handOver(leader, behind as TestNode));
     const late = reasonOf(nodes.propose(leader, 'not there'));
-    await nodes.until(() => leader.replica.isTransferringLeadership);
+    await nodes.until(() => leader.replica.group.isTransferringLeadership);
     leader.replica.fail(new Error('planted'));
     expect(await answer).toBe('PARTITION_STOPPED');
     await late;

@@ -112,7 +112,7 @@ describe('a leader whose disk hangs', () => {
       leader.disk.intercept = undefined;
       await group.until(() => leader.replica.status.appliedLsn === successor.replica.status.appliedLsn, 5000);
       expect(leader.replica.status).toMatchObject({ role: 'follower', fault: undefined });
-      successor.replica.transferLeader(leader.replica.status.replicaId);
+      successor.replica.group.transferLeader(leader.replica.status.replicaId);
       await group.until(() => leader.replica.isLeader, 2000);
       await group.propose(leader, 'leads again');
     }));
@@ -248,7 +248,7 @@ describe('a leader whose disk is full', () => {
       leader.disk.capacityBytes = Number.POSITIVE_INFINITY;
       await group.until(() => leader.replica.status.appliedLsn === successor.replica.status.appliedLsn, 5000);
       expect(leader.replica.status.fault).toBeUndefined();
-      successor.replica.transferLeader(leader.replica.status.replicaId);
+      successor.replica.group.transferLeader(leader.replica.status.replicaId);
       await group.until(() => leader.replica.isLeader, 2000);
       await group.propose(leader, 'leads again');
     }),
@@ -384,7 +384,7 @@ describe('a leader whose disk is full', () => {
         leader.running.walHealth.space.isFull = false;
         await group.world.sleep(electionMs);
         await group.until(() => leader.replica.status.appliedLsn === successor.replica.status.appliedLsn, 1000);
-        successor.replica.transferLeader(leader.replica.status.replicaId);
+        successor.replica.group.transferLeader(leader.replica.status.replicaId);
         await group.until(() => leader.replica.isLeader, 2000);
         await group.propose(leader, 'leads again');
       }
@@ -468,7 +468,7 @@ describe('a leader whose state store makes no progress', () => {
           await group.until(() => leader.replica.status.appliedLsn === successor.replica.status.appliedLsn);
           // Looked at once a tick.
           await group.until(() => leader.replica.status.fault === undefined, electionMs);
-          successor.replica.transferLeader(leader.replica.status.replicaId);
+          successor.replica.group.transferLeader(leader.replica.status.replicaId);
           await group.until(() => leader.replica.isLeader, 2000);
           await group.propose(leader, 'leads again');
         },

@@ -1,5 +1,6 @@
 /** An import of a snapshot that is interrupted goes on from what is there. */
 import { expect, it } from 'vitest';
+import { BackgroundJobs } from '../../../../src/lib/async/background-jobs.js';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { asLsn, asPartitionId, asReplicaId, asTerm } from '../../../../src/lib/base/ids.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
@@ -62,7 +63,9 @@ async function interrupted(meanwhile: {
   let installed = 0;
   let done!: () => void;
   const isDone = new Promise<void>((resolve) => (done = resolve));
+  const jobs = new BackgroundJobs();
   const bootstrap = new Bootstrap({
+    jobs,
     partitionId,
     environment: { clock: realClock, logger: noLogger } as unknown as BootstrapParts['environment'],
     repository: { archive: () => archive } as unknown as BootstrapParts['repository'],
@@ -86,7 +89,7 @@ async function interrupted(meanwhile: {
   });
   bootstrap.begin(startOf(5));
   await isDone;
-  await bootstrap.ended();
+  await jobs.settled();
   return { chunks, fetched, installed, lsn: manifest.lsn };
 }
 
@@ -106,7 +109,9 @@ it('gives way where the disk is full and another partition has begun as well', a
   const removed: number[] = [];
   const discarded: number[] = [];
   let attempts = 0;
+  const jobs = new BackgroundJobs();
   const bootstrap = new Bootstrap({
+    jobs,
     partitionId,
     environment: { clock: realClock, logger: noLogger } as unknown as BootstrapParts['environment'],
     repository: {
@@ -136,7 +141,7 @@ it('gives way where the disk is full and another partition has begun as well', a
     install: () => Promise.resolve(true),
   });
   bootstrap.begin({ lsn: asLsn(9), term: asTerm(1), confState });
-  await bootstrap.ended();
+  await jobs.settled();
   // The last time when it is done.
   expect(removed).toEqual([2, 4]);
   expect(discarded).toEqual([2]);

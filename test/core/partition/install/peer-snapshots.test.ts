@@ -122,7 +122,7 @@ describe('a replica without a repository', () => {
     alone(4, async (group, { leader, away }) => {
       // A majority of the new voters, 4 and the leader, takes both.
       const others = [1, 2, 3].filter((id) => id !== leader.id);
-      leader.replica.proposeConfChange({
+      leader.replica.proposals.proposeConfChange({
         transition: 'auto',
         steps: [
           { type: 'add-voter', replica: asReplicaId(4) },
@@ -302,7 +302,7 @@ describe('what is streamed', () => {
       await joins(group, away);
       await group.until(() => chunks.count >= 3);
       const other = group.nodes.find((node) => node !== leader && node !== away)!;
-      leader.replica.transferLeader(asReplicaId(other.id));
+      leader.replica.group.transferLeader(asReplicaId(other.id));
       await group.until(() => other.replica.isLeader);
       await appendMany(group, 3);
       await expectEqualReplicas(group);
@@ -414,7 +414,7 @@ describe('what is streamed', () => {
       expect(away.replica.status.bootstrap?.problemCode).toBe('LEADER_DAMAGED');
       expect(away.replica.status.appliedLsn).toBe(0);
       const other = group.nodes.find((node) => node !== leader && node !== away)!;
-      leader.replica.transferLeader(asReplicaId(other.id));
+      leader.replica.group.transferLeader(asReplicaId(other.id));
       await group.until(() => other.replica.isLeader);
       await group.until(() => away.replica.status.appliedLsn === other.replica.status.appliedLsn);
       expect(away.replica.status.stateHash).toEqual(other.replica.status.stateHash);

@@ -139,7 +139,7 @@ describe('a replica that cannot apply what is committed', () => {
       await group.startAll();
       await group.until(() => voter.replica.isLeader);
       const step = { type: 'add-learner', replica: asReplicaId(2) } as const;
-      voter.replica.proposeConfChange({ transition: 'auto', steps: [step], context: new Uint8Array() });
+      voter.replica.proposals.proposeConfChange({ transition: 'auto', steps: [step], context: new Uint8Array() });
       await group.propose(voter, 'a');
       full.now = true;
       fillUp(voter);
@@ -172,7 +172,7 @@ describe('a replica that cannot apply what is committed', () => {
       await group.startAll();
       // It must not lead: the others have the lower timeouts of those who were told to campaign.
       const leader = await group.leader();
-      if (leader === follower) leader.replica.transferLeader(asReplicaId(1));
+      if (leader === follower) leader.replica.group.transferLeader(asReplicaId(1));
       await group.until(() => group.node(1).replica.isLeader || group.node(2).replica.isLeader);
       const present = await group.leader();
       await group.propose(present, 'a');

@@ -118,7 +118,7 @@ export async function changeMembers(
   steps: readonly (readonly [ConfChangeStep['type'], number])[],
 ): Promise<void> {
   const leader = await group.leader();
-  const lsn = leader.replica.proposeConfChange({
+  const lsn = leader.replica.proposals.proposeConfChange({
     transition: 'auto',
     steps: steps.map(([type, replica]) => ({ type, replica: asReplicaId(replica) })),
     context: new Uint8Array(0),

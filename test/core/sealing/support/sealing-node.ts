@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 import { SimulatedDisk } from '../../../../cluster-sim/simulated-disk.js';
-import type { PastStateRequest } from '../../../../src/core/partition/replica/replica-history.js';
+import type { PastStateRequest } from '../../../../src/core/partition/repair/past-state.js';
 import { ReplicaSegments } from '../../../../src/core/partition/segments/replica-segments.js';
 import { SegmentFiles } from '../../../../src/core/partition/segments/segment-files.js';
 import { ColdCache, uncachedOptions } from '../../../../src/core/partition/segments/cold/cold-cache.js';
@@ -227,9 +227,11 @@ export class SealingNode {
       segments,
       propose: async (command: Uint8Array) => ({ result: partition.applyEntries([command])[0] }),
       awaitApplied: async () => {},
-      pastState: async (request: PastStateRequest) => this.#pastState(request),
-      leftHistories: { valuesOf: async () => this.leftValues },
-      requireOwnRepository: async () => {},
+      repair: {
+        pastState: async (request: PastStateRequest) => this.#pastState(request),
+        leftHistories: { valuesOf: async () => this.leftValues },
+        requireOwnRepository: async () => {},
+      },
       askToPurge: (lsn: number) => (this.wantedLsn = lsn),
       watchLeadership: (watcher: () => void) => {
         this.#onLeadership = watcher;

@@ -96,7 +96,7 @@ test('a replaced node is not ready while a leader has not reached it', () =>
 
 test('nothing moves while the repository is away for all, although they notice it at different times', () =>
   simulate(async (cluster, world) => {
-    const terms = (): number[] => cluster.leaderOf(0)!.manager!.replicas.map(({ term }) => term);
+    const terms = (): number[] => cluster.leaderOf(0)!.manager!.replicas.map(({ raftStatus }) => raftStatus.term);
     const before = terms();
     cluster.objectsOutage = { how: 'denied', untilMs: world.nowMs + 45_000 };
     expect(await cluster.leaderOf(1)!.memberProgram!.server!.storage.repository!.connection.check()).toBe(false);

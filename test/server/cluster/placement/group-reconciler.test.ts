@@ -38,6 +38,11 @@ class Leading {
   looks = 0;
   rounds = 0;
 
+  /** This object stands for the replica's components too. */
+  readonly group = this;
+  readonly leadership = this;
+  readonly proposals = this;
+
   get raftStatus(): Omit<RaftStatus, 'role' | 'leader' | 'vote' | 'applied' | 'durableLsn' | 'transferee'> {
     this.looks += 1;
     const progress = ids.map((replica) => ({

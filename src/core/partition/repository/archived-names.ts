@@ -1,9 +1,10 @@
 /** Finds the objects that a partition's archived snapshot references. The manifest and its pages are read on demand. */
 import { orAborted } from '../../../lib/async/abort.js';
+import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import { LruCache } from '../../../lib/base/caching/lru-cache.js';
 import { pageIndexOf, pagesOf, unlessUnusable } from '../../snapshot/index.js';
 import type { Manifest, ManifestSegment, PartitionArchive, SegmentPage } from '../../snapshot/index.js';
-import type { CommittedArchive } from './committed-archive.js';
+import type { CommittedArchive } from '../archive/committed-archive.js';
 
 /** Maps the ids of the segments that a manifest marks as missing to a description of that. */
 export type MissingSegments = ReadonlyMap<number, string>;
@@ -24,12 +25,12 @@ export class ArchivedNames {
   /** The segments of one shard lie in many pages, and a search reads each several times. */
   readonly #found: LruCache<ManifestSegment>;
   readonly #reading = new Map<string, Promise<readonly ManifestSegment[]>>();
+  readonly #loading = new SingleFlight();
   #manifest = '';
   /** The segments that the manifest lists itself. */
   #listed = new Map<number, ManifestSegment>();
   #pages: readonly SegmentPage[] = [];
   #missing: MissingSegments = new Map();
-  #loading: Promise<unknown> | undefined;
 
   constructor(parts: ArchivedNamesParts) {
     this.#parts = parts;
@@ -58,11 +59,8 @@ export class ArchivedNames {
     const { committed, stopping } = this.#parts;
     while (!this.isCurrent) {
       const name = committed.state.manifest;
-      this.#loading ??= archive
-        .read(name, { signal: stopping })
-        .then((manifest) => this.note(name, manifest))
-        .finally(() => (this.#loading = undefined));
-      await orAborted(this.#loading, signal);
+      const load = async (): Promise<void> => this.note(name, await archive.read(name, { signal: stopping }));
+      await orAborted(this.#loading.run(load), signal);
     }
   }
 

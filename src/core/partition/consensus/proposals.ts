@@ -3,25 +3,24 @@ import { assert } from '../../../lib/base/assert.js';
 import { LogboomError, outcomeUnknown } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId, Term } from '../../../lib/base/ids.js';
 import { type Clock, sleep } from '../../../lib/base/ports/clock.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { ConfChange } from '../../raft/types.js';
+import type { ApplyProcessor } from '../apply/processor.js';
 import type { PartitionMetrics } from '../common/metrics.js';
 import { notLeader, shuttingDown, leadershipLost } from '../common/errors.js';
-import type { ReplicaGroup } from '../consensus/replica-group.js';
-import type { ReplicaOptions } from './replica-options.js';
+import type { ReplicaHost } from '../common/replica-host.js';
+import type { ReplicaGroup } from './replica-group.js';
 import type { Applied, ProposalOptions } from '../common/types.js';
 
 export interface ReplicaProposalsParts {
   readonly partitionId: PartitionId;
-  readonly options: Pick<ReplicaOptions, 'proposalsMax' | 'proposalBytesMax'>;
-  readonly clock: Clock;
+  readonly environment: Pick<Environment, 'clock'>;
+  readonly options: { readonly proposalsMax: number; readonly proposalBytesMax: number };
+  readonly host: Pick<ReplicaHost, 'appendsRefused'>;
   readonly metrics: Pick<PartitionMetrics, 'proposalApplied'>;
   readonly group: ReplicaGroup;
-  /** The error that stopped the replica; undefined while it runs. */
-  readonly stopped: () => LogboomError | undefined;
-  /** The error that currently blocks applies, if any. */
-  readonly heldUp: () => LogboomError | undefined;
-  /** The reason why the node rejects appends, if it does. */
-  readonly appendsRefused: () => LogboomError | undefined;
+  readonly processor: Pick<ApplyProcessor<unknown>, 'heldUp'>;
+  readonly replica: { readonly stopped: LogboomError | undefined };
 }
 
 export class ReplicaProposals<Result> {
@@ -38,14 +37,15 @@ export class ReplicaProposals<Result> {
 
   /** See {@link PartitionReplica.propose}. */
   async propose(command: Uint8Array, options?: ProposalOptions): Promise<Applied<Result>> {
-    const { partitionId, clock, metrics, group, heldUp } = this.#parts;
+    const { partitionId, environment, metrics, group, processor } = this.#parts;
+    const { clock } = environment;
     // An empty entry is no command: it has no result to wait for.
     assert(command.length > 0, () => `an empty command for partition ${partitionId}`);
-    this.requireTaking();
+    this.#requireTaking();
     const { role, leader } = group.leadership;
     // If another replica leads, skip this node's own problems: the append can still succeed on the leader.
     const leadsElsewhere = role !== 'leader' && leader !== 0;
-    const refusedBy = leadsElsewhere ? undefined : (heldUp() ?? this.#refusalOf(options));
+    const refusedBy = leadsElsewhere ? undefined : (processor.heldUp ?? this.#refusalOf(options));
     if (refusedBy !== undefined) throw refusedBy;
     if (group.isTransferringLeadership) throw notLeader(partitionId, leader);
     this.pending.admit(command.length);
@@ -57,7 +57,7 @@ export class ReplicaProposals<Result> {
   }
 
   #refusalOf(options: ProposalOptions | undefined): LogboomError | undefined {
-    const refusal = this.#parts.appendsRefused();
+    const refusal = this.#parts.host.appendsRefused();
     return refusal?.reason === 'DISK_FULL' && options?.freesSpace === true ? undefined : refusal;
   }
 
@@ -67,24 +67,33 @@ export class ReplicaProposals<Result> {
    * @throws LogboomError NOT_LEADER, QUEUE_FULL, DISK_FULL, STATE_STORE_FAILED, PARTITION_STOPPED, SHUTTING_DOWN
    */
   proposeOwn(command: Uint8Array): { readonly lsn: Lsn; readonly term: Term } {
-    const { partitionId, group, heldUp } = this.#parts;
-    this.requireTaking();
+    const { partitionId, group, processor } = this.#parts;
+    this.#requireTaking();
     if (group.isTransferringLeadership) throw notLeader(partitionId, group.leadership.leader);
     // The entry would not be applied until the store recovers.
-    const cause = heldUp();
-    if (cause !== undefined) throw cause;
+    if (processor.heldUp !== undefined) throw processor.heldUp;
     return group.propose(command);
   }
 
-  /** @throws LogboomError NOT_LEADER, QUEUE_FULL, DISK_FULL, PARTITION_STOPPED, SHUTTING_DOWN */
+  /**
+   * Returns the LSN of the change. It takes effect when it is applied, unless the core finds it invalid.
+   *
+   * @throws LogboomError NOT_LEADER, QUEUE_FULL, DISK_FULL, PARTITION_STOPPED, SHUTTING_DOWN
+   */
   proposeConfChange(change: ConfChange): Lsn {
-    this.requireTaking();
+    this.#requireTaking();
     return this.#parts.group.proposeConfChange(change);
   }
 
-  /** @throws LogboomError PARTITION_STOPPED, SHUTTING_DOWN */
-  requireTaking(): void {
-    const stopped = this.#parts.stopped();
+  /** @throws LogboomError NOT_LEADER, PARTITION_STOPPED, SHUTTING_DOWN */
+  requireLeading(): void {
+    this.#requireTaking();
+    const { role, leader } = this.#parts.group.leadership;
+    if (role !== 'leader') throw notLeader(this.#parts.partitionId, leader);
+  }
+
+  #requireTaking(): void {
+    const { stopped } = this.#parts.replica;
     if (stopped !== undefined) throw stopped;
     if (this.#takesNone) throw shuttingDown();
   }
@@ -96,8 +105,8 @@ export class ReplicaProposals<Result> {
   /** Rejects new proposals, and waits up to `timeoutMs` for those in flight. */
   async drain(timeoutMs: number): Promise<void> {
     this.takeNoMore();
-    const { clock, stopped } = this.#parts;
-    await this.pending.drained(clock, timeoutMs, () => stopped() !== undefined);
+    const { environment, replica } = this.#parts;
+    await this.pending.drained(environment.clock, timeoutMs, () => replica.stopped !== undefined);
   }
 }
 

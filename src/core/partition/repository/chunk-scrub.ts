@@ -2,10 +2,11 @@
  * Reads the chunks of the archived snapshot in turn, on the leader. Other checks compare only sizes, so without this every later
  * snapshot would reuse a corrupt chunk until a restore needed it.
  */
+import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import { positionInCycle } from '../../../lib/base/ports/clock.js';
 import { unlessUnusable } from '../../snapshot/index.js';
-import type { ArchivingContext } from './archiving-context.js';
-import type { RepositoryAccess } from './repository-access.js';
+import type { ArchivingContext } from '../archive/archiving-context.js';
+import type { RepositoryAccess } from '../archive/repository-access.js';
 
 /** A restore needs every chunk, and most snapshots have few, so a long `scrubIntervalMs` does not slow the scrub below this. */
 const pauseMsMax = 3_600_000;
@@ -14,38 +15,34 @@ export const firstScrubMs = 600_000;
 
 export class ChunkScrub {
   readonly #parts: ArchivingContext;
+  readonly #job: SingleFlight;
   /** The scrub goes by names, because a chunk's place differs from one manifest to the next. */
   #lastName: string | undefined;
   #dueMs: number;
-  #inProgress: Promise<void> | undefined;
 
   constructor(parts: ArchivingContext) {
     this.#parts = parts;
+    this.#job = new SingleFlight(parts.jobs);
     const { environment, options, jitter } = parts;
     this.#dueMs = environment.clock.monotonicMs() + Math.min(jitter * firstScrubMs, options.scrubIntervalMs);
   }
 
   /** Call about once a second. */
   tick(): void {
-    const { environment, options, replica, repository, committed, signal } = this.#parts;
-    if (!replica.isLeader || options.scrubIntervalMs === 0 || this.#inProgress !== undefined) return;
+    const { environment, options, replica, repository, committed } = this.#parts;
+    if (!replica.isLeader || options.scrubIntervalMs === 0 || this.#job.isRunning) return;
     if (environment.clock.monotonicMs() < this.#dueMs || committed.state.archivedLsn === 0 || committed.isLost) return;
     if (repository?.problem !== '' || repository.pin?.isKnown === false) return;
     this.#schedule(1);
-    this.#inProgress = this.#checkNext(repository)
-      .catch((error: unknown) => {
-        if (signal.aborted) return;
+    this.#job.start(
+      () => this.#checkNext(repository),
+      (error) => {
         const message = committed.isLost
           ? 'the newest snapshot is damaged, and the next one replaces it; check the object store'
           : 'a chunk in the snapshot repository could not be checked';
         environment.logger.warn(message, { error: String(error) });
-      })
-      .finally(() => (this.#inProgress = undefined));
-  }
-
-  /** Resolves when nothing is in progress any more, after the signal has aborted. */
-  async ended(): Promise<void> {
-    await this.#inProgress;
+      },
+    );
   }
 
   #schedule(chunkCount: number): void {

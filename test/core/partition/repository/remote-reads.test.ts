@@ -1,6 +1,6 @@
 /** What a reader gets of a segment that only the history before a fork has, after one attempt to fetch it has failed. */
 import { expect, test, vi } from 'vitest';
-import { RemoteReads } from '../../../../src/core/partition/archive/remote-reads.js';
+import { RemoteReads } from '../../../../src/core/partition/repository/remote-reads.js';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 
 const failing = (reason: LogboomError['reason']) => () => Promise.reject(new LogboomError(reason, 'it fails'));

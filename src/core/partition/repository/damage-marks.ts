@@ -3,38 +3,39 @@
  * each damaged object that it has met. The leader checks the marked objects, and deletes the marks of those that are intact or
  * no longer needed. A mark is only a hint: a wrong one costs one check.
  */
+import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { PartitionArchive } from '../../snapshot/index.js';
 import type { ArchivedSegments } from './archived-segments.js';
-import type { ArchivingContext } from './archiving-context.js';
+import type { ArchivingContext } from '../archive/archiving-context.js';
 import type { HistoryGuard } from './history-guard.js';
-import type { RepositoryAccess } from './repository-access.js';
+import type { RepositoryAccess } from '../archive/repository-access.js';
 
 export interface DamageMarksParts extends ArchivingContext {
   readonly archived: Pick<ArchivedSegments, 'damaged' | 'names' | 'suspect'>;
   readonly history: Pick<HistoryGuard, 'verify'>;
-  readonly awaitLinearizable: (signal: AbortSignal) => Promise<unknown>;
 }
 
 const isSegmentId = (name: string): boolean => /^\d+$/.test(name);
 
 export class DamageMarks {
   readonly #parts: DamageMarksParts;
+  readonly #job: SingleFlight;
   /** The findings of this process that have a mark. */
   readonly #marked = new Set<string>();
   #checkAtMs = 0;
   #retryAtMs = 0;
-  #inProgress: Promise<void> | undefined;
 
   constructor(parts: DamageMarksParts) {
     this.#parts = parts;
+    this.#job = new SingleFlight(parts.jobs);
   }
 
   /** Call about once a second, unless the replica is fetching a snapshot. */
   tick(): void {
-    const { partitionId, environment, options, replica, repository, committed, archived, signal } = this.#parts;
+    const { partitionId, environment, options, replica, repository, committed, archived } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
-    if (this.#inProgress !== undefined || nowMs < this.#retryAtMs || committed.state.archivedLsn === 0) return;
+    if (this.#job.isRunning || nowMs < this.#retryAtMs || committed.state.archivedLsn === 0) return;
     if (repository?.problem !== '' || repository.pin?.isKnown === false) return;
     const archive = repository.archive(partitionId);
     const findings = new Set([...archive.doubted, ...Array.from(archived.damaged, String)]);
@@ -42,24 +43,21 @@ export class DamageMarks {
     // A lost snapshot is about to be replaced, and only the next one tells which marks still matter.
     const isCheckDue = replica.isLeader && nowMs >= this.#checkAtMs && !committed.isLost;
     if (findings.size === this.#marked.size && !isCheckDue) return;
-    this.#inProgress = (isCheckDue ? this.#check(repository, archive) : Promise.resolve())
-      .finally(() => this.#mark(archive, findings))
-      .catch((error: unknown) => {
-        if (signal.aborted) return;
+    this.#job.start(
+      () =>
+        (isCheckDue ? this.#check(repository, archive) : Promise.resolve()).finally(() =>
+          this.#mark(archive, findings),
+        ),
+      (error) => {
         this.#retryAtMs = environment.clock.monotonicMs() + options.retryMsMax;
         // This is no warning, because the scrubs already report the damage, and `RepositoryConnection` reports an outage.
         environment.logger.debug('damage marks in the snapshot repository not updated', { error: String(error) });
-      })
-      .finally(() => (this.#inProgress = undefined));
+      },
+    );
   }
 
   onLeadership(): void {
     [this.#checkAtMs, this.#retryAtMs] = [0, 0];
-  }
-
-  /** Resolves when nothing is in progress any more, after the signal has aborted. */
-  async ended(): Promise<void> {
-    await this.#inProgress;
   }
 
   async #mark(archive: PartitionArchive, findings: ReadonlySet<string>): Promise<void> {
@@ -76,7 +74,7 @@ export class DamageMarks {
     const names = await archive.damageMarks({ signal });
     if (names.length > 0) {
       // A new leader may not have applied the newest snapshot yet, and would take its objects for unneeded.
-      await this.#parts.awaitLinearizable(signal);
+      await this.#parts.replica.awaitLinearizable(signal);
       await this.#requireOwnPrefix(archive);
     }
     for (const name of names.filter(isSegmentId))

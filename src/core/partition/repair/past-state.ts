@@ -70,11 +70,6 @@ export function pastStateFrom(
   };
 }
 
-/** Returns the command of an applied entry; undefined if the log is trimmed beyond it. @throws LogboomError WAL_CORRUPT, ... */
-export async function commandAt(log: StoredEntries, lsn: Lsn): Promise<Uint8Array | undefined> {
-  return lsn < log.oldestLsn ? undefined : (await log.read(lsn, asLsn(lsn + 1), readBytesMax))[0]?.data;
-}
-
 function baseOf(archive: PartitionArchive, manifest: Manifest, signal: AbortSignal): Omit<PastState, 'commands'> {
   let last: { readonly name: string; readonly values: ReadonlyMap<Lsn, Uint8Array> } | undefined;
   async function* index(): AsyncIterable<IndexEntry[]> {

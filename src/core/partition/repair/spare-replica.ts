@@ -11,13 +11,26 @@
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { LayoutReader, LayoutWriter } from '../../../lib/base/fixed-layout.js';
-import { asReplicaId, noReplica, type ReplicaId } from '../../../lib/base/ids.js';
+import { asReplicaId, noReplica, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
-import type { StateMachine } from '../../../lib/base/state-machine.js';
+import type { Environment } from '../../../lib/base/ports/environment.js';
 import { isQuorum } from '../../raft/index.js';
 import { notLeader } from '../common/errors.js';
+import type { ReplicaHost } from '../common/replica-host.js';
+import type { WatermarkValues } from '../common/watermarks.js';
+import type { ReplicaProposals } from '../consensus/proposals.js';
+import type { ReplicaGroup } from '../consensus/replica-group.js';
 import { otherVoters, unfitnessOf } from '../consensus/successors.js';
-import type { ReplicaComponents } from './replica-components.js';
+
+export interface SpareParts {
+  readonly partitionId: PartitionId;
+  readonly environment: Environment;
+  readonly host: Pick<ReplicaHost, 'ask'>;
+  readonly group: ReplicaGroup;
+  readonly proposals: Pick<ReplicaProposals<unknown>, 'proposeOwn'>;
+  readonly watermarks: WatermarkValues;
+  readonly replica: { readonly replicaId: ReplicaId };
+}
 
 const version = 1;
 const spareKind = 8;
@@ -33,16 +46,17 @@ export const isSpareRequest = (bytes: Uint8Array): boolean => bytes[1] === spare
  * @param intact a replica that must be among them. Only with one, the voters must prove that they run
  * @throws LogboomError QUORUM_WOULD_BE_LOST, NOT_LEADER, ...
  */
-export async function votersWithoutSelf<Result, Machine extends StateMachine<Result>>(
-  components: ReplicaComponents<Result, Machine>,
+export async function votersWithoutSelf(
+  parts: SpareParts,
   intact: ReplicaId,
   signal: AbortSignal,
 ): Promise<ReplicaId[]> {
-  const { parts, partitionId, replicaId, group } = components;
+  const { partitionId, host, group } = parts;
+  const { replicaId } = parts.replica;
   const { leader } = group.leadership;
-  if (leader === replicaId || leader === noReplica) return votersWithout(components, replicaId, intact, signal);
+  if (leader === replicaId || leader === noReplica) return votersWithout(parts, replicaId, intact, signal);
   const request = new LayoutWriter(version, 18).uint8(spareKind).uint64(replicaId).uint64(intact).finish();
-  const answer = await parts.host.ask(partitionId, leader, request, { ...askLimits, signal });
+  const answer = await host.ask(partitionId, leader, request, { ...askLimits, signal });
   const reader = new LayoutReader('list of voters', answer, version);
   const voters = Array.from({ length: reader.uint8() }, () => asReplicaId(reader.uint64()));
   reader.end();
@@ -50,8 +64,8 @@ export async function votersWithoutSelf<Result, Machine extends StateMachine<Res
 }
 
 /** @throws LogboomError as {@link votersWithoutSelf} does */
-export async function answerSpareRequest<Result, Machine extends StateMachine<Result>>(
-  components: ReplicaComponents<Result, Machine>,
+export async function answerSpareRequest(
+  parts: SpareParts,
   request: Uint8Array,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
@@ -60,14 +74,14 @@ export async function answerSpareRequest<Result, Machine extends StateMachine<Re
   const spared = reader.uint64() as ReplicaId;
   const intact = reader.uint64() as ReplicaId;
   reader.end();
-  const voters = await votersWithout(components, spared, intact, signal);
+  const voters = await votersWithout(parts, spared, intact, signal);
   const writer = new LayoutWriter(version, 2 + 8 * voters.length).uint8(voters.length);
   for (const voter of voters) writer.uint64(voter);
   return writer.finish();
 }
 
-async function votersWithout<Result, Machine extends StateMachine<Result>>(
-  { parts, partitionId, group, proposals, watermarks }: ReplicaComponents<Result, Machine>,
+async function votersWithout(
+  { partitionId, environment, group, proposals, watermarks }: SpareParts,
   spared: ReplicaId,
   intact: ReplicaId,
   signal: AbortSignal,
@@ -85,7 +99,7 @@ async function votersWithout<Result, Machine extends StateMachine<Result>>(
   };
   let able = having(0);
   if (able !== undefined && intact !== noReplica) {
-    const { clock } = parts.environment;
+    const { clock } = environment;
     const { lsn } = proposals.proposeOwn(new Uint8Array(0));
     const untilMs = clock.monotonicMs() + probeMs;
     do {

@@ -2,21 +2,39 @@
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, Term } from '../../../lib/base/ids.js';
-import type { RaftEntry } from '../../raft/types.js';
-import type { PinnedCheckpoint } from '../archive/archiver.js';
+import type { ConfState, RaftEntry } from '../../raft/types.js';
+import type { StateSnapshot } from '../../state-store/index.js';
+import type { PartitionLog } from '../../wal/types.js';
+import type { ApplyProcessor } from '../apply/processor.js';
 import { encodePartitionCommand, type PartitionCommand } from '../common/partition-command.js';
-import { PendingProposals } from './replica-proposals.js';
-import type { SnapshotHost } from './snapshot-host.js';
+import { PendingProposals, type ReplicaProposals } from './proposals.js';
+import type { ReplicaGroup } from './replica-group.js';
+
+/** A view of the state at exactly one LSN. The receiver must close `state`. */
+export interface PinnedCheckpoint {
+  readonly state: StateSnapshot;
+  readonly lsn: Lsn;
+  readonly term: Term;
+  readonly confState: ConfState;
+}
+
+export interface PartitionCommandsParts {
+  readonly log: Pick<PartitionLog, 'termAt'>;
+  readonly group: Pick<ReplicaGroup, 'confHistory'>;
+  readonly processor: Pick<ApplyProcessor<unknown>, 'lastStore'>;
+  readonly proposals: Pick<ReplicaProposals<unknown>, 'proposeOwn'>;
+  readonly replica: { fail(error: unknown): void };
+}
 
 export class PartitionCommands {
-  readonly #replica: SnapshotHost;
+  readonly #parts: PartitionCommandsParts;
   readonly #checkpoints = new PendingProposals<PinnedCheckpoint>({ itemsMax: 16, bytesMax: 1 << 20 });
   readonly #others = new PendingProposals<undefined>({ itemsMax: 16, bytesMax: 1 << 20 });
   /** The callbacks of the pending checkpoints. */
   readonly #watchers = new Set<(lsn: Lsn) => void>();
 
-  constructor(replica: SnapshotHost) {
-    this.#replica = replica;
+  constructor(parts: PartitionCommandsParts) {
+    this.#parts = parts;
   }
 
   /**
@@ -35,6 +53,22 @@ export class PartitionCommands {
     }
   }
 
+  /** Like `checkpoint`, for a group that cannot commit one. The view is of whatever this replica has applied. */
+  async pinWithoutCheckpoint(): Promise<PinnedCheckpoint> {
+    const { processor, log, group } = this.#parts;
+    const state = await processor.lastStore.snapshot();
+    const lsn = state.appliedLsn;
+    const term = log.termAt(lsn);
+    assert(term !== undefined, () => `the log does not know the term of LSN ${lsn}, which is applied`);
+    return { state, lsn, term, confState: group.confHistory.at(lsn) };
+  }
+
+  /** Proposes a checkpoint at which no view is needed, and returns its LSN at once. @throws LogboomError NOT_LEADER, ... */
+  markCheckpoint(): Lsn {
+    return this.#parts.proposals.proposeOwn(encodePartitionCommand({ type: 'checkpoint' })).lsn;
+  }
+
+  /** Resolves when the entry is applied. @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, ... */
   propose(command: Exclude<PartitionCommand, { readonly type: 'checkpoint' }>): Promise<void> {
     return this.#propose(command, this.#others);
   }
@@ -43,7 +77,7 @@ export class PartitionCommands {
   onApplied({ lsn, term }: RaftEntry, command: PartitionCommand): void {
     if (command.type !== 'checkpoint') this.#others.applied(lsn, term, undefined);
     else if (this.#checkpoints.awaits(lsn, term))
-      this.#resolveCheckpoint(lsn, term).catch((error: unknown) => this.#replica.fail(error));
+      this.#resolveCheckpoint(lsn, term).catch((error: unknown) => this.#parts.replica.fail(error));
   }
 
   rejectAll(error: LogboomError): void {
@@ -53,10 +87,10 @@ export class PartitionCommands {
 
   /** Resolves the proposal with a view of the store as of this call, even if more is applied before it is ready. */
   async #resolveCheckpoint(lsn: Lsn, term: Term): Promise<void> {
-    const confState = this.#replica.confStateAt(lsn);
+    const confState = this.#parts.group.confHistory.at(lsn);
     try {
       for (const watcher of this.#watchers) watcher(lsn);
-      const state = await this.#replica.store.snapshot();
+      const state = await this.#parts.processor.lastStore.snapshot();
       assert(state.appliedLsn === lsn, () => `a checkpoint of LSN ${lsn} got the state of ${state.appliedLsn}`);
       // Leadership may have been lost meanwhile.
       if (!this.#checkpoints.awaits(lsn, term)) return await state.close();
@@ -74,7 +108,7 @@ export class PartitionCommands {
   ): Promise<Value> {
     const bytes = encodePartitionCommand(command);
     pending.admit(bytes.length);
-    const { lsn, term } = this.#replica.propose(bytes);
+    const { lsn, term } = this.#parts.proposals.proposeOwn(bytes);
     onProposed?.(lsn);
     const { result } = await pending.wait(lsn, term, bytes.length);
     return result;

@@ -13,14 +13,12 @@ import {
   type PartitionArchive,
 } from '../../snapshot/index.js';
 import type { RemoteSegments } from '../segments/remote-segments.js';
-import type { ReplicaSegments } from '../segments/replica-segments.js';
 import type { ArchivedSegments } from './archived-segments.js';
-import type { ArchivingContext } from './archiving-context.js';
+import type { ArchivingContext } from '../archive/archiving-context.js';
 import type { EvictionProof } from './eviction-proof.js';
 
 export interface RemoteReadsParts extends ArchivingContext {
   readonly archived: ArchivedSegments;
-  readonly segments: Pick<ReplicaSegments, 'fetch'>;
   readonly proof: Pick<EvictionProof, 'covers'>;
 }
 

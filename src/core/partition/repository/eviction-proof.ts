@@ -6,13 +6,12 @@
 import { orAborted } from '../../../lib/async/abort.js';
 import type { Lsn } from '../../../lib/base/ids.js';
 import { unlessUnusable } from '../../snapshot/index.js';
-import type { ArchivingContext } from './archiving-context.js';
+import type { ArchivingContext } from '../archive/archiving-context.js';
 import type { HistoryGuard } from './history-guard.js';
-import type { RepositoryAccess } from './repository-access.js';
-import { silenceMs, type VoterAccess } from './voter-access.js';
+import type { RepositoryAccess } from '../archive/repository-access.js';
+import { silenceMs, VoterAccess } from '../archive/voter-access.js';
 
 export interface EvictionProofParts extends ArchivingContext {
-  readonly voters: VoterAccess;
   readonly history: Pick<HistoryGuard, 'verify'>;
 }
 
@@ -44,7 +43,8 @@ export class EvictionProof {
   }
 
   async #prove(repository: RepositoryAccess): Promise<Outcome> {
-    const { partitionId, environment, options, committed, voters, signal } = this.#parts;
+    const { partitionId, environment, options, committed, signal } = this.#parts;
+    const voters = new VoterAccess(this.#parts);
     const { archivedLsn: lsn, manifest } = committed.state;
     const repositoryId = repository.verifiedId;
     const reports = await voters.ask(repositoryId, lsn);

@@ -1,26 +1,18 @@
 /** Looks up index entries in the histories from which the cluster has forked, where another copy may still be writing. */
-import { asLsn, type PartitionId } from '../../../lib/base/ids.js';
+import { asLsn } from '../../../lib/base/ids.js';
 import { readIndexValue, unlessUnusable, type Manifest, type PartitionArchive } from '../../snapshot/index.js';
-import type { RepositoryAccess } from './repository-access.js';
+import type { ArchivingContext } from '../archive/archiving-context.js';
 
 /** The maximum number of confirmed manifests that are tried until one can be read. */
 const manifestsMax = 8;
 
 export class LeftHistories {
-  readonly #partitionId: PartitionId;
-  readonly #repository: RepositoryAccess | undefined;
-  readonly #isArchived: (lsn: number) => boolean;
+  readonly #parts: ArchivingContext;
   /** The manifest that was last read in each prefix, because lookups come by the thousand. */
   readonly #known = new Map<string, { readonly name: string; readonly manifest: Pick<Manifest, 'chunks'> }>();
 
-  constructor(
-    partitionId: PartitionId,
-    repository: RepositoryAccess | undefined,
-    isArchived: (lsn: number) => boolean,
-  ) {
-    this.#partitionId = partitionId;
-    this.#repository = repository;
-    this.#isArchived = isArchived;
+  constructor(parts: ArchivingContext) {
+    this.#parts = parts;
   }
 
   /**
@@ -31,16 +23,16 @@ export class LeftHistories {
    * @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_MISMATCH, ...
    */
   async valuesOf(key: Uint8Array, sealLsn: number, signal: AbortSignal): Promise<Uint8Array[]> {
-    const repository = this.#repository;
+    const { partitionId, repository, committed } = this.#parts;
     if (repository?.pin === undefined || repository.pin.histories.length < 2) return [];
-    const own = repository.archive(this.#partitionId);
+    const own = repository.archive(partitionId);
     // The absence of a value proves nothing in another repository.
     await own.requireSameRepository({ signal });
     // Until the first snapshot after the fork, the archived one is that of the history before.
-    const isArchivedBefore = this.#isArchived(sealLsn) && (await own.claims.confirmedLsn({ signal })) === 0;
+    const isArchivedBefore = sealLsn <= committed.remoteLsn && (await own.claims.confirmedLsn({ signal })) === 0;
     const values: Uint8Array[] = [];
     let later = own;
-    for (const archive of repository.inherited(this.#partitionId)) {
+    for (const archive of repository.inherited(partitionId)) {
       const isCommon = (later === own && isArchivedBefore) || sealLsn <= (await later.claims.forkPoint({ signal }));
       if (!isCommon) break;
       later = archive;

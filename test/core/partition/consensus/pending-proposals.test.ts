@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { asLsn, asTerm } from '../../../../src/lib/base/ids.js';
 import { leadershipLost } from '../../../../src/core/partition/common/errors.js';
-import { PendingProposals } from '../../../../src/core/partition/replica/replica-proposals.js';
+import { PendingProposals } from '../../../../src/core/partition/consensus/proposals.js';
 
 const limits = { itemsMax: 3, bytesMax: 100 };
 

@@ -2,6 +2,7 @@
  * Reads a partition's segments from the repository for one replica, and replaces damaged objects with intact copies.
  * The leader also scrubs all objects, slowly and continuously.
  */
+import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn } from '../../../lib/base/ids.js';
 import { positionInCycle } from '../../../lib/base/ports/clock.js';
@@ -13,21 +14,18 @@ import {
   type ManifestSegment,
   type PartitionArchive,
 } from '../../snapshot/index.js';
-import type { ReplicaSegments } from '../segments/replica-segments.js';
 import { ArchivedNames, type MissingSegments } from './archived-names.js';
-import { noRepository } from './archiver.js';
-import type { ArchivingContext } from './archiving-context.js';
+import { noRepository } from '../archive/archiver.js';
+import type { ArchivingContext } from '../archive/archiving-context.js';
 import { firstScrubMs } from './chunk-scrub.js';
-
-export interface ArchivedSegmentsParts extends ArchivingContext {
-  readonly segments: Pick<ReplicaSegments, 'load'>;
-}
 
 export class ArchivedSegments {
   readonly names: ArchivedNames;
   /** The ids of the suspects whose objects are known to be damaged, and wait for a repair. */
   readonly damaged: Set<number> = new Set();
-  readonly #parts: ArchivedSegmentsParts;
+  /** The scrub and the repairs run as this job. */
+  readonly repairs: SingleFlight;
+  readonly #parts: ArchivingContext;
   readonly #lost = new Map<number, string>();
   /** The lost segments that keep a snapshot from following the one of this LSN. No manifest here need name them. */
   #absent: { readonly ids: Set<number>; readonly archivedLsn: number } | undefined;
@@ -41,10 +39,10 @@ export class ArchivedSegments {
   #pauseMs = 0;
   #scrubAtMs: number;
   #retryAtMs = 0;
-  #inProgress: Promise<void> | undefined;
 
-  constructor(parts: ArchivedSegmentsParts) {
+  constructor(parts: ArchivingContext) {
     this.#parts = parts;
+    this.repairs = new SingleFlight(parts.jobs);
     const { environment, options, jitter, committed, signal } = parts;
     this.names = new ArchivedNames({
       committed,
@@ -177,28 +175,22 @@ export class ArchivedSegments {
 
   /** Call about once a second, unless the replica is fetching a snapshot. */
   tick(): void {
-    const { environment, options, replica, repository, committed, signal } = this.#parts;
+    const { environment, options, replica, repository, committed } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
     // Another leader moves the scrub on, so this replica's place in it is out of date.
     if (!replica.isLeader && this.#scrubbedId !== undefined) [this.#left, this.#scrubbedId] = [[], undefined];
     const isScrubDue = replica.isLeader && options.scrubIntervalMs > 0 && nowMs >= this.#scrubAtMs;
-    if ((!isScrubDue && !this.#hasDoubts) || this.#inProgress !== undefined || nowMs < this.#retryAtMs) return;
+    if ((!isScrubDue && !this.#hasDoubts) || this.repairs.isRunning || nowMs < this.#retryAtMs) return;
     if (repository?.problem !== '' || repository.pin?.isKnown === false || committed.state.archivedLsn === 0) return;
-    this.#inProgress = (isScrubDue ? this.#scrub() : Promise.resolve())
-      .then(() => this.#repairSuspects())
-      .catch((error: unknown) => {
-        if (signal.aborted) return;
+    this.repairs.start(
+      () => (isScrubDue ? this.#scrub() : Promise.resolve()).then(() => this.#repairSuspects()),
+      (error) => {
         this.#retryAtMs = environment.clock.monotonicMs() + options.retryMsMax;
         environment.logger.warn('a segment in the snapshot repository could not be checked or repaired', {
           error: String(error),
         });
-      })
-      .finally(() => (this.#inProgress = undefined));
-  }
-
-  /** Resolves when nothing is in progress any more, after the signal has aborted. */
-  async ended(): Promise<void> {
-    await this.#inProgress;
+      },
+    );
   }
 
   /** The archive to read from. @throws LogboomError REPOSITORY_NOT_CONFIGURED, REPOSITORY_UNAVAILABLE */

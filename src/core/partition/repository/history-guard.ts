@@ -5,6 +5,7 @@
  * A claim is first committed to the log and then stored with put-if-absent. The next one is proposed only after this
  * one was found stored. So a stored claim that the log does not know comes from another history.
  */
+import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
@@ -23,19 +24,8 @@ import {
   decodeOwnClaim,
 } from '../common/archive-state.js';
 import { leadershipLost } from '../common/errors.js';
-import type { ArchivingContext } from './archiving-context.js';
-import { historyDiverged } from './repository-access.js';
-
-export interface HistoryGuardParts extends ArchivingContext {
-  /** Whether the replica had a log before this process started. */
-  readonly isRestarted: boolean;
-  /** @throws LogboomError if the state store fails */
-  readonly getIndex: (key: Uint8Array) => Uint8Array | undefined;
-  /** Resolves when the entry is applied. @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, ... */
-  readonly propose: (claim: Claim) => Promise<void>;
-  /** Resolves when this replica has applied all that the group had committed before the call. */
-  readonly awaitLinearizable: (signal: AbortSignal) => Promise<void>;
-}
+import type { ArchivingContext } from '../archive/archiving-context.js';
+import { historyDiverged } from '../archive/repository-access.js';
 
 /** A new leader checks at once and claims after this pause, in which another partition may find the cluster to be a copy. */
 const claimAfterMs = 1000;
@@ -46,9 +36,12 @@ const objectionWithinMs = 45_000;
 const purgePollMs = 5000;
 
 export class HistoryGuard {
-  readonly #parts: HistoryGuardParts;
+  readonly #parts: ArchivingContext;
+  readonly #job: SingleFlight;
   readonly #claiming = new Semaphore(1);
   readonly #startedMs: number;
+  /** Whether the replica had a log before this process started. */
+  readonly #isRestarted: boolean;
   /** The archive in which this replica has found its claim, since it last became leader. */
   #held: PartitionArchive | undefined;
   /** The manifest that was archived when this process first checked as leader. */
@@ -58,39 +51,35 @@ export class HistoryGuard {
   /** When this replica first saw each objection of another copy. */
   readonly #objectedMs = new Map<string, number>();
   #nextMs = 0;
-  #inProgress: Promise<void> | undefined;
 
-  constructor(parts: HistoryGuardParts) {
+  constructor(parts: ArchivingContext) {
     this.#parts = parts;
+    this.#job = new SingleFlight(parts.jobs);
+    this.#isRestarted = parts.log.lastLsn > 0;
     this.#startedMs = parts.environment.clock.monotonicMs();
   }
 
   /** Call about once a second. */
   tick(): void {
-    const { partitionId, environment, replica, repository, signal } = this.#parts;
-    if (!replica.isLeader || this.#inProgress !== undefined || repository?.pin?.isKnown !== true) return;
+    const { partitionId, environment, replica, repository } = this.#parts;
+    if (!replica.isLeader || this.#job.isRunning || repository?.pin?.isKnown !== true) return;
     if (repository.problem !== '') return;
     const nowMs = environment.clock.monotonicMs();
     const archive = repository.archive(partitionId);
     if (nowMs < this.#nextMs && (this.#held ?? archive) === archive) return;
     this.#nextMs = nowMs + lookEveryMs;
-    this.#inProgress = (this.#held === archive ? this.#look(archive) : this.#takeOver(archive))
-      .catch((error: unknown) => {
-        if (signal.aborted) return;
+    this.#job.start(
+      () => (this.#held === archive ? this.#look(archive) : this.#takeOver(archive)),
+      (error) => {
         if (!isLogboomError(error)) return replica.fail(error);
         environment.logger.debug('the claim on the snapshot repository was not checked', { error });
-      })
-      .finally(() => (this.#inProgress = undefined));
+      },
+    );
   }
 
   onLeadership(): void {
     this.#held = undefined;
     this.#nextMs = 0;
-  }
-
-  /** Resolves when nothing is in progress any more, after the signal has aborted. */
-  async ended(): Promise<void> {
-    await this.#inProgress;
   }
 
   /**
@@ -119,7 +108,7 @@ export class HistoryGuard {
         const token = archive.claims.newToken();
         while (this.#own.token !== token) {
           signal.throwIfAborted();
-          await this.#parts.propose({ number: number + 1, token });
+          await this.#parts.commands.propose({ type: 'claim', number: number + 1, token });
           ({ number } = await this.#settle(archive, signal));
         }
         // A bucket may refuse deletions, and old claims do no harm.
@@ -165,7 +154,7 @@ export class HistoryGuard {
   }
 
   get #own(): Claim {
-    return decodeOwnClaim(this.#parts.getIndex(claimKey));
+    return decodeOwnClaim(this.#parts.processor.lastStore.getIndex(claimKey));
   }
 
   /** A new leader claims too, so that a copy that was made while the cluster was stopped is out of date when it starts. */
@@ -220,7 +209,7 @@ export class HistoryGuard {
     const isForeign = (): boolean => this.#isForeignClaim(stored) || this.#isForeignSnapshot(confirmedLsn);
     if (!isForeign()) return stored;
     // A replica that lags, or a deposed leader, has merely not heard of its own history's entries yet.
-    await this.#parts.awaitLinearizable(signal);
+    await this.#parts.replica.awaitLinearizable(signal);
     if (!isForeign()) return stored;
     if (this.#held === archive && this.#own.number > 0) await this.#object(archive, signal);
     this.#parts.repository?.noteOtherHistory(archive);
@@ -236,7 +225,9 @@ export class HistoryGuard {
   /** Every snapshot is taken at a checkpoint, and the state remembers the newest ones. */
   #isForeignSnapshot(lsn: number): boolean {
     if (lsn <= this.#parts.committed.state.archivedLsn) return false;
-    const marks = decodeCheckpoints(this.#parts.getIndex(checkpointsKey)).map((mark) => mark.lsn as number);
+    const marks = decodeCheckpoints(this.#parts.processor.lastStore.getIndex(checkpointsKey)).map(
+      (mark) => mark.lsn as number,
+    );
     return !marks.includes(lsn) && (marks.length < checkpointsKept || lsn > Math.min(...marks));
   }
 
@@ -259,8 +250,8 @@ export class HistoryGuard {
 
   /** Whether this replica has just started, with segments that an original may have nowhere but in the repository. */
   async #hasInheritedOnlyCopies(archive: PartitionArchive): Promise<boolean> {
-    const { environment, isRestarted, signal } = this.#parts;
-    const isJustStarted = isRestarted && environment.clock.monotonicMs() < this.#startedMs + objectionWithinMs;
+    const { environment, signal } = this.#parts;
+    const isJustStarted = this.#isRestarted && environment.clock.monotonicMs() < this.#startedMs + objectionWithinMs;
     if (!isJustStarted || !this.#inherited) return false;
     const manifest = await archive.read(this.#inherited, { signal }).catch(unlessUnusable);
     return manifest !== undefined && hasRemoteSegments(manifest);

@@ -3,31 +3,25 @@
  * src/core/snapshot/gc/sweep.ts shows why this needs no grace period. The log is trimmed by the same mechanism as for a
  * disk that is running out of space.
  */
+import { SingleFlight } from '../../../lib/async/background-jobs.js';
+import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { PurgeProgress, VersionsProgress } from '../../../lib/base/ports/purge.js';
 import { needsSweep, removeOldVersions, sweep, takeInventory } from '../../snapshot/index.js';
+import type { Archiving } from '../archive/archiving.js';
+import { repositoryProblemOf, type RepositoryAccess } from '../archive/repository-access.js';
 import { leadershipLost } from '../common/errors.js';
 import { holdsText } from '../common/trim-holds.js';
 import type { ReplicaStatus } from '../common/types.js';
-import type { ArchivedSegments } from './archived-segments.js';
-import { noRepository, type Archiver } from './archiver.js';
-import type { ArchivingContext } from './archiving-context.js';
-import type { HistoryGuard } from './history-guard.js';
-import { PurgeRounds } from './purge-rounds.js';
-import type { RepositoryAccess } from './repository-access.js';
-import type { SpacePressure } from './space-pressure.js';
-import type { TrimProposer } from './trim-proposer.js';
+import { noRepository } from '../archive/archiver.js';
+import type { ArchivingContext } from '../archive/archiving-context.js';
+import type { RepositoryUpkeep } from './upkeep.js';
 
 export interface ArchivePurgeParts extends ArchivingContext {
-  readonly archiver: Pick<Archiver, 'ended' | 'snapshotOfLive' | 'lastFailure'>;
-  readonly history: Pick<HistoryGuard, 'verify' | 'awaitNoObjection'>;
-  readonly repairs: Pick<ArchivedSegments, 'ended'>;
-  readonly trimProposer: Pick<TrimProposer, 'holds'>;
-  readonly pressure: Pick<SpacePressure, 'onAsked' | 'askToPurge'>;
-  /** Resolves when this replica has applied all that the group had committed before the call. */
-  readonly awaitLinearizable: (signal: AbortSignal) => Promise<void>;
+  readonly archiving: Pick<Archiving, 'archiver' | 'trimProposer' | 'pressure'>;
+  readonly upkeep: Pick<RepositoryUpkeep, 'history' | 'archivedSegments'>;
   /** Starts a flush of the store, and trims the log as far as is safe. */
   readonly flushAndTrim: () => void;
 }
@@ -98,16 +92,12 @@ export class ArchivePurge {
     return { ...this.#ofVersions.progress(lsn), remains: this.#remains };
   }
 
-  /** Resolves when nothing is in progress any more, after the signal has aborted. */
-  async ended(): Promise<void> {
-    await Promise.all([this.#ofLeader.ended(), this.#ofLateUploads.ended(), this.#ofVersions.ended()]);
-  }
-
   async #replaceSnapshots(report: (waitsFor: string) => void): Promise<Lsn> {
-    const { partitionId, replica, committed, archiver, pressure, trims, signal } = this.#parts;
+    const { partitionId, replica, committed, trims, signal } = this.#parts;
+    const { archiver, trimProposer, pressure } = this.#parts.archiving;
     // A snapshot that begins from now on contains no data that was logically deleted up to this LSN.
     const purgedLsn = replica.raftStatus.applied;
-    await archiver.ended().catch(() => {});
+    await archiver.settled();
     const archive = this.#repository.archive(partitionId);
     const inventory = await takeInventory(archive, { signal });
     // If the node trims without snapshots and has never taken one, avoid taking one now: it would only make a second
@@ -121,11 +111,11 @@ export class ArchivePurge {
     while (trims && committed.state.trimPoint < archivedLsn) {
       if (!replica.isLeader) throw leadershipLost();
       pressure.onAsked(archivedLsn, true);
-      const holds = this.#parts.trimProposer.holds.filter(({ code }) => code !== 'DELAY' && code !== 'MARGIN');
+      const holds = trimProposer.holds.filter(({ code }) => code !== 'DELAY' && code !== 'MARGIN');
       report(holds.length === 0 ? 'is trimming its Raft log' : `cannot trim its Raft log yet: ${holdsText(holds)}`);
       await this.#pause();
     }
-    await this.#parts.history.awaitNoObjection(archive, report);
+    await this.#parts.upkeep.history.awaitNoObjection(archive, report);
     report('is deleting its older snapshots');
     const manifest = await committed.verify(this.#repository, archived);
     await sweep(archive, inventory, { keptLsn: archivedLsn, signal }, manifest);
@@ -133,23 +123,24 @@ export class ArchivePurge {
   }
 
   async #sweepAgain(lsn: Lsn, report: (waitsFor: string) => void): Promise<Lsn> {
-    const { partitionId, replica, committed, archiver, repairs, pressure, signal } = this.#parts;
+    const { partitionId, replica, committed, upkeep, signal } = this.#parts;
+    const { archiver, pressure } = this.#parts.archiving;
     // A repair that began before the segment was retired may store its old bytes again.
-    await repairs.ended();
-    await archiver.ended().catch(() => {});
+    await upkeep.archivedSegments.repairs.running;
+    await archiver.settled();
     const archive = this.#repository.archive(partitionId);
     const inventory = await takeInventory(archive, { signal });
     this.#mayBeRestored &&= await archive.hasRestorePlan(signal);
     const rule = { keptLsn: lsn, signal };
     if (!(await needsSweep(archive, inventory, rule))) return lsn;
     report('waits for its leader to take a snapshot');
-    await this.#parts.awaitLinearizable(signal);
+    await replica.awaitLinearizable(signal);
     const afterInventory = asLsn(Math.max(lsn, replica.raftStatus.applied) + 1);
     while (committed.state.archivedLsn < afterInventory) {
       pressure.askToPurge(afterInventory);
       await this.#pause();
     }
-    await this.#parts.history.verify(archive, signal);
+    await this.#parts.upkeep.history.verify(archive, signal);
     await sweep(archive, inventory, rule, await archive.readBack(committed.state.manifest, { signal }));
     return lsn;
   }
@@ -160,7 +151,7 @@ export class ArchivePurge {
     const archive = this.#repository.archive(partitionId);
     const { archivedLsn, manifest } = committed.state;
     const archived = archivedLsn === 0 ? undefined : await archive.read(manifest, { signal });
-    await this.#parts.history.verify(archive, signal);
+    await this.#parts.upkeep.history.verify(archive, signal);
     const hasVersions = archive.tools.store.oldVersions !== undefined;
     const ofVersions = hasVersions ? await removeOldVersions(archive, { keptLsn: lsn, signal }, archived) : '';
     this.#remains = [ofVersions, ...(await this.#inLeftHistories()), await this.#inRestoreSource()].join(' ').trim();
@@ -211,5 +202,56 @@ export class ArchivePurge {
     const { environment, signal } = this.#parts;
     await sleep(environment.clock, pollEveryMs, signal);
     signal.throwIfAborted();
+  }
+}
+
+/** A round resolves with the LSN up to which it has purged, and passes each reason for waiting to `report`. */
+type PurgeRound = (lsn: Lsn, report: (waitsFor: string) => void) => Promise<Lsn>;
+
+/** Runs rounds of a purge in the background, one at a time, for as long as callers ask for a higher LSN than has been purged. */
+class PurgeRounds {
+  readonly #parts: ArchivingContext;
+  readonly #job: SingleFlight;
+  readonly #round: PurgeRound;
+  #purgedLsn = -1;
+  #waitsFor = '';
+  #failures = 0;
+  #retryAtMs = 0;
+
+  constructor(parts: ArchivingContext, round: PurgeRound) {
+    this.#parts = parts;
+    this.#job = new SingleFlight(parts.jobs);
+    this.#round = round;
+  }
+
+  progress(lsn: Lsn): PurgeProgress {
+    const { partitionId, environment, replica, repository } = this.#parts;
+    if (lsn <= this.#purgedLsn) return { isDone: true, waitsFor: '' };
+    const waits = (text: string): PurgeProgress => ({ isDone: false, waitsFor: `partition ${partitionId} ${text}` });
+    if (replica.raftStatus.applied < lsn) return waits(`has yet to apply LSN ${lsn}`);
+    const problem = repository?.problem ?? '';
+    if (problem !== '') return waits(`waits until the snapshot repository is back: ${problem}`);
+    if (!this.#job.isRunning && environment.clock.monotonicMs() >= this.#retryAtMs)
+      void this.#job.run(() => this.#run(lsn));
+    return waits(this.#waitsFor);
+  }
+
+  async #run(lsn: Lsn): Promise<void> {
+    const { environment, options, signal } = this.#parts;
+    const report = (waitsFor: string): void => void (this.#waitsFor = waitsFor);
+    try {
+      // The cause of a failure stays visible until the next attempt reports progress.
+      if (this.#failures === 0) report('is looking through its snapshots');
+      this.#purgedLsn = Math.max(this.#purgedLsn, await this.#round(lsn, report));
+      this.#failures = 0;
+    } catch (error) {
+      if (signal.aborted || isLogboomError(error, 'NOT_LEADER') || isLogboomError(error, 'LEADERSHIP_LOST')) return;
+      this.#failures += 1;
+      const delayMs = backoffMs({ minMs: options.retryMsMin, maxMs: options.retryMsMax }, this.#failures);
+      this.#retryAtMs = environment.clock.monotonicMs() + delayMs;
+      const problem = repositoryProblemOf(error);
+      this.#waitsFor = `could not remove its older snapshots, and tries again: ${problem}`;
+      environment.logger.warn('older snapshots could not be purged', { error: problem, retryInMs: delayMs });
+    }
   }
 }
