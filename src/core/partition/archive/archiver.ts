@@ -256,6 +256,7 @@ export class Archiver {
       // A mount that has vanished since the last check has not got the confirmation.
       await archive.requireSameRepository({ signal });
       signal.throwIfAborted();
+      // This is the `archive` entry. It has been applied here when the call resolves.
       await committed.propose({ archivedLsn: lsn, manifest: name, trimPoint: committed.state.trimPoint });
       this.#parts.schedule.onArchived(hasDeadRecords);
       repository.noteArchived(this.#parts.partitionId, true);

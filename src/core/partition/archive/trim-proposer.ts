@@ -76,14 +76,15 @@ export class TrimProposer {
     const { repository } = this.#parts;
     if (repository === undefined) return { trimPoint: this.#parts.committed.state.trimPoint, holds: this.holds };
     if (dryRun) {
-      const { trimPoint, holds } = this.#decideTrim(repository);
+      const { trimPoint, holds } = this.#proposable(repository);
       return { trimPoint, holds: this.#holdsWith(holds) };
     }
     await this.#trimming.run(() => this.#trim(repository));
     return { trimPoint: this.#parts.committed.state.trimPoint, holds: this.holds };
   }
 
-  #decideTrim(repository: RepositoryAccess, unverified = this.#unverified(repository.verifiedId)): TrimProposal {
+  /** How far the group may trim, by what is known now. */
+  #proposable(repository: RepositoryAccess, unverified = this.#unverified(repository.verifiedId)): TrimProposal {
     const { environment, options } = this.#parts;
     const archive = this.#parts.committed.state;
     const nowMs = environment.clock.monotonicMs();
@@ -108,13 +109,14 @@ export class TrimProposer {
     return asLsn(Math.min(this.#parts.pressure.neededLsn, ...following.map(({ match }) => match)));
   }
 
+  /** Each wait may outdate what was known, so this decides three times: at once, with fresh reports, and after the read-back. */
   async #trim(repository: RepositoryAccess): Promise<void> {
     const { environment, options } = this.#parts;
     const archive = this.#parts.committed.state;
     if (archive.archivedLsn === 0) return;
     const nowMs = environment.clock.monotonicMs();
     const unverified = this.#unverified(repository.verifiedId);
-    const { trimPoint, holds } = this.#decideTrim(repository, unverified);
+    const { trimPoint, holds } = this.#proposable(repository, unverified);
     const heldBefore = this.#trimHeld;
     // While a failed trim is retried, keep reporting its earlier holds until it succeeds.
     if (trimPoint <= archive.trimPoint) this.#trimHeld = holds;
@@ -129,12 +131,12 @@ export class TrimProposer {
       const reports = await this.#voters.ask(repository.verifiedId, archive.archivedLsn);
       // A newer snapshot may have been archived meanwhile. No node has reported on it, so trim at most to `reports.lsn`.
       const relied = this.#parts.committed.state;
-      const proposed = this.#decideTrim(repository, this.#unverified(repository.verifiedId, reports));
+      const proposed = this.#proposable(repository, this.#unverified(repository.verifiedId, reports));
       const seenTo = asLsn(Math.min(proposed.trimPoint, reports.lsn));
       // The snapshot may have been lost since it was archived, so verify it again before trimming.
       if (seenTo > relied.trimPoint) await this.#parts.committed.verify(repository, relied);
       // Decide again: a voter may have been added, or a node may have lost its repository, during the verification.
-      const decided = this.#decideTrim(repository, this.#unverified(repository.verifiedId, reports));
+      const decided = this.#proposable(repository, this.#unverified(repository.verifiedId, reports));
       if (this.#parts.committed.state !== relied || seenTo <= relied.trimPoint || decided.trimPoint < seenTo) {
         this.#trimHeld = decided.holds;
         return;

@@ -87,9 +87,9 @@ export function decodePartitionCommand(entry: Uint8Array): PartitionCommand {
 }
 
 /**
- * Deterministic, like a state machine's apply. A command may be out of date, for example if its leader had not noticed
- * an election. So the archived LSN and the trim point never decrease, and the trim point never passes the archived LSN
- * (safety rule "LSN order").
+ * Deterministic, like a state machine's apply. An `archive` command has the values that its proposer read earlier, and another
+ * may have been applied in between, for example under another leader. So the archived LSN and the trim point never decrease, and
+ * the trim point never passes the archived LSN (safety rule "LSN order").
  */
 export function applyPartitionCommand(command: PartitionCommand, lsn: Lsn, transaction: ApplyTransaction): void {
   if (command.type === 'checkpoint') {

@@ -125,10 +125,9 @@ export class Bootstrap {
 
   /** Works like `discardLeftovers`, and returns whether no import is left. Does not wait for a running bootstrap. */
   async discardImport(): Promise<boolean> {
-    if (this.#running === undefined) {
-      this.discardLeftovers();
-      await this.#running;
-    }
+    const wasIdle = this.#running === undefined;
+    this.discardLeftovers();
+    if (wasIdle) await this.#running;
     return !this.#mayHaveLeftovers && this.#running === undefined;
   }
 

@@ -60,7 +60,7 @@ export interface SnapshotImportParts extends ArchivingContext, ImportDependencie
 /**
  * The `Bootstrap` picks the newest confirmed snapshot that reaches the start of the leader's log, or else the leader's own state, and
  * retries for as long as one is needed. It builds a new store beside the current one with the I/O that the constructor gives it, and
- * then calls `#install`. installation.ts shows why a crash leaves either the old replica or the new one.
+ * then calls `#install`.
  */
 export class SnapshotImport {
   readonly bootstrap: Bootstrap;
@@ -146,7 +146,10 @@ export class SnapshotImport {
     }
   }
 
-  /** Whether the replica still lacks entries that the leader has trimmed. If not, the core cancels the bootstrap. */
+  /**
+   * Whether the replica still lacks entries that the leader has trimmed. Once it has committed them, `beginSnapshot` always
+   * refuses. It is called so that the core ends the bootstrap, and answers the leader.
+   */
   #isNeeded(start: LogStart): boolean {
     const { group } = this.#parts;
     return !this.#isStopped && (group.raftStatus.commit < start.lsn || group.beginSnapshot(start));
@@ -168,6 +171,7 @@ export class SnapshotImport {
       // Pending WAL writes belong to the old log. Wait for them, so that they are not reported durable for the new one.
       await group.logSettled();
       observer?.onInstalling(imported, from);
+      // One rename in `markReady` is the commit point. A crash before it leaves the old replica, and one after it the new one.
       const swap = async (): Promise<void> => {
         await markReady(environment.disk, directory);
         await finishInstallation(environment.disk, directory, log, group.raftStatus);

@@ -268,7 +268,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.#commands.onApplied(entry, command);
   }
 
-  /** The group has committed a higher archived LSN or trim point, so no other replica needs the entries up to that point. */
+  /** An `archive` entry was applied. Unless it was out of date, it has raised the archived LSN or the group's trim point. */
   #onArchived(): void {
     this.#committed.update(this.processor.lastStore);
     this.#observer?.onArchive(this.#committed.state);
@@ -276,9 +276,9 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   }
 
   /**
-   * Trims this replica's own log, and nothing else does. Up to the persisted LSN, this replica does without the entries (safety
-   * rule "A replica keeps what it must replay"). Up to the archived LSN, all others do, because they can install the snapshot
-   * (safety rule "A cluster trims only what is archived").
+   * This is the only place that trims this replica's own log. The replica will not replay entries up to its persisted LSN, and
+   * another one that lacks entries up to the archived LSN installs the snapshot (safety rules "A replica keeps what it must
+   * replay" and "A cluster trims only what is archived" in docs/internals/safety.md).
    */
   #trimLog(): void {
     const { log, host, options } = this.#parts;
