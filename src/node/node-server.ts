@@ -29,10 +29,9 @@ import { noArchives } from '../server/api/common/archive-methods.js';
 import { EncodedApi } from '../server/api/encoded-api.js';
 import { IngestApi } from '../server/api/ingest-api.js';
 import { LocalApi } from '../server/api/local-api.js';
-import { makeServices, type Services, type ServicesParts } from '../server/api/services.js';
+import { makeServices, makeSharedServices, type Services, type ServicesParts } from '../server/api/services.js';
 import { EmptyTopics } from '../server/api/topics/empty-topics.js';
 import { ShareRetention } from '../server/api/topics/share-retention.js';
-import type { LoadRule } from '../server/api/topics/shard-load.js';
 import { TopicGrowth } from '../server/api/topics/topic-growth.js';
 import { grpcHandlers, type GrpcHandler } from '../services/protocols/grpc/handlers.js';
 import { guardReceiver } from '../services/protocols/grpc/receiver-guard.js';
@@ -88,8 +87,7 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   readonly ruleWorkers?: RuleWorkers;
   readonly verifyInWorker?: ServicesParts['verifyInWorker'];
   readonly proofSecret?: ServicesParts['proofSecret'];
-  /** The simulator lets topics grow under a small load. */
-  readonly loadRule?: LoadRule | undefined;
+  readonly loadRule?: ServicesParts['loadRule'];
   /** Runs when `api` can be used, before gRPC listens and the node is ready. Returns further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
 }
@@ -243,25 +241,29 @@ export class NodeServer {
     const { nodeId } = this.#storage.directory.identity;
     const cluster = openClusterAccess({ nodeId, clock, member, security, makeGrpcClient });
     this.#stops.push(() => cluster.close());
-    const services = makeServices({
-      environment,
-      configuration,
+    const { space } = this.#storage;
+    const common = { environment, configuration, dataDirectory, space, cluster: cluster.access, drain: this.#drain.signal };
+    const parts: ServicesParts = {
+      ...common,
       partitions: member.partitions,
-      drain: this.#drain.signal,
       nodeFacts: () => this.#facts(),
       sealing: this.#storage.sealing,
-      space: this.#storage.space,
       replicaOf: (id) => this.#openedManager().replicaOf(id),
       repository: this.#storage.repository?.connection,
-      cluster: cluster.access,
       authenticator: security.authenticator,
       methodsOf: (name) => opened<NodeService<typeof name>>(opened(this.#nodeServices)[name]).methods,
       archives: () => this.#archives ?? noArchives,
       serviceFindings: (context) => this.#serviceFindings(context),
       verifyInWorker: this.#parts.verifyInWorker,
       proofSecret: this.#parts.proofSecret,
+      loadRule: this.#parts.loadRule,
       checkPipelines: this.#parts.checkPipelines,
-    });
+    };
+    const shared = makeSharedServices(parts);
+    const { ruleWorkers } = this.#parts;
+    const ruleParts = { ...common, services: shared, nodeId, isLevelUnconfirmed: () => member.isUnconfirmed };
+    this.#ingestRules = ruleWorkers && new IngestRuleService(ruleParts, ruleWorkers);
+    const services = makeServices(parts, shared, this.#ingestRules?.rules.allWriters);
     this.#services = services;
     this.#stops.push(() => services.readAudit?.stop());
     this.#run(services.streamGrowth);
@@ -278,23 +280,20 @@ export class NodeServer {
       ping: (node, timeoutMs) => cluster.access.remote.ping(node, timeoutMs),
       takeSyncMs: () => walHealth.takeSyncMs(),
     });
-    const { space } = this.#storage;
     const monitoring = { space, directory: dataDirectory, checkIntervalMs: configuration.disk.checkIntervalMs };
     const freeSpace = new FreeSpaceMonitor(environment, monitoring);
     this.#freeSpace = freeSpace;
     await freeSpace.run();
     this.#stops.push(() => freeSpace.stop());
-    const shared = { environment, configuration, services, dataDirectory, space, drain: this.#drain.signal };
-    this.#nodeServices = this.#startNodeServices({ ...shared, cluster: cluster.access, api: this.#api });
+    this.#nodeServices = this.#startNodeServices({ ...common, services, api: this.#api });
     const { consumedTopics, kafkaTopics } = this.groups;
     const { partitions } = member;
-    const topicParts = { ...shared, ...services, ...cluster.access, partitions, consumedTopics, kafkaTopics };
+    const topicParts = { ...common, ...services, ...cluster.access, partitions, consumedTopics, kafkaTopics };
     const emptyTopics = this.#run(new EmptyTopics(topicParts));
-    const { loadRule } = this.#parts;
-    this.#topicGrowth = this.#run(new TopicGrowth({ ...topicParts, shardSync: emptyTopics, loadRule }));
+    this.#topicGrowth = this.#run(new TopicGrowth({ ...topicParts, shardSync: emptyTopics }));
     this.#shareRetention = this.#run(
       new ShareRetention({
-        ...shared,
+        ...common,
         nodeId,
         view: member.view,
         peers: member.peerCalls,
@@ -313,10 +312,7 @@ export class NodeServer {
     const { readBudget } = parts.services;
     const pass = new PassSharing({ ...parts.cluster, clock: parts.environment.clock, authenticator, nodeId });
     this.#pass = pass;
-    const { ruleWorkers } = this.#parts;
-    const isLevelUnconfirmed = (): boolean => opened(this.#storage.member).isUnconfirmed;
-    this.#ingestRules =
-      ruleWorkers && this.#run(new IngestRuleService({ ...parts, nodeId, isLevelUnconfirmed }, ruleWorkers));
+    if (this.#ingestRules) this.#run(this.#ingestRules);
     this.#agentFindings = serveAgentFindings(parts);
     this.#access = this.#run(new AccessService({ ...parts, authenticator, nodeId }));
     this.#groups = this.#run(new GroupService(parts));

@@ -107,9 +107,9 @@ export const methodTable: MethodTable = {
   GetProducer: {
     requires: onStream('append', 'read', 'admin'),
     route: routes.streamLeader({ isIdempotent: true }),
-    handle: async ({ streams, appender }, request, context) => {
+    handle: async ({ streams, masks }, request, context) => {
       const producer = await streams.getProducer(request, context);
-      return (await appender.directRules?.isMasked(request.stream)) ? { ...producer, masked: true } : producer;
+      return (await masks?.isMasked(request.stream)) ? { ...producer, masked: true } : producer;
     },
   },
   FenceProducer: {

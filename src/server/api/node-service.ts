@@ -11,7 +11,7 @@ import type { CallContext } from './common/context.js';
 import { serveLeaderCall } from './common/leader-call.js';
 import type { NodeServiceName, ServiceMethods } from './common/service-methods.js';
 import type { Finding } from './diagnosis/finding.js';
-import type { ClusterAccess, Services } from './services.js';
+import type { ClusterAccess, Services, SharedServices } from './services.js';
 
 export interface NodeServiceParts {
   readonly environment: Environment;
@@ -24,6 +24,11 @@ export interface NodeServiceParts {
   readonly space: DiskSpace;
   /** Aborts when the node drains. */
   readonly drain: AbortSignal;
+}
+
+/** A service that supplies a stage of an append is built before the rest of the API, and gets only these parts. */
+export interface EarlyServiceParts extends Omit<NodeServiceParts, 'services' | 'api'> {
+  readonly services: SharedServices;
 }
 
 export type FetchFindings = (context: CallContext) => Promise<Finding[]>;

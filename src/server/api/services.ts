@@ -46,6 +46,7 @@ import { allStreams, type ListStreams } from './streams/all-streams.js';
 import { runAppendSession, type RunSession } from './streams/append-session.js';
 import { AppendHandler, LocalAppends } from './streams/appends.js';
 import { authorizedAppends } from './streams/authorized-appends.js';
+import type { DirectRules } from './streams/direct-appends.js';
 import { RateLimits } from './streams/rate-limits.js';
 import { ReadBounds } from './streams/read-bounds.js';
 import { Pages, Reads } from './streams/reads.js';
@@ -60,6 +61,7 @@ import { NewTopics } from './topics/new-topics.js';
 import { OwnTopics } from './topics/own-topics.js';
 import { ReadAudit } from './topics/read-audit.js';
 import { ReleasedLeader } from './topics/released-leader.js';
+import { defaultLoadRule, ShardLoad, type LoadRule } from './topics/shard-load.js';
 import { ShardSync } from './topics/shard-sync.js';
 import { TopicCatalog } from './topics/topic-catalog.js';
 import { TopicChanges } from './topics/topic-changes.js';
@@ -87,6 +89,8 @@ export interface ServicesParts {
   readonly verifyInWorker?: VerifyInWorker | undefined;
   /** The simulator has no real random numbers, and so names the secret of node-proofs.ts. */
   readonly proofSecret?: string | undefined;
+  /** The simulator lets topics grow under a small load. */
+  readonly loadRule?: LoadRule | undefined;
   readonly checkPipelines: CheckPipelines;
   readonly serviceFindings: DiagnoseParts['serviceFindings'];
 }
@@ -112,7 +116,8 @@ interface AuditServices {
   readonly proofs: NodeProofs;
 }
 
-interface SharedServices extends AuditServices, Pick<ServicesParts, 'methodsOf' | 'archives' | 'drain'> {
+/** A node builds these first, then the ingest rules on them, and then the path of an append with the rules' masks. */
+export interface SharedServices extends AuditServices, Pick<ServicesParts, 'methodsOf' | 'archives' | 'drain'> {
   readonly calls: Calls;
   readonly staleCalls: StaleCalls;
   readonly router: Router;
@@ -134,6 +139,9 @@ interface StreamServices {
   readonly featureLevel: () => number;
   readonly streams: StreamMethods;
   readonly listStreams: ListStreams;
+  readonly masks: DirectRules | undefined;
+  /** This is undefined unless topics may grow. */
+  readonly shardLoad: ShardLoad | undefined;
   readonly appender: AppendHandler;
   readonly runSession: RunSession;
   readonly reads: Reads;
@@ -172,9 +180,8 @@ export type Services = SharedServices &
   TopicServices &
   AdminServices & { readonly agents: AgentMethods };
 
-export function makeServices(parts: ServicesParts): Services {
-  const shared = sharedServices(parts);
-  const streams = streamServices(parts, shared);
+export function makeServices(parts: ServicesParts, shared: SharedServices, masks: DirectRules | undefined): Services {
+  const streams = streamServices(parts, shared, masks);
   const agents = new AgentMethods({ ...parts, ...shared, ...shared.tableParts });
   return {
     ...shared,
@@ -185,7 +192,7 @@ export function makeServices(parts: ServicesParts): Services {
   };
 }
 
-function sharedServices(parts: ServicesParts): SharedServices {
+export function makeSharedServices(parts: ServicesParts): SharedServices {
   const { environment, configuration, partitions, cluster, drain, authenticator } = parts;
   const { append, read, limits } = configuration;
   const { clock } = environment;
@@ -252,7 +259,7 @@ function auditServices(parts: ServicesParts, shared: Pick<SharedServices, 'route
   return { ownTopics, audit: new Audit({ ...own, ownTopics }), readAudit, proofs };
 }
 
-function streamServices(parts: ServicesParts, shared: SharedServices): StreamServices {
+function streamServices(parts: ServicesParts, shared: SharedServices, masks: DirectRules | undefined): StreamServices {
   const { environment, configuration, cluster, drain, sealing } = parts;
   const { router, admission, readBudget: budget, forwarding, sessionError, hasReplica } = shared;
   const { append, read, limits } = configuration;
@@ -269,10 +276,14 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
   const streams = new StreamMethods({ ...writing, sealing, streamsMax: limits.streams, bounds, confirm });
   // The largest request of a listener must pass whole, even if the rate limit has gone into debt meanwhile.
   const rateLimits = new RateLimits(environment, 2 * configuration.ingest.bodyBytes);
+  const mayGrow = configuration.newTopics.maxShards > 1;
+  const shardLoad = mayGrow ? new ShardLoad(parts.loadRule ?? defaultLoadRule, clock.monotonicMs()) : undefined;
   const appender = new AppendHandler({
     ...writing,
     sealing,
     rateLimits,
+    masks,
+    shardLoad,
     proofs: shared.proofs,
     verifyInWorker: parts.verifyInWorker,
     requireSpace: cluster.requireSpace,
@@ -296,6 +307,8 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
       elsewhere: () => cluster.nodes.partitions.map(({ id }) => id).filter((id) => !hasReplica(id)),
       local: (request, context) => streams.listStreams(request, context),
     }),
+    masks,
+    shardLoad,
     appender,
     runSession: (channel, context) => {
       const localAppends = new LocalAppends(appender, sessionError, context);

@@ -25,7 +25,6 @@ export class IngestRuleService implements NodeService<'IngestRuleService'> {
   constructor(parts: NodeRulesParts, { check, mask }: RuleWorkers) {
     const { environment, services, cluster } = parts;
     this.rules = new NodeRules(parts, mask);
-    services.appender.directRules = this.rules.allWriters;
     const { mirror } = this.rules;
     const requireLevel = (): void => requireFeatureLevel('an ingest rule', fourthFeatureLevel, cluster.featureLevel());
     this.methods = {

@@ -9,7 +9,7 @@ import { replaceFile } from '../../lib/base/ports/disk.js';
 import type { Counter } from '../../lib/base/ports/metrics.js';
 import { systemStreams, topicOfStream } from '../../lib/base/shards.js';
 import { serveLeaderCall, type LeaderCall } from '../../server/api/common/leader-call.js';
-import type { NodeServiceParts } from '../../server/api/node-service.js';
+import type { EarlyServiceParts } from '../../server/api/node-service.js';
 import { TableMirror } from '../../server/api/streams/table-mirror.js';
 import type { RuleBook, RuleReport, RuleSource } from '../ingest/rules.js';
 import { AllWriters, type MaskInWorker, type MaskSource } from './all-writers.js';
@@ -26,7 +26,7 @@ import {
   type StoredSet,
 } from './table.js';
 
-export interface NodeRulesParts extends NodeServiceParts {
+export interface NodeRulesParts extends EarlyServiceParts {
   readonly nodeId: NodeId;
   /** Whether the feature level is only what this node knew before it started. */
   readonly isLevelUnconfirmed: () => boolean;

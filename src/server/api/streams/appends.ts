@@ -1,4 +1,4 @@
-/** The path of an append on this node: parse in place, check, verify, mask, route, propose. */
+/** The path of an append on this node. `AppendHandler.append` has its stages in order. */
 import { LogboomError, isLogboomError } from '../../../lib/base/errors.js';
 import { fifthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asSeq } from '../../../lib/base/ids.js';
@@ -61,10 +61,14 @@ export interface AppendHandlerParts {
   readonly sealing?: Pick<Sealing, 'admitAppend'>;
   readonly verifyInWorker?: VerifyInWorker | undefined;
   readonly rateLimits?: RateLimits;
+  /** The masks of the ingest rules. A node without ingest rules has none. */
+  readonly masks?: DirectRules | undefined;
   readonly proofs?: { isValid(proof: string): Promise<boolean> };
   readonly requireSpace?: (partitionId: PartitionId) => void;
-  /** Is told the uncompressed size of each batch that was stored. */
+  /** The balancing of leaders is told the uncompressed size of each batch that was stored. */
   readonly countLoad?: (partitionId: PartitionId, bytes: number) => void;
+  /** The growth of topics is told the same size, by shard. It is undefined unless topics may grow. */
+  readonly shardLoad?: { add(stream: string, bytes: number): void } | undefined;
   readonly limits: StreamsLimits;
   /** The maximum number of records in a Kafka client's batch. The default is the limit for all other batches. */
   readonly kafkaBatchRecordsMax?: number;
@@ -88,6 +92,11 @@ export interface OwnAppend extends Pick<AppendRequest, 'stream' | 'producer' | '
 /** A request apart from its batch. */
 type AppendOptions = Pick<AppendRequest, 'stream' | 'paced'> & Partial<Omit<AppendRequest, 'batch'>>;
 
+interface ParsedAppend {
+  readonly request: AppendOptions;
+  readonly parsed: RecordBatch | undefined;
+}
+
 type ProducerCommand = AppendCommand | UpdateProducerCommand;
 
 /** The bytes of checkpoint changes that one turn of the event loop verifies. They take a few milliseconds if all keys are short. */
@@ -96,19 +105,17 @@ const timeSliceChangeBytes = 64 * 1024;
 const repeatLookupsMax = 5;
 
 export class AppendHandler {
-  /** The service of ingest rules sets this before the node serves. */
-  directRules: DirectRules | undefined;
-  /** Gets the uncompressed size of each batch that this node stores as a leader. It is set only if topics may grow. */
-  onStored: ((stream: string, bytes: number) => void) | undefined;
   readonly #environment: Environment;
   readonly #router: Router;
   readonly #admission: AppendAdmission;
   readonly #sealing: AppendHandlerParts['sealing'];
   readonly #verifyInWorker: VerifyInWorker | undefined;
   readonly #rateLimits: RateLimits | undefined;
+  readonly #masks: DirectRules | undefined;
   readonly #proofs: AppendHandlerParts['proofs'];
   readonly #requireSpace: AppendHandlerParts['requireSpace'];
   readonly #countLoad: AppendHandlerParts['countLoad'];
+  readonly #shardLoad: AppendHandlerParts['shardLoad'];
   readonly #limits: StreamsLimits;
   readonly #kafkaLimits: StreamsLimits;
   readonly #featureLevel: () => number;
@@ -126,9 +133,11 @@ export class AppendHandler {
     this.#sealing = parts.sealing;
     this.#verifyInWorker = parts.verifyInWorker;
     this.#rateLimits = parts.rateLimits;
+    this.#masks = parts.masks;
     this.#proofs = parts.proofs;
     this.#requireSpace = parts.requireSpace;
     this.#countLoad = parts.countLoad;
+    this.#shardLoad = parts.shardLoad;
     this.#limits = parts.limits;
     this.#kafkaLimits = {
       ...parts.limits,
@@ -158,19 +167,61 @@ export class AppendHandler {
    * @throws LogboomError
    */
   async append(message: Uint8Array | OwnAppend, signal: AbortSignal, origin: AppendOrigin = {}): Promise<AppendAnswer> {
-    const { clock } = this.#environment;
+    const { clock, crc32 } = this.#environment;
     const startedMs = clock.monotonicMs();
     let release: (() => void) | undefined;
     let charge: Charge | undefined;
     try {
+      // 1. Admit the append to the node's memory, parse it in place, and charge the rate limits.
       const isEncoded = message instanceof Uint8Array;
       release = this.#admission.admit(isEncoded ? message.length : message.batch.compressed.length);
-      const { request, batch } = isEncoded ? this.#decode(message) : { request: message, batch: batchOf(message) };
-      charge = batch && this.#charge(request, batch, origin.caller);
-      const { recordCount, payloadBytes, result } = await this.#append(request, batch, signal, origin);
-      this.#records.add(result.repeated ? 0 : recordCount);
-      this.#bytes.add(result.repeated ? 0 : payloadBytes);
+      const { request, parsed } = isEncoded ? this.#decode(message) : parseOwnAppend(message);
+      charge = parsed && this.#charge(request, parsed, origin.caller);
+
+      // 2. Verify the batch. An append that only changes a checkpoint has none.
+      const limits = request.fromKafka ? this.#kafkaLimits : this.#limits;
+      const sent = parsed && (await this.#verify(parsed, limits, origin.ownBatch));
+      const payloadBytes = sent?.payload.length ?? 0;
+
+      // 3. Mask the batch if it came by a way on which no listener has applied the ingest rules.
+      let way = directWayOf(request);
+      if (way === undefined && !origin.isLocal && this.#masks?.mayHaveMasks(request.stream))
+        way = await this.#wayOfClaim(origin.ownAppendProof);
+      const masks = way && this.#masks;
+      const masking = sent && masks?.mask(request.stream, sent, limits);
+      const masked = masking && (await masking);
+      const batch = masked?.batch ?? sent;
+
+      // 4. Verify the change of the checkpoint.
+      if (request.checkpoint !== undefined) await this.#awaitTimeSlice(request.checkpoint.length);
+      const change = request.checkpoint && verifyCheckpointChange(request.checkpoint, payloadBytes, { crc32, limits });
+
+      // 5. Propose the command, and wait until it is applied. A retry may have been stored under earlier masks.
+      const commandOf = (stream: StreamView): ProducerCommand =>
+        batch
+          ? this.#withKeyedMark(appendCommand(stream, batch, request, limits, change), stream, request)
+          : updateProducerCommand(stream, request, limits, change);
+      let applied = await this.#propose(request.stream, commandOf, signal, origin.queuePosition);
+      if (sent && masks && applied.type === 'refused' && applied.reason === 'PRODUCER_CONFLICT') {
+        const forms = await masks.earlierForms(request.stream, sent, limits);
+        applied = (await this.#proposeEarlierForm(request, forms, commandOf, signal)) ?? applied;
+      }
+      const result = batch ? expectResult(applied, 'appended') : withoutRecords(applied);
+
+      // 6. Count a stored batch: for the growth of its topic, for the ingest rules, and in the metrics.
+      const stored = result.repeated ? undefined : batch;
+      if (stored) this.#shardLoad?.add(request.stream, stored.uncompressedBytes);
+      if (stored && way) {
+        masked?.onStored();
+        // A node of 0.4.0 sends no proof, and must not cause a warning.
+        const mayBeOfNode = directWayOf(request) === undefined && this.#featureLevel() < fifthFeatureLevel;
+        if (!mayBeOfNode) masks?.noteStored(request.stream, way, stored.recordCount);
+      }
+      this.#records.add(stored?.recordCount ?? 0);
+      this.#bytes.add(stored ? payloadBytes : 0);
       this.#seconds.observe((clock.monotonicMs() - startedMs) / 1000);
+
+      // 7. Respond, with the pause that the rate limits ask of the sender.
       if (charge === undefined) return result;
       if (result.repeated) charge.refund();
       return { ...result, throttleMs: charge.throttleMs() };
@@ -207,11 +258,11 @@ export class AppendHandler {
     return { streamEpoch };
   }
 
-  #decode(bytes: Uint8Array): { request: AppendOptions; batch: RecordBatch | undefined } {
+  #decode(bytes: Uint8Array): ParsedAppend {
     const request = decodeAppendRequest(bytes);
     if (request.checkpoint !== undefined) requireCheckpointsLevel(this.#featureLevel());
     else if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
-    return { request, batch: request.batch && parseRecordBatch(request.batch) };
+    return { request, parsed: request.batch && parseRecordBatch(request.batch) };
   }
 
   /**
@@ -236,49 +287,6 @@ export class AppendHandler {
         producer !== undefined &&
         producer.firstRecordNumber < (getProducer(replica.reader, stream, producer.id)?.nextRecordNumber ?? 0),
     });
-  }
-
-  async #append(
-    request: AppendOptions,
-    parsed: RecordBatch | undefined,
-    signal: AbortSignal,
-    { queuePosition, ownBatch, isLocal, ownAppendProof }: AppendOrigin,
-  ): Promise<{ recordCount: number; payloadBytes: number; result: AppendedResult }> {
-    const { crc32 } = this.#environment;
-    const limits = request.fromKafka ? this.#kafkaLimits : this.#limits;
-    const sent = parsed && (await this.#verify(parsed, limits, ownBatch));
-    const payloadBytes = sent?.payload.length ?? 0;
-    let way = directWayOf(request);
-    if (way === undefined && !isLocal && this.directRules?.mayHaveMasks(request.stream))
-      way = await this.#wayOfClaim(ownAppendProof);
-    const rules = way && this.directRules;
-    const masking = sent && rules?.mask(request.stream, sent, limits);
-    const masked = masking && (await masking);
-    const batch = masked?.batch ?? sent;
-    if (request.checkpoint !== undefined) await this.#awaitTimeSlice(request.checkpoint.length);
-    const change = request.checkpoint && verifyCheckpointChange(request.checkpoint, payloadBytes, { crc32, limits });
-    const commandOf = (stream: StreamView): ProducerCommand =>
-      batch
-        ? this.#withKeyedMark(appendCommand(stream, batch, request, limits, change), stream, request)
-        : updateProducerCommand(stream, request, limits, change);
-    let result = await this.#propose(request.stream, commandOf, signal, queuePosition);
-    if (sent && rules && result.type === 'refused' && result.reason === 'PRODUCER_CONFLICT') {
-      const forms = await rules.earlierForms(request.stream, sent, limits);
-      result = (await this.#proposeEarlierForm(request, forms, commandOf, signal)) ?? result;
-    }
-    const isStored = batch !== undefined && result.type === 'appended' && !result.repeated;
-    if (isStored) this.onStored?.(request.stream, batch.uncompressedBytes);
-    if (isStored && way) {
-      masked?.onStored();
-      // A node of 0.4.0 sends no proof, and must not cause a warning.
-      const mayBeOfNode = directWayOf(request) === undefined && this.#featureLevel() < fifthFeatureLevel;
-      if (!mayBeOfNode) rules?.noteStored(request.stream, way, batch.recordCount);
-    }
-    return {
-      recordCount: batch?.recordCount ?? 0,
-      payloadBytes,
-      result: batch ? expectResult(result, 'appended') : withoutRecords(result),
-    };
   }
 
   /** Only a node is believed when it says that the rules have seen its records. */
@@ -427,8 +435,9 @@ function mayBeKeyed({ keyed, fromIngest, producer, checkpoint }: AppendOptions):
   return keyed === true || (checkpoint === undefined && (fromIngest !== true || producer !== undefined));
 }
 
-function batchOf({ batch: { codec, recordCount, uncompressedBytes, compressed } }: OwnAppend): RecordBatch {
-  return { codec, recordCount, uncompressedBytes, payload: compressed };
+function parseOwnAppend(request: OwnAppend): ParsedAppend {
+  const { codec, recordCount, uncompressedBytes, compressed } = request.batch;
+  return { request, parsed: { codec, recordCount, uncompressedBytes, payload: compressed } };
 }
 
 function withoutRecords(result: StreamsResult): AppendedResult {

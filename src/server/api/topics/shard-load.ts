@@ -24,14 +24,14 @@ interface Load {
 }
 
 export class ShardLoad {
-  readonly #rule: LoadRule;
+  readonly rule: LoadRule;
   readonly #loads = new Map<string, Load>();
   /** The starts of the running interval, and of the one before. */
   #startMs: number;
   #earlierStartMs: number;
 
   constructor(rule: LoadRule, nowMs: number) {
-    this.#rule = rule;
+    this.rule = rule;
     this.#startMs = nowMs;
     this.#earlierStartMs = nowMs - rule.sampleEveryMs;
   }
@@ -47,7 +47,7 @@ export class ShardLoad {
     [this.#earlierStartMs, this.#startMs] = [this.#startMs, nowMs];
     for (const [stream, load] of this.#loads) {
       load.bytesPerSecond = (load.earlierBytes + load.bytes) / seconds;
-      load.busySamples = load.bytesPerSecond >= this.#rule.busyBytesPerSecond ? load.busySamples + 1 : 0;
+      load.busySamples = load.bytesPerSecond >= this.rule.busyBytesPerSecond ? load.busySamples + 1 : 0;
       [load.earlierBytes, load.bytes] = [load.bytes, 0];
       if (load.bytesPerSecond === 0) this.#loads.delete(stream);
     }

@@ -24,13 +24,12 @@ import type { CallContext } from '../common/context.js';
 import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../common/leader-call.js';
 import type { Router } from '../common/routing.js';
 import type { Finding } from '../diagnosis/finding.js';
-import type { AppendHandler } from '../streams/appends.js';
 import type { StreamMethods } from '../streams/stream-service.js';
 import type { Audit } from './audit.js';
 import type { EmptyTopics } from './empty-topics.js';
 import { busyTopicFinding, obstacleIn, obstacleSchema, type Obstacle } from './growth-obstacles.js';
 import { eachFurtherShard } from './shard-calls.js';
-import { defaultLoadRule, ShardLoad, type LoadRule } from './shard-load.js';
+import type { ShardLoad } from './shard-load.js';
 import { isOvertaken } from './shard-sync.js';
 import { requireShards, shardingOfOne } from './topic-changes.js';
 
@@ -46,12 +45,12 @@ export interface TopicGrowthParts extends LeaderCallParts {
   };
   readonly router: Router;
   readonly streams: StreamMethods;
-  readonly appender: Pick<AppendHandler, 'onStored'>;
+  /** The path of an append counts the load. This is undefined unless topics may grow. */
+  readonly shardLoad: ShardLoad | undefined;
   readonly shardSync: Pick<EmptyTopics, 'syncShards'>;
   readonly audit: Audit;
   /** Returns the topics that groups of Kafka consumers read. By default these begin a new shard at its end. */
   readonly kafkaTopics: (signal: AbortSignal) => Promise<readonly string[]>;
-  readonly loadRule?: LoadRule | undefined;
 }
 
 const attemptMs = 10_000;
@@ -68,7 +67,6 @@ export function usefulShards(nodes: number, partitions: number): number {
 
 export class TopicGrowth {
   readonly #parts: TopicGrowthParts;
-  readonly #load: ShardLoad;
   readonly #tasks: PeriodicTask[] = [];
   readonly #callGrow: LeaderCall<string, Obstacle | null>;
   readonly #callIsKeyed: LeaderCall<string, boolean>;
@@ -79,10 +77,9 @@ export class TopicGrowth {
   readonly #findings = new Map<string, Finding>();
 
   constructor(parts: TopicGrowthParts) {
-    const { environment, configuration, streams, appender, loadRule = defaultLoadRule } = parts;
+    const { environment, streams, shardLoad } = parts;
     const { clock } = environment;
     this.#parts = parts;
-    this.#load = new ShardLoad(loadRule, clock.monotonicMs());
     this.#callGrow = serveLeaderCall(parts, {
       name: 'grow-busy-topic',
       request: z.string(),
@@ -102,11 +99,11 @@ export class TopicGrowth {
       timeoutMs: findingsTimeoutMs,
       handle: () => Promise.resolve([...this.#findings.values()]),
     });
-    if (configuration.newTopics.maxShards <= 1) return;
-    appender.onStored = (stream, bytes) => this.#load.add(stream, bytes);
+    if (shardLoad === undefined) return;
+    const { sampleEveryMs } = shardLoad.rule;
     // The samples have a task of their own, so that a slow growth does not delay them.
-    this.#tasks.push(new PeriodicTask(clock, loadRule.sampleEveryMs, () => this.#load.sample(clock.monotonicMs())));
-    this.#tasks.push(new PeriodicTask(clock, loadRule.sampleEveryMs, (signal) => this.#reportBusy(signal)));
+    this.#tasks.push(new PeriodicTask(clock, sampleEveryMs, () => shardLoad.sample(clock.monotonicMs())));
+    this.#tasks.push(new PeriodicTask(clock, sampleEveryMs, (signal) => this.#reportBusy(shardLoad, signal)));
   }
 
   run(): void {
@@ -131,10 +128,10 @@ export class TopicGrowth {
     return [...new Map(all.map((found) => [found.details['topic'], found])).values()];
   }
 
-  async #reportBusy(stopping: AbortSignal): Promise<void> {
+  async #reportBusy(load: ShardLoad, stopping: AbortSignal): Promise<void> {
     const { environment, featureLevel, router } = this.#parts;
     if (featureLevel() < fifthFeatureLevel) return;
-    const busy = new Map([...this.#load.busy()].map(([stream, rate]) => [topicOfStream(stream), rate]));
+    const busy = new Map([...load.busy()].map(([stream, rate]) => [topicOfStream(stream), rate]));
     for (const topic of this.#findings.keys()) if (!busy.has(topic)) this.#findings.delete(topic);
     for (const [topic, bytesPerSecond] of busy) {
       if (stopping.aborted) return;
