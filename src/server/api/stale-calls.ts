@@ -9,7 +9,7 @@ import type { CallContext } from './common/context.js';
 import type { Router } from './common/routing.js';
 import { StaleView } from './common/stale-view.js';
 import { encodeColdResponse } from './wire/cold-responses.js';
-import { messageTypesOf } from './wire/descriptors.js';
+import { loadMethod } from './wire/descriptors.js';
 
 export interface StaleCallsParts {
   readonly nodeId: () => NodeId;
@@ -21,7 +21,9 @@ export interface StaleCallsParts {
 const leaderlessReasons: ReadonlySet<Reason> = new Set(['NOT_LEADER', 'LEADERSHIP_LOST', 'NODE_UNREACHABLE']);
 
 const takes = (name: string, field: 'stale' | 'bound'): boolean =>
-  allMethods.some((method) => method.name === name && field in messageTypesOf(method).request.fields);
+  allMethods.some(
+    (method) => method.name === name && loadMethod(method).request.field.some((each) => each.name === field),
+  );
 
 export class StaleCalls {
   readonly #parts: StaleCallsParts;

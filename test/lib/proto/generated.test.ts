@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import { buildDescriptors } from '../../../scripts/generate-descriptors.js';
+import { buildDeclarations, buildDescriptors } from '../../../scripts/generate-descriptors.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const root = path.resolve(import.meta.dirname, '../../..');
@@ -27,4 +27,8 @@ test('src/lib/proto/generated is up to date (npm run generate)', async () => {
 
 test('proto/descriptors.binpb is up to date (npm run generate)', () => {
   expect(readFileSync(path.join(root, 'proto/descriptors.binpb')).equals(buildDescriptors())).toBe(true);
+});
+
+test('proto/declarations.json is up to date (npm run generate)', () => {
+  expect(readFileSync(path.join(root, 'proto/declarations.json'), 'utf8')).toBe(buildDeclarations());
 });

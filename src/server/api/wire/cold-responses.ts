@@ -1,13 +1,12 @@
 /**
- * Encodes responses with protobufjs, which writes every field that it is given. The generated codecs leave out 0, false and
+ * Encodes responses with proto-loader, which writes every field that it is given. The generated codecs leave out 0, false and
  * '', as proto3 allows. But the first release wrote them, and a client that does not fill in defaults (proto-loader's own
  * default) would get `undefined`: a loop until `nextPageToken === ''` would never end.
  */
 import type { Init } from '../../../lib/proto/codec.js';
 import type { Method } from '../../../lib/proto/methods.js';
-import { messageTypesOf } from './descriptors.js';
+import { loadMethod } from './descriptors.js';
 
 export function encodeColdResponse<Response>(method: Method<unknown, Response>, response: Init<Response>): Buffer {
-  const type = messageTypesOf(method).response;
-  return type.encode(type.fromObject(response as object)).finish() as Buffer;
+  return loadMethod(method).definition.responseSerialize(response as object);
 }

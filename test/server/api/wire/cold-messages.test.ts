@@ -4,7 +4,9 @@ import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import { expect, onTestFinished, test } from 'vitest';
 import { startTestNode } from '../../../support/test-node.js';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
+import { allMethods } from '../../../../src/lib/proto/methods.js';
 import { encodeStatus } from '../../../../src/lib/proto/status.js';
+import { loadMethod, type MessageDescriptor } from '../../../../src/server/api/wire/descriptors.js';
 
 test('a client that does not fill in defaults gets zeros, false and empty text, as from the first release', async () => {
   const includeDirs = [path.resolve(import.meta.dirname, '../../../../proto')];
@@ -40,4 +42,19 @@ test('a retry delay below a second has its zero seconds', () => {
   const status = encodeStatus(new LogboomError('NOT_LEADER', 'elsewhere', { retryAfterMs: 100 }));
   // RetryInfo { retry_delay: { seconds: 0, nanos: 100_000_000 } }
   expect(status.toString('hex')).toMatch(/0a0708001080c2d72f$/);
+});
+
+test('every method is loaded with all the messages that its request can hold', () => {
+  for (const method of allMethods) {
+    const { definition, request, messageOf } = loadMethod(method);
+    expect(definition.path).toBe(method.path);
+    const messages = new Set<MessageDescriptor>([request]);
+    for (const message of messages) {
+      for (const field of message.field.filter(({ type }) => type === 'TYPE_MESSAGE')) {
+        const inner = messageOf(message, field);
+        expect(field.typeName.split('.').at(-1)).toBe(inner.name);
+        messages.add(inner);
+      }
+    }
+  }
 });
