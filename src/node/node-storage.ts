@@ -2,13 +2,14 @@
  * Adds the data directory, the partitions, the snapshot repository, retention and sealing to a `ClusterMember`, and
  * starts and stops them in order. It uses ports only.
  */
+import { SingleFlight } from '../lib/async/background-jobs.js';
 import { PeriodicTask } from '../lib/async/periodic-task.js';
 import { InvariantViolation } from '../lib/base/assert.js';
 import { LogboomError } from '../lib/base/errors.js';
 import { firstFeatureLevel } from '../lib/base/feature-level.js';
 import { asNodeId } from '../lib/base/ids.js';
 import { isDiskError } from '../lib/base/ports/disk.js';
-import { PartitionManager } from '../core/partition/index.js';
+import { PartitionManager, type ReplayProgress } from '../core/partition/index.js';
 import { NodePurge, type PurgedPart, type PurgeLsns } from '../core/retention/node-purge.js';
 import { RetentionSchedule } from '../core/retention/retention-schedule.js';
 import { RetentionTask, type RetentionTaskOptions } from '../core/retention/retention-task.js';
@@ -26,7 +27,6 @@ import type { PurgeProgress } from '../lib/base/ports/purge.js';
 import type { SegmentCodec } from '../lib/base/ports/segment-codec.js';
 import { DiskSpace } from '../core/disk-space/disk-space.js';
 import { floorsOf } from '../core/disk-space/rule.js';
-import type { ReplayProgress } from '../core/partition/index.js';
 import type { OrderedStoreProvider } from '../core/state-store/index.js';
 import type { MakeLinks } from '../core/transport/index.js';
 import type { LinkSecurity } from '../server/cluster/peers/cluster-links.js';
@@ -303,10 +303,9 @@ async function reclaimSpace(replica: OwnStreamsReplica, retention: RetentionTask
 
 /** A call during a run does nothing. A store that fails or closes is reported elsewhere, and the next call tries again. */
 function oneAtATime(replica: OwnStreamsReplica, work: () => Promise<void>): () => void {
-  let inProgress: Promise<void> | undefined;
-  return () => {
-    inProgress ??= work()
-      .catch((error: unknown) => (error instanceof InvariantViolation ? replica.fail(error) : undefined))
-      .finally(() => (inProgress = undefined));
-  };
+  const flight = new SingleFlight();
+  return () =>
+    void flight.run(() =>
+      work().catch((error: unknown) => (error instanceof InvariantViolation ? replica.fail(error) : undefined)),
+    );
 }

@@ -4,6 +4,7 @@
  */
 import type { ObjectStore } from '../core/object-store/index.js';
 import { repositoryProblemOf } from '../core/partition/index.js';
+import { BackgroundJobs, SingleFlight } from '../lib/async/background-jobs.js';
 import { PeriodicTask } from '../lib/async/periodic-task.js';
 import type { Environment } from '../lib/base/ports/environment.js';
 import { nextIdentity } from '../lib/base/ports/random.js';
@@ -16,9 +17,9 @@ type CheckEnvironment = Pick<Environment, 'clock' | 'random' | 'logger'>;
 export class WriteCheck {
   readonly #environment: CheckEnvironment;
   #rounds: PeriodicTask | undefined;
-  readonly #stopping = new AbortController();
+  readonly #jobs = new BackgroundJobs();
+  readonly #checking = new SingleFlight(this.#jobs);
   #store: ObjectStore | undefined;
-  #checking: Promise<void> | undefined;
   #problem = '';
 
   constructor(environment: CheckEnvironment) {
@@ -41,15 +42,12 @@ export class WriteCheck {
 
   /** Writes now, or joins the check in progress. */
   async check(): Promise<void> {
-    if (this.#store === undefined) return;
-    this.#checking ??= this.#check(this.#store, this.#stopping.signal).finally(() => (this.#checking = undefined));
-    await this.#checking;
+    const store = this.#store;
+    if (store !== undefined) await this.#checking.run(() => this.#check(store, this.#jobs.signal));
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort();
-    await this.#rounds?.stop();
-    await this.#checking;
+    await Promise.all([this.#jobs.stop(), this.#rounds?.stop()]);
   }
 
   async #check(store: ObjectStore, signal: AbortSignal): Promise<void> {

@@ -1,12 +1,13 @@
 /** Assembles the components of a cluster member, and starts and stops them in order. */
+import { BackgroundJobs } from '../../lib/async/background-jobs.js';
 import { sleep } from '../../lib/base/ports/clock.js';
-import { advertisedLinkAddress } from '../config/index.js';
-import { supportedFeatureLevel } from '../../core/metadata/index.js';
+import { advertisedLinkAddress, type Configuration } from '../config/index.js';
+import { supportedFeatureLevel, type NodeDescription } from '../../core/metadata/index.js';
 import { ClockComparison } from './clocks/clock-comparison.js';
 import { ClusterView } from './common/cluster-view.js';
 import { appliedState, LocalReplicas } from './common/local-replicas.js';
 import { MetadataProposals, notMetadataLeader, reportMethod } from './common/metadata-proposals.js';
-import { partitionsOf } from './common/partitions.js';
+import { partitionsOf, type Partitions } from './common/partitions.js';
 import { metadataPlacement } from './common/replica-directory.js';
 import { asMetadataReplica, asStreamsReplica, holdsStreams, metadataPartition } from './common/replicas.js';
 import { PeerChecks, type PeerChecksParts } from './fitness/peer-checks.js';
@@ -20,7 +21,7 @@ import { registerSelf, registrationHandler, registrationMethod } from './members
 import { keepRepositoryVerified } from './membership/repository-verification.js';
 import { ScaleOut } from './membership/scale-out.js';
 import { TableFollower } from './membership/table-follower.js';
-import { ClusterLinks } from './peers/cluster-links.js';
+import { ClusterLinks, type LinkSecurity, type PeerCalls } from './peers/cluster-links.js';
 import { Installation } from './peers/installation.js';
 import { ListenerAddresses } from './peers/listener-addresses.js';
 import { GroupReconciler } from './placement/group-reconciler.js';
@@ -29,20 +30,16 @@ import { Rebuilder } from './placement/rebuilder.js';
 import { ReplicaReconciler } from './placement/replica-reconciler.js';
 import { RollbackGuard } from './rollback/rollback-guard.js';
 import type { PartitionId } from '../../lib/base/ids.js';
-import type { Configuration } from '../config/index.js';
-import type { NodeDescription } from '../../core/metadata/index.js';
 import type { RepositoryAccess } from '../../core/partition/index.js';
 import type { MakeLinks } from '../../core/transport/index.js';
 import type { MemberEnvironment } from './clocks/majority-clock.js';
 import type { DataDirectory } from './common/data-directory.js';
 import type { FormationRecord } from './common/formation-record.js';
 import type { MemberOptions } from './common/partition-options.js';
-import type { Partitions } from './common/partitions.js';
 import type { NodeManager, NodeReplica, OwnStreamsReplica } from './common/replicas.js';
 import type { LoadScale } from './leadership/append-load.js';
 import type { MembershipAdmin } from './membership/membership.js';
 import type { RegistrationParts } from './membership/registration.js';
-import type { LinkSecurity, PeerCalls } from './peers/cluster-links.js';
 
 /** Becoming leader takes milliseconds. On a full disk it waits for space, and the node must serve reads meanwhile. */
 const singleNodeLeadMs = 1000;
@@ -82,7 +79,7 @@ export class ClusterMember {
   readonly partitions: Partitions;
   readonly kafkaAddresses: ListenerAddresses;
   readonly #parts: ClusterMemberParts;
-  readonly #stopping = new AbortController();
+  readonly #jobs = new BackgroundJobs();
   readonly #replicas = new LocalReplicas();
   readonly #links: ClusterLinks;
   readonly #clocks: ClockComparison;
@@ -96,13 +93,12 @@ export class ClusterMember {
   /** The stop function that `onReplica` returned for each stream replica. */
   readonly #ends = new Map<PartitionId, () => Promise<void>>();
   #replicaReconciler: ReplicaReconciler | undefined;
-  #loops: Promise<void>[] = [];
 
   constructor(parts: ClusterMemberParts) {
     this.#parts = parts;
     const { environment, configuration, directory, security, makeLinks, onFatal } = parts;
     const { clock, logger } = environment;
-    const { signal } = this.#stopping;
+    const { signal } = this.#jobs;
     const replicas = this.#replicas;
     const self = describe(parts);
     const nodeId = self.id;
@@ -290,11 +286,9 @@ export class ClusterMember {
       this.#added(replica);
     }
     this.#tables.run();
-    this.#loops = [
-      this.rollback.run(repository, this.#tables.known),
-      this.#initializeMetadata(record),
-      this.#tryOtherAddresses(),
-    ].map((loop) => loop.catch(onFatal));
+    this.#runLoop(this.rollback.run(repository, this.#tables.known));
+    this.#runLoop(this.#initializeMetadata(record));
+    this.#runLoop(this.#tryOtherAddresses());
     await this.#tables.known;
     await this.#clocks.run();
     await this.#replicaReconciler.settled;
@@ -315,13 +309,12 @@ export class ClusterMember {
     if (record === undefined) return;
     this.enrollment.advertise(advertisedAddresses);
     const registration = { ...this.#registration(record), self: this.enrollment.self };
-    const registered = registerSelf(registration).then(() => keepRepositoryVerified(registration, repository));
-    this.#loops.push(registered.catch(this.#parts.onFatal));
+    this.#runLoop(registerSelf(registration).then(() => keepRepositoryVerified(registration, repository)));
   }
 
   /** Stops the tasks that use replicas. Call it before the replicas are stopped. */
   async detach(): Promise<void> {
-    this.#stopping.abort();
+    this.#jobs.abort();
     this.#tables.unwatch();
     const tasks = [
       this.#controller,
@@ -332,16 +325,20 @@ export class ClusterMember {
       this.leadership,
     ];
     await Promise.all(tasks.map((task) => task.stop()));
-    await Promise.all(this.#loops);
+    await this.#jobs.settled();
     await this.#replicaReconciler?.stop();
     await Promise.all([...this.#ends.values()].map((end) => end()));
   }
 
   /** Closes the peer connections. Call it after the replicas have stopped. */
   async stop(): Promise<void> {
-    this.#stopping.abort();
+    this.#jobs.abort();
     await this.rollback.stop();
     await this.#links.stop();
+  }
+
+  #runLoop(loop: Promise<void>): void {
+    void this.#jobs.track(loop.catch(this.#parts.onFatal));
   }
 
   /** Only the initial members initialize the metadata. A node that joins later finds it initialized. */
@@ -356,12 +353,12 @@ export class ClusterMember {
       isEmpty: () => this.leadership.leads(metadataPartition) && appliedState(replica) === undefined,
       others: record.members.filter(({ id }) => id !== this.enrollment.self.id),
       ask: (node) => this.#links.askFormation(node),
-      signal: this.#stopping.signal,
+      signal: this.#jobs.signal,
     });
   }
 
   async #tryOtherAddresses(): Promise<void> {
-    const { signal } = this.#stopping;
+    const { signal } = this.#jobs;
     while (!signal.aborted) {
       await sleep(this.#parts.environment.clock, otherAddressesMs, signal);
       this.#links.tryOtherAddresses();
@@ -375,7 +372,7 @@ export class ClusterMember {
       view: this.view,
       proposals: this.#proposals,
       call: (nodeId, request) => this.#links.call(nodeId, registrationMethod, request),
-      signal: this.#stopping.signal,
+      signal: this.#jobs.signal,
     };
   }
 

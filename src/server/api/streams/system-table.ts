@@ -4,6 +4,7 @@
  * A change is appended only if the stream still ends where the state that it was planned on ends. So changes are atomic and
  * serial, whoever believes that they lead. Changes that arrive while an append is in flight share the next one.
  */
+import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { SystemStream } from '../../../lib/base/shards.js';
@@ -89,7 +90,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
   readonly #empty: TableState<Entries>;
   readonly #queue: Change<Value, Entries>[] = [];
   #cached: TableState<Entries>;
-  #loading: Promise<void> | undefined;
+  readonly #loading = new SingleFlight();
   readonly #confirmations: { last: Promise<void>; next?: Promise<void> | undefined } = { last: Promise.resolve() };
   /** The callers of `compact` that wait for a compaction to begin. */
   readonly #compactionWaiters: CompactionWaiter[] = [];
@@ -128,8 +129,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
     const { stream } = this.#records;
     if (stream === undefined) return this.#empty;
     while (this.#cached.epoch !== stream.epoch || this.#cached.revision < stream.nextSeq) {
-      this.#loading ??= this.#load().finally(() => (this.#loading = undefined));
-      await this.#loading;
+      await this.#loading.run(() => this.#load());
     }
     return this.#cached;
   }

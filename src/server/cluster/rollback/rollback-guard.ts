@@ -15,10 +15,11 @@ import type { WireMessage } from '../../../core/raft/types.js';
 import type { DataDirectory } from '../common/data-directory.js';
 import type { NodeReplica } from '../common/replicas.js';
 import type { MessageGate } from '../peers/cluster-links.js';
+import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 
 export type RollbackGuardParts = Omit<
   RollbackRepairParts & MarkExchangeParts & RepositoryWitnessParts,
-  'witness' | 'file' | 'exchange' | 'onAnswer'
+  'witness' | 'file' | 'exchange' | 'onAnswer' | 'jobs'
 > & {
   readonly environment: Environment;
   readonly directory: Pick<DataDirectory, 'path' | 'isNew'>;
@@ -31,6 +32,7 @@ const takesPart = ({ type }: WireMessage): boolean =>
 export class RollbackGuard implements MessageGate {
   readonly repair: RollbackRepair;
   readonly #parts: RollbackGuardParts;
+  readonly #jobs = new BackgroundJobs();
   readonly #file: MarksFile;
   readonly #exchange: MarkExchange;
   readonly #witness: RepositoryWitness;
@@ -45,7 +47,13 @@ export class RollbackGuard implements MessageGate {
     this.#file = file;
     this.#exchange = new MarkExchange({ ...parts, file, onAnswer: (nodeId, answer) => this.#judge(nodeId, answer) });
     this.#witness = new RepositoryWitness({ ...parts, exchange: this.#exchange });
-    this.repair = new RollbackRepair({ ...parts, file, witness: this.#witness, exchange: this.#exchange });
+    this.repair = new RollbackRepair({
+      ...parts,
+      file,
+      witness: this.#witness,
+      exchange: this.#exchange,
+      jobs: this.#jobs,
+    });
   }
 
   get hasSeenFork(): boolean {
@@ -72,7 +80,7 @@ export class RollbackGuard implements MessageGate {
 
   /** Call it after the signal has aborted, and before the peer connections are closed. */
   async stop(): Promise<void> {
-    await this.repair.ended();
+    await this.#jobs.settled();
     await this.#exchange.stop();
   }
 

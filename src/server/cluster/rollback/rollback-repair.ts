@@ -5,21 +5,20 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { decodePartitionTable, encodePartitionTable, isCounted, losesQuorum } from '../../../core/metadata/index.js';
-import { appliedState } from '../common/local-replicas.js';
-import { notMetadataLeader } from '../common/metadata-proposals.js';
+import { appliedState, type LocalReplicas } from '../common/local-replicas.js';
+import { notMetadataLeader, type MetadataProposals } from '../common/metadata-proposals.js';
 import { ownReplica } from '../common/own-replicas.js';
 import { tableMethod } from '../membership/table-exchange.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { ClusterState, PartitionView } from '../../../core/metadata/index.js';
 import type { ClusterView } from '../common/cluster-view.js';
-import type { LocalReplicas } from '../common/local-replicas.js';
-import type { MetadataProposals } from '../common/metadata-proposals.js';
 import type { LeaderGossip } from '../leadership/leader-gossip.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
 import type { MarkExchange } from './mark-exchange.js';
 import type { MarksFile, Rollback } from './marks-file.js';
 import type { RepositoryWitness } from './repository-witness.js';
+import type { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 
 const currentTableMethod = 'current-table';
 const acceptMethod = 'accept-rollback';
@@ -42,6 +41,7 @@ export interface RollbackRepairParts {
   readonly gossip: Pick<LeaderGossip, 'leaderOf'>;
   readonly proposals: Pick<MetadataProposals, 'report'>;
   readonly signal: AbortSignal;
+  readonly jobs: BackgroundJobs;
 }
 
 export interface RollbackStatus {
@@ -59,7 +59,7 @@ interface HeldReplica {
 
 export class RollbackRepair {
   readonly #parts: RollbackRepairParts;
-  #rounds: Promise<void> | undefined;
+  #isRepairing = false;
   /** When the repair began, or last lacked a majority. */
   #blockedMs = 0;
   #last: { readonly status: RollbackStatus; readonly endedMs: number } | undefined;
@@ -116,7 +116,9 @@ export class RollbackRepair {
   /** Goes on with a repair that an earlier process has begun, if there is one. */
   resume(): void {
     this.#blockedMs = this.#parts.environment.clock.monotonicMs();
-    if (this.#parts.file.content.rollback !== undefined) this.#rounds ??= this.#repeat();
+    if (this.#parts.file.content.rollback === undefined || this.#isRepairing) return;
+    this.#isRepairing = true;
+    void this.#parts.jobs.track(this.#repeat());
   }
 
   /** Makes the old disk this node's own again, as it is. */
@@ -144,11 +146,6 @@ export class RollbackRepair {
     await file.save();
   }
 
-  /** Resolves when nothing is in progress any more, after the signal has aborted. */
-  async ended(): Promise<void> {
-    await this.#rounds;
-  }
-
   async #repeat(): Promise<void> {
     const { environment, file, exchange, signal } = this.#parts;
     while (file.content.rollback !== undefined && !signal.aborted) {
@@ -158,7 +155,7 @@ export class RollbackRepair {
       await this.#step().catch((error: unknown) => this.#logFailure(error));
       await sleep(environment.clock, checkEveryMs, signal);
     }
-    this.#rounds = undefined;
+    this.#isRepairing = false;
   }
 
   async #step(): Promise<void> {
