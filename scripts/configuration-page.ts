@@ -1,7 +1,6 @@
 // Generates docs/reference/configuration.md from the table of a node's settings.
 import picomatch from 'picomatch';
-import { settingEntries } from '../src/server/config/setting-entries.js';
-import type { SettingEntry } from '../src/server/config/setting-entries.js';
+import { settingEntries, type SettingEntry } from '../src/server/config/settings.js';
 
 /** The page begins with these, in this order. */
 const mainKeys = [

@@ -20,11 +20,11 @@ import { FreeSpaceMonitor } from './free-space-monitor.js';
 import { GroupService } from '../services/groups/groups.js';
 import { OwnerService } from '../services/owners/owners.js';
 import { RecoveryService } from '../services/recovery/recovery.js';
-import { Health } from './health.js';
+import { Health, type ObservedReplica } from './health.js';
 import type { RuleSource } from '../services/ingest/rules.js';
 import { IngestRuleService, type RuleWorkers } from '../services/ingest-rules/ingest-rules.js';
 import { formatAddress, reachableAddress } from '../lib/platform/listen.js';
-import { NodeStorage } from './node-storage.js';
+import { NodeStorage, type NodeStorageParts } from './node-storage.js';
 import { noArchives } from '../server/api/common/archive-methods.js';
 import { EncodedApi } from '../server/api/encoded-api.js';
 import { IngestApi } from '../server/api/ingest-api.js';
@@ -44,8 +44,6 @@ import type { CallContext } from '../server/api/common/context.js';
 import type { Finding } from '../server/api/diagnosis/finding.js';
 import type { ClusterMember } from '../server/cluster/cluster-member.js';
 import type { PeerChecks } from '../server/cluster/fitness/peer-checks.js';
-import type { ObservedReplica } from './health.js';
-import type { NodeStorageParts } from './node-storage.js';
 import type { NodeManager } from '../server/cluster/common/replicas.js';
 import type { MakeGrpcServer, ServesGrpc } from '../services/protocols/grpc/grpc-server.js';
 import type { ArchiveService, ArchiveServiceParts } from '../services/export/archive/archive-service.js';
@@ -242,7 +240,14 @@ export class NodeServer {
     const cluster = openClusterAccess({ nodeId, clock, member, security, makeGrpcClient });
     this.#stops.push(() => cluster.close());
     const { space } = this.#storage;
-    const common = { environment, configuration, dataDirectory, space, cluster: cluster.access, drain: this.#drain.signal };
+    const common = {
+      environment,
+      configuration,
+      dataDirectory,
+      space,
+      cluster: cluster.access,
+      drain: this.#drain.signal,
+    };
     const parts: ServicesParts = {
       ...common,
       partitions: member.partitions,

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'v
 import type { CommandIo } from '../../src/cli/common/io.js';
 import { readServerConfiguration } from '../../src/cli/common/server-configuration.js';
 import { loadConfiguration, settingEntries } from '../../src/server/config/index.js';
-import { isServiceLink } from '../../src/server/config/service-links.js';
+import { isServiceLink } from '../../src/server/config/load.js';
 import { savedForms } from '../support/saved-forms.js';
 import { runHere } from './command-runner.js';
 

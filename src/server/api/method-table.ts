@@ -501,7 +501,7 @@ export const methodTable: MethodTable = {
     requires: onCluster('admin'),
     // A second attempt would not report what the first has given up.
     route: routes.partitionLeader({ isIdempotent: false }),
-    handle: ({ losses }, request, context) => losses.giveUp(request, context),
+    handle: ({ segments }, request, context) => segments.giveUp(request, context),
   },
   CompareDivergedState: {
     requires: onCluster('admin'),
@@ -521,7 +521,7 @@ export const methodTable: MethodTable = {
   ReindexSegment: {
     requires: onCluster('admin'),
     route: routes.partitionLeader({ isIdempotent: true }),
-    handle: ({ reindexing }, request, context) => reindexing.reindex(request, context),
+    handle: ({ segments }, request, context) => segments.reindex(request, context),
   },
   TransferLeadership: {
     requires: onCluster('admin'),

@@ -8,7 +8,7 @@ import {
 } from '../../lib/base/feature-level.js';
 import { asPartitionId } from '../../lib/base/ids.js';
 import { systemStreams, type SystemStream } from '../../lib/base/shards.js';
-import { optionalSettingNames, requireSettingLevels } from '../../lib/base/topic-settings.js';
+import { optionalSettingNames, requireSettingLevel, requireSettingLevels } from '../../lib/base/topic-settings.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
 import { methods, type Method, type MethodName } from '../../lib/proto/methods.js';
 import { checkpointPageBytesMax, type ConfigChange } from '../../core/streams/index.js';
@@ -16,8 +16,10 @@ import type { CallContext, UnaryMethod } from './common/context.js';
 import type { ForwardedMethod } from './forwarding/forwarding.js';
 import type { Services } from './services.js';
 import { isUnknownMethod } from './topics/released-leader.js';
-import { requireTimeSetting } from './topics/time-setting.js';
 import { encodeColdResponse } from './wire/cold-responses.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import { timeModes } from '../../lib/parsers/event-time/finder.js';
+import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
 
 type Encoded = UnaryMethod<Buffer, Buffer>;
 
@@ -167,3 +169,23 @@ export const heartbeatTo =
     const send = leader({ isIdempotent: true, isLasting: true })(services, name, local, request);
     return withAnySignal([context.signal, services.drain], (signal) => send(bytes, { ...context, signal }));
   };
+
+/**
+ * The node that takes the request checks it, because a leader of an older release would ignore the setting.
+ *
+ * @throws LogboomError INVALID_ARGUMENT, FEATURE_LEVEL_UNSUPPORTED
+ */
+function requireTimeSetting(change: ConfigChange | undefined, featureLevel: number): void {
+  const { time, timeZone } = change ?? {};
+  if (time && !timeModes.some((mode) => mode === time))
+    throw invalidTimeSetting('time', time, `give one of ${timeModes.join(', ')}, or an empty text for none`);
+  // Nodes and senders would each mean another zone by `local`.
+  if (timeZone && (timeZone === 'local' || findTimeZone(timeZone) === undefined))
+    throw invalidTimeSetting('time_zone', timeZone, 'give a name such as Europe/Berlin, or an offset such as +05:30');
+  if ((time ?? timeZone) !== undefined) requireSettingLevel('time', featureLevel);
+}
+
+function invalidTimeSetting(field: string, value: string, advice: string): LogboomError {
+  const message = `A topic's ${field} cannot be ${JSON.stringify(value.slice(0, 80))}: ${advice}.`;
+  return new LogboomError('INVALID_ARGUMENT', message, { facts: { field } });
+}

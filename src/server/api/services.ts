@@ -20,8 +20,7 @@ import { ClusterMethods, type NodeFacts } from './admin/cluster-service.js';
 import { DiagnoseMethod, type DiagnoseParts } from './admin/diagnose-method.js';
 import { DivergedMethods } from './admin/diverged-methods.js';
 import { routeToNode, type RouteToNode } from './admin/named-node.js';
-import { GiveUpMethod } from './admin/give-up-method.js';
-import { ReindexMethod } from './admin/reindex-method.js';
+import { SegmentMethods } from './admin/segment-methods.js';
 import { GrowthMethod } from './admin/growth-method.js';
 import { MembershipMethods } from './admin/membership-methods.js';
 import { RepositoryMethods } from './admin/repository-methods.js';
@@ -165,10 +164,9 @@ interface AdminServices {
   readonly growth: GrowthMethod;
   readonly snapshots: SnapshotMethods;
   readonly repository: RepositoryMethods;
-  readonly losses: GiveUpMethod;
+  readonly segments: SegmentMethods;
   readonly diverged: DivergedMethods;
   readonly toNode: RouteToNode;
-  readonly reindexing: ReindexMethod;
   readonly repositoryMove: RepositoryMove;
   readonly transfers: TransferMethod;
   readonly verification: VerifyMethod;
@@ -391,10 +389,9 @@ function adminServices(
       ...parts,
       recoverableMs: () => recoverableMsAt(parts.cluster.featureLevel(), parts.configuration),
     }),
-    losses: new GiveUpMethod(parts),
+    segments: new SegmentMethods(parts),
     diverged: new DivergedMethods({ environment, partitions, streams: streamCalls(forwarding, local) }),
     toNode: routeToNode(nodeId, nodes, remote),
-    reindexing: new ReindexMethod(parts),
     repository,
     repositoryMove: new RepositoryMove({ ...parts, clock: environment.clock, nodes, forwarding, adoption: repository }),
     transfers: new TransferMethod({

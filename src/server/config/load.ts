@@ -3,12 +3,9 @@ import { parseDocument } from 'yaml';
 import { LogboomError } from '../../lib/base/errors.js';
 import { findViolations } from './validation.js';
 import { partOfMachine, sizedDefaults } from './sizing.js';
-import { isServiceLink } from './service-links.js';
-import { settingEntries } from './setting-entries.js';
+import { settingEntries, type SettingEntry, type Configuration } from './settings.js';
 import { nearestName } from '../../lib/base/suggest.js';
 import type { Machine } from '../../lib/platform/container.js';
-import type { SettingEntry } from './setting-entries.js';
-import type { Configuration } from './settings.js';
 
 export interface ConfigurationSources {
   /** A configuration file, YAML or JSON; `path` is for messages. */
@@ -249,4 +246,17 @@ function nest(values: ReadonlyMap<string, unknown>): Configuration {
   }
   // The table is the type's only source: every key was set from its setting's schema or default.
   return root as unknown as Configuration;
+}
+
+/** Kubernetes puts these variables into every pod, for each Service of its namespace. */
+const serviceLink = /_(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?)$/;
+
+/**
+ * A Service named `logboom` or `logboom-http` brings `LOGBOOM_PORT` or `LOGBOOM_HTTP_PORT`, which are settings as well.
+ * There the value, `tcp://10.0.0.1:7400`, and the Service's other variables show that no user has set it.
+ */
+export function isServiceLink(name: string, environment: Readonly<Record<string, string | undefined>>): boolean {
+  if (serviceLink.test(name)) return true;
+  if (!name.endsWith('_PORT') || !/^(tcp|udp|sctp):\/\//.test(environment[name] ?? '')) return false;
+  return environment[name.replace(/_PORT$/, '_SERVICE_HOST')] !== undefined;
 }

@@ -1,7 +1,19 @@
-/** The settings of the node itself: its identity, addresses, resources, gRPC connections and shutdown. */
+/** The settings of the node itself: its identity, addresses, resources, gRPC connections, shutdown and own log. */
 import { memoryBytesMin } from './sizing.js';
-import { addresses, bytes, durationMs, integer, optionalBytes, optionalInteger, text } from './setting-kinds.js';
+import {
+  addresses,
+  bytes,
+  durationMs,
+  file,
+  flag,
+  integer,
+  oneOf,
+  optionalBytes,
+  optionalInteger,
+  text,
+} from './setting-kinds.js';
 import { dayMs, mib, minuteMs, secondMs, tib } from './setting-units.js';
+import { logFileLimits, rotationInterval, rotationIntervalRule } from '../../lib/own-logs/limits.js';
 
 export const nodeSettings = {
   nodeId: integer({
@@ -119,6 +131,54 @@ export const runtimeSettings = {
       min: 0,
       max: 10 * minuteMs,
       description: 'How long a stopping node waits for the calls in flight before it cancels them.',
+    }),
+  },
+} as const;
+
+const fileAgeMs = durationMs({
+  ...logFileLimits.fileAgeMs,
+  description:
+    'Interval at which log.file is rotated, counted from midnight UTC. It must divide a minute, an hour or a day, or be whole days.',
+});
+
+/** The settings of the node's own log. */
+export const logSettings = {
+  log: {
+    level: oneOf(['debug', 'info', 'warn', 'error'], {
+      default: 'info',
+      synonyms: { trace: 'debug', information: 'info', warning: 'warn', err: 'error' },
+      description: "Minimum level of the node's own log messages.",
+    }),
+    format: oneOf(['json', 'text'], {
+      default: 'json',
+      description: "Format of the node's own log: one JSON object per line, or human-readable text.",
+    }),
+    file: file({
+      description:
+        "File that gets the node's own log as JSON lines, in addition to standard error (docs/operate/own-logs.md). {name} in the path stands for nodeName, so that nodes can share a volume. Missing directories are created.",
+    }),
+    fileBytes: bytes({
+      ...logFileLimits.fileBytes,
+      description: 'Maximum size of log.file. It is then rotated and compressed with gzip.',
+    }),
+    fileAgeMs: {
+      ...fileAgeMs,
+      schema: fileAgeMs.schema.refine((ageMs) => rotationInterval(ageMs) !== undefined, {
+        error: rotationIntervalRule,
+      }),
+    },
+    totalBytes: bytes({
+      ...logFileLimits.totalBytes,
+      description:
+        'Maximum size of log.file and its rotated files together; the oldest are deleted. At least three times log.fileBytes.',
+    }),
+    topic: flag({
+      default: false,
+      description: "Also stores the node's own log, without debug messages, in the topic logboom.server.",
+    }),
+    tokenFile: file({
+      description:
+        'File with a token that may append to logboom.server. log.topic needs it if security.tokensFile is set.',
     }),
   },
 } as const;

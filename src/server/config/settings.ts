@@ -2,22 +2,16 @@
  * The table of a node's settings, assembled from the `*-settings.ts` files in the order of docs/reference/configuration.md. The
  * configuration file, the flags, the environment variables, that page and the type {@link Configuration} all derive from it.
  */
-import { alertSettings } from './alert-settings.js';
 import { clusterSettings } from './cluster-settings.js';
-import { coldReadSettings } from './cold-read-settings.js';
-import { exportSettings } from './export-settings.js';
 import { listenerSettings } from './listener-settings.js';
-import { logSettings } from './log-settings.js';
+import { logSettings, nodeSettings, runtimeSettings } from './node-settings.js';
 import { newTopicSettings } from './new-topic-settings.js';
-import { nodeSettings, runtimeSettings } from './node-settings.js';
-import { querySettings } from './query-settings.js';
+import { serviceSettings } from './service-settings.js';
 import { requestSettings } from './request-settings.js';
-import { retentionSettings } from './retention-settings.js';
-import { sealingSettings } from './sealing-settings.js';
+import { historySettings } from './history-settings.js';
 import { securitySettings } from './security-settings.js';
 import type { Setting } from './setting-kinds.js';
 import { snapshotSettings } from './snapshot-settings.js';
-import { sqlSettings } from './sql-settings.js';
 import { storageSettings } from './storage-settings.js';
 
 export const settings = {
@@ -26,16 +20,11 @@ export const settings = {
   ...securitySettings,
   ...listenerSettings,
   ...newTopicSettings,
-  ...querySettings,
-  ...sqlSettings,
-  ...exportSettings,
-  ...alertSettings,
+  ...serviceSettings,
   ...requestSettings,
   ...storageSettings,
   ...snapshotSettings,
-  ...sealingSettings,
-  ...coldReadSettings,
-  ...retentionSettings,
+  ...historySettings,
   ...runtimeSettings,
   ...logSettings,
 } as const satisfies SettingTree;
@@ -50,3 +39,42 @@ type ValuesOf<Tree> = {
 
 /** The settings in force. Paths of keys are those of the table: `configuration.wal.segmentBytes`. */
 export type Configuration = ValuesOf<typeof settings>;
+
+/** A setting with its names in all sources. */
+export interface SettingEntry {
+  /** The key in the configuration file, such as `wal.segmentBytes`. */
+  readonly key: string;
+  /** The flag, such as `--wal-segment-bytes`. */
+  readonly flag: string;
+  /** A shorter flag that means the same. */
+  readonly shortFlag?: string;
+  /** The environment variable, such as `LOGBOOM_WAL_SEGMENT_BYTES`. */
+  readonly variable: string;
+  readonly setting: Setting<unknown>;
+}
+
+function isSetting(node: Setting<unknown> | SettingTree): node is Setting<unknown> {
+  return 'schema' in node;
+}
+
+const shortFlags: Readonly<Record<string, string>> = { 'cluster.join': '--join' };
+
+function entriesOf(tree: SettingTree, prefix: string): SettingEntry[] {
+  return Object.entries(tree).flatMap(([name, node]) => {
+    const key = `${prefix}${name}`;
+    if (!isSetting(node)) return entriesOf(node, `${key}.`);
+    const words = key.replaceAll('.', '-').replaceAll(/([A-Z])/g, '-$1');
+    return [
+      {
+        key,
+        flag: `--${words.toLowerCase()}`,
+        ...(shortFlags[key] === undefined ? {} : { shortFlag: shortFlags[key] }),
+        variable: `LOGBOOM_${words.toUpperCase().replaceAll('-', '_')}`,
+        setting: node,
+      },
+    ];
+  });
+}
+
+/** The table as a list, in its order. */
+export const settingEntries: readonly SettingEntry[] = entriesOf(settings, '');

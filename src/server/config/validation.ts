@@ -6,8 +6,7 @@ import { localLimitNames } from '../../lib/base/topic-settings.js';
 import { metadataLimits } from '../../core/metadata/index.js';
 import { parseObjectStoreLocation } from '../../core/object-store/index.js';
 import { filesInTotalMin } from '../../lib/own-logs/limits.js';
-import { listenerViolations } from './listener-validation.js';
-import type { Violation } from './listener-validation.js';
+import { listenerViolations, type Violation } from './listener-validation.js';
 import { dayMs } from './setting-units.js';
 import { settings, type Configuration } from './settings.js';
 

@@ -160,7 +160,7 @@ class PartitionRestore {
     return unfetched;
   }
 
-  /** Without `allowMissing`, a segment that had left the disks is not given up, and the new cluster reports it as the old one did. */
+  /** Without `allowMissing`, a tiered segment is not given up, and the new cluster reports it as the old one did. */
   async #settleLosses(unfetched: readonly ManifestSegment[], uncopied: readonly number[]): Promise<void> {
     const { allowMissing, signal } = this.#parts;
     if ((await this.#verdict.read(signal)) !== undefined) return;

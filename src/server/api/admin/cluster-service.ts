@@ -1,9 +1,10 @@
 /** ClusterService: the node and its partitions, as operators and clients see them. */
+import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import { isSystemStream, isUnlisted } from '../../../lib/base/shards.js';
 import { userStreamCount } from '../streams/list-streams.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
-import { clockToleranceMs, checkpointLimitsOf, readLimits } from '../../../core/streams/index.js';
+import { checkpointLimitsOf, clockToleranceMs, readLimits, type StreamsLimits } from '../../../core/streams/index.js';
 import { formatStateHash } from '../../../core/state-store/index.js';
 import type { ShareProblem } from '../../../core/retention/disk-share.js';
 import { shareCause } from '../diagnosis/disk-findings.js';
@@ -17,7 +18,7 @@ import type { NodeIdentity } from '../../cluster/common/data-directory.js';
 import type { AppendRates } from '../../cluster/leadership/append-load.js';
 import type { Leaders } from '../../cluster/leadership/leaders.js';
 import { metadataPartition } from '../../cluster/common/replicas.js';
-import { encodeClusterDescription } from '../wire/cluster-description.js';
+import { encodeClusterDescription } from '../wire/cold-responses.js';
 import type { NodeView } from '../../../core/metadata/index.js';
 import type { ClusterNodes, NodeResponse } from './cluster-nodes.js';
 import { sealingMessage } from './sealing-message.js';
@@ -27,7 +28,6 @@ import type { Partitions, ShownReplica, StreamsReplica } from '../../cluster/com
 import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import { secondFeatureLevel } from '../../../lib/base/feature-level.js';
-import type { StreamsLimits } from '../../../core/streams/index.js';
 import { methods } from '../../../lib/proto/methods.js';
 
 export type DiskForecast = messages.DiskForecast;
@@ -316,16 +316,14 @@ export class ClusterMethods {
     }
     const totalBytes = await replica.storeBytes();
     // Progress is best effort: while one message is being sent, further ones are dropped.
-    let writing: Promise<void> | undefined;
+    const writing = new SingleFlight();
     let failure: unknown;
-    const onProgress = (done: { values: number; bytes: number }): void => {
-      writing ??= sink
-        .write({ totalBytes, ...done, done: false })
-        .catch((error: unknown) => void (failure = error))
-        .finally(() => (writing = undefined));
-    };
+    const onProgress = (done: { values: number; bytes: number }): void =>
+      void writing.run(() =>
+        sink.write({ totalBytes, ...done, done: false }).catch((error: unknown) => void (failure = error)),
+      );
     const outcome = await replica.verify(onProgress, signal);
-    await writing;
+    await writing.running;
     if (signal.aborted || failure !== undefined) throw signal.reason ?? failure;
     await sink.write({ ...outcomeMessage(outcome), totalBytes: outcome.bytes, appliedLsn: outcome.appliedLsn });
   }

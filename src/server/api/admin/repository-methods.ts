@@ -82,7 +82,7 @@ export class RepositoryMethods {
 
   /** An empty directory is far more often a missing mount than a new beginning. */
   async #requireSnapshots(repository: RepositoryAccess, signal: AbortSignal): Promise<void> {
-    // A restored cluster has stored only its plan and the segments that have left the disks.
+    // A restored cluster has stored only its plan and the tiered segments.
     if (await repository.readable(metadataPartition).hasRestorePlan(signal)) return;
     for (const id of this.#parts.membership.state().partitions.keys())
       if ((await repository.readable(id).confirmations({ signal })).size > 0) return;

@@ -36,7 +36,7 @@ export class RepositoryMove {
 
   /**
    * Adopts the repository that this node sees, if it is a copy of the pinned one. The copy may be incomplete, because a
-   * snapshot fails while it lacks a segment that has left the disks.
+   * snapshot fails while it lacks a tiered segment.
    *
    * @throws LogboomError REPOSITORY_MISMATCH if some node does not see the copy; as `AdoptRepository` does
    */
@@ -88,7 +88,7 @@ export class RepositoryMove {
         ((await firstReadable(archive, names.toReversed(), signal))?.createdUnixMs ?? Infinity) < createdUnixMs;
     }
     if (isCopy) return true;
-    // A restored cluster has stored only its plan and the segments that have left the disks.
+    // A restored cluster has stored only its plan and the tiered segments.
     return replicaOf(asked).status.archivedManifest === '' && repository.readable(asked).hasRestorePlan(signal);
   }
 

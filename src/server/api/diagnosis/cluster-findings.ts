@@ -4,11 +4,8 @@ import { growthFindings, logFindings, snapshotFindings, trimFindings } from './a
 import { inResponseOrder } from './causes.js';
 import { clockFindings } from './clock-findings.js';
 import { diskFindings } from './disk-findings.js';
-import { divergedFindings } from './diverged-findings.js';
+import { divergedFindings, fitnessFindings, nodeFindings, peerFindings } from './node-findings.js';
 import { finding, type Finding } from './finding.js';
-import { fitnessFindings } from './fitness-findings.js';
-import { nodeFindings } from './node-findings.js';
-import { peerFindings } from './peer-findings.js';
 import { quorumFindings } from './quorum-findings.js';
 import { replicaFindings } from './replica-findings.js';
 import { repositoryFindings } from './repository-findings.js';

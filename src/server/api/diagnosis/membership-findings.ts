@@ -8,7 +8,7 @@ import type {
   PendingNode,
 } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
-import { zoneFindings } from './zone-findings.js';
+import { majorityZone } from '../../../core/metadata/index.js';
 
 /** The reasons for which a Raft group may wait. Other waits last only a moment, and are not reported. */
 const waits: readonly {
@@ -175,6 +175,46 @@ function placementFindings({ partition, replicas, waitsFor }: PartitionPlacement
       nodes: moving.map(({ node }) => node),
       partitions: [partition],
       details: cause === undefined ? {} : { ...cause.details, wait: cause.code },
+    }),
+  ];
+}
+
+/** Reports what strict zones hold back, and what they cannot mend. */
+function zoneFindings(membership: Membership): Finding[] {
+  return membership.strictZones ? [...shortFindings(membership), ...majorityFindings(membership)] : [];
+}
+
+function shortFindings({ shortByZones: partitions }: Membership): Finding[] {
+  if (partitions.length === 0) return [];
+  return [
+    finding({
+      code: 'TOO_FEW_ZONES',
+      severity: 'degraded',
+      what: `cluster.strictZones keeps ${plural(partitions.length, 'partition')} short of a replica: every node that could take it would give its zone the majority`,
+      action: 'Bring the nodes of the missing zone back, or add a node in a zone that has none of the other replicas.',
+      partitions,
+      details: { cause: 'SHORT' },
+    }),
+  ];
+}
+
+function majorityFindings({ members, placements }: Membership): Finding[] {
+  const crowded = placements.flatMap(({ partition, replicas }) => {
+    const voters = replicas.filter(({ role, state }) => role === 'voter' && state !== 'leaving');
+    const zone = majorityZone(voters.flatMap(({ node }) => members.find(({ id }) => id === node) ?? []));
+    return zone === undefined ? [] : [{ partition, zone }];
+  });
+  if (crowded.length === 0) return [];
+  const zones = [...new Set(crowded.map(({ zone }) => JSON.stringify(zone)))].join(' or ');
+  return [
+    finding({
+      code: 'TOO_FEW_ZONES',
+      severity: 'note',
+      what: `despite cluster.strictZones, zone ${zones} has the majority of ${plural(crowded.length, 'partition')}, which would stop with it`,
+      action:
+        "Check each node's zone, and run nodes in at least three zones; replicas of streams then move by themselves. For partition 0, drain and remove voters in that zone.",
+      partitions: crowded.map(({ partition }) => partition),
+      details: { cause: 'MAJORITY' },
     }),
   ];
 }

@@ -1,9 +1,19 @@
-/** Reports nodes that send no report, or that refuse appends, and says whether clients notice. */
+/** The findings about single nodes: silent, refusing appends, unfit to lead, cut off from peers, or keeping diverged state. */
 import type { Cause, Node, Partition } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { freeSpaceAction } from './disk-findings.js';
 import { finding, type Finding } from './finding.js';
-import { isMetadata, isRunning, isSilent, leaderNodeOf, nodeProblemOf, partitionsText, votersOf } from './reports.js';
+import {
+  hasReported,
+  isMetadata,
+  isRunning,
+  isSilent,
+  leaderNodeOf,
+  nodeProblemOf,
+  partitionsText,
+  votersOf,
+} from './reports.js';
 
+/** Reports nodes that send no report, or that refuse appends, and says whether clients notice. */
 export function nodeFindings(node: Node, nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
   const problem = nodeProblemOf(node) ?? missingReplicaReport(node, partitions);
   if (problem === undefined) return [];
@@ -90,4 +100,76 @@ function dependsOn(partition: Partition, nodeId: number, nodes: readonly Node[])
 function refusesAppends(node: Node): boolean {
   const problem = nodeProblemOf(node);
   return problem !== undefined && problem.code !== 'UNREACHABLE';
+}
+
+/** The causes that are not listed have findings of their own: a full disk, a corrupt replica, and a node that stops. */
+const unfitActions: Readonly<Record<string, string>> = {
+  UNREACHABLE: 'Check its advertisedAddresses and its certificate, and that no firewall blocks its gRPC port.',
+  CLOCK: 'Set its clock right, and keep it so with NTP.',
+  REPOSITORY: 'Compare its snapshots.repository, mount and credentials with those of the other nodes.',
+  SLOW_DISK: 'Check the disk of its data directory, and what else uses that disk.',
+  SLOW_LINK: 'Check its network.',
+  RECOVERING: 'Wait, or restart the node if you have mended the cause.',
+};
+
+/** Reports the nodes that are unfit to lead. */
+export function fitnessFindings(nodes: readonly Node[]): Finding[] {
+  return nodes.flatMap(({ id, name, unfitCauses }) => {
+    const causes = unfitCauses.filter(({ code }) => code in unfitActions);
+    if (causes.length === 0) return [];
+    const codes = [...new Set(causes.map(({ code }) => code))];
+    return finding({
+      code: 'NODE_UNFIT',
+      severity: codes.includes('RECOVERING') ? 'note' : 'degraded',
+      what: `node ${id} (${name}) is unfit to lead: ${causes.map(({ message }) => message).join('; ')}`,
+      action: `${codes.map((code) => unfitActions[code]).join(' ')} Meanwhile it stores and votes, and leads only where no fitter node can.`,
+      nodes: [id],
+      details: { causes: codes.join(',') },
+    });
+  });
+}
+
+/**
+ * Reports nodes that respond to clients but are not connected to each other, as behind a firewall that blocks the peer
+ * port.
+ *
+ * Each broken connection is named once, under the node that has the most, so that an isolated node gives one finding.
+ */
+export function peerFindings(nodes: readonly Node[]): Finding[] {
+  // A node that does not respond has a finding of its own.
+  const running = nodes.filter(hasReported);
+  const lostBy = (node: Node, among: readonly Node[]): Node[] =>
+    among.filter((other) => node.disconnectedPeers.includes(other.id) || other.disconnectedPeers.includes(node.id));
+  const ordered = running.toSorted((left, right) => lostBy(right, running).length - lostBy(left, running).length);
+  return ordered.flatMap((node, at) => {
+    const peers = lostBy(node, ordered.slice(at + 1));
+    if (peers.length === 0) return [];
+    return finding({
+      code: 'PEER_DISCONNECTED',
+      severity: 'degraded',
+      what: `node ${node.id} (${node.name}) is running, but has no peer connection with ${peers.map(({ name }) => name).join(', ')}`,
+      action:
+        'This passes within seconds after a start. Otherwise check that these nodes can reach each other’s peer ports ' +
+        '(cluster.linkPort) in both directions, and see their logs.',
+      nodes: [node.id],
+      details: { peers: peers.map(({ id }) => id).join(',') },
+    });
+  });
+}
+
+/** Reports the nodes that keep the data of diverged replicas (safety rule "Committed entries are kept"). */
+export function divergedFindings(nodes: readonly Node[]): Finding[] {
+  return nodes.flatMap(({ id, name, divergedStates }) => {
+    const partitions = [...new Set(divergedStates.map(({ partition }) => partition))].toSorted((a, b) => a - b);
+    if (partitions.length === 0) return [];
+    const which = `${partitions.length === 1 ? 'partition' : 'partitions'} ${partitions.join(', ')}`;
+    return finding({
+      code: 'DIVERGED_STATE_KEPT',
+      severity: 'degraded',
+      what: `node ${id} (${name}) may have acknowledged records that the cluster has lost: it keeps a diverged state of ${which}`,
+      action: 'Keep its disk. `logboom partition salvage` lists those records, and saves them with --topic or --file.',
+      nodes: [id],
+      partitions,
+    });
+  });
 }

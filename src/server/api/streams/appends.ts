@@ -1,10 +1,10 @@
 /** The path of an append on this node. `AppendHandler.append` has its stages in order. */
 import { LogboomError, isLogboomError } from '../../../lib/base/errors.js';
 import { fifthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
-import { asSeq } from '../../../lib/base/ids.js';
+import { asSeq, type PartitionId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
-import { latencyBoundsSeconds } from '../../../lib/base/ports/metrics.js';
+import { latencyBoundsSeconds, type Counter, type Histogram } from '../../../lib/base/ports/metrics.js';
 import { isSystemStream, shardIndexOf } from '../../../lib/base/shards.js';
 import type { Sealing } from '../../../core/sealing/sealing.js';
 import {
@@ -33,7 +33,6 @@ import type { AppendAnswer } from '../wire/responses.js';
 import type { Charge, RateLimits, RateLimitedSender } from './rate-limits.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { Counter, Histogram } from '../../../lib/base/ports/metrics.js';
 import type {
   AppendCommand,
   AppendedResult,
@@ -45,7 +44,6 @@ import type {
   VerifiedBatch,
   VerifyInWorker,
 } from '../../../core/streams/index.js';
-import type { PartitionId } from '../../../lib/base/ids.js';
 import type { AppendAdmission } from '../common/admission.js';
 import type { CallContext, OwnBatch } from '../common/context.js';
 import type { AppendQueuePosition, SessionAppends, SessionAppendRequest } from '../common/session-appends.js';
@@ -105,20 +103,8 @@ const timeSliceChangeBytes = 64 * 1024;
 const repeatLookupsMax = 5;
 
 export class AppendHandler {
-  readonly #environment: Environment;
-  readonly #router: Router;
-  readonly #admission: AppendAdmission;
-  readonly #sealing: AppendHandlerParts['sealing'];
-  readonly #verifyInWorker: VerifyInWorker | undefined;
-  readonly #rateLimits: RateLimits | undefined;
-  readonly #masks: DirectRules | undefined;
-  readonly #proofs: AppendHandlerParts['proofs'];
-  readonly #requireSpace: AppendHandlerParts['requireSpace'];
-  readonly #countLoad: AppendHandlerParts['countLoad'];
-  readonly #shardLoad: AppendHandlerParts['shardLoad'];
-  readonly #limits: StreamsLimits;
+  readonly #parts: AppendHandlerParts;
   readonly #kafkaLimits: StreamsLimits;
-  readonly #featureLevel: () => number;
   readonly #producerLimit: ProducerLimit;
   readonly #records: Counter;
   readonly #bytes: Counter;
@@ -127,23 +113,11 @@ export class AppendHandler {
   #timeSlice = { begun: Promise.resolve(), bytes: 0 };
 
   constructor(parts: AppendHandlerParts) {
-    this.#environment = parts.environment;
-    this.#router = parts.router;
-    this.#admission = parts.admission;
-    this.#sealing = parts.sealing;
-    this.#verifyInWorker = parts.verifyInWorker;
-    this.#rateLimits = parts.rateLimits;
-    this.#masks = parts.masks;
-    this.#proofs = parts.proofs;
-    this.#requireSpace = parts.requireSpace;
-    this.#countLoad = parts.countLoad;
-    this.#shardLoad = parts.shardLoad;
-    this.#limits = parts.limits;
+    this.#parts = parts;
     this.#kafkaLimits = {
       ...parts.limits,
       batchRecordsMax: parts.kafkaBatchRecordsMax ?? parts.limits.batchRecordsMax,
     };
-    this.#featureLevel = parts.featureLevel;
     this.#producerLimit = new ProducerLimit(parts.environment.clock, parts.limits);
     const { metrics } = parts.environment;
     this.#records = metrics.counter('logboom_append_records_total', 'Records appended through this node.');
@@ -167,27 +141,28 @@ export class AppendHandler {
    * @throws LogboomError
    */
   async append(message: Uint8Array | OwnAppend, signal: AbortSignal, origin: AppendOrigin = {}): Promise<AppendAnswer> {
-    const { clock, crc32 } = this.#environment;
+    const { environment, admission, shardLoad } = this.#parts;
+    const { clock, crc32 } = environment;
     const startedMs = clock.monotonicMs();
     let release: (() => void) | undefined;
     let charge: Charge | undefined;
     try {
       // 1. Admit the append to the node's memory, parse it in place, and charge the rate limits.
       const isEncoded = message instanceof Uint8Array;
-      release = this.#admission.admit(isEncoded ? message.length : message.batch.compressed.length);
+      release = admission.admit(isEncoded ? message.length : message.batch.compressed.length);
       const { request, parsed } = isEncoded ? this.#decode(message) : parseOwnAppend(message);
       charge = parsed && this.#charge(request, parsed, origin.caller);
 
       // 2. Verify the batch. An append that only changes a checkpoint has none.
-      const limits = request.fromKafka ? this.#kafkaLimits : this.#limits;
+      const limits = request.fromKafka ? this.#kafkaLimits : this.#parts.limits;
       const sent = parsed && (await this.#verify(parsed, limits, origin.ownBatch));
       const payloadBytes = sent?.payload.length ?? 0;
 
       // 3. Mask the batch if it came by a way on which no listener has applied the ingest rules.
       let way = directWayOf(request);
-      if (way === undefined && !origin.isLocal && this.#masks?.mayHaveMasks(request.stream))
+      if (way === undefined && !origin.isLocal && this.#parts.masks?.mayHaveMasks(request.stream))
         way = await this.#wayOfClaim(origin.ownAppendProof);
-      const masks = way && this.#masks;
+      const masks = way && this.#parts.masks;
       const masking = sent && masks?.mask(request.stream, sent, limits);
       const masked = masking && (await masking);
       const batch = masked?.batch ?? sent;
@@ -210,11 +185,11 @@ export class AppendHandler {
 
       // 6. Count a stored batch: for the growth of its topic, for the ingest rules, and in the metrics.
       const stored = result.repeated ? undefined : batch;
-      if (stored) this.#shardLoad?.add(request.stream, stored.uncompressedBytes);
+      if (stored) shardLoad?.add(request.stream, stored.uncompressedBytes);
       if (stored && way) {
         masked?.onStored();
         // A node of 0.4.0 sends no proof, and must not cause a warning.
-        const mayBeOfNode = directWayOf(request) === undefined && this.#featureLevel() < fifthFeatureLevel;
+        const mayBeOfNode = directWayOf(request) === undefined && this.#parts.featureLevel() < fifthFeatureLevel;
         if (!mayBeOfNode) masks?.noteStored(request.stream, way, stored.recordCount);
       }
       this.#records.add(stored?.recordCount ?? 0);
@@ -249,18 +224,19 @@ export class AppendHandler {
     request: messages.FenceProducerRequest,
     signal: AbortSignal,
   ): Promise<messages.FenceProducerResponse> {
-    requireCheckpointsLevel(this.#featureLevel());
-    this.#admission.requireDiskSpace();
+    requireCheckpointsLevel(this.#parts.featureLevel());
+    this.#parts.admission.requireDiskSpace();
     const { producerId: id, epoch, fencingToken, expectedEpoch } = request;
     const conditions = { producer: { id, epoch, firstRecordNumber: 0 }, fencingToken, expectedEpoch };
-    const commandOf = (stream: StreamView): ProducerCommand => updateProducerCommand(stream, conditions, this.#limits);
+    const commandOf = (stream: StreamView): ProducerCommand =>
+      updateProducerCommand(stream, conditions, this.#parts.limits);
     const { streamEpoch } = expectResult(await this.#propose(request.stream, commandOf, signal), 'producer-updated');
     return { streamEpoch };
   }
 
   #decode(bytes: Uint8Array): ParsedAppend {
     const request = decodeAppendRequest(bytes);
-    if (request.checkpoint !== undefined) requireCheckpointsLevel(this.#featureLevel());
+    if (request.checkpoint !== undefined) requireCheckpointsLevel(this.#parts.featureLevel());
     else if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
     return { request, parsed: request.batch && parseRecordBatch(request.batch) };
   }
@@ -270,18 +246,18 @@ export class AppendHandler {
    * whose declared size is wrong.
    */
   #charge(request: AppendOptions, batch: RecordBatch, sender: RateLimitedSender | undefined): Charge | undefined {
-    const replica = this.#router.replicaOfStream(request.stream);
+    const replica = this.#parts.router.replicaOfStream(request.stream);
     const stream = replica.machine.streamByName(request.stream);
-    const limits = stream && this.#rateLimits?.limitsOf(stream, sender);
+    const limits = stream && this.#parts.rateLimits?.limitsOf(stream, sender);
     if (stream === undefined || limits === undefined) return undefined;
     const { producer } = request;
     const bytes = batch.codec === Codec.none ? batch.payload.length : batch.uncompressedBytes;
-    return this.#rateLimits?.charge(limits, {
+    return this.#parts.rateLimits?.charge(limits, {
       stream,
       sender,
       producerId: producer?.id,
       // No batch is larger, so a false size cannot make others wait for long.
-      bytes: Math.min(bytes, this.#limits.batchBytesMax),
+      bytes: Math.min(bytes, this.#parts.limits.batchBytesMax),
       isPaced: request.paced,
       isRepeat: () =>
         producer !== undefined &&
@@ -291,12 +267,12 @@ export class AppendHandler {
 
   /** Only a node is believed when it says that the rules have seen its records. */
   async #wayOfClaim(proof: string | undefined): Promise<DirectWay | undefined> {
-    return proof !== undefined && (await this.#proofs?.isValid(proof)) ? undefined : 'grpc';
+    return proof !== undefined && (await this.#parts.proofs?.isValid(proof)) ? undefined : 'grpc';
   }
 
   /** The mark is made whatever `newTopics.maxShards` says, because that may be set later. */
   #withKeyedMark(command: AppendCommand, stream: StreamView, request: AppendOptions): AppendCommand {
-    if (stream.isKeyed || !mayBeKeyed(request) || this.#featureLevel() < fifthFeatureLevel) return command;
+    if (stream.isKeyed || !mayBeKeyed(request) || this.#parts.featureLevel() < fifthFeatureLevel) return command;
     // A further shard does not know whether its topic is automatic.
     return stream.isAutomatic || shardIndexOf(stream.name) > 0 ? { ...command, isKeyed: true } : command;
   }
@@ -312,7 +288,7 @@ export class AppendHandler {
     signal: AbortSignal,
   ): Promise<StreamsResult | undefined> {
     if (forms.length === 0 || position === undefined) return undefined;
-    const replica = this.#router.replicaOfStream(name);
+    const replica = this.#parts.router.replicaOfStream(name);
     const { id } = requireStream(replica.machine, name);
     const batch = await findProducerBatch(historyReader(replica, { signal }), id, position);
     const form = forms.find(
@@ -331,10 +307,10 @@ export class AppendHandler {
     limits: StreamsLimits,
     ownBatch: OwnBatch | undefined,
   ): Promise<VerifiedBatch> | VerifiedBatch {
-    const { compressor, crc32 } = this.#environment;
+    const { compressor, crc32 } = this.#parts.environment;
     return ownBatch
       ? acceptOwnBatch(batch, ownBatch.contentCrc, limits)
-      : verifyBatch(batch, { compressor, crc32, limits, verifyInWorker: this.#verifyInWorker });
+      : verifyBatch(batch, { compressor, crc32, limits, verifyInWorker: this.#parts.verifyInWorker });
   }
 
   /**
@@ -344,7 +320,7 @@ export class AppendHandler {
   #awaitTimeSlice(bytes: number): Promise<void> {
     const last = this.#timeSlice;
     if (last.bytes >= timeSliceChangeBytes) {
-      this.#timeSlice = { begun: last.begun.then(() => sleep(this.#environment.clock, 0)), bytes: 0 };
+      this.#timeSlice = { begun: last.begun.then(() => sleep(this.#parts.environment.clock, 0)), bytes: 0 };
     }
     this.#timeSlice.bytes += bytes;
     return this.#timeSlice.begun;
@@ -356,9 +332,9 @@ export class AppendHandler {
     signal: AbortSignal,
     queuePosition?: AppendQueuePosition,
   ): Promise<StreamsResult> {
-    const replica = this.#router.replicaOfStream(name);
+    const replica = this.#parts.router.replicaOfStream(name);
     const known = replica.machine.streamByName(name);
-    requireUnreserved(name, known, this.#featureLevel(), 'written to');
+    requireUnreserved(name, known, this.#parts.featureLevel(), 'written to');
     // The confirmation is requested before waiting for earlier appends, so that all of a session's appends to a missing
     // stream share one round trip.
     const confirmed = known ? undefined : replica.awaitLinearizable(signal);
@@ -367,8 +343,8 @@ export class AppendHandler {
     if (queuePosition) await queuePosition.previous;
     if (signal.aborted) throw signal.reason;
     if (!isSystemStream(name)) {
-      this.#requireSpace?.(replica.partitionId);
-      this.#sealing?.admitAppend(replica.partitionId);
+      this.#parts.requireSpace?.(replica.partitionId);
+      this.#parts.sealing?.admitAppend(replica.partitionId);
     }
     const make = (): ProducerCommand => commandOf(requireStream(replica.machine, name));
     const made = confirmed ? confirmed.then(make) : fromNewestState(replica, make, signal);
@@ -385,7 +361,7 @@ export class AppendHandler {
     queuePosition?.done();
     const { result } = await proposed;
     if (result.type === 'appended' && !result.repeated) {
-      this.#countLoad?.(replica.partitionId, (command as AppendCommand).uncompressedBytes);
+      this.#parts.countLoad?.(replica.partitionId, (command as AppendCommand).uncompressedBytes);
     }
     return result.type === 'maybe-sealed'
       ? this.#proposeRepeat(replica, command as AppendCommand, result, signal)
@@ -422,8 +398,8 @@ export class AppendHandler {
   #encode(command: ProducerCommand): Uint8Array {
     // A log with segments is at feature level 3, even if this node has not learned that yet.
     const isSealed = command.type === 'append' && command.repeat !== undefined;
-    const featureLevel = Math.max(this.#featureLevel(), isSealed ? thirdFeatureLevel : 0);
-    return encodeCommand(command, { timeMs: this.#environment.clock.wallMs(), featureLevel });
+    const featureLevel = Math.max(this.#parts.featureLevel(), isSealed ? thirdFeatureLevel : 0);
+    return encodeCommand(command, { timeMs: this.#parts.environment.clock.wallMs(), featureLevel });
   }
 }
 

@@ -2,14 +2,16 @@
  * Compares this node's system clock with those of its peers, and gives the verdict to the `MajorityClock`. Each round
  * reads all clocks anew, so that no vote outlives the correction of its clock.
  */
+import * as z from 'zod';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { serveJsonCall, type JsonCall } from '../peers/json-call.js';
-import { clockMethod, clockResponseOf, readPeerClock, type ClockResponse } from './clock-call.js';
 import { dissentOf, majorityVerdict, verdictWithoutMajority } from './clock-vote.js';
+import type { ClockReading, ClockVerdict, ClockVote } from './clock-vote.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
-import type { ClockReading, ClockVerdict, ClockVote } from './clock-vote.js';
-import type { MemberEnvironment } from './majority-clock.js';
+import type { MemberEnvironment, MajorityClock } from './majority-clock.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
 
 /** A clock that is in doubt is compared at every check. */
 const checkEveryMs = 2000;
@@ -32,6 +34,47 @@ interface Round {
   readonly connections: object[];
   abstentions: number;
   callsLeft: number;
+}
+
+/** The call by which a node reads a peer's clock. See docs/formats/links.md. */
+const clockMethod = {
+  name: 'clock',
+  request: z.undefined(),
+  answer: z.object({ systemUnixMs: z.number(), majorityUnixMs: z.number().optional() }),
+};
+
+type ClockResponse = z.infer<typeof clockMethod.answer>;
+
+/** A call outlasts its timeout if this process is stopped meanwhile, and so vague a reading would agree with any clock. */
+const roundTripMsMax = 5000;
+
+/** A node votes with its system clock. With a corrected one, a past majority would confirm itself for ever. */
+function clockResponseOf({ system, verdict: { majorityOffsetMs } }: MajorityClock): ClockResponse {
+  return {
+    systemUnixMs: Math.round(system.wallMs()),
+    majorityUnixMs: majorityOffsetMs === undefined ? undefined : Math.round(system.monotonicMs() + majorityOffsetMs),
+  };
+}
+
+/** A peer abstains if its release lacks the call. The promise never rejects. */
+async function readPeerClock(
+  clock: Clock,
+  call: () => Promise<ClockResponse>,
+): Promise<ClockReading | 'abstains' | 'silent'> {
+  const sentMs = clock.monotonicMs();
+  try {
+    const { systemUnixMs, majorityUnixMs } = await call();
+    const roundTripMs = clock.monotonicMs() - sentMs;
+    if (roundTripMs > roundTripMsMax) return 'silent';
+    const readMs = sentMs + roundTripMs / 2;
+    return {
+      systemOffsetMs: systemUnixMs - readMs,
+      majorityOffsetMs: majorityUnixMs === undefined ? undefined : majorityUnixMs - readMs,
+      uncertaintyMs: roundTripMs / 2,
+    };
+  } catch (error) {
+    return isLogboomError(error, 'UNIMPLEMENTED') ? 'abstains' : 'silent';
+  }
 }
 
 export class ClockComparison {

@@ -2,8 +2,7 @@
 import * as z from 'zod';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { formationRecordSchema, nodeDescriptionSchema, type FormationRecord } from '../common/formation-record.js';
-import { asNodeId } from '../../../lib/base/ids.js';
-import type { NodeId } from '../../../lib/base/ids.js';
+import { asNodeId, type NodeId } from '../../../lib/base/ids.js';
 import type { CallMethod, NodeAddress } from '../../../core/transport/index.js';
 import type { ListedNode } from '../../config/index.js';
 import type { FormationState } from './formation-verdict.js';
@@ -30,9 +29,10 @@ const outcomeSchema: z.ZodType<InitOutcome> = z.union([
   z.object({ because: z.string() }),
 ]);
 
-const encode = (value: object): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
+export const encodeBody = (value: object): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
 
-function decode<Value>(schema: z.ZodType<Value>, bytes: Uint8Array, what: string): Value {
+/** @throws LogboomError LINK_CORRUPT */
+export function decodeBody<Value>(schema: z.ZodType<Value>, bytes: Uint8Array, what: string): Value {
   try {
     return schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
   } catch (error) {
@@ -46,13 +46,13 @@ export function formationHandler(own: () => FormationState): CallMethod {
     kind: 'unary',
     access: 'open',
     requestBytesMax: 1024,
-    handle: async () => encode(own()),
+    handle: async () => encodeBody(own()),
   };
 }
 
 /** @throws LogboomError LINK_CORRUPT, like every decoder here */
 export const decodeFormationState = (response: Uint8Array): FormationState =>
-  decode(stateSchema, response, "node's formation state");
+  decodeBody(stateSchema, response, "node's formation state");
 
 /** @param give resolves with undefined if the promise is given, otherwise with the reason */
 export function promiseHandler(
@@ -63,17 +63,17 @@ export function promiseHandler(
     access: 'open',
     requestBytesMax: 64 * 1024,
     handle: async (request, { hello }) => {
-      const { listed } = decode(promiseSchema, request, 'formation promise request');
+      const { listed } = decodeBody(promiseSchema, request, 'formation promise request');
       // A founder can request a promise only for itself.
       if (hello.nodeId === undefined) throw new LogboomError('INVALID_ARGUMENT', 'only a node can form a cluster');
-      return encode({ because: await give(hello.nodeId, listed) });
+      return encodeBody({ because: await give(hello.nodeId, listed) });
     },
   };
 }
 
-export const encodePromiseRequest = (listed: readonly ListedNode[]): Uint8Array => encode({ listed });
+export const encodePromiseRequest = (listed: readonly ListedNode[]): Uint8Array => encodeBody({ listed });
 export const decodePromiseResponse = (response: Uint8Array): string | undefined =>
-  decode(promiseResponseSchema, response, 'formation promise response').because;
+  decodeBody(promiseResponseSchema, response, 'formation promise response').because;
 
 export function initHandler(
   init: (chosen: readonly number[], signal: AbortSignal) => Promise<InitOutcome>,
@@ -83,13 +83,13 @@ export function initHandler(
     access: 'open',
     requestBytesMax: 1024,
     handle: async (request, { signal }) =>
-      encode(await init(decode(initSchema, request, 'cluster init request').chosen, signal)),
+      encodeBody(await init(decodeBody(initSchema, request, 'cluster init request').chosen, signal)),
   };
 }
 
-export const encodeInitRequest = (chosen: readonly number[]): Uint8Array => encode({ chosen });
+export const encodeInitRequest = (chosen: readonly number[]): Uint8Array => encodeBody({ chosen });
 export const decodeInitOutcome = (response: Uint8Array): InitOutcome =>
-  decode(outcomeSchema, response, 'cluster init response');
+  decodeBody(outcomeSchema, response, 'cluster init response');
 
 /** Parses `HOST:PORT`, which the configuration has already validated. */
 export function nodeAddress(address: string): NodeAddress {

@@ -1,17 +1,15 @@
 /** Makes this node a cluster member, by forming or joining a cluster, and keeps the record in its data directory. */
-import { replicationFactorOf } from '../../config/index.js';
+import { replicationFactorOf, type Configuration } from '../../config/index.js';
 import { reachableAddress } from '../../../lib/platform/listen.js';
-import { readFormationRecord, writeFormationRecord } from '../common/formation-record.js';
+import { hasFormationRecord, readFormationRecord, writeFormationRecord } from '../common/formation-record.js';
+import type { FormationRecord, MetadataSeat } from '../common/formation-record.js';
 import { FormationHost } from '../formation/formation-host.js';
-import { adoptSingleNode } from '../formation/single-node.js';
 import { joinMethod } from './join-call.js';
 import { joinCluster } from './join-client.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { Configuration } from '../../config/index.js';
 import type { NodeDescription } from '../../../core/metadata/index.js';
 import type { NodeAddress } from '../../../core/transport/index.js';
-import type { DataDirectory } from '../common/data-directory.js';
-import type { FormationRecord, MetadataSeat } from '../common/formation-record.js';
+import { writeIdentity, type DataDirectory } from '../common/data-directory.js';
 import type { FormationState } from '../formation/formation-verdict.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
 import type { Installation } from '../peers/installation.js';
@@ -131,4 +129,31 @@ export class Enrollment {
     this.#parts.links.joined(record);
     this.#formation.joined(record);
   }
+}
+
+/**
+ * Upgrades a pre-cluster data directory (layout 1 of node.json) to that of a single-node cluster.
+ *
+ * Keeps the cluster id and the replicas. cluster.json is written before node.json is rewritten, so after a crash in
+ * between, the next start finds both and continues. Builds without clustering reject the directory only after the
+ * rewrite.
+ */
+async function adoptSingleNode(
+  environment: Pick<Environment, 'disk' | 'random' | 'clock' | 'crc32'>,
+  { path, identity }: Pick<DataDirectory, 'path' | 'identity'>,
+  self: NodeDescription,
+  replicationFactor: number,
+): Promise<void> {
+  const { clusterId, partitionCount, createdUnixMs } = identity;
+  if (clusterId === undefined) return;
+  if (!(await hasFormationRecord(environment, path))) {
+    await writeFormationRecord(environment, path, {
+      clusterId,
+      formedUnixMs: createdUnixMs,
+      partitionCount,
+      replicationFactor,
+      members: [self],
+    });
+  }
+  await writeIdentity(environment, path, identity);
 }

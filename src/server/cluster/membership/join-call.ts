@@ -1,9 +1,8 @@
 /** The call with which a node that belongs to no cluster asks to join. */
 import * as z from 'zod';
-import { LogboomError } from '../../../lib/base/errors.js';
-import { formationRecordSchema, nodeDescriptionSchema } from '../common/formation-record.js';
+import { formationRecordSchema, nodeDescriptionSchema, type FormationRecord } from '../common/formation-record.js';
 import type { NodeDescription } from '../../../core/metadata/index.js';
-import type { FormationRecord } from '../common/formation-record.js';
+import { decodeBody, encodeBody } from '../formation/formation-call.js';
 
 export const joinMethod = 'join-cluster';
 /** The same request, forwarded by a member to the metadata leader. */
@@ -28,25 +27,15 @@ const responseSchema = z.discriminatedUnion('type', [
 export type JoinResponse =
   { readonly type: 'welcome'; readonly record: FormationRecord } | { readonly type: 'wait'; readonly because: string };
 
-const encode = (value: object): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
-
 export const encodeJoinRequest = (node: NodeDescription, trust: JoinTrust = 'certificate'): Uint8Array =>
-  encode({ node, trust });
-export const encodeJoinResponse = (response: JoinResponse): Uint8Array => encode(response);
+  encodeBody({ node, trust });
+export const encodeJoinResponse = (response: JoinResponse): Uint8Array => encodeBody(response);
 
 /** @throws LogboomError LINK_CORRUPT, as `decodeJoinResponse` */
 export function decodeJoinRequest(bytes: Uint8Array): JoinRequest {
-  return decode(requestSchema, bytes, 'join request');
+  return decodeBody(requestSchema, bytes, 'join request');
 }
 
 export function decodeJoinResponse(bytes: Uint8Array): JoinResponse {
-  return decode(responseSchema, bytes, 'join response');
-}
-
-function decode<Value>(schema: z.ZodType<Value>, bytes: Uint8Array, what: string): Value {
-  try {
-    return schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
-  } catch (error) {
-    throw new LogboomError('LINK_CORRUPT', `the ${what} is malformed`, { cause: error });
-  }
+  return decodeBody(responseSchema, bytes, 'join response');
 }

@@ -2,12 +2,11 @@
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { nextReconcileStep, placementReports } from '../../../core/metadata/index.js';
-import { actualConfiguration, groupStatus, MemberActivity } from './group-status.js';
+import type { PartitionView, ReconcileStep, ActualConfiguration, GroupStatus } from '../../../core/metadata/index.js';
 import { TransferPauses } from '../leadership/transfer-pauses.js';
-import type { PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
+import { asLsn, type PartitionId, type ReplicaId, type Term, type Lsn } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { PartitionView, ReconcileStep } from '../../../core/metadata/index.js';
-import type { ConfState } from '../../../core/raft/types.js';
+import type { ConfState, ProgressStatus, RaftStatus } from '../../../core/raft/types.js';
 import type { NodeReplica } from '../common/replicas.js';
 import type { MetadataProposals, ReplicaReport } from '../common/metadata-proposals.js';
 import type { ClusterView } from '../common/cluster-view.js';
@@ -214,4 +213,95 @@ function takesVoterOut({ operations }: Extract<ReconcileStep, { type: 'change' }
 /** Compares by identity, because a changed view or configuration is a new object. */
 function isSame(settled: Settled, now: { readonly [Field in keyof Settled]: Settled[Field] | undefined }): boolean {
   return settled.term === now.term && settled.desired === now.desired && settled.confState === now.confState;
+}
+
+/** A replica may lag by this many entries without delaying a commit that needs it. */
+const lagMax = 1000;
+/** After a longer gap between samples, tracking of the due LSN starts over. */
+const forgottenAfterMs = 1000;
+
+/**
+ * Tracks which members have responded recently, and what they should have stored. The core resets its own record at
+ * every quorum check, once per election timeout. So this samples it more often, and keeps a response for two timeouts.
+ */
+class MemberActivity {
+  readonly #electionTimeoutMs: number;
+  readonly #forMs: number;
+  readonly #lastMs = new Map<ReplicaId, number>();
+  #term = -1;
+  #observedMs = Number.NEGATIVE_INFINITY;
+  /** `nextLsn` was committed at `sinceMs`, and is due an election timeout later. */
+  #due = { lsn: asLsn(0), nextLsn: asLsn(0), sinceMs: 0 };
+  #testLsn: Lsn | undefined;
+
+  constructor(electionTimeoutMs: number) {
+    this.#electionTimeoutMs = electionTimeoutMs;
+    this.#forMs = 2 * electionTimeoutMs;
+  }
+
+  observe({ term, progress, commit }: Pick<RaftStatus, 'term' | 'progress' | 'commit'>, nowMs: number): void {
+    // Responses from an earlier term say nothing about this one.
+    if (term !== this.#term) this.#lastMs.clear();
+    // A commit LSN from an earlier term or from a much older sample is discarded too.
+    const isNewPeriod = term !== this.#term || nowMs - this.#observedMs > Math.max(this.#forMs, forgottenAfterMs);
+    const { nextLsn, sinceMs } = this.#due;
+    if (isNewPeriod) this.#testLsn = undefined;
+    if (isNewPeriod) this.#due = { lsn: commit, nextLsn: commit, sinceMs: nowMs };
+    else if (nowMs - sinceMs >= this.#electionTimeoutMs) this.#due = { lsn: nextLsn, nextLsn: commit, sinceMs: nowMs };
+    this.#term = term;
+    this.#observedMs = nowMs;
+    for (const { replica, recentActive } of progress) if (recentActive) this.#lastMs.set(replica, nowMs);
+  }
+
+  /** Every voter that can write has stored this LSN: it was committed long enough ago, or is the test entry. */
+  get dueLsn(): Lsn {
+    const testLsn = this.#testLsn ?? asLsn(0);
+    return testLsn > this.#due.lsn ? testLsn : this.#due.lsn;
+  }
+
+  /** From now on, only voters that have stored this entry count as able to write. */
+  beginTest(lsn: Lsn): void {
+    this.#testLsn = lsn;
+  }
+
+  /** Returns whether a test was started. Each test is valid only once. */
+  endTest(): boolean {
+    const wasTested = this.#testLsn !== undefined;
+    this.#testLsn = undefined;
+    return wasTested;
+  }
+
+  active(nowMs: number): ReadonlySet<ReplicaId> {
+    const active = [...this.#lastMs].filter(([, lastMs]) => nowMs - lastMs <= this.#forMs);
+    return new Set(active.map(([replica]) => replica));
+  }
+}
+
+/**
+ * Returns the group's status at the leader's applied LSN. A replica with a full or hung disk still answers heartbeats,
+ * so a voter counts as healthy only if it also stores entries.
+ */
+function groupStatus(status: RaftStatus, activity: MemberActivity, nowMs: number): Omit<GroupStatus, 'declined'> {
+  const { id, progress, lastLsn, confChangePending } = status;
+  const active = activity.active(nowMs);
+  const others = progress.filter(({ replica }) => replica !== id);
+  const stores = ({ match }: ProgressStatus): boolean => match >= activity.dueLsn;
+  // A learner may still be far behind, so it only has to respond.
+  const healthy = others.filter((one) => active.has(one.replica) && (one.learner || stores(one)));
+  const caughtUp = others.filter((one) => {
+    return one.state === 'replicate' && one.match + lagMax >= lastLsn && stores(one);
+  });
+  return {
+    leader: id,
+    changePending: confChangePending,
+    healthy: new Set([id, ...healthy.map(({ replica }) => replica)]),
+    caughtUp: new Set([id, ...caughtUp.map(({ replica }) => replica)]),
+  };
+}
+
+function actualConfiguration(
+  { confState }: Pick<RaftStatus, 'confState'>,
+  highestReplicaId: number,
+): ActualConfiguration {
+  return { ...confState, highestReplicaId };
 }

@@ -11,14 +11,12 @@ import {
   shortByZones,
   verdictOn,
 } from '../../../core/metadata/index.js';
+import type { ClusterState, LeaderTransfer, Liveness, Move } from '../../../core/metadata/index.js';
 import { handicapOf, takesReplicas } from '../fitness/fitness.js';
 import { LoadBalancer } from './load-balancer.js';
-import { LivenessTracker } from './node-liveness.js';
-import { overtakeVersion } from './table-version.js';
 import { TransferPauses } from '../leadership/transfer-pauses.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { ClusterState, LeaderTransfer, Liveness, Move } from '../../../core/metadata/index.js';
 import type { MetadataProposals } from '../common/metadata-proposals.js';
 import type { ClusterView } from '../common/cluster-view.js';
 import type { Leaders } from '../leadership/leaders.js';
@@ -242,3 +240,61 @@ const isSame = (one: Situation, other: Situation): boolean =>
 
 const areSame = (one: readonly unknown[], other: readonly unknown[]): boolean =>
   one.length === other.length && one.every((value, at) => value === other[at]);
+
+interface Fitness {
+  readonly isFit: boolean;
+  readonly takesReplicas: boolean;
+}
+
+interface Seen extends Partial<Fitness> {
+  readonly lastSeenMs: number;
+  readonly upSinceMs: number;
+}
+
+/** The metadata leader's record of when each node was last seen, and since when it has been up. See `Liveness`. */
+class LivenessTracker {
+  readonly #seen = new Map<NodeId, Seen>();
+
+  /** Forgets all nodes, so that a new leader treats every node as last seen when its leadership began. */
+  reset(): void {
+    this.#seen.clear();
+  }
+
+  /** @param alive the nodes that are alive now */
+  observe(nodes: Iterable<NodeId>, alive: ReadonlyMap<NodeId, Fitness>, nowMs: number): Liveness {
+    const known = new Set(nodes);
+    for (const nodeId of this.#seen.keys()) if (!known.has(nodeId)) this.#seen.delete(nodeId);
+    for (const nodeId of known) {
+      const before = this.#seen.get(nodeId);
+      const fitness = alive.get(nodeId);
+      const lastSeenMs = fitness === undefined ? (before?.lastSeenMs ?? nowMs) : nowMs;
+      // An unfit node is treated like one that has just returned.
+      const upSinceMs = fitness?.isFit === true ? (before?.upSinceMs ?? nowMs) : nowMs;
+      this.#seen.set(nodeId, { ...fitness, lastSeenMs, upSinceMs });
+    }
+    return { nowMs, nodes: new Map(this.#seen) };
+  }
+}
+
+/**
+ * Raises the version of the leader's table above `seenVersion`, unless it only seemed to be behind.
+ *
+ * Nodes and clients take only tables with a higher version than they have. If the metadata has lost committed entries, the
+ * node that still had them spreads a table which is ahead of the leader's, and the leader's changes would reach nobody.
+ */
+async function overtakeVersion(
+  proposals: Pick<MetadataProposals, 'propose'>,
+  { settings }: ClusterState,
+  seenVersion: number,
+): Promise<void> {
+  const name = 'leader-return-delay-ms';
+  const set = async (value: string | undefined, expectedVersion?: number): Promise<number> =>
+    (await proposals.propose({ type: 'set-setting', name, value, expectedVersion })).tableVersion;
+  const current = settings.get(name);
+  // This changes nothing, but its result reflects every committed entry.
+  let version = await set(current?.value, current?.version ?? 0);
+  if (version >= seenVersion) return;
+  // Only a change raises the version, so a harmless delay moves by a millisecond and back.
+  const moved = String(Math.abs(clusterSettings(settings).leaderReturnDelayMs - 1));
+  while (version <= seenVersion) version = await set(current?.value, await set(moved));
+}

@@ -1,5 +1,6 @@
 /** The gRPC server of a node: services, health, reflection. */
-import { Server, logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
+import type { Http2Server } from 'node:http2';
+import { logVerbosity, Server, setLogVerbosity, type ServerCredentials } from '@grpc/grpc-js';
 import { HealthImplementation } from 'grpc-health-check';
 import { pingAfterGoaway } from '../../../client/common/pings.js';
 import { limitLinger } from '../../../lib/async/session-linger.js';
@@ -7,15 +8,14 @@ import { isEverywhere } from '../../../lib/base/address.js';
 import { formatAddress, listenError } from '../../../lib/platform/listen.js';
 import { rejectUnauthenticated } from './auth-interceptor.js';
 import { widenWindows } from './flow-control.js';
-import { dropLongTimeouts } from './long-timeouts.js';
 import { http2ServersOf } from './private-parts.js';
 import { addReflection } from './reflection.js';
 import { retireAfterManyResets } from './stream-resets.js';
-import type { ServerCredentials } from '@grpc/grpc-js';
 import type { Authenticator } from '../../../server/auth/authenticator.js';
 import { allMethods } from '../../../lib/proto/methods.js';
 import type { Receiver } from '../../../lib/proto/receiver-headers.js';
 import type { GrpcHandler } from './handlers.js';
+import { grpcTimeoutMsMax } from '../../../lib/async/deadlines.js';
 
 export interface GrpcServerParts {
   readonly self: Receiver;
@@ -125,4 +125,18 @@ export class GrpcServer implements ServesGrpc {
   stop(): void {
     this.#server.forceShutdown();
   }
+}
+
+const timeoutHeader = 'grpc-timeout';
+/** Smaller units are left out, because the header's eight digits cannot exceed the limit with them. */
+const unitsMs: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000 };
+
+/** Takes a timeout off its call before grpc-js sees it, if it would overflow there and end the call at once. */
+function dropLongTimeouts(http2Server: Http2Server): void {
+  http2Server.prependListener('stream', (_stream, headers) => {
+    const timeout = headers[timeoutHeader];
+    if (typeof timeout !== 'string') return;
+    const timeoutMs = Number.parseInt(timeout, 10) * (unitsMs[timeout.slice(-1)] ?? 0);
+    if (timeoutMs > grpcTimeoutMsMax) delete headers[timeoutHeader];
+  });
 }

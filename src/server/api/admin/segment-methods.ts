@@ -1,4 +1,4 @@
-/** GiveUpSegments, on the partition's leader. */
+/** GiveUpSegments and ReindexSegment, on the partition's leader. */
 import type { Sealing } from '../../../core/sealing/sealing.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId } from '../../../lib/base/ids.js';
@@ -6,16 +6,17 @@ import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.
 import type { Partitions } from '../../cluster/common/partitions.js';
 import type { CallContext } from '../common/context.js';
 import { givenUpSegmentsOf, segmentMessage } from './sealing-message.js';
+import type { OutdatedSegment } from '../../../core/sealing/reindexer.js';
 
-export interface GiveUpParts {
+interface SegmentParts {
   readonly partitions: Pick<Partitions, 'replicaOf'>;
-  readonly sealing: Pick<Sealing, 'giveUp'>;
+  readonly sealing: Pick<Sealing, 'giveUp' | 'reindex'>;
 }
 
-export class GiveUpMethod {
-  readonly #parts: GiveUpParts;
+export class SegmentMethods {
+  readonly #parts: SegmentParts;
 
-  constructor(parts: GiveUpParts) {
+  constructor(parts: SegmentParts) {
     this.#parts = parts;
   }
 
@@ -37,4 +38,27 @@ export class GiveUpMethod {
       examined.filter((each) => each.outcome === outcome).map((each) => segmentMessage(each, replica.machine));
     return { givenUp: having('given-up'), recovered: having('recovered'), inDoubt: having('in-doubt'), givenUpBefore };
   }
+
+  async reindex(
+    { partition, ...request }: messages.ReindexSegmentRequest,
+    { signal }: CallContext,
+  ): Promise<messages.ReindexSegmentResponse> {
+    await this.#parts.partitions.replicaOf(asPartitionId(partition))?.awaitLinearizable(signal);
+    const { outdated, tried, problem } = await this.#parts.sealing.reindex(partition, request, signal);
+    return { outdated: totalsByTopic(outdated), segment: tried?.id ?? 0, fileBytes: tried?.fileBytes ?? 0, problem };
+  }
+}
+
+function totalsByTopic(outdated: readonly OutdatedSegment[]): messages.OutdatedSegments[] {
+  const totals = new Map<string, messages.OutdatedSegments>();
+  for (const { segment, topic, isRemote } of outdated) {
+    const { segments = 0, fileBytes = 0, remoteBytes = 0 } = totals.get(topic) ?? {};
+    totals.set(topic, {
+      topic,
+      segments: segments + 1,
+      fileBytes: fileBytes + segment.fileBytes,
+      remoteBytes: remoteBytes + (isRemote ? segment.fileBytes : 0),
+    });
+  }
+  return [...totals.values()];
 }

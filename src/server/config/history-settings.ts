@@ -1,8 +1,8 @@
-/** The settings of sealing. */
+/** The settings of history: sealing, reading what only the snapshot repository has, and deleting what has expired. */
 import { bytes, durationMs, flag, integer } from './setting-kinds.js';
-import { dayMs, kib, mib } from './setting-units.js';
+import { dayMs, kib, mib, minuteMs, secondMs } from './setting-units.js';
 
-export const sealingSettings = {
+export const historySettings = {
   sealing: {
     enabled: flag({
       default: true,
@@ -74,4 +74,73 @@ export const sealingSettings = {
         "Time within which each of the node's segments is checked against its hash. It takes longer if a replica would have to check more than one segment per sealing.intervalMs.",
     }),
   },
-};
+  coldReads: {
+    cacheBytes: bytes({
+      default: 1024 * mib,
+      min: 0,
+      max: 2 ** 44,
+      description:
+        'Disk space in the data directory for what was read of segments in the snapshot repository. The cache never exceeds it, and shrinks when the disk is nearly full. 0 keeps nothing on the disk.',
+    }),
+    memoryBytes: bytes({
+      default: 128 * mib,
+      min: mib,
+      max: 2 ** 36,
+      description:
+        'Memory for downloads of such segments, until they are in the cache. Searches have as much again for the ranges that they work on. Further ones wait.',
+    }),
+    requests: integer({
+      default: 64,
+      min: 1,
+      max: 192,
+      description:
+        'Requests that readers have in flight to the snapshot repository. A large one counts as up to eight. Snapshots do not count.',
+    }),
+  },
+  retention: {
+    checkIntervalMs: durationMs({
+      default: 10 * secondMs,
+      min: 100,
+      max: dayMs,
+      description: 'Interval between checks for records that retention should delete.',
+    }),
+    afterRestoreMs: durationMs({
+      default: dayMs,
+      min: 0,
+      max: 365 * dayMs,
+      description:
+        'How long after a restore retention keeps the restored records, so that lost holds can be set again. It ends earlier for a shard that has received 1 GiB.',
+    }),
+    diskPercent: integer({
+      default: 0,
+      min: 0,
+      max: 90,
+      description:
+        "The oldest records are deleted while records take more than this percentage of the disk's size on most replicas. 0 turns that off.",
+    }),
+    diskMinAgeMs: durationMs({
+      default: dayMs,
+      min: secondMs,
+      max: 3650 * dayMs,
+      description: 'Records younger than this are never deleted for retention.diskPercent.',
+    }),
+  },
+  producers: {
+    expiryMs: durationMs({
+      default: 7 * dayMs,
+      min: minuteMs,
+      max: 3650 * dayMs,
+      description:
+        'Idle time after which a producer stops counting against limits.producersPerStream. The server forgets it once retention has also deleted all its records.',
+    }),
+  },
+  groups: {
+    expiryMs: durationMs({
+      default: 0,
+      min: 0,
+      max: 3650 * dayMs,
+      description:
+        'Time without members and commits after which a consumer group is deleted, with its checkpoints and retention holds; 0 keeps groups. Give every node the same value. Needs feature level 3.',
+    }),
+  },
+} as const;
