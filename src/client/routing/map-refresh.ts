@@ -1,3 +1,4 @@
+import { SingleFlight } from '../../lib/async/background-jobs.js';
 import { backoffMs } from '../../lib/async/backoff.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
 import type { DescribeClusterResponse as ClusterDescription } from '../../lib/proto/generated/logboom/v1/cluster.js';
@@ -26,7 +27,7 @@ export interface MapRefreshParts {
 export class MapRefresh {
   readonly #parts: MapRefreshParts;
   readonly #nowMs: () => number;
-  #running: Promise<void> | undefined;
+  readonly #refreshes = new SingleFlight();
   #startedAtMs = Number.NEGATIVE_INFINITY;
   #learnedAtMs = Number.NEGATIVE_INFINITY;
   /** The number of refreshes in quick succession, which means that the earlier ones failed or found no leader. */
@@ -48,15 +49,14 @@ export class MapRefresh {
 
   /** Resolves when the refresh ends, whether or not it succeeds, or immediately if the last one was too recent. */
   refresh(): Promise<void> {
-    if (this.#running) return this.#running;
+    if (this.#refreshes.running) return this.#refreshes.running;
     const intervalMs = backoffMs(intervalLimits, this.#fruitless + 1);
     const nowMs = this.#nowMs();
     if (nowMs - this.#startedAtMs < intervalMs) return Promise.resolve();
     if (nowMs - this.#startedAtMs > ageMsMax) this.#fruitless = 0;
     else this.#fruitless += 1;
     this.#startedAtMs = nowMs;
-    this.#running = this.#ask().finally(() => (this.#running = undefined));
-    return this.#running;
+    return this.#refreshes.run(() => this.#ask());
   }
 
   /** Adopts a description, which may come from another call. */

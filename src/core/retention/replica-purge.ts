@@ -4,6 +4,7 @@
  * progress is kept only in memory.
  */
 import { orAborted } from '../../lib/async/abort.js';
+import { SingleFlight } from '../../lib/async/background-jobs.js';
 import { backoffMs } from '../../lib/async/backoff.js';
 import type { Semaphore } from '../../lib/async/semaphore.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
@@ -60,8 +61,8 @@ const stages: Readonly<Record<PurgeStage, string>> = {
 export class ReplicaPurge {
   readonly #parts: ReplicaPurgeParts;
   readonly #stopping = new AbortController();
+  readonly #runs = new SingleFlight();
   #goal: Goal | undefined;
-  #running: Promise<void> | undefined;
   #waitsFor = '';
 
   constructor(parts: ReplicaPurgeParts) {
@@ -86,10 +87,7 @@ export class ReplicaPurge {
       if (!isLogboomError(error)) throw error;
       return `cannot be read: ${error.message}`;
     }
-    if (this.#running === undefined) {
-      this.#waitsFor = 'is deleting hidden data';
-      this.#running = this.#run().finally(() => (this.#running = undefined));
-    }
+    void this.#runs.run(() => this.#run());
     return this.#waitsFor;
   }
 
@@ -101,7 +99,7 @@ export class ReplicaPurge {
   /** Does not wait for a rewrite of the store, which ends when the store is closed. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#running;
+    await this.#runs.running;
   }
 
   #goalNow(store: StateStore): Goal {
@@ -114,6 +112,7 @@ export class ReplicaPurge {
   async #run(): Promise<void> {
     const { environment, replica } = this.#parts;
     const { signal } = this.#stopping;
+    this.#waitsFor = 'is deleting hidden data';
     for (let attempts = 1; !signal.aborted && replica.stopped === undefined; attempts += 1) {
       const goal = this.#goal as Goal;
       try {

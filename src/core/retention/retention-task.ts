@@ -4,6 +4,7 @@
  * steps with pauses, so that appends continue.
  */
 import { orAborted } from '../../lib/async/abort.js';
+import { SingleFlight } from '../../lib/async/background-jobs.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
@@ -126,7 +127,7 @@ export class RetentionTask {
    * deletion.
    */
   #gate: RemoteGate | undefined;
-  #inProgress: Promise<void> | undefined;
+  readonly #rounds = new SingleFlight();
 
   constructor(environment: Environment, replica: RetainedReplica, options: RetentionTaskOptions) {
     this.#environment = environment;
@@ -155,16 +156,16 @@ export class RetentionTask {
    * yields.
    */
   beginRound(): number {
-    if (this.#inProgress !== undefined || this.#isStopping) return 0;
-    this.#inProgress = this.#round().finally(() => (this.#inProgress = undefined));
+    if (this.#rounds.isRunning || this.#isStopping) return 0;
+    void this.#rounds.run(() => this.#round());
     return Math.min(streamsPerSlice, this.#streamCount());
   }
 
   /** Deletes every batch that the persisted state no longer needs, without waiting for the next round. */
   async catchUp(): Promise<void> {
-    await this.#inProgress;
+    await this.#rounds.running;
     this.beginRound();
-    await this.#inProgress;
+    await this.#rounds.running;
   }
 
   /** The remaining time for which retention by age is paused, because the clock jumped. */
@@ -174,7 +175,7 @@ export class RetentionTask {
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#inProgress;
+    await this.#rounds.running;
   }
 
   /** Runs one round. A failure on one stream does not stop the others; the first failure is thrown at the end. */

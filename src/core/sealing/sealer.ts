@@ -1,6 +1,7 @@
 /** The leader's part of sealing: finds the streams that are due, and seals their oldest batches, several segments at a time. */
 import { setMaxListeners } from 'node:events';
 import { linkAbort } from '../../lib/async/abort.js';
+import type { BackgroundJobs } from '../../lib/async/background-jobs.js';
 import { backoffMs } from '../../lib/async/backoff.js';
 import { assert, InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError } from '../../lib/base/errors.js';
@@ -71,6 +72,7 @@ export class Sealer {
   readonly tailRepair: TailRepair;
   readonly reindexer: Reindexer;
   readonly #parts: ReplicaSealingParts;
+  readonly #jobs: BackgroundJobs;
   readonly #sizes: TailSizes;
   readonly #rewriter: Rewriter;
   readonly #merger: Merger;
@@ -88,8 +90,9 @@ export class Sealer {
   /** The applied LSN at which a scan found nothing to do. Scans are skipped until more is applied. */
   #settledLsn: number | undefined;
 
-  constructor(parts: ReplicaSealingParts, tiers: Pick<Tiers, 'coldSeqOf'>) {
+  constructor(parts: ReplicaSealingParts, tiers: Pick<Tiers, 'coldSeqOf'>, jobs: BackgroundJobs) {
     this.#parts = parts;
+    this.#jobs = jobs;
     this.backlog = this.#newBacklog();
     this.#rewriter = new Rewriter(parts);
     this.#merger = new Merger(parts, this.#rewriter, tiers);
@@ -120,10 +123,6 @@ export class Sealer {
     this.#rewriter.forgetFailures();
     this.reindexer.forget();
     this.backlog = this.#newBacklog();
-  }
-
-  async ended(): Promise<void> {
-    await Promise.all(Array.from(this.#pending, ({ outcome }) => outcome));
   }
 
   /**
@@ -323,6 +322,7 @@ export class Sealer {
         for (const other of this.#pending) other.isDoomed ||= !isSealed && other.facts.streamId === streamId;
         return isSealed;
       });
+    void this.#jobs.track(pending.outcome);
     return pending;
   }
 

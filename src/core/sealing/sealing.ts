@@ -17,6 +17,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import { orAborted, withAnySignal } from '../../lib/async/abort.js';
+import { BackgroundJobs } from '../../lib/async/background-jobs.js';
 import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
@@ -186,26 +187,25 @@ function taskOf(round: Task['round'], report: Task['onFailure']): Task {
 class ReplicaSealing {
   readonly #parts: ReplicaSealingParts;
   readonly #replica: SealedReplica;
-  readonly #stopping = new AbortController();
+  /** The jobs are the segments in progress, and the work for other replicas and for operators. */
+  readonly #jobs = new BackgroundJobs();
   readonly #sealer: Sealer;
   readonly #reconciler: FileReconciler;
   readonly #tiers: Tiers;
   readonly #tasks: readonly Task[];
-  /** The work for other replicas and for operators, which must end before the replica stops. */
-  readonly #requests = new Set<Promise<unknown>>();
   readonly #unwatch: () => void;
   readonly #logRate = new LogRate(logEveryMs);
   #seen = { count: 0, fileBytes: 0 };
 
   constructor(nodeParts: SealingParts, replica: SealedReplica, release: ReplicaSealingParts['releaseNow']) {
     this.#replica = replica;
-    const { signal } = this.#stopping;
+    const { signal } = this.#jobs;
     setMaxListeners(0, signal);
     const metrics = new SealingMetrics(nodeParts.environment.metrics, replica.partitionId);
     const parts = { ...nodeParts, replica, signal, metrics, releaseNow: () => orAborted(release(), signal) };
     this.#parts = parts;
     const tiers = new Tiers(parts);
-    const sealer = new Sealer(parts, tiers);
+    const sealer = new Sealer(parts, tiers, this.#jobs);
     const reconciler = new FileReconciler(parts, tiers);
     const scrub = new Scrub(parts, tiers);
     [this.#sealer, this.#reconciler, this.#tiers] = [sealer, reconciler, tiers];
@@ -226,8 +226,7 @@ class ReplicaSealing {
     this.#tasks = rounds.map((round) => taskOf(round, (error) => this.#failed(error)));
     this.#unwatch = replica.watchLeadership(() => sealer.onLeadership());
     replica.segments.onCopy = (...request) => {
-      const copy = reconciler.copy(...request).finally(() => this.#requests.delete(copy));
-      this.#requests.add(copy);
+      const copy = this.#jobs.track(reconciler.copy(...request));
       // The leader gets the error too, but would only retry.
       copy.catch((error: unknown) => {
         if (error instanceof InvariantViolation) replica.fail(error);
@@ -292,9 +291,7 @@ class ReplicaSealing {
   }
 
   #serve<Result>(signal: AbortSignal, work: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
-    const tracked = withAnySignal([signal, this.#stopping.signal], work).finally(() => this.#requests.delete(tracked));
-    this.#requests.add(tracked);
-    return tracked;
+    return this.#jobs.track(withAnySignal([signal, this.#jobs.signal], work));
   }
 
   get #lost(): SealingStatus['lost'] {
@@ -346,15 +343,16 @@ class ReplicaSealing {
   async stop(): Promise<void> {
     this.#replica.segments.onCopy = undefined;
     this.#unwatch();
-    this.#stopping.abort(new LogboomError('SHUTTING_DOWN', 'the replica is stopping'));
-    await Promise.allSettled([...this.#tasks.flatMap(({ inProgress }) => inProgress ?? []), ...this.#requests]);
-    await this.#sealer.ended();
+    this.#jobs.abort(new LogboomError('SHUTTING_DOWN', 'the replica is stopping'));
+    await Promise.allSettled(this.#tasks.flatMap(({ inProgress }) => inProgress ?? []));
+    // The rounds end first, because one of them may still begin a segment.
+    await this.#jobs.settled();
   }
 
   #failed(error: unknown): void {
     if (error instanceof InvariantViolation) return this.#replica.fail(error);
     // A store that is reopened, a stopped partition and lost leadership are reported elsewhere.
-    if (this.#stopping.signal.aborted || isLogboomError(error)) return;
+    if (this.#jobs.signal.aborted || isLogboomError(error)) return;
     const { clock, logger } = this.#parts.environment;
     const heldBack = this.#logRate.take(clock.monotonicMs());
     if (heldBack === undefined) return;

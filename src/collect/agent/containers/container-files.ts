@@ -10,6 +10,7 @@ import type { BigIntStats } from 'node:fs';
 import { lstat, open, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import path from 'node:path';
+import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import type { FileSystem } from '../../tailer/common/file-system.js';
 import { isAbsence } from '../../tailer/common/paths.js';
 import { isWithin } from '../files/globs.js';
@@ -28,7 +29,7 @@ interface View {
   readonly mounts: readonly (Mount & { readonly isVisible: boolean; readonly isDirect: boolean })[];
   /** The root directory of the container's process. The handle stays usable after the process exits. */
   readonly root: FileHandle | undefined;
-  readonly calls: Set<Promise<unknown>>;
+  readonly calls: BackgroundJobs;
 }
 
 const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK } = constants;
@@ -47,7 +48,7 @@ export class ContainerFiles implements FileSystem {
   isRemoved = false;
   readonly #hostRoot: string;
   readonly #realDirectories = new Map<string, string>();
-  #view: View = { layers: [], mounts: [], root: undefined, calls: new Set() };
+  #view: View = { layers: [], mounts: [], root: undefined, calls: new BackgroundJobs() };
 
   constructor(hostRoot: string) {
     this.#hostRoot = hostRoot;
@@ -57,7 +58,7 @@ export class ContainerFiles implements FileSystem {
   async update({ layers, adviceOnLayers, process, mounts }: ContainerLayout): Promise<void> {
     const former = this.#view;
     const root = (process && (await openRoot(this.#hostRoot, process))) ?? former.root;
-    const bare: View = { layers, adviceOnLayers, mounts: [], root, calls: new Set() };
+    const bare: View = { layers, adviceOnLayers, mounts: [], root, calls: new BackgroundJobs() };
     const hostRoot = await realpath(this.#hostRoot);
     // The runtime follows the links in a destination, and makes the directories that are missing.
     const mountPointOf = (at: string): Promise<string> =>
@@ -79,7 +80,7 @@ export class ContainerFiles implements FileSystem {
 
   async close(): Promise<void> {
     const former = this.#view;
-    this.#view = { layers: [], mounts: [], root: undefined, calls: new Set() };
+    this.#view = { layers: [], mounts: [], root: undefined, calls: new BackgroundJobs() };
     await closeRoot(former);
   }
 
@@ -159,10 +160,7 @@ export class ContainerFiles implements FileSystem {
   }
 
   #call<Result>(work: (view: View) => Promise<Result>): Promise<Result> {
-    const { calls } = this.#view;
-    const result: Promise<Result> = work(this.#view).finally(() => calls.delete(result));
-    calls.add(result);
-    return result;
+    return this.#view.calls.track(work(this.#view));
   }
 
   async #resolve(view: View, given: string): Promise<string> {
@@ -231,7 +229,7 @@ async function openBeneath({ base, rest }: Place, flags: number): Promise<FileHa
 
 /** Waits for the calls in progress first, because they refer to the root by its descriptor number. */
 async function closeRoot({ root, calls }: View): Promise<void> {
-  await Promise.allSettled(calls);
+  await calls.settled();
   await root?.close();
 }
 

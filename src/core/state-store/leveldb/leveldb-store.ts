@@ -1,6 +1,7 @@
 /** {@link OrderedStore} on LevelDB, through classic-level. */
 import { ClassicLevel } from 'classic-level';
 
+import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import { assert } from '../../../lib/base/assert.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Disk } from '../../../lib/base/ports/disk.js';
@@ -204,7 +205,7 @@ class LevelDbStore implements OrderedStore {
   /** This promise never rejects. */
   #reopening: Promise<void> | undefined;
   readonly #onClose: (() => Promise<void>) | undefined;
-  readonly #scans = new Set<Promise<unknown>>();
+  readonly #scans = new BackgroundJobs();
   #flushCount = 0;
   #lastWrite: Promise<void> | undefined;
   #failed: StoreFailure | undefined;
@@ -292,9 +293,7 @@ class LevelDbStore implements OrderedStore {
    */
   #scan(range: StoreRange, snapshot: DatabaseSnapshot | undefined): Promise<StoreEntry[]> {
     if (this.#closing !== undefined) return Promise.reject(new StoreFailure(`cannot scan ${this.#path}: it is closed`));
-    const scan = this.#scanNow(range, snapshot);
-    this.#scans.add(scan);
-    return scan.finally(() => this.#scans.delete(scan));
+    return this.#scans.track(this.#scanNow(range, snapshot));
   }
 
   async #scanNow(range: StoreRange, snapshot: DatabaseSnapshot | undefined): Promise<StoreEntry[]> {
@@ -421,7 +420,7 @@ class LevelDbStore implements OrderedStore {
   async #switchTo(database: Database): Promise<void> {
     const before = this.#database;
     this.#database = database;
-    await Promise.allSettled(this.#scans);
+    await this.#scans.settled();
     await before.close();
   }
 
@@ -483,7 +482,7 @@ class LevelDbStore implements OrderedStore {
       compactRange: (from: Uint8Array, to: Uint8Array) => this.compactRange(from, to),
       listTables: () => this.#read(() => this.#database.getProperty('leveldb.sstables')),
       writeAgain: (keys: readonly Uint8Array[]) => this.#writeAgain(keys),
-      scansEnded: () => Promise.allSettled(this.#scans),
+      scansEnded: () => this.#scans.settled(),
     };
     const steps = await this.#workOnTables(() => planTablePurge(database, ranges));
     return steps.map((step) => () => this.#workOnTables(step));
@@ -522,7 +521,7 @@ class LevelDbStore implements OrderedStore {
   async #closeNow(): Promise<void> {
     this.#failed ??= new StoreFailure(`${this.#path} is closed`);
     try {
-      await Promise.allSettled([this.#lastWrite, ...this.#scans]);
+      await Promise.allSettled([this.#lastWrite, this.#scans.settled()]);
       await this.#database.close();
     } catch (error) {
       throw failure(`cannot close ${this.#path}`, error);

@@ -1,4 +1,5 @@
 import type { ServerHttp2Stream } from 'node:http2';
+import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import { encodeError } from '../common/error-codec.js';
 import { linkFailure } from '../common/failures.js';
 import {
@@ -30,7 +31,7 @@ export class IncomingMessages {
   /** After a malformed frame, the rest of the stream cannot be parsed. */
   #isBroken = false;
   /** Callers of `isAlive` share a ping, because a session fails pings when too many are outstanding. */
-  #ping: Promise<boolean> | undefined;
+  readonly #ping = new SingleFlight<boolean>();
 
   constructor(
     parts: LinkParts,
@@ -74,10 +75,7 @@ export class IncomingMessages {
     const { session } = this.#stream;
     if (session === undefined) return false;
     // The ping gets half the connect timeout, so that the new connection gets its response before it times out.
-    this.#ping ??= answersPing(session, environment.clock, options.connectTimeoutMs / 2).finally(
-      () => (this.#ping = undefined),
-    );
-    return this.#ping;
+    return this.#ping.run(() => answersPing(session, environment.clock, options.connectTimeoutMs / 2));
   }
 
   /** Ends the stream; a newer one of the same peer has taken its place, or the node stops. */
