@@ -301,14 +301,13 @@ function pathOf(entry) {
  * @type {Readonly<Record<string, readonly string[]>>}
  */
 const rooms = {
-  base: ['reasons', 'ports', 'caching', 'search'],
+  base: ['reasons', 'ports'],
   platform: ['outgoing'],
   parsers: ['common', 'time', 'event-time', 'syslog'],
   streams: ['common', 'format', 'state', 'commands', 'read', 'retention'],
   metadata: ['common', 'commands', 'placement'],
   'state-store': ['common', 'leveldb', 'records', 'flush'],
   snapshot: ['common', 'format', 'read', 'write', 'restore', 'gc'],
-  sealing: ['merge'],
   transport: ['common', 'http2'],
   proto: ['generated'],
   client: ['common', 'wire', 'routing', 'read', 'search', 'sql', 'admin', 'append', 'consume', 'state'],

@@ -4,7 +4,7 @@ import type { ProvenMutant } from './sealing-mutants.js';
 
 const rewriter = 'src/core/sealing/rewriter.ts';
 const command = 'src/core/streams/commands/merge-segments.ts';
-const choice = 'src/core/sealing/merge/merge-choice.ts';
+const choice = 'src/core/sealing/merge-choice.ts';
 
 export const mergingMutants = {
   'merge-outlives-its-parts': {

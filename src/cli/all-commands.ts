@@ -10,7 +10,7 @@ type CommandModule = readonly [names: readonly string[], load: () => Promise<Add
 const groups: Readonly<Record<string, readonly CommandModule[]>> = {
   'get started': [
     [['dev', 'server'], async () => (await import('./commands/node.js')).addNodeCommands],
-    [['demo'], async () => (await import('./commands/demo/demo.js')).addDemoCommand],
+    [['demo'], async () => (await import('./demo/command.js')).addDemoCommand],
     [['login', 'logout', 'whoami'], async () => (await import('./sign-in/commands.js')).addSignInCommands],
     [['status'], async () => (await import('./commands/status.js')).addStatusCommand],
   ],
@@ -22,7 +22,7 @@ const groups: Readonly<Record<string, readonly CommandModule[]>> = {
   ],
   'search and read': [
     [['search', 'query', 'patterns'], async () => (await import('./commands/search.js')).addSearchCommands],
-    [['sql'], async () => (await import('./commands/sql/sql.js')).addSqlCommand],
+    [['sql'], async () => (await import('./sql/command.js')).addSqlCommand],
     [['read'], async () => (await import('./commands/read.js')).addReadCommand],
     [['tail'], async () => (await import('./commands/tail.js')).addTailCommand],
     [['context'], async () => (await import('./commands/context.js')).addContextCommand],
@@ -33,7 +33,7 @@ const groups: Readonly<Record<string, readonly CommandModule[]>> = {
     [['topic'], async () => (await import('./commands/topics/topic.js')).addTopicCommands],
     [['stream'], async () => (await import('./commands/topics/stream.js')).addStreamCommands],
     [['group'], async () => (await import('./commands/groups/group.js')).addGroupCommands],
-    [['export'], async () => (await import('./commands/exports/export.js')).addExportCommands],
+    [['export'], async () => (await import('./commands/export.js')).addExportCommands],
     [['alert'], async () => (await import('./alerts/commands.js')).addAlertCommands],
     [['dashboard'], async () => (await import('./dashboards/commands.js')).addDashboardCommands],
     [['owner'], async () => (await import('./commands/owner.js')).addOwnerCommands],

@@ -1,10 +1,10 @@
 /** Describes segments for the choice of merges. */
-import { LruCache } from '../../lib/base/caching/lru-cache.js';
+import { LruCache } from '../../lib/base/lru-cache.js';
 import { weightOf } from '../../lib/base/ports/segment-codec.js';
 import { appendTimeOf, type SealedSegment, type StreamView } from '../streams/index.js';
 import { compressionMax } from './seal-choice.js';
 import type { ReplicaSealingParts } from './types.js';
-import { sizeOf, type MergeCandidate } from './merge/merge-choice.js';
+import { sizeOf, type MergeCandidate } from './merge-choice.js';
 
 /** The table of a remote file takes a request each for the footer, the directory and the headers. */
 const tableRequests = 3;

@@ -8,7 +8,7 @@ import { isLogboomError } from '../../lib/base/errors.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import type { SealedSegment, StreamView } from '../streams/index.js';
-import { HourlyBudget } from './merge/hourly-budget.js';
+import { HourlyBudget } from './hourly-budget.js';
 import { inMemory, type OldFile } from './old-batches.js';
 import type { Rewriter } from './rewriter.js';
 import { isMerging } from './seal-choice.js';
@@ -16,7 +16,7 @@ import type { Tiers } from './tiers.js';
 import type { ReplicaSealingParts } from './types.js';
 import { UnarchivedFiles } from './unarchived-files.js';
 import { Candidates } from './merge-candidates.js';
-import { candidatesMax, chooseMerge, hasGrown, mergeLimitsOf } from './merge/merge-choice.js';
+import { candidatesMax, chooseMerge, hasGrown, mergeLimitsOf } from './merge-choice.js';
 
 /** Segments beyond the local limits are merged only with each other, or old records would return to the disks and stay. */
 type Zone = 'cold' | 'local';

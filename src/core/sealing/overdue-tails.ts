@@ -1,7 +1,7 @@
 /** Finds the tails that are beyond their stream's local limits. They are sealed however small they are, because only segments leave the disks. */
 import { isLogboomError } from '../../lib/base/errors.js';
 import { appendTimeOf, isTiered, scanStoredBatches, type StreamView } from '../streams/index.js';
-import { HourlyBudget } from './merge/hourly-budget.js';
+import { HourlyBudget } from './hourly-budget.js';
 import type { UnsealedTail } from './tail-sizes.js';
 import type { ReplicaSealingParts } from './types.js';
 

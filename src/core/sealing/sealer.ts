@@ -12,7 +12,7 @@ import { topicOfStream } from '../../lib/base/shards.js';
 import { isMarkedForErasure, isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
 import { Backlog } from './backlog.js';
 import { loadSegmentRange, type LoadedRange, type RangeDescriptor } from './segment-loader.js';
-import { limitShareMax } from './merge/merge-choice.js';
+import { limitShareMax } from './merge-choice.js';
 import { Merger } from './merger.js';
 import { OverdueTails } from './overdue-tails.js';
 import { Reindexer } from './reindexer.js';

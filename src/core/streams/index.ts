@@ -97,7 +97,7 @@ export {
 export type { Hold, OldestBatches } from './retention/retention.js';
 export { nextPhysicalDeletion } from './retention/physical-deletion.js';
 export { isUnreadable } from './read/batch-source.js';
-export { firstIndexWhere } from '../../lib/base/search/binary-search.js';
+export { firstIndexWhere } from '../../lib/base/binary-search.js';
 export { indexAbove, type SegmentList } from './state/segment-list.js';
 export { forEachDescriptor } from './state/load-segments.js';
 export { eventMsOf, joinSummaries, someId, summaryOf, type SegmentSummary } from './common/segment-summary.js';

@@ -8,7 +8,7 @@ import { keyEndSeq, Keyspace, keyStreamId } from './format/keys.js';
 import { decodeSegmentValue } from './format/segment-values.js';
 import { encodeStoredHead } from './format/stored-records.js';
 import type { BatchEntry } from './state/batch-index.js';
-import { firstIndexWhere } from '../../lib/base/search/binary-search.js';
+import { firstIndexWhere } from '../../lib/base/binary-search.js';
 import { StreamsStateMachine } from './streams-state-machine.js';
 
 /**

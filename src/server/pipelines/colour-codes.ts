@@ -3,7 +3,7 @@
  * more than src/lib/parsers/common/colors.ts removes, which is fixed by the search index: sequences that are spelled out or cut short,
  * and titles.
  */
-import { firstIndexWhere } from '../../lib/base/search/binary-search.js';
+import { firstIndexWhere } from '../../lib/base/binary-search.js';
 import { escapeByte } from '../../lib/parsers/common/colors.js';
 import type { Replacement } from './replacements.js';
 

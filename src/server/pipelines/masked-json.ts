@@ -1,5 +1,5 @@
 /** Keeps JSON valid when masks replace parts of it. Otherwise searches would miss the fields of a masked line. */
-import { firstIndexWhere } from '../../lib/base/search/binary-search.js';
+import { firstIndexWhere } from '../../lib/base/binary-search.js';
 import { decodeEscapes } from '../../lib/parsers/common/escapes.js';
 import { JsonError, JsonScanner, skippedNestingMax } from '../../lib/parsers/common/json-scanner.js';
 import { merged, replaced, shifted, within, type Replacement } from './replacements.js';

@@ -1,5 +1,5 @@
 /** Finds the topics that panels watch. The main thread parses no query, so a worker does that before a permission is checked. */
-import { LruCache } from '../../lib/base/caching/lru-cache.js';
+import { LruCache } from '../../lib/base/lru-cache.js';
 import type { Panel } from '../../lib/proto/generated/logboom/v1/dashboards.js';
 import type { NamedTopics } from '../query/language/named-topics.js';
 

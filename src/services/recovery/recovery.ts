@@ -2,7 +2,7 @@
 import { noRepository, type RepositoryAccess } from '../../core/partition/index.js';
 import { validateTopicName } from '../../core/streams/index.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
-import { LruCache } from '../../lib/base/caching/lru-cache.js';
+import { LruCache } from '../../lib/base/lru-cache.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { fifthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
 import type { PartitionId } from '../../lib/base/ids.js';

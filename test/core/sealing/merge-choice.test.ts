@@ -6,7 +6,7 @@ import {
   chooseMerge,
   mergeLimitsOf,
   type MergeCandidate,
-} from '../../../src/core/sealing/merge/merge-choice.js';
+} from '../../../src/core/sealing/merge-choice.js';
 import { rounds } from '../../support/rounds.js';
 
 const unlimited = { storedBytes: Infinity, spanMs: Infinity };

@@ -6,7 +6,7 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import { firstIndexWhere } from '../../../lib/base/search/binary-search.js';
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 import type { PartitionLog } from '../../wal/types.js';
 import { readReplicaRows, writeReplicaRows, type ReplicaFileParts } from './replica-file.js';
 

@@ -1,7 +1,7 @@
 /** Finds the objects that a partition's archived snapshot references. The manifest and its pages are read on demand. */
 import { orAborted } from '../../../lib/async/abort.js';
 import { SingleFlight } from '../../../lib/async/background-jobs.js';
-import { LruCache } from '../../../lib/base/caching/lru-cache.js';
+import { LruCache } from '../../../lib/base/lru-cache.js';
 import { pageIndexOf, pagesOf, unlessUnusable } from '../../snapshot/index.js';
 import type { Manifest, ManifestSegment, PartitionArchive, SegmentPage } from '../../snapshot/index.js';
 import type { CommittedArchive } from '../archive/committed-archive.js';

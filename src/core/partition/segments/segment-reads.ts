@@ -4,7 +4,7 @@
  */
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { LruCache } from '../../../lib/base/caching/lru-cache.js';
+import { LruCache } from '../../../lib/base/lru-cache.js';
 import {
   SegmentUnreadable,
   type BatchTable,

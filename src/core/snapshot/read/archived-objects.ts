@@ -1,5 +1,5 @@
 import { inSlices } from '../../../lib/async/steps.js';
-import { LruCache } from '../../../lib/base/caching/lru-cache.js';
+import { LruCache } from '../../../lib/base/lru-cache.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId } from '../../../lib/base/ids.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';

@@ -2,7 +2,7 @@
 import { appendTimeOf } from '../common/time-reset.js';
 import type { SealedSegment, StreamView } from '../common/types.js';
 import type { BatchEntry } from '../state/batch-index.js';
-import { firstIndexWhere } from '../../../lib/base/search/binary-search.js';
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 import { isUnreadable, scanBatches, scanBatchesBackward, unreadableSegmentOf } from './batch-source.js';
 import { boundaryOf, type HistoryReader } from './history.js';
 import { lastEntryOf } from './sealed-batches.js';

@@ -5,7 +5,7 @@ import type { AppendCommand, RepeatedBatch, SealedRepeat } from '../commands/com
 import type { ProducerPosition, SealedSegment } from '../common/types.js';
 import { decodeBatchValue, decodeProducerBatchValue, decodeProducerValue } from '../format/index-values.js';
 import { batchKey, keyFirstNumber, producerBatchKey, producerBatchRange, producerKey } from '../format/keys.js';
-import { firstIndexWhere } from '../../../lib/base/search/binary-search.js';
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 import { getBatches, batchTableOf } from './batch-source.js';
 import { hasErased } from './erased-batches.js';
 import { atOneBoundary, type Boundary, type HistoryReader } from './history.js';

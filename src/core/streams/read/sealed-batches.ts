@@ -2,7 +2,7 @@
 import { headerAt, type BatchTable } from '../../../lib/base/ports/segment-codec.js';
 import type { SealedSegment } from '../common/types.js';
 import type { BatchEntry } from '../state/batch-index.js';
-import { firstIndexWhere } from '../../../lib/base/search/binary-search.js';
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 
 export interface SealedEntry extends BatchEntry {
   readonly uncompressedBytes: number;

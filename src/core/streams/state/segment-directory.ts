@@ -6,7 +6,7 @@
  * earlier release, therefore makes the next load build the directory again.
  */
 import { assert } from '../../../lib/base/assert.js';
-import { LruCache } from '../../../lib/base/caching/lru-cache.js';
+import { LruCache } from '../../../lib/base/lru-cache.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { IndexWrite, StateReader } from '../../../lib/base/state-machine.js';
 import { joinSummaries, summaryOf, type SegmentRun, type SegmentSummary } from '../common/segment-summary.js';

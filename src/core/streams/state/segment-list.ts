@@ -1,5 +1,5 @@
 /** One stream's segments in seq order, read on demand. */
-import { firstIndexWhere } from '../../../lib/base/search/binary-search.js';
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 import { joinSummaries, type SegmentRun, type SegmentSummary } from '../common/segment-summary.js';
 import type { SealedSegment } from '../common/types.js';
 import type { RunPage } from '../format/directory-values.js';

@@ -9,7 +9,7 @@
  * Invariant: the store has the published descriptors, because a group of entries is written and published in one tick. A table
  * serves one instance of the store, and a reload makes another.
  */
-import { firstIndexWhere } from '../../../lib/base/search/binary-search.js';
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 import { assert } from '../../../lib/base/assert.js';
 import type { IndexWrite, StateReader, StateTransaction } from '../../../lib/base/state-machine.js';
 import { indexOfId, someId, summaryOf, type SegmentRun, type SegmentSummary } from '../common/segment-summary.js';

@@ -1,7 +1,7 @@
 /** Records sign-ins, and changes of data, access and configuration, in `logboom.audit`, on the node that carries them out. */
 import { isDeepStrictEqual } from 'node:util';
 import { isSameConfig, type StreamView } from '../../../core/streams/index.js';
-import { LruCache } from '../../../lib/base/caching/lru-cache.js';
+import { LruCache } from '../../../lib/base/lru-cache.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { LogRate } from '../../../lib/base/log-rate.js';

@@ -2,7 +2,7 @@
  * Records who read which topics, or was refused, on the node where the read enters. It is never given a query's text, which may have
  * what an erasure must remove. Reads have their own topic and queue, so that they displace no other events.
  */
-import { LruCache } from '../../../lib/base/caching/lru-cache.js';
+import { LruCache } from '../../../lib/base/lru-cache.js';
 import { fourthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import { readAuditTopic, topicOfStream } from '../../../lib/base/shards.js';

@@ -4,7 +4,7 @@
  * this node's leadership, so a recovery looks for erasures once more at its end.
  */
 import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
-import { LruCache } from '../../../lib/base/caching/lru-cache.js';
+import { LruCache } from '../../../lib/base/lru-cache.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { erasuresOf, isOpen, type ErasureTable, type StoredErasure } from './table.js';
 

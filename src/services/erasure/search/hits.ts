@@ -2,7 +2,7 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { formatCount } from '../../../lib/base/format.js';
 import { ProtobufReader } from '../../../lib/base/protobuf.js';
-import { firstIndexWhere } from '../../../lib/base/search/binary-search.js';
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 import { shardName } from '../../../lib/base/shards.js';
 import type { OtherRecords } from '../../../lib/proto/generated/logboom/v1/erasures.js';
 import { Hit } from '../../../lib/proto/generated/logboom/v1/query.js';

@@ -31,7 +31,7 @@ import {
 } from '../files/stored-histories.js';
 import { readArchivePage } from './archive-pages.js';
 import { storeFailure } from './errors.js';
-import { LruCache } from '../../../lib/base/caching/lru-cache.js';
+import { LruCache } from '../../../lib/base/lru-cache.js';
 import { ShardArchive, type ShardArchiveParts } from './shard-archive.js';
 import { ShardIndex } from './shard-index.js';
 import type { Archive, ArchivedShard, Archives, ExportCatalog, ExportedShard, ExportedTopic } from './types.js';

@@ -10,7 +10,7 @@ import type { FilePiece } from '../files/index-entry.js';
 import type * as tasks from '../files/tasks.js';
 import type { FileSpec } from '../files/types.js';
 import { damagedObject, isUnreadableRange, missingObject, notIndexed } from './errors.js';
-import type { LruCache } from '../../../lib/base/caching/lru-cache.js';
+import type { LruCache } from '../../../lib/base/lru-cache.js';
 import { cacheKey, ShardIndex, type ShardIndexParts } from './shard-index.js';
 import type { ExportedShard, FeedOptions } from './types.js';
 

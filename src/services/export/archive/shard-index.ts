@@ -4,7 +4,7 @@ import { isObjectStoreError, type ObjectStore } from '../../../core/object-store
 import { decodeIndexEntry, entryBytesMax, indexVersion, type ExportIndexEntry } from '../files/index-entry.js';
 import { indexBefore, indexName, indexPrefix, parseIndexName, type IndexedRange } from '../files/names.js';
 import { damagedObject, missingObject, type ArchivePlace } from './errors.js';
-import type { LruCache } from '../../../lib/base/caching/lru-cache.js';
+import type { LruCache } from '../../../lib/base/lru-cache.js';
 
 /** The entries whose last seq is `fromSeq` or above, in order. */
 export interface IndexListing {

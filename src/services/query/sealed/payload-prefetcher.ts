@@ -10,7 +10,7 @@ import {
   type PayloadsWanted,
   type SegmentSource,
 } from '../../../lib/base/ports/segment-codec.js';
-import { SequentialReaders, type SequentialReader, type Visit } from '../../../lib/base/caching/sequential-readers.js';
+import { SequentialReaders, type SequentialReader, type Visit } from '../../../lib/base/sequential-readers.js';
 import type { PackedPayloads, BatchWindow } from './payloads.js';
 
 export type LoadPayloads = (

@@ -1,5 +1,5 @@
 /** A priority queue of the parts that remain to be searched, with the most promising first. */
-import { firstIndexWhere } from '../../../lib/base/search/binary-search.js';
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 import type { HitsSearch, ShardSearch } from '../common/shard-search.js';
 import { recordsIn } from '../common/spans.js';
 import { firstKey, keyOrder } from '../scan/top-hits.js';

@@ -13,7 +13,7 @@ import {
   type SegmentPayloadsWanted,
   type SegmentSource,
 } from '../../../../lib/base/ports/segment-codec.js';
-import { SequentialReaders } from '../../../../lib/base/caching/sequential-readers.js';
+import { SequentialReaders } from '../../../../lib/base/sequential-readers.js';
 import type { ColdReads } from './cold-reads.js';
 
 /** The number of bytes fetched from the end of a file, enough for the directory of a segment of the default size. */

@@ -7,8 +7,8 @@
  * Five such steps fit between one batch and half a segment. So a byte is rewritten at most six times, and once more when it
  * passes local limits.
  */
-import { weightOf } from '../../../lib/base/ports/segment-codec.js';
-import type { StreamView } from '../../streams/index.js';
+import { weightOf } from '../../lib/base/ports/segment-codec.js';
+import type { StreamView } from '../streams/index.js';
 
 export interface MergeCandidate {
   /** See `sizeOf`. It is Infinity for a segment that must stay as it is. */

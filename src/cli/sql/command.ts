@@ -1,9 +1,9 @@
 /** Defines `logboom sql`. The implementation is loaded only when it runs. */
 import type { Command } from 'commander';
-import { describeDefaultDeadline, givenDeadline, withCommonOptions } from '../../common/context.js';
-import type { CommandIo } from '../../common/io.js';
-import type { SqlCommandOptions } from '../../sql/run-statement.js';
-import { staleOption } from '../../common/stale.js';
+import { describeDefaultDeadline, givenDeadline, withCommonOptions } from '../common/context.js';
+import type { CommandIo } from '../common/io.js';
+import type { SqlCommandOptions } from './run-statement.js';
+import { staleOption } from '../common/stale.js';
 
 const examples = `
 The dialect is DuckDB's, and statements only read. Each topic is a table with
@@ -38,7 +38,7 @@ export function addSqlCommand(program: Command, io: CommandIo): void {
     .option('--no-pushdown', 'read every record, without the search index')
     .addHelpText('after', examples)
     .action(async (statement: string | undefined) => {
-      const { runSql } = await import('../../sql/run-sql.js');
+      const { runSql } = await import('./run-sql.js');
       const options = command.opts<SqlCommandOptions>();
       await runSql(io, statement, { ...options, statementDeadlineMs: givenDeadline(command) });
     });

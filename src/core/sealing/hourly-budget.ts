@@ -1,5 +1,5 @@
 /** A token bucket that begins with one hour's tokens, and gains as many in each hour. */
-import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { Clock } from '../../lib/base/ports/clock.js';
 
 const hourMs = 3_600_000;
 

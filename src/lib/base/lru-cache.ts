@@ -1,5 +1,5 @@
 /** A size-limited cache whose values may expire. When it is full, the least recently used value is evicted. */
-import type { Clock } from '../ports/clock.js';
+import type { Clock } from './ports/clock.js';
 
 interface Expiry {
   readonly clock: Pick<Clock, 'monotonicMs'>;

@@ -6,10 +6,10 @@ import {
   positiveArgument,
   withClient,
   withCommonOptions,
-} from '../../common/context.js';
-import type { CommonOptions } from '../../common/context.js';
-import type { CommandIo } from '../../common/io.js';
-import { runDemo, type DemoOptions } from '../../demo/run-demo.js';
+} from '../common/context.js';
+import type { CommonOptions } from '../common/context.js';
+import type { CommandIo } from '../common/io.js';
+import { runDemo, type DemoOptions } from './run-demo.js';
 
 const rateMax = 10_000;
 

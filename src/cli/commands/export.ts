@@ -1,7 +1,7 @@
 import { Option, type Command } from 'commander';
-import { isLogboomError } from '../../../lib/base/errors.js';
-import type { CreateExportOptions, LogboomClient } from '../../../client/index.js';
-import { yesOption, type AskOptions } from '../../common/ask.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import type { CreateExportOptions, LogboomClient } from '../../client/index.js';
+import { yesOption, type AskOptions } from '../common/ask.js';
 import {
   hasSentToken,
   durationArgument,
@@ -12,15 +12,15 @@ import {
   toJsonLine,
   withClient,
   withCommonOptions,
-} from '../../common/context.js';
-import type { CommandContext, CommonOptions } from '../../common/context.js';
-import { CommandError } from '../../common/failure.js';
-import { escapeControls, formatBytes, plural } from '../../common/format.js';
-import type { CommandIo } from '../../common/io.js';
-import { NameArgument, NameOption } from '../../common/name-arguments.js';
-import { exportDescription, exportTable } from '../../output/export-view.js';
-import { prepareRelease } from '../deletion/released-holds.js';
-import { printResult } from '../topics/stream.js';
+} from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { CommandError } from '../common/failure.js';
+import { escapeControls, formatBytes, plural } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { NameArgument, NameOption } from '../common/name-arguments.js';
+import { exportDescription, exportTable } from '../output/export-view.js';
+import { prepareRelease } from './deletion/released-holds.js';
+import { printResult } from './topics/stream.js';
 
 type Defined = 'topic' | 'format' | 'compression' | 'filter' | 'rawCsv' | 'partitionBy' | 'start' | 'adopt';
 
