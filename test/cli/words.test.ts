@@ -13,7 +13,7 @@ import {
   formatTime,
 } from '../../src/cli/common/format.js';
 import { progressLine } from '../../src/cli/output/progress.js';
-import { parseLocalTime } from '../../src/cli/common/time.js';
+import { parseLocalTime } from '../../src/cli/common/context.js';
 
 const nowMs = Date.UTC(2026, 0, 31, 12, 0, 0);
 

@@ -1,12 +1,13 @@
 /** Implements the subcommands of `logboom alert`. */
 import type { Alert, LogboomClient, RuleGroupList } from '../../client/index.js';
-import { LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { ruleNameOf } from '../../services/alerts/rules/names.js';
-import { byNamespace, ruleFileText, writtenGroups } from '../../services/alerts/rules/written.js';
+import { byNamespace, ruleFileText, writtenGroups, type WrittenGroup } from '../../services/alerts/rules/written.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
-import { CommandError, UsageError } from '../common/failure.js';
+import { CommandError, setHint, UsageError } from '../common/failure.js';
+import { readFileArgument } from '../common/file-argument.js';
 import { escapeControls, plural } from '../common/format.js';
-import { readRuleFiles } from './files.js';
+import type { CommandIo } from '../common/io.js';
 import {
   printEscaped,
   recordingTestLines,
@@ -218,4 +219,35 @@ function noteReceivers(context: CommandContext, { groups, receivers, hiddenRecei
   for (const { name, waiting, lastError } of receivers)
     if (lastError !== '')
       context.note(escapeControls(`${name} has not taken ${plural(waiting, 'alert')}: ${lastError}`));
+}
+
+/** @param namespace overrides the namespaces in the files */
+async function readRuleFiles(
+  files: readonly string[],
+  io: CommandIo,
+  namespace?: string,
+): Promise<WrittenGroup[]> {
+  if (namespace === '') throw new UsageError('--namespace is empty');
+  // The import is lazy, because commands that read no files do not need LogQL.
+  const { readRuleFile } = await import('../../services/alerts/rules/rule-file.js');
+  const groups: WrittenGroup[] = [];
+  const origins = new Map<string, string>();
+  for (const file of new Set(files)) {
+    const { name, bytes } = await readFileArgument(file, io).catch((error: unknown) => {
+      if (isLogboomError(error)) setHint(error, 'Name rule files, as in `logboom alert apply rules/*.yaml`.');
+      throw error;
+    });
+    for (const group of readRuleFile(name, bytes, { namespace, fallback: file === '-' ? 'default' : undefined })) {
+      const described = `group ${JSON.stringify(group.name)} of namespace ${JSON.stringify(group.namespace)}`;
+      const earlier = origins.get(described);
+      if (earlier !== undefined)
+        throw new LogboomError(
+          'RULE_INVALID',
+          `${name}: ${described} is in ${earlier} too; give each file its own "namespace"`,
+        );
+      origins.set(described, name);
+      groups.push(group);
+    }
+  }
+  return groups;
 }

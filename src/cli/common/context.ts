@@ -5,6 +5,7 @@ import { parseBytes, parseDurationMs, parseRate } from '../../lib/base/units.js'
 import type { Quantity } from '../../lib/base/units.js';
 import type { ClientPorts } from '../../client/common/ports.js';
 import type { ClientOptions, CredentialOptions, LogboomClient } from '../../client/index.js';
+import { parseRequestTime } from '../../lib/parsers/time/request-time.js';
 import { completeAddresses, defaultAddress } from './address.js';
 import { makePalette } from './format.js';
 import type { Palette } from './format.js';
@@ -13,7 +14,6 @@ import { stateHome } from './home-paths.js';
 import { Output } from './io.js';
 import type { CommandIo } from './io.js';
 import { suggestName } from './stream-names.js';
-import { parseLocalTime } from './time.js';
 
 export type OutputFormat = 'text' | 'json' | 'raw' | 'csv';
 
@@ -270,4 +270,10 @@ export function rateArgument(text: string): number {
 
 export function sizeArgument(text: string): number {
   return accepted(parseBytes(text));
+}
+
+/** Commands take local time, and count in milliseconds since the Unix epoch. */
+export function parseLocalTime(text: string, nowMs: number, direction?: 'past' | 'future'): Quantity {
+  const time = parseRequestTime(text, nowMs, 'local', direction);
+  return 'problem' in time ? time : time.unixMs;
 }

@@ -1,12 +1,17 @@
 /** Implements the subcommands of `logboom dashboard`. */
 import { stringify } from 'yaml';
-import type { LogboomClient, ViewChange, ViewStatus } from '../../client/index.js';
-import { LogboomError } from '../../lib/base/errors.js';
-import { describeView, writtenView, type ViewName } from '../../services/dashboards/written.js';
+import type { LogboomClient, SavedView, ViewChange, ViewStatus } from '../../client/index.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import type { ConfigField } from '../../server/pipelines/field.js';
+import { readYamlDocuments } from '../../server/pipelines/yaml-file.js';
+import { describeView, readView, writtenView, type ViewName } from '../../services/dashboards/written.js';
+import { compileText } from '../../services/query/language/compile.js';
 import { printEscaped } from '../alerts/views.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
+import { setHint } from '../common/failure.js';
+import { readFileArgument } from '../common/file-argument.js';
 import { escapeControls, escapeQuotedControls, formatTable, formatTime } from '../common/format.js';
-import { readViewFiles } from './files.js';
+import type { CommandIo } from '../common/io.js';
 
 type Action = (
   client: LogboomClient,
@@ -101,4 +106,51 @@ function printChange(context: CommandContext, told: ViewChange, dryRun: boolean)
   for (const warning of told.warnings) context.note(escapeControls(`warning: ${describeView(told)}: ${warning}`));
   const line = `${describeView(told)}: ${dryRun && told.change !== 'unchanged' ? 'would be ' : ''}${told.change}`;
   return printEscaped(context, { ...told, dryRun }, [line]);
+}
+
+const inList = 'write a list under "dashboards" or "searches"';
+const ofGrafana = "Grafana's dashboards cannot be applied";
+const hints = { name: inList, panels: inList, query: inList, annotations: ofGrafana, __inputs: ofGrafana };
+
+function checkQuery(field: ConfigField): void {
+  const text = field.text();
+  try {
+    compileText(text);
+  } catch (error) {
+    if (isLogboomError(error)) field.refuse(error.message);
+    throw error;
+  }
+}
+
+/** @throws LogboomError VIEW_INVALID, which names the file and the line */
+async function readViewFiles(files: readonly string[], io: CommandIo): Promise<SavedView[]> {
+  const views: SavedView[] = [];
+  const origins = new Map<string, string>();
+  for (const file of new Set(files)) {
+    const { name, bytes } = await readFileArgument(file, io).catch((error: unknown) => {
+      if (isLogboomError(error)) setHint(error, 'Name files, as in `logboom dashboard apply dashboards/*.yaml`.');
+      throw error;
+    });
+    const readList = (kind: string, list: ConfigField | undefined): SavedView[] =>
+      (list?.items() ?? []).map((field) => {
+        const view = readView(kind, field, checkQuery);
+        const earlier = origins.get(describeView(view));
+        if (earlier !== undefined) field.refuse(`${describeView(view)} is already in ${earlier}; rename one`);
+        origins.set(describeView(view), name);
+        return view;
+      });
+    try {
+      const read = readYamlDocuments(name, bytes, 'dashboard, panel or search', (root) => {
+        if (!root.isMap) root.refuse(inList);
+        const { dashboards, searches } = root.givenFields(['dashboards', 'searches'], hints);
+        return [...readList('dashboard', dashboards), ...readList('search', searches)];
+      }).flat();
+      if (read.length === 0) throw new LogboomError('VIEW_INVALID', `${name} has nothing to apply: ${inList}`);
+      views.push(...read);
+    } catch (error) {
+      if (!isLogboomError(error, 'CONFIGURATION_INVALID')) throw error;
+      throw new LogboomError('VIEW_INVALID', error.message, { facts: error.facts });
+    }
+  }
+  return views;
 }

@@ -1,15 +1,12 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import {
-  durationArgument,
-  makeContext,
-  positiveArgument,
-  withClient,
-  withCommonOptions,
-} from '../common/context.js';
-import type { CommonOptions } from '../common/context.js';
+import type { LogboomClient, TopicAppender } from '../../client/index.js';
+import { durationArgument, makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
-import { runDemo, type DemoOptions } from './run-demo.js';
+import { demoTopics, linesOfSecond } from './shop.js';
 
 const rateMax = 10_000;
 
@@ -50,4 +47,71 @@ export function addDemoCommand(program: Command, io: CommandIo): void {
       withClient(options, (client) => runDemo(client, makeContext(io, options.output), options)),
     );
   withCommonOptions(command, io, ['text', 'json']);
+}
+
+interface DemoOptions {
+  readonly history: number;
+  readonly rate: number;
+  readonly follow: boolean;
+}
+
+/** A demo that is forgotten must not fill the disk. */
+const retention = { retentionAgeMs: 24 * 3_600_000, retentionBytes: 256 * 2 ** 20 };
+/** After the machine has slept, the demo generates at most this much of the missed time. */
+const catchUpMsMax = 60_000;
+
+const suggestions = `
+Open the console at the address that the node printed, or try:
+
+  logboom search ${demoTopics.shop} timeout --since 1h
+  logboom query 'status>=500 OR timeout' --reverse --limit 20
+  logboom patterns ${demoTopics.shop} --since 1h
+  logboom tail ${demoTopics.web}
+  logboom query 'sum by (service) (count_over_time({topic="${demoTopics.shop}"} |= "error" [1h]))'
+`;
+
+const wholeSecond = (timeMs: number): number => Math.floor(timeMs / 1000) * 1000;
+
+/** Appends the lines of the made-up shop: first those of the past, then those of each second as it ends. */
+async function runDemo(client: LogboomClient, context: CommandContext, options: DemoOptions): Promise<void> {
+  const { signal, output } = context;
+  const topics = Object.values(demoTopics);
+  const appenders = new Map<string, TopicAppender>();
+  let nextMs = wholeSecond(Date.now() - options.history);
+
+  const appendUntilNow = async (): Promise<number> => {
+    let count = 0;
+    for (const endMs = wholeSecond(Date.now()); nextMs < endMs && !signal.aborted; nextMs += 1000) {
+      for (const { topic, timeMs, ...fields } of linesOfSecond(nextMs, options.rate, Math.random)) {
+        const appender = appenders.get(topic) as TopicAppender;
+        if (appender.full) await appender.ready();
+        appender.enqueue({ ...fields, timestampNanos: BigInt(timeMs) * 1_000_000n });
+        count += 1;
+      }
+    }
+    await Promise.all([...appenders.values()].map((appender) => appender.flush()));
+    return count;
+  };
+
+  try {
+    for (const topic of topics) {
+      const wanted = { ...retention, shards: topic === demoTopics.shop ? 3 : 1, ifNotExists: true, signal };
+      const { shards } = await client.topics.create(topic, wanted);
+      // A second run fills only the time since the first, so that no minute has its lines twice.
+      for (const { lastAppendMs = 0 } of shards) nextMs = Math.max(nextMs, wholeSecond(lastAppendMs));
+      const onInterruption = ({ message }: Error): void => context.note(`${topic}: ${message}; trying again`);
+      appenders.set(topic, await client.topicAppender(topic, { signal, onInterruption }));
+    }
+    const records = await appendUntilNow();
+    const summary = `appended ${plural(records, 'record')} to ${topics.join(', ')}\n`;
+    await output.write(context.format === 'json' ? toJsonLine({ records, topics }) : summary);
+    context.note(`${suggestions}${options.follow ? '\nNew lines keep coming until Ctrl-C.' : ''}`.trimEnd());
+    while (options.follow) {
+      await delay(1000 - (Date.now() % 1000), undefined, { signal });
+      nextMs = Math.max(nextMs, wholeSecond(Date.now() - catchUpMsMax));
+      await appendUntilNow();
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
 }

@@ -2,19 +2,20 @@
 import { randomUUID } from 'node:crypto';
 import path from 'node:path';
 import type { LogboomClient } from '../../client/index.js';
+import { CheckpointFile, noCheckpoints, removeObsolete, type LocalCheckpoints } from '../../collect/tailer/checkpoints.js';
 import { MismatchError, TakenOverError } from '../../collect/tailer/common/events.js';
 import type { TailerLoss, TailerEvent } from '../../collect/tailer/common/events.js';
 import { lineBytesMaxWith } from '../../collect/tailer/line-times.js';
 import type { HistoryFilter } from '../../collect/tailer/common/paths.js';
-import { withRetries, StreamSink } from '../../collect/tailer/stream-sink.js';
+import { isStreamGone, StreamSink, withRetries, type SinkKey } from '../../collect/tailer/stream-sink.js';
 import { tailFiles } from '../../collect/tailer/tailer.js';
 import { CommandError, describeFileProblem } from '../common/failure.js';
 import { formatBytes } from '../common/format.js';
+import { stateHome } from '../common/home-paths.js';
+import type { CommandIo } from '../common/io.js';
 import { mismatchFailure } from './append-lines.js';
 import type { AppendLinesOptions } from './append-lines.js';
 import { admitLine, contentFailure, countMark } from './content.js';
-import { openCheckpoints } from './state-directory.js';
-import type { StateOptions } from './state-directory.js';
 import { listedMax } from './totals.js';
 import type { AppendCommandTotals } from './totals.js';
 
@@ -125,4 +126,48 @@ function lossText({ file, cause, bytes, offset, detail }: TailerLoss): string {
   return bytes === 0
     ? `${what}; anything written to it after byte ${offset} is lost`
     : `lost: ${what}; at least ${formatBytes(bytes)} after byte ${offset} were not appended`;
+}
+
+interface StateOptions {
+  readonly stateDir: string | undefined;
+  readonly env: CommandIo['env'];
+  readonly onNotice: (message: string) => void;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Opens the local checkpoints of `append --producer`, and handles failures to write them.
+ * @throws CommandError STATE_DIRECTORY_UNUSABLE if a directory was given, as do the methods of the result
+ */
+async function openCheckpoints(
+  client: LogboomClient,
+  key: SinkKey,
+  options: StateOptions,
+): Promise<LocalCheckpoints> {
+  const { stateDir, env, onNotice, signal } = options;
+  let isTold = false;
+  const onFailure = (error: unknown): undefined => {
+    if (error instanceof TakenOverError) throw error;
+    const problem = `checkpoints cannot be written: ${(error as Error).message}`;
+    if (stateDir !== undefined)
+      throw new CommandError('STATE_DIRECTORY_UNUSABLE', problem, 'Give a --state-dir that this user can write.');
+    // A job in a read-only container, or on a full disk, still runs. Each save tries again.
+    if (!isTold) onNotice(`${problem}; without a --state-dir the next run relies on what the server remembers`);
+    isTold = true;
+  };
+  const directory = stateDir ?? stateHome(env);
+  if (directory === undefined) {
+    onFailure(new Error('the user has no home directory'));
+    return noCheckpoints;
+  }
+  const file = new CheckpointFile(directory, key);
+  await file.prepare().catch(onFailure);
+  await removeObsolete<SinkKey>(
+    directory,
+    async (other) => other.clusterId === key.clusterId && isStreamGone(client, other, signal),
+  );
+  return {
+    load: () => file.load().catch(onFailure),
+    save: (checkpoint) => file.save(checkpoint).catch(onFailure),
+  };
 }

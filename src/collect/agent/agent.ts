@@ -5,6 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
 import type { LogboomClient } from '../../client/client.js';
+import { agentLogTopic } from '../../lib/base/shards.js';
+import { levelAndTimeOf, type TopicStore } from '../../lib/own-logs/log-topic.js';
 import type { OwnLog } from '../../lib/own-logs/own-log.js';
 import { CentralPipelines } from './central/central-pipelines.js';
 import { Collectors } from './collectors.js';
@@ -15,7 +17,6 @@ import { AgentDelivery } from './delivery/delivery.js';
 import { serverOf } from './delivery/server.js';
 import type { DeliveryStatus } from './delivery/status.js';
 import { keepIdentity, loadIdentity } from './identity.js';
-import { agentLogStore } from './log-topic.js';
 import { stateFilesIn } from './common/state-files.js';
 import { RunningPipelines } from './running-pipelines.js';
 import { StatusSocket } from './status/status-socket.js';
@@ -256,4 +257,18 @@ class Agent {
 /** A collector keeps state of its own on the server through sources that have no labels and no records. */
 function withoutBookkeeping(status: DeliveryStatus): DeliveryStatus {
   return { ...status, sources: status.sources.filter(({ labels }) => Object.keys(labels).length > 0) };
+}
+
+/** Writes the agent's own log to its topic. The client has no logger, and this bypasses delivery, so it causes no lines. */
+function agentLogStore(client: LogboomClient, host: string): TopicStore {
+  return {
+    async store(lines, signal) {
+      const records = lines.map((line) => {
+        const { level, timeNanos } = levelAndTimeOf(line);
+        return { value: line.slice(0, -1), timestampNanos: timeNanos, attributes: { level } };
+      });
+      await client.topics.ensure(agentLogTopic, { signal });
+      await client.append(agentLogTopic, records, { labels: { host }, signal });
+    },
+  };
 }

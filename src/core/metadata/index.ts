@@ -25,7 +25,7 @@
  */
 export type * from './common/types.js';
 export { metadataLimits, metadataPartitionId, sizeLimitsOf } from './common/limits.js';
-export { supportedFeatureLevel } from './feature-level.js';
+export { nextFeatureLevel, supportedFeatureLevel } from './feature-level.js';
 
 export { encodeCommand } from './commands/codec.js';
 export type * from './commands/commands.js';
@@ -38,7 +38,6 @@ export { clusterSettings, forksSetting, settingRules } from './common/settings.j
 export { initialSlotPattern, partitionsOfSlots } from './common/slots.js';
 
 export { initialPlacement } from './placement/initial-placement.js';
-export { nextFeatureLevel } from './placement/next-feature-level.js';
 export { leaderTransfers } from './placement/leader-transfers.js';
 export type { LeaderTransfer } from './placement/leader-transfers.js';
 export { leadersByLoad, meanLoad } from './placement/load-balance.js';

@@ -8,9 +8,8 @@
 import { crc32c } from '@node-rs/crc32';
 import { nextIdentity, type Random } from '../../lib/base/ports/random.js';
 import { AccessTokens } from './access-tokens.js';
-import { gcsRefusal } from './gcs-errors.js';
 import { googleTokenRequest } from './gcs-tokens.js';
-import { HttpBucket, Refusal, type HttpStoreOptions } from './http-bucket.js';
+import { HttpBucket, Refusal, type HttpStoreOptions, type RefusalMeaning } from './http-bucket.js';
 import { documentOf, HttpClient, type HttpResponse, type HttpRequest } from './http.js';
 import type { GcsLocation } from './location.js';
 import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
@@ -226,4 +225,30 @@ function checksumOf(parts: readonly Uint8Array[]): string {
   const bytes = Buffer.alloc(4);
   bytes.writeUInt32BE(checksum);
   return bytes.toString('base64');
+}
+
+const bucketAdvice = 'create the bucket first, or correct its name in the URL; Logboom does not create it';
+const roleAdvice =
+  'the account needs the role roles/storage.objectUser on the bucket, and a token whose scope may write';
+
+/** Maps the errors of Google Cloud Storage to the error codes of the object store port. */
+function gcsRefusal(response: HttpResponse): Refusal {
+  const { error } = documentOf<{ error: { message?: string; errors?: { reason?: string }[] } }>(response);
+  // The error response to a download is plain text, not JSON.
+  const said = error?.message ?? new TextDecoder().decode(response.body?.subarray(0, 300)).trim();
+  return new Refusal(response.status, said, meaningOf(response.status, error?.errors?.[0]?.reason ?? '', said));
+}
+
+function meaningOf(status: number, reason: string, said: string): RefusalMeaning {
+  if (status === 404 && /bucket does not exist/i.test(said))
+    return { code: 'INVALID', isTransient: false, advice: bucketAdvice };
+  if (status === 404) return { code: 'NOT_FOUND', isTransient: false };
+  if (status === 429 || status === 503 || /rateLimitExceeded/i.test(reason))
+    return { code: 'UNAVAILABLE', isTransient: true, isThrottled: true };
+  // A 400 that mentions CRC32C means that the upload was damaged in transit.
+  if (status >= 500 || status === 408 || status === 409 || (status === 400 && /CRC32C/i.test(said)))
+    return { code: 'UNAVAILABLE', isTransient: true };
+  if (status === 401) return { code: 'DENIED', isTransient: false };
+  if (status === 403) return { code: 'DENIED', isTransient: false, advice: roleAdvice };
+  return { code: 'INVALID', isTransient: false };
 }

@@ -1,7 +1,6 @@
 /** Puts shapes into groups: those with the same words, once the words that turn out to be values are left out. */
 import type { WordSpan } from './slots.js';
-import { eachSpan, valuesAmong } from './slots.js';
-import { rareValuesOf } from './rare-words.js';
+import { eachSpan, mayBeValue, valuesAmong } from './slots.js';
 import type { Wording } from './words.js';
 
 /** Wordings with the same words. The first represents the group, and its `varies` covers all of them. */
@@ -102,4 +101,33 @@ function eachSurrounding(wording: Wording, visit: (key: number, from: number, to
     const right = after[hashes.length - to] as number;
     visit((left >>> 12) * 2 ** 32 + (mixed(mixed(left, 3), right) >>> 0), from, to);
   });
+}
+
+/** At least this many wordings must differ only in their rare words. */
+const wordingsMin = 6;
+/** A word is rare if its frequency is below this fraction of the median word's in its line. */
+const rareShare = 1 / 4;
+
+/**
+ * Finds values where several words of a line vary together, so that no two lines differ in one place only.
+ * Returns all rare values of each wording that has any, from left to right.
+ */
+function rareValuesOf(wordings: readonly Wording[]): Map<Wording, WordSpan[]> {
+  const frequencies = new Map<string, number>();
+  for (const { words } of wordings)
+    for (const { text } of words) frequencies.set(text, (frequencies.get(text) ?? 0) + 1);
+  const byFrame = new Map<string, [Wording, WordSpan[]][]>();
+  for (const wording of wordings) {
+    const counts = wording.words.map(({ text }) => frequencies.get(text) ?? 0);
+    const usual = counts.toSorted((a, b) => a - b)[Math.floor(counts.length / 2)] ?? 0;
+    const isRare = counts.map((count) => count < rareShare * usual);
+    const spans = isRare.flatMap((rare, from) => (rare ? [{ wording, from, to: from + 1 }] : []));
+    // Consecutive rare words are more likely a rare message.
+    if (spans.length < 2 || spans.some((span) => isRare[span.to] === true || !mayBeValue(span))) continue;
+    const frame = wording.words.map(({ text }, at) => (isRare[at] === true ? '' : text)).join(' ');
+    const fitting = byFrame.get(frame) ?? [];
+    fitting.push([wording, spans]);
+    byFrame.set(frame, fitting);
+  }
+  return new Map([...byFrame.values()].filter(({ length }) => length >= wordingsMin).flat());
 }

@@ -3,8 +3,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { openSocketDirectory } from '../../../src/collect/agent/status/socket-directory.js';
-import { askStatus, StatusSocket } from '../../../src/collect/agent/status/status-socket.js';
+import { askStatus, openSocketDirectory, StatusSocket } from '../../../src/collect/agent/status/status-socket.js';
 import type { StatusReport } from '../../../src/collect/agent/status/status.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 

@@ -1,7 +1,7 @@
 /** The grammar of docs/reference/values.md. */
 import { describe, expect, test, vi } from 'vitest';
 import { parseBytes, parseDurationMs } from '../../../src/lib/base/units.js';
-import { parseLocalTime } from '../../../src/cli/common/time.js';
+import { parseLocalTime } from '../../../src/cli/common/context.js';
 import { loadConfiguration } from '../../../src/server/config/index.js';
 
 const refusal = (words: string): object => ({ problem: expect.stringContaining(words) as unknown });

@@ -2,14 +2,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { ClusterSetting, LogboomClient, MemberInfo, Membership } from '../../../client/index.js';
+import { clusterSettings, settingProblem } from '../../../core/metadata/common/settings.js';
+import { firstFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asksBeforeDeleting, confirm, yesOption, type AskOptions } from '../../common/ask.js';
 import { positiveArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
 import type { CommandContext, CommonOptions } from '../../common/context.js';
 import { UsageError } from '../../common/failure.js';
-import { formatTable, plural } from '../../common/format.js';
+import { formatCount, formatTable, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { withMetadata } from '../../common/metadata-client.js';
-import { factorSetting, lowerFactorWarning } from './lower-factor.js';
 
 const waitPollMs = 500;
 
@@ -236,4 +237,32 @@ async function writeSetting({ format, output }: CommandContext, setting: Cluster
   await output.write(
     format === 'json' ? toJsonLine(setting) : `${name} is ${value}${isDefault ? ', the default' : ''}\n`,
   );
+}
+
+const factorSetting = 'replication-factor';
+
+/**
+ * Says what a lower replication factor deletes, before `logboom cluster set` changes it. Returns undefined if
+ * no copy is deleted.
+ *
+ * @param value as it was typed, or undefined for the default
+ */
+async function lowerFactorWarning(
+  cluster: LogboomClient['cluster'],
+  value: string | undefined,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  if (value !== undefined && settingProblem(factorSetting, value, firstFeatureLevel) !== undefined) return undefined;
+  const factor = value === undefined ? clusterSettings(new Map()).replicationFactor : Number(value);
+  const { settings, members } = await cluster.membership({ signal });
+  const present = Number(settings.find(({ name }) => name === factorSetting)?.value);
+  // A single node may have a higher factor, which takes effect only when others join.
+  const copies = Math.min(present, members.filter(({ replicas }) => replicas > 0).length);
+  if (factor >= copies) return undefined;
+  const spare = Math.floor((factor - 1) / 2);
+  const risk =
+    factor === 1
+      ? 'one lost disk then loses records'
+      : `a partition then stops when it loses ${plural(spare + 1, 'node')}`;
+  return `replication factor ${factor} deletes ${formatCount(copies - factor)} of the ${copies} copies of every record; ${risk}`;
 }

@@ -6,7 +6,7 @@
  * The third step commits the move, and fails if another run has fenced the home meanwhile. Only the home lacks the entry
  * `awayEntry`, so no other shard tells any client that it knows the agent. Decision 0065 has the reasons.
  */
-import { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { fifthFeatureLevel } from '../../../lib/base/feature-level.js';
 import { awayEntry, completeCopy, shardName, shardOfKey } from '../../../lib/base/shards.js';
 import type {
@@ -17,7 +17,6 @@ import type {
   ProducerState,
 } from '../../../client/index.js';
 import { bytesOfEdits, type CheckpointEdits } from '../../sending/checkpoint-entries.js';
-import { confirmedTrail, trailWith, type Trail } from './trail.js';
 
 export interface HomeOptions {
   readonly signal: AbortSignal;
@@ -309,4 +308,58 @@ function cutInto(edits: CheckpointEdits, limits: CheckpointWriter['limits']): Ch
     bytes += size;
   }
   return changes;
+}
+
+interface LastRecord {
+  readonly shard: number;
+  readonly streamEpoch: number;
+  readonly seq: number;
+}
+
+/**
+ * A checkpoint that has moved also stands for records in the shards that the agent has left. Its _trail_ names the last one in each.
+ * A restore takes every shard back to another moment, so it may keep the checkpoint and lose those records.
+ */
+type Trail = readonly LastRecord[];
+
+interface TrailLookup {
+  readonly client: LogboomClient;
+  readonly topic: string;
+  readonly producerId: string;
+  /** The present epoch of each shard of the topic. */
+  readonly streamEpochs: readonly number[];
+  readonly signal: AbortSignal;
+}
+
+/** A shard that has its later record has the earlier ones too, so one entry for each shard is enough. */
+const trailWith = (trail: Trail, last: LastRecord): Trail => [
+  ...trail.filter(({ shard }) => shard !== last.shard),
+  last,
+];
+
+/**
+ * Returns undefined if a restore has lost one of the records. Retention loses none in this sense. The result has the present epochs,
+ * because a stream remembers only its last few.
+ */
+async function confirmedTrail(trail: Trail, lookup: TrailLookup): Promise<Trail | undefined> {
+  const confirmed: LastRecord[] = [];
+  for (const last of trail) {
+    const streamEpoch = lookup.streamEpochs[last.shard];
+    if (streamEpoch === undefined) return undefined;
+    if (streamEpoch !== last.streamEpoch && !(await isKept(last, lookup))) return undefined;
+    confirmed.push({ ...last, streamEpoch });
+  }
+  return confirmed;
+}
+
+/** The refusal of an earlier epoch says up to which seq its records were kept. */
+async function isKept({ shard, streamEpoch, seq }: LastRecord, lookup: TrailLookup): Promise<boolean> {
+  const { client, topic, producerId, signal } = lookup;
+  try {
+    await client.checkpoints.read(shardName(topic, shard), producerId, { signal, expectedEpoch: streamEpoch });
+    return true;
+  } catch (error) {
+    if (!isLogboomError(error, 'STREAM_EPOCH_MISMATCH')) throw error;
+    return seq < Number(error.facts['fork_seq'] ?? 0);
+  }
 }

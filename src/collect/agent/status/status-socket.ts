@@ -6,15 +6,13 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { readdir, rm } from 'node:fs/promises';
+import { open, readdir, rm, symlink } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { openSocketDirectory } from './socket-directory.js';
-import type { SocketDirectory } from './socket-directory.js';
 import type { StatusReport } from './status.js';
 
 const socketName = /^agent-[\da-f]+\.sock$/;
@@ -132,4 +130,31 @@ export async function askStatus(directory: string): Promise<StatusReport | undef
   } finally {
     await handle.close();
   }
+}
+
+/** macOS allows 103 bytes, of which the socket's own name takes 24. */
+const directoryBytesMax = 79;
+
+interface SocketDirectory {
+  /** This path leads to the directory until `close` is called. */
+  readonly path: string;
+  close(): Promise<void>;
+}
+
+/**
+ * A Unix socket's path is limited to about 100 bytes, so the sockets of a deep directory need a shorter path to it.
+ *
+ * @throws Error with the code ENOENT if the directory does not exist
+ */
+export async function openSocketDirectory(directory: string): Promise<SocketDirectory> {
+  const handle = await open(directory);
+  const throughProc = `/proc/self/fd/${handle.fd}`;
+  if (existsSync(throughProc)) return { path: throughProc, close: () => handle.close() };
+  await handle.close();
+
+  if (Buffer.byteLength(directory) <= directoryBytesMax) return { path: directory, close: () => Promise.resolve() };
+  // The link is in /tmp, because the path in TMPDIR can be too long as well.
+  const link = `/tmp/logboom-${randomBytes(12).toString('hex')}`;
+  await symlink(path.resolve(directory), link);
+  return { path: link, close: () => rm(link, { force: true }) };
 }

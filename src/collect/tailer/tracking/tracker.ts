@@ -6,13 +6,13 @@
  * 3. Create generations for the remaining files (unknown-files.ts).
  * 4. If the files did not change meanwhile, update the generations (transitions.ts) and close unneeded files (open-files.ts).
  */
+import { assert } from '../../../lib/base/assert.js';
 import { MismatchError } from '../common/events.js';
 import type { TailerLoss, TailerEvent } from '../common/events.js';
 import type { Fingerprint } from '../common/fingerprint.js';
 import { fromStart, isReadHere, lastWriteOf } from './generation.js';
 import type { FileGeneration, GenerationRecord, NewRecord } from './generation.js';
 import { placeGenerations } from './identity.js';
-import { assertGenerations } from './invariants.js';
 import type { TailedFile } from '../common/tailed-file.js';
 import { observeFiles } from './observation.js';
 import { OpenFiles } from './open-files.js';
@@ -342,5 +342,31 @@ export class FileTracker {
   #hasLingered({ activeAtMs, record }: FileGeneration): boolean {
     const { lingerMs, isStored } = this.#options;
     return performance.now() - activeAtMs >= lingerMs && (isStored?.(record) ?? true);
+  }
+}
+
+/** Checks the invariants after every scan. A violation would skip or repeat lines, so it must not reach a checkpoint. */
+function assertGenerations(
+  generations: readonly FileGeneration[],
+  openFiles: ReadonlyMap<string, TailedFile>,
+): void {
+  const records = new Map(generations.map(({ record }) => [record.id, record]));
+  assert(records.size === generations.length, () => `${generations.length} generations have ${records.size} ids`);
+  const taken = new Set<TailedFile>();
+  for (const { record, file, entry } of generations) {
+    const { id, path, state, copyOf, position, inode } = record;
+    const name = (): string => `the ${state} generation ${id} of ${path}`;
+    if (copyOf !== undefined)
+      assert(
+        copyOf !== id && (records.get(copyOf)?.state ?? 'missing') !== 'missing',
+        () => `${name()} is skipped as a copy of ${copyOf}, which nobody reads`,
+      );
+    assert(state !== 'missing' || (!file && !entry), () => `${name()} has a file`);
+    assert(!entry || entry.isLive === (state === 'live'), () => `${name()} is at ${entry?.path}`);
+    assert(position.offset > 0 || record.lines === 0, () => `${name()} has ${record.lines} lines in no bytes`);
+    if (!file) continue;
+    assert(!taken.has(file), () => `${name()} shares its file with another`);
+    assert(openFiles.get(inode) === file, () => `${name()} has the inode ${inode}, and reads ${file.facts.inode}`);
+    taken.add(file);
   }
 }

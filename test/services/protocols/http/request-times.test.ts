@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
-import { parseLocalTime } from '../../../../src/cli/common/time.js';
+import { parseLocalTime } from '../../../../src/cli/common/context.js';
 import { readStartOf } from '../../../../src/services/protocols/http/records/read-query.js';
 import { requestedTimeOf } from '../../../../src/services/protocols/http/search/time-range.js';
 import { UrlParameters } from '../../../../src/services/protocols/http/server/query.js';
