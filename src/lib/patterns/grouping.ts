@@ -103,7 +103,7 @@ function eachSurrounding(wording: Wording, visit: (key: number, from: number, to
   });
 }
 
-/** At least this many wordings must differ only in their rare words. */
+/** Rare words count as values only if at least this many token sequences are equal except for them. */
 const wordingsMin = 6;
 /** A word is rare if its frequency is below this fraction of the median word's in its line. */
 const rareShare = 1 / 4;

@@ -10,6 +10,7 @@ export interface Word {
   readonly openedAt: number;
 }
 
+/** The token sequence of a shape: its significant words, and the gaps between them that hold variables. */
 export interface Wording {
   readonly shape: string;
   readonly words: Word[];

@@ -71,8 +71,8 @@ export class InnerFiles {
     return this.#inOrder(async () => {
       const hasMoved = JSON.stringify(layout) !== this.#layout;
       this.#layout = JSON.stringify(layout);
-      // A stopped container's in-memory files are gone, which no operator can fix. Hidden layers still hold their
-      // lines, so that problem stays visible.
+      // A stopped container's in-memory files are gone, which no operator can fix. If its overlay file system is only
+      // inaccessible, the unread lines are still on the disk, so the agent keeps reporting that problem.
       this.#showsProblems = mayWrite || layout.adviceOnLayers !== undefined;
       if (hasMoved) await this.#files.update(layout);
       this.#rules = new Map(

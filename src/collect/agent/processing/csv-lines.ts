@@ -35,7 +35,7 @@ import {
   widthOf,
 } from './csv-header.js';
 import type { Cells } from './csv-header.js';
-import { awaitsHeader, hasSeparator, isDoubted, isGuess, isShown, lacksHeader, mayBeTitle } from './csv-table.js';
+import { awaitsHeader, hasSeparator, isConfirmed, isDoubted, isGuess, lacksHeader, mayBeTitle } from './csv-table.js';
 import type { CsvTable } from './csv-table.js';
 import { HeldEntry } from './entry.js';
 import type { TextEntry } from './entry.js';
@@ -74,7 +74,7 @@ export class CsvLines {
       end - start <= headerBytesMax &&
       skipBlanks(buffer, start, end) < end;
     if (this.candidate.isOpen) this.#settle(isPlain && !isComment(row) ? row.text : undefined, out);
-    const isSettled = (table.phase & ~(isShown | isDoubted)) === 0 && table.delimiters.length === 1;
+    const isSettled = (table.phase & ~(isConfirmed | isDoubted)) === 0 && table.delimiters.length === 1;
     const header = table.header;
     // A program that starts again writes its header again.
     const isRepeated = isPlain && header?.length === end - start && header.compare(buffer, start, end) === 0;
@@ -82,7 +82,7 @@ export class CsvLines {
     else if (isRepeated && !table.isDeclared) {
       table.phase &= ~(awaitsHeader | hasSeparator | isDoubted);
       if (table.hasUsualNames || table.options.columns !== undefined) return;
-      if (table.phase & isShown && namesNumber(table.names, table.shape)) return;
+      if (table.phase & isConfirmed && namesNumber(table.names, table.shape)) return;
       row.problem = mayBeRow;
     } else if (
       isPlain &&
@@ -147,7 +147,7 @@ export class CsvLines {
     if (table.fits(own)) {
       // After copytruncate a program continues without a new header.
       table.phase &= ~awaitsHeader;
-      if (!table.isHeaderSure() && showsHeader(table.names, own)) table.phase = isShown;
+      if (!table.isHeaderSure() && showsHeader(table.names, own)) table.phase = isConfirmed;
     } else if (table.phase & awaitsHeader && table.keys === undefined) table.forgetHeader();
   }
 
@@ -240,7 +240,7 @@ export class CsvLines {
     const { cells, delimiter } = bestSplit(line, table.possibleDelimiters());
     const row = next === undefined || next.equals(line) ? [] : csvCellsOf(next, delimiter);
     if (!this.#mayBeNames(cells, table.ownCells(line))) return this.#settleCrossTable({ cells, delimiter }, row, out);
-    const isShownByRow = showsHeader(cells, row);
+    const isConfirmedByRow = showsHeader(cells, row);
     const isUsual = areUsualNames(cells);
     const isKnown = table.sharesNames(cells);
     const followsTitle = (table.phase & mayBeTitle) !== 0;
@@ -248,21 +248,22 @@ export class CsvLines {
     const isFirst = (table.phase & (awaitsHeader | mayBeTitle)) !== 0;
     const verdict = fits && !isFirst ? this.#classifyFitting(cells, row) : undefined;
     const isHeader = isFirst
-      ? isShownByRow ||
+      ? isConfirmedByRow ||
         isUsual ||
         isKnown ||
         countsColumns(cells) ||
         !(areAlike(cells, row) || (fits && !couldAllBeNames(cells) && valuesBelowWords(cells, row).length === 0))
       : fits
         ? verdict === 'header'
-        : isShownByRow || isKnown || (isUsual && (!table.isHeaderSure() || row.length === cells.length));
+        : isConfirmedByRow || isKnown || (isUsual && (!table.isHeaderSure() || row.length === cells.length));
 
-    if (isFirst && !isShownByRow && !fits && this.#isTitle(cells, next)) this.#writer.write(candidate, undefined, out);
+    if (isFirst && !isConfirmedByRow && !fits && this.#isTitle(cells, next))
+      this.#writer.write(candidate, undefined, out);
     else if (isHeader) {
-      const isSure = (isUsual || (isShownByRow && namesNumber(cells, rowShapeOf(row)))) && !areAlike(cells, row);
-      const mayReplace = isFirst ? !fits || isKnown : isShownByRow && (isKnown || (isUsual && !fits));
+      const isSure = (isUsual || (isConfirmedByRow && namesNumber(cells, rowShapeOf(row)))) && !areAlike(cells, row);
+      const mayReplace = isFirst ? !fits || isKnown : isConfirmedByRow && (isKnown || (isUsual && !fits));
       table.setHeader(line, delimiter);
-      table.phase = isUsual ? 0 : isShownByRow ? isShown : isKnown || isLikelyHeader(cells, row) ? 0 : isGuess;
+      table.phase = isUsual ? 0 : isConfirmedByRow ? isConfirmed : isKnown || isLikelyHeader(cells, row) ? 0 : isGuess;
       if (!isSure || !mayReplace) candidate.problem = mayBeRow;
       const misencoded = textProblemOf(line, 0, line.length);
       if (misencoded !== undefined) candidate.problem = `${misencoded}; set the source's encoding`;
@@ -286,7 +287,7 @@ export class CsvLines {
     const line = candidate.text;
     if (headsCrossTable(cells, row)) {
       table.setHeader(line, delimiter);
-      table.phase = isShown;
+      table.phase = isConfirmed;
       candidate.problem = mayBeRow;
     } else {
       this.#noteRow(table.ownCells(line));

@@ -4,7 +4,7 @@ import { hasAt } from '../../../lib/parsers/common/fields.js';
 import type { RecordOutput } from '../common/source.js';
 import { isComment } from './csv-header.js';
 import { CsvLines } from './csv-lines.js';
-import { awaitsHeader, CsvTable, isDoubted, isGuess, isShown, mayBeTitle } from './csv-table.js';
+import { awaitsHeader, CsvTable, isConfirmed, isDoubted, isGuess, mayBeTitle } from './csv-table.js';
 import type { CsvOptions } from './csv-table.js';
 import { headless, HeldEntry, TextEntry } from './entry.js';
 import type { Joiner, JoinerState } from './joiner.js';
@@ -59,7 +59,7 @@ export class CsvRows implements Joiner {
     // A runtime rotates its files at any line, and the program in the container does not know of it.
     if (this.#isContainer && table.keys !== undefined && table.delimiters.length === 1) return;
     if (this.#isHolding() && !this.#isContainer) this.#phase |= fileHasEnded;
-    else table.phase = awaitsHeader | (table.phase & (isShown | isGuess | isDoubted));
+    else table.phase = awaitsHeader | (table.phase & (isConfirmed | isGuess | isDoubted));
   }
 
   doubtHeader(): void {

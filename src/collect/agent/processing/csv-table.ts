@@ -31,8 +31,8 @@ const space = 0x20;
 export const awaitsHeader = 1;
 /** The header has one name, so it may be a title above the real one. */
 export const mayBeTitle = 2;
-/** A row has shown the header to be one, which its names alone do not. */
-export const isShown = 16;
+/** The values in a row have confirmed the header, whose names alone left open whether the line is one. */
+export const isConfirmed = 16;
 /** Only its position suggests that the line is a header, so the rows are marked. */
 export const isGuess = 32;
 /** A line `sep=;` has given the delimiter. */
@@ -42,8 +42,8 @@ export const lacksHeader = 128;
 /** Another header may have come since this one, so the rows are marked. */
 export const isDoubted = 256;
 /**
- * A saved phase has the shape above its own bits. The shape of a table of words is saved as 0, or release 0.2.0 would
- * expect a header.
+ * A saved phase is one integer, with the flags in its low bits and the shape of the first row above them. A row without
+ * numbers is saved as shape 0, because release 0.2.0 looks for a header whenever the phase is not 0.
  */
 const shapeShift = 10;
 
@@ -94,7 +94,7 @@ export class CsvTable {
     this.setHeader(memory.subarray(1), delimiter);
     this.shape = (phase >> shapeShift) ^ Shape.isKnown;
     // Version 0.2.0 could mistake rows, and directives other than `#Fields`, for headers.
-    const isWrong = !(phase & isShown || mayBeNames(this.names)) || isOtherDirective(memory.subarray(1));
+    const isWrong = !(phase & isConfirmed || mayBeNames(this.names)) || isOtherDirective(memory.subarray(1));
     if (isWrong && !this.isDeclared && this.options.columns === undefined) this.forgetHeader();
   }
 
@@ -141,7 +141,9 @@ export class CsvTable {
   }
 
   isHeaderSure(): boolean {
-    return this.hasUsualNames || this.isDeclared || (this.phase & isShown) !== 0 || this.options.columns !== undefined;
+    return (
+      this.hasUsualNames || this.isDeclared || (this.phase & isConfirmed) !== 0 || this.options.columns !== undefined
+    );
   }
 
   isAtTop(): boolean {
