@@ -1,15 +1,16 @@
 /** {@link ObjectStore} in memory, without faults and without time: every operation is done when the call returns. */
 import { abortable } from '../src/lib/async/abort.js';
-import { checkListLimit, checkNameBeginning, checkObjectName } from '../src/core/object-store/names.js';
-import { joined, totalBytes } from '../src/core/object-store/parts.js';
+import { checkListing, checkObjectName } from '../src/core/object-store/names.js';
 import {
   ObjectStoreError,
   type GetOptions,
+  type ListOptions,
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
   type PutOptions,
 } from '../src/core/object-store/types.js';
+import { joinBytes, totalBytes } from '../src/lib/base/bytes.js';
 
 export interface StoredObject {
   readonly bytes: Uint8Array;
@@ -64,14 +65,9 @@ export class MemoryObjectStore implements ObjectStore {
     });
   }
 
-  list(
-    prefix: string,
-    { after = '', limit, signal }: ObjectOptions & { readonly after?: string; readonly limit: number },
-  ): Promise<ObjectEntry[]> {
+  list(prefix: string, { after = '', limit, signal }: ListOptions): Promise<ObjectEntry[]> {
     return abortable(signal, async () => {
-      checkNameBeginning('prefix', prefix);
-      checkNameBeginning('after', after);
-      checkListLimit(limit);
+      checkListing(prefix, after, limit);
       const found: ObjectEntry[] = [];
       for (const name of this.objects.keys()) {
         // Names differ late: most are told apart without a look at what they share.
@@ -98,7 +94,7 @@ export class MemoryObjectStore implements ObjectStore {
   put(name: string, parts: readonly Uint8Array[]): void {
     if (this.capacityBytes < Infinity && this.usedBytes + totalBytes(parts) > this.capacityBytes)
       throw new ObjectStoreError('FULL', `No space for the ${totalBytes(parts)} bytes of ${name}.`);
-    this.objects.set(name, { bytes: new Uint8Array(joined(parts)), modifiedUnixMs: this.#nowUnixMs() });
+    this.objects.set(name, { bytes: new Uint8Array(joinBytes(parts)), modifiedUnixMs: this.#nowUnixMs() });
   }
 
   /** As strict as a file system, so that what runs here runs there. */

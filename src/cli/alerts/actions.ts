@@ -222,11 +222,7 @@ function noteReceivers(context: CommandContext, { groups, receivers, hiddenRecei
 }
 
 /** @param namespace overrides the namespaces in the files */
-async function readRuleFiles(
-  files: readonly string[],
-  io: CommandIo,
-  namespace?: string,
-): Promise<WrittenGroup[]> {
+async function readRuleFiles(files: readonly string[], io: CommandIo, namespace?: string): Promise<WrittenGroup[]> {
   if (namespace === '') throw new UsageError('--namespace is empty');
   // The import is lazy, because commands that read no files do not need LogQL.
   const { readRuleFile } = await import('../../services/alerts/rules/rule-file.js');

@@ -10,10 +10,10 @@ import {
 } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
+import { examplesOf } from '../common/usage.js';
 import type * as actions from './actions.js';
 
-const examples = (...lines: string[]): string =>
-  `\nExamples:\n${lines.map((line) => `  logboom alert ${line}\n`).join('')}`;
+const examples = examplesOf('alert');
 
 const overview = `
 A rule is a LogQL query that the cluster watches. Its alerts carry sample lines,

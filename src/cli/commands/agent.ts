@@ -1,7 +1,8 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { AgentInfo } from '../../client/index.js';
-import { makeContext, toJsonLine, withClient, withCommonOptions, type CommandContext, type CommonOptions } from '../common/context.js';
+import { makeContext, repeatedArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
 import { escapeControls, escapeQuotedControls, formatDuration, formatTable } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import type { AgentFlags } from '../agent/flags.js';
@@ -40,7 +41,6 @@ Examples:
 `;
 
 const aboutStateDir = 'where the agent keeps its state (default: ~/.local/state/logboom-agent)';
-const repeated = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value];
 const jsonOption = (): Option => new Option('--json', 'the same as --output json').implies({ output: 'json' });
 
 export function addAgentCommands(program: Command, io: CommandIo): void {
@@ -52,13 +52,17 @@ export function addAgentCommands(program: Command, io: CommandIo): void {
     .option('--state-dir <dir>', aboutStateDir)
     .option('-c, --config <file>', 'settings and pipelines, in YAML or JSON')
     .option('--group <name>', 'also run the pipelines that the server has for this group')
-    .option('--allow-path <glob>', 'paths that central pipelines may read; can be repeated', repeated)
+    .option('--allow-path <glob>', 'paths that central pipelines may read; can be repeated', repeatedArgument)
     .option('--name <name>', 'name of this agent, and its label "host" (default: the host name)')
-    .option('--label <key=value>', 'label for every record; can be repeated', repeated)
-    .option('--exclude <glob>', 'files to leave out; can be repeated', repeated)
+    .option('--label <key=value>', 'label for every record; can be repeated', repeatedArgument)
+    .option('--exclude <glob>', 'files to leave out; can be repeated', repeatedArgument)
     .option('--encoding <name>', 'convert the files from this encoding to UTF-8')
     .option('--parser <name>', 'json, logfmt, csv, nginx, apache or syslog')
-    .option('--multiline <preset|regex>', 'java, python, go, a list of them, or the pattern of a first line', repeated)
+    .option(
+      '--multiline <preset|regex>',
+      'java, python, go, a list of them, or the pattern of a first line',
+      repeatedArgument,
+    )
     .option('--records-field <name>', 'JSON: make a record of each item of this list, such as Records')
     .option('--time <mode>', "read each line's own time: auto, a date order (dmy, mdy, ymd), or none")
     .option('--time-zone <zone>', "time zone for times without one (default: the topic's, or this machine's)")

@@ -10,9 +10,9 @@ import {
 } from '../common/context.js';
 import { escapeControls, formatTable } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
+import { examplesOf } from '../common/usage.js';
 
-const examples = (...lines: string[]): string =>
-  `\nExamples:\n${lines.map((line) => `  logboom owner ${line}\n`).join('')}`;
+const examples = examplesOf('owner');
 
 export function addOwnerCommands(program: Command, io: CommandIo): void {
   const parent = program

@@ -8,6 +8,7 @@ import { setHint } from '../common/failure.js';
 import { readFileArgument } from '../common/file-argument.js';
 import { escapeControls, escapeQuotedControls, formatTable, formatTime } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
+import { examplesOf } from '../common/usage.js';
 
 interface PipelineOptions extends CommonOptions {
   readonly dryRun?: boolean;
@@ -58,8 +59,7 @@ Examples:
   logboom pipeline show nginx | sed s/access/web/ | logboom pipeline apply -
 `;
 
-const examples = (...lines: string[]): string =>
-  `\nExamples:\n${lines.map((line) => `  logboom pipeline ${line}\n`).join('')}`;
+const examples = examplesOf('pipeline');
 
 export function addPipelineCommands(program: Command, io: CommandIo): void {
   const pipeline = program

@@ -2,7 +2,14 @@
 import path from 'node:path';
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { countArgument, makeContext, sizeArgument, timeArgument, toJsonLine } from '../common/context.js';
+import {
+  countArgument,
+  makeContext,
+  repeatedArgument,
+  sizeArgument,
+  timeArgument,
+  toJsonLine,
+} from '../common/context.js';
 import type { CommandContext, OutputFormat } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { isLogboomError } from '../../lib/base/errors.js';
@@ -272,11 +279,7 @@ export function addRestoreCommand(snapshot: Command, io: CommandIo): void {
     .command('restore')
     .description('make a new cluster from the repository and surviving data directories')
     .option('--join <cluster>', "restore a further node of this new cluster; the first node's restore prints the id")
-    .option(
-      '--survivor <dir>',
-      'data directory of a stopped node, which is only read; repeatable',
-      (directory: string, earlier: string[] | undefined) => [...(earlier ?? []), directory],
-    )
+    .option('--survivor <dir>', 'data directory of a stopped node, which is only read; repeatable', repeatedArgument)
     .option('--trust <dir>', 'the survivor whose state counts where it is disputed or has diverged')
     .option('--before <time>', 'take the newest snapshots from before this time, or this long ago', timeArgument)
     .option('--allow-missing', 'give up damaged segments, and partitions that have no snapshot')

@@ -264,6 +264,9 @@ export function futureTimeArgument(text: string): number {
   return accepted(parseLocalTime(text, Date.now(), 'future'));
 }
 
+/** Collects the values of an option that may be given several times. */
+export const repeatedArgument = (text: string, earlier: readonly string[] = []): string[] => [...earlier, text];
+
 export function rateArgument(text: string): number {
   return accepted(parseRate(text));
 }

@@ -6,6 +6,11 @@ function fullName(command: Command): string {
   return command.parent ? `${fullName(command.parent)} ${command.name()}` : command.name();
 }
 
+/** Returns a function that formats examples of the command's arguments as a section of its help. */
+export function examplesOf(command: string): (...lines: string[]) => string {
+  return (...lines) => `\nExamples:\n${lines.map((line) => `  logboom ${command} ${line}\n`).join('')}`;
+}
+
 export function helpHint(command: Command): string {
   return `See \`${fullName(command)} --help\`.`;
 }

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { makeContext, withClient, withCommonOptions, type CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
+import { examplesOf } from '../common/usage.js';
 import type * as actions from './actions.js';
 
-const examples = (...lines: string[]): string =>
-  `\nExamples:\n${lines.map((line) => `  logboom dashboard ${line}\n`).join('')}`;
+const examples = examplesOf('dashboard');
 
 const overview = `
 The console shows dashboards and saved searches, and can make them. These

@@ -2,7 +2,14 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import type { LogboomClient, TopicAppender } from '../../client/index.js';
-import { durationArgument, makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import {
+  durationArgument,
+  makeContext,
+  positiveArgument,
+  toJsonLine,
+  withClient,
+  withCommonOptions,
+} from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';

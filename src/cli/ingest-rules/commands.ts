@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import { makeContext, withCommonOptions } from '../common/context.js';
+import { makeContext, repeatedArgument, withCommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
+import { examplesOf } from '../common/usage.js';
 import type * as actions from './actions.js';
 
-const examples = (...lines: string[]): string =>
-  `\nExamples:\n${lines.map((line) => `  logboom ingest-rules ${line}\n`).join('')}`;
+const examples = examplesOf('ingest-rules');
 
 const overview = `
 Nodes apply these rules before they write a record. Of the agent, Kafka, gRPC
@@ -50,7 +50,7 @@ export function addIngestRuleCommands(program: Command, io: CommandIo): void {
     .argument('<file>', 'the rules, as YAML or JSON')
     .argument('[sample]', 'a file of text or JSON Lines (default: standard input)')
     .option('--topic <name>', "the topic that the lines are sent to (default: the file's first)")
-    .option('--label <key=value>', 'a label of the lines; repeatable', (label, all: string[] = []) => [...all, label]);
+    .option('--label <key=value>', 'a label of the lines; repeatable', repeatedArgument);
   finish(trying, 'tryLines', tryHelp);
 
   const applying = parent

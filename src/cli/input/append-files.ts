@@ -2,7 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import path from 'node:path';
 import type { LogboomClient } from '../../client/index.js';
-import { CheckpointFile, noCheckpoints, removeObsolete, type LocalCheckpoints } from '../../collect/tailer/checkpoints.js';
+import { CheckpointFile, noCheckpoints, removeObsolete } from '../../collect/tailer/checkpoints.js';
+import type { LocalCheckpoints } from '../../collect/tailer/checkpoints.js';
 import { MismatchError, TakenOverError } from '../../collect/tailer/common/events.js';
 import type { TailerLoss, TailerEvent } from '../../collect/tailer/common/events.js';
 import { lineBytesMaxWith } from '../../collect/tailer/line-times.js';
@@ -139,11 +140,7 @@ interface StateOptions {
  * Opens the local checkpoints of `append --producer`, and handles failures to write them.
  * @throws CommandError STATE_DIRECTORY_UNUSABLE if a directory was given, as do the methods of the result
  */
-async function openCheckpoints(
-  client: LogboomClient,
-  key: SinkKey,
-  options: StateOptions,
-): Promise<LocalCheckpoints> {
+async function openCheckpoints(client: LogboomClient, key: SinkKey, options: StateOptions): Promise<LocalCheckpoints> {
   const { stateDir, env, onNotice, signal } = options;
   let isTold = false;
   const onFailure = (error: unknown): undefined => {

@@ -10,9 +10,7 @@ import {
   formatTime,
   plural,
 } from '../common/format.js';
-
-const behindText = ({ lagRecords, lagMs }: Pick<ExportInfo, 'lagRecords' | 'lagMs'>): string =>
-  lagMs === undefined || lagRecords === 0 ? '-' : formatDuration(lagMs);
+import { behindText, lagText } from './group-view.js';
 
 export function exportTable(exports: readonly ExportInfo[], columns: number | undefined): string {
   const hasLoss = exports.some(({ lostRecords }) => lostRecords > 0);
@@ -64,11 +62,6 @@ export function exportDescription(found: ExportDescription, columns: number | un
     .filter((part) => part !== '')
     .join('\n')
     .trimEnd();
-}
-
-function lagText(found: ExportInfo): string {
-  if (found.lagRecords === undefined) return 'unknown: a shard does not answer';
-  return found.lagRecords === 0 ? 'none' : `${plural(found.lagRecords, 'record')}, ${behindText(found)} behind`;
 }
 
 function gapText({ firstSeq, endSeq, timeUnixMs }: ExportGap): string {

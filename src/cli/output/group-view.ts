@@ -12,7 +12,10 @@ import {
 
 const countText = (count: number | undefined): string => (count === undefined ? '-' : formatCount(count));
 
-const behindText = ({ lagRecords, lagMs }: Pick<GroupInfo, 'lagRecords' | 'lagMs'>): string =>
+/** An export is a consumer group too, so its view shows its lag in the same way. */
+type Lag = Partial<Pick<GroupInfo, 'lagRecords' | 'lagMs'>>;
+
+export const behindText = ({ lagRecords, lagMs }: Lag): string =>
   lagMs === undefined || lagRecords === 0 ? '-' : formatDuration(lagMs);
 
 export function groupTable(groups: readonly GroupInfo[], columns: number | undefined): string {
@@ -56,7 +59,7 @@ export function groupDescription(group: GroupDescription, nowMs: number, columns
     .trimEnd();
 }
 
-function lagText(group: GroupInfo): string {
+export function lagText(group: Lag): string {
   if (group.lagRecords === undefined) return 'unknown: a shard does not answer';
   return group.lagRecords === 0 ? 'none' : `${plural(group.lagRecords, 'record')}, ${behindText(group)} behind`;
 }

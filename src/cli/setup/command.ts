@@ -1,7 +1,7 @@
 /** `cluster setup` writes the files of a secured cluster. It contacts no node. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { durationArgument, makeContext, positiveArgument } from '../common/context.js';
+import { durationArgument, makeContext, positiveArgument, repeatedArgument } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
 import type { CommandIo } from '../common/io.js';
 import { helpHint } from '../common/usage.js';
@@ -40,7 +40,6 @@ type Flags = RunOptions &
     readonly renew?: boolean;
   };
 
-const repeated = (text: string, before: readonly string[] = []): string[] => [...before, text];
 const joined = (text: string, before: string | undefined): string => (before ? `${before},${text}` : text);
 
 export function addSetupCommand(cluster: Command, io: CommandIo): void {
@@ -58,8 +57,8 @@ export function addSetupCommand(cluster: Command, io: CommandIo): void {
     )
     .option('--partitions <n>', 'cannot change later; by default enough for ten times the nodes', positiveArgument)
     .option('--nodes-per-machine <n>', 'for large machines: one node for every four to eight cores', positiveArgument)
-    .option('--alertmanager <url>', 'Alertmanager that gets all alerts; can be repeated', repeated)
-    .option('--webhook <url>', 'webhook that gets all alerts; can be repeated', repeated)
+    .option('--alertmanager <url>', 'Alertmanager that gets all alerts; can be repeated', repeatedArgument)
+    .option('--webhook <url>', 'webhook that gets all alerts; can be repeated', repeatedArgument)
     .option('--agent-topics <topics>', "topics that the agents' token may create and append to", '*')
     .option('--oidc-issuer <url>', 'OpenID Connect provider at which people sign in')
     .option('--oidc-client-id <id>', 'client id at that provider')

@@ -1,6 +1,6 @@
 /** Defines `logboom sql`. The implementation is loaded only when it runs. */
 import type { Command } from 'commander';
-import { describeDefaultDeadline, givenDeadline, withCommonOptions } from '../common/context.js';
+import { describeDefaultDeadline, givenDeadline, repeatedArgument, withCommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import type { SqlCommandOptions } from './run-statement.js';
 import { staleOption } from '../common/stale.js';
@@ -25,12 +25,11 @@ Examples:
 `;
 
 export function addSqlCommand(program: Command, io: CommandIo): void {
-  const repeated = (text: string, earlier: readonly string[] = []): string[] => [...earlier, text];
   const command = program
     .command('sql')
     .description('run SQL over topics and archives')
     .argument('[statement]', 'the statement')
-    .option('--param <value>', 'for $1, then $2 ...; repeatable', repeated)
+    .option('--param <value>', 'for $1, then $2 ...; repeatable', repeatedArgument)
     .option('--raw-csv', 'in CSV, do not guard cells that a spreadsheet would run as formulas')
     .option('--partial', 'succeed even if records are deleted during the statement, and report which')
     .addOption(staleOption().implies({ partial: true }))

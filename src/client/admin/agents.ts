@@ -1,12 +1,11 @@
 /** Central configuration of agents: `client.pipelines` and `client.agents`. */
-import { LogboomError } from '../../lib/base/errors.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/agents.js';
-import { methods, type Method } from '../../lib/proto/methods.js';
-import { ClientError, isUnknownMethod } from '../common/errors.js';
+import { methods } from '../../lib/proto/methods.js';
+import { ClientError } from '../common/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { bounds } from './streams.js';
+import { tableCall, type TableCall } from './table-calls.js';
 
 /** A pipeline as it is written in a file (docs/send/agent.md), with the groups whose agents are to run it. */
 export interface PipelineDefinition {
@@ -37,10 +36,10 @@ export type Heartbeat = Init<messages.HeartbeatRequest>;
 export type HeartbeatAnswer = messages.HeartbeatResponse;
 
 export class Pipelines {
-  readonly #connection: Connection;
+  readonly #call: TableCall;
 
   constructor(connection: Connection) {
-    this.#connection = connection;
+    this.#call = pipelinesCall(connection);
   }
 
   /**
@@ -54,12 +53,12 @@ export class Pipelines {
   ): Promise<PipelineChange[]> {
     const pipelines = definitions.map(({ groups, ...rest }) => ({ groups, definition: JSON.stringify(rest) }));
     const request = { pipelines, dryRun: options.dryRun };
-    return (await call(this.#connection, methods.ApplyPipelines, request, options)).changes.map(changeOf);
+    return (await this.#call(methods.ApplyPipelines, request, options)).changes.map(changeOf);
   }
 
   /** Returns the newest version of each pipeline that is not deleted, sorted by name. */
   async list(options: CallOptions & { readonly group?: string | undefined } = {}): Promise<PipelineInfo[]> {
-    const { pipelines } = await call(this.#connection, methods.ListPipelines, { group: options.group }, options);
+    const { pipelines } = await this.#call(methods.ListPipelines, { group: options.group }, options);
     return pipelines.map(infoOf);
   }
 
@@ -68,12 +67,12 @@ export class Pipelines {
    * PIPELINE_NOT_FOUND
    */
   async history(name: string, options: CallOptions = {}): Promise<PipelineInfo[]> {
-    return (await call(this.#connection, methods.GetPipeline, { name }, options)).versions.map(infoOf);
+    return (await this.#call(methods.GetPipeline, { name }, options)).versions.map(infoOf);
   }
 
   /** Returns the deletion, which is a version and can be rolled back. @throws LogboomError PIPELINE_NOT_FOUND */
   async delete(name: string, options: CallOptions = {}): Promise<PipelineInfo> {
-    return infoOf((await call(this.#connection, methods.DeletePipeline, { name }, options, false)).deletion);
+    return infoOf((await this.#call(methods.DeletePipeline, { name }, options, false)).deletion);
   }
 
   /** Stores an earlier version again; by default the one before the newest. @throws LogboomError PIPELINE_NOT_FOUND */
@@ -83,16 +82,18 @@ export class Pipelines {
   ): Promise<PipelineChange> {
     const { version } = options;
     const isIdempotent = version !== undefined;
-    const { change } = await call(this.#connection, methods.RollbackPipeline, { name, version }, options, isIdempotent);
+    const { change } = await this.#call(methods.RollbackPipeline, { name, version }, options, isIdempotent);
     return changeOf(change);
   }
 }
 
 export class Agents {
   readonly #connection: Connection;
+  readonly #call: TableCall;
 
   constructor(connection: Connection) {
     this.#connection = connection;
+    this.#call = pipelinesCall(connection);
   }
 
   /**
@@ -102,7 +103,7 @@ export class Agents {
   async *list(options: CallOptions & { readonly group?: string | undefined } = {}): AsyncIterableIterator<AgentInfo> {
     let pageToken = '';
     do {
-      const page = await call(this.#connection, methods.ListAgents, { group: options.group, pageToken }, options);
+      const page = await this.#call(methods.ListAgents, { group: options.group, pageToken }, options);
       yield* page.agents;
       pageToken = page.nextPageToken;
     } while (pageToken !== '');
@@ -116,24 +117,12 @@ export class Agents {
     const deadlineMs = (heartbeat.waitMs ?? 0) + (options.deadlineMs ?? this.#connection.options.deadlineMs);
     // The call is not marked idempotent, because the connection would mistake the wait for a fault and probe the
     // cluster every few seconds.
-    return call(this.#connection, methods.Heartbeat, heartbeat, { ...options, deadlineMs }, false);
+    return this.#call(methods.Heartbeat, heartbeat, { ...options, deadlineMs }, false);
   }
 }
 
-async function call<Request, Response>(
-  connection: Connection,
-  method: Method<Request, Response>,
-  request: Init<Request>,
-  options: CallOptions,
-  idempotent = true,
-): Promise<Response> {
-  try {
-    return await connection.unary(method, request, { ...bounds(options), stream: systemStreams.pipelines, idempotent });
-  } catch (cause) {
-    if (!isUnknownMethod(cause)) throw cause;
-    throw new LogboomError('UNIMPLEMENTED', 'the server has no central configuration: upgrade every node', { cause });
-  }
-}
+const pipelinesCall = (connection: Connection): TableCall =>
+  tableCall(connection, systemStreams.pipelines, 'central configuration');
 
 function infoOf(pipeline: messages.PipelineVersion | undefined): PipelineInfo {
   if (!pipeline) throw new ClientError('PROTOCOL', 'an answer without the pipeline');

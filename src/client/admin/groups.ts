@@ -1,12 +1,11 @@
 /** Management of consumer groups: `client.groups`. */
-import { LogboomError } from '../../lib/base/errors.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/groups.js';
-import { methods, type Method } from '../../lib/proto/methods.js';
-import { ClientError, isUnknownMethod } from '../common/errors.js';
+import { methods } from '../../lib/proto/methods.js';
+import { ClientError } from '../common/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { bounds } from './streams.js';
+import { tableCall, type TableCall } from './table-calls.js';
 
 export interface GroupInfo {
   readonly name: string;
@@ -56,10 +55,10 @@ export const groupStarts = { oldest: 0, newest: 1 } as const;
 const protocols = ['none', 'native', 'kafka'] as const;
 
 export class Groups {
-  readonly #connection: Connection;
+  readonly #call: TableCall;
 
   constructor(connection: Connection) {
-    this.#connection = connection;
+    this.#call = coordinatorCall(connection);
   }
 
   /** Yields all groups, sorted by name. */
@@ -67,7 +66,7 @@ export class Groups {
     const { topic, withLag } = options;
     let pageToken = '';
     do {
-      const page = await callCoordinator(this.#connection, methods.ListGroups, { topic, withLag, pageToken }, options);
+      const page = await this.#call(methods.ListGroups, { topic, withLag, pageToken }, options);
       yield* page.groups.map(infoOf);
       pageToken = page.nextPageToken;
     } while (pageToken !== '');
@@ -75,7 +74,7 @@ export class Groups {
 
   /** Returns the group's members, checkpoints and lag. @throws LogboomError GROUP_NOT_FOUND */
   async describe(group: string, options: CallOptions = {}): Promise<GroupDescription> {
-    const response = await callCoordinator(this.#connection, methods.DescribeGroup, { group }, options);
+    const response = await this.#call(methods.DescribeGroup, { group }, options);
     const { members, shards, holds } = response;
     return { ...infoOf(response.group), members, shards, holds };
   }
@@ -86,7 +85,7 @@ export class Groups {
     options: CallOptions & { readonly topics?: readonly string[] | undefined } = {},
   ): Promise<readonly GroupCheckpoint[]> {
     const request = { group, topics: options.topics };
-    return (await callCoordinator(this.#connection, methods.GetCheckpoints, request, options)).checkpoints;
+    return (await this.#call(methods.GetCheckpoints, request, options)).checkpoints;
   }
 
   /** Moves checkpoints in either direction, and creates the group if it is missing. Native members go on from there. */
@@ -94,7 +93,7 @@ export class Groups {
     const { to, topic, shards, dryRun = false } = options;
     const request = { group, topic, shards, dryRun, ...targetOf(to) };
     // A second reset would undo the progress that members made after the first, and report different old positions.
-    return (await callCoordinator(this.#connection, methods.ResetGroup, request, options, dryRun)).resets;
+    return (await this.#call(methods.ResetGroup, request, options, dryRun)).resets;
   }
 
   /**
@@ -102,7 +101,7 @@ export class Groups {
    * of the group's holds.
    */
   async hold(group: string, hold: RetentionHold, options: CallOptions = {}): Promise<readonly RetentionHold[]> {
-    return (await callCoordinator(this.#connection, methods.UpdateGroup, { group, hold }, options)).holds;
+    return (await this.#call(methods.UpdateGroup, { group, hold }, options)).holds;
   }
 
   /**
@@ -110,24 +109,12 @@ export class Groups {
    * LogboomError GROUP_NOT_FOUND
    */
   async delete(group: string, options: CallOptions = {}): Promise<void> {
-    await callCoordinator(this.#connection, methods.DeleteGroup, { group }, options, false);
+    await this.#call(methods.DeleteGroup, { group }, options, false);
   }
 }
 
-export async function callCoordinator<Request, Response>(
-  connection: Connection,
-  method: Method<Request, Response>,
-  request: Init<Request>,
-  options: CallOptions = {},
-  idempotent = true,
-): Promise<Response> {
-  try {
-    return await connection.unary(method, request, { ...bounds(options), stream: systemStreams.groups, idempotent });
-  } catch (cause) {
-    if (!isUnknownMethod(cause)) throw cause;
-    throw new LogboomError('UNIMPLEMENTED', 'the server has no consumer groups: upgrade every node', { cause });
-  }
-}
+export const coordinatorCall = (connection: Connection): TableCall =>
+  tableCall(connection, systemStreams.groups, 'consumer groups');
 
 function targetOf(to: ResetGroupOptions['to']): Init<messages.ResetGroupRequest> {
   if (to === 'oldest' || to === 'newest') return { end: groupStarts[to] };

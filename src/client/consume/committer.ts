@@ -1,7 +1,7 @@
 import { LogboomError } from '../../lib/base/errors.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { methods } from '../../lib/proto/methods.js';
-import { callCoordinator } from '../admin/groups.js';
+import { coordinatorCall } from '../admin/groups.js';
 import { ClientError, errorOfReason } from '../common/errors.js';
 import type { Connection } from '../routing/connection.js';
 import type { Lease } from './lease.js';
@@ -47,7 +47,7 @@ export class Committer {
       generation,
     }));
     const request = { group, memberId: this.#parts.memberId(), commits };
-    const { results } = await callCoordinator(connection, methods.CommitCheckpoints, request);
+    const { results } = await coordinatorCall(connection)(methods.CommitCheckpoints, request, {});
     if (results.length !== commits.length)
       throw new ClientError('PROTOCOL', `${results.length} results of ${commits.length} commits`);
     let refusal: Error | undefined;

@@ -1,7 +1,8 @@
 import type { Timer } from '../../lib/base/ports/clock.js';
 import type { AssignedShard, ShardLease } from '../../lib/proto/generated/logboom/v1/groups.js';
 import { methods } from '../../lib/proto/methods.js';
-import { callCoordinator, groupStarts } from '../admin/groups.js';
+import { coordinatorCall, groupStarts } from '../admin/groups.js';
+import type { TableCall } from '../admin/table-calls.js';
 import { isTransient } from '../common/errors.js';
 import { retryDelayMs } from '../common/retry.js';
 import type { Connection } from '../routing/connection.js';
@@ -41,6 +42,7 @@ export class GroupMembership {
   /** Until this monotonic time, the coordinator reassigns no lease that the member has not released. */
   validUntilMs = Number.NEGATIVE_INFINITY;
   readonly #connection: Connection;
+  readonly #call: TableCall;
   readonly #settings: ConsumerSettings;
   readonly #listener: MembershipListener;
   readonly #committer: Committer;
@@ -54,6 +56,7 @@ export class GroupMembership {
 
   constructor(connection: Connection, settings: ConsumerSettings, listener: MembershipListener) {
     this.#connection = connection;
+    this.#call = coordinatorCall(connection);
     this.#settings = settings;
     this.#listener = listener;
     this.memberId = connection.options.ports.makeId();
@@ -147,7 +150,7 @@ export class GroupMembership {
     const deadlineMs = this.#hasJoined ? sessionTimeoutMs : undefined;
     this.#mayBeMember = true;
     const bounds = { signal: this.#closed.signal, deadlineMs };
-    const { shards } = await callCoordinator(this.#connection, methods.GroupHeartbeat, request, bounds);
+    const { shards } = await this.#call(methods.GroupHeartbeat, request, bounds);
     if (this.#isClosed) return;
     this.#hasJoined = true;
     // Counting from the time of sending is safe, because the coordinator's timeout started later.
@@ -193,8 +196,8 @@ export class GroupMembership {
     if (!this.#mayBeMember) return;
     this.#mayBeMember = false;
     const request = { group: this.#settings.group, memberId: this.memberId };
-    await callCoordinator(this.#connection, methods.LeaveGroup, request, { deadlineMs: leaveMs }).catch(
-      (error: unknown) => this.#connection.options.logger.debug('could not leave the group', { ...request, error }),
+    await this.#call(methods.LeaveGroup, request, { deadlineMs: leaveMs }).catch((error: unknown) =>
+      this.#connection.options.logger.debug('could not leave the group', { ...request, error }),
     );
   }
 

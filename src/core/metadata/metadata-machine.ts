@@ -1,9 +1,16 @@
 /** The state machine of partition 0: nodes, partitions and settings of the whole cluster. */
 import { assert, InvariantViolation } from '../../lib/base/assert.js';
+import { areEqualBytes } from '../../lib/base/bytes.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Lsn } from '../../lib/base/ids.js';
 import { indexOnlyView } from '../../lib/base/state-machine.js';
-import type { IndexEntry, LogicalView, StateMachine, StateReader, StateTransaction } from '../../lib/base/state-machine.js';
+import type {
+  IndexEntry,
+  LogicalView,
+  StateMachine,
+  StateReader,
+  StateTransaction,
+} from '../../lib/base/state-machine.js';
 import { ClusterTable, emptyContents, TableDraft, type TableContents } from './common/cluster-table.js';
 import { applyCommand, decodeCommand } from './commands/codec.js';
 import { clusterKey, Keyspace, keyspaceRange, nodeKey, partitionKey, settingKey, slotsKey } from './common/keys.js';
@@ -146,7 +153,7 @@ async function loadContents(reader: StateReader): Promise<TableContents> {
 
 /** An intact value under the wrong key could make one entry exist twice. */
 function requireKey(what: string, found: Uint8Array, expected: Uint8Array): void {
-  if (found.length === expected.length && found.every((byte, at) => byte === expected[at])) return;
+  if (areEqualBytes(found, expected)) return;
   throw new LogboomError('DATA_CORRUPT', `A ${what} is stored under the wrong key.`);
 }
 

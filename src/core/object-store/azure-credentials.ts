@@ -1,12 +1,12 @@
 /** Finds the endpoint and the credentials of an Azure storage account in the environment, and authorizes requests. */
 import { createHmac } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
+import { totalBytes } from '../../lib/base/bytes.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
 import { AccessTokens, formRequest, type TokenRequest, type Variables } from './access-tokens.js';
 import type { Credentials, HttpStoreOptions } from './http-bucket.js';
 import type { HttpClient, HttpRequest } from './http.js';
 import type { AzureLocation } from './location.js';
-import { totalBytes } from './parts.js';
 import { ObjectStoreError } from './types.js';
 
 const connectionVariable = 'AZURE_STORAGE_CONNECTION_STRING';

@@ -7,17 +7,19 @@
  */
 import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
+import { totalBytes } from '../../lib/base/bytes.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
 import { azureRefusal, pageOf, type BlobItem } from './azure-answers.js';
 import { azureAccess } from './azure-credentials.js';
 import { HttpBucket, Refusal, type HttpStoreOptions } from './http-bucket.js';
 import { HttpClient, type HttpResponse } from './http.js';
 import type { AzureLocation } from './location.js';
-import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
-import { splitIntoChunks, totalBytes } from './parts.js';
+import { checkListing, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
+import { splitIntoChunks } from './parts.js';
 import {
   ObjectStoreError,
   type GetOptions,
+  type ListOptions,
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
@@ -94,14 +96,9 @@ export class AzureObjectStore implements ObjectStore {
     return this.#bucket.get(name, this.#urlOf(name), options);
   }
 
-  async list(
-    prefix: string,
-    { signal, after = '', limit }: ObjectOptions & { readonly after?: string; readonly limit: number },
-  ): Promise<ObjectEntry[]> {
+  async list(prefix: string, { signal, after = '', limit }: ListOptions): Promise<ObjectEntry[]> {
     signal?.throwIfAborted();
-    checkNameBeginning('prefix', prefix);
-    checkNameBeginning('after', after);
-    checkListLimit(limit);
+    checkListing(prefix, after, limit);
     if (after > prefix && !after.startsWith(prefix)) return [];
     const parameters = {
       // `startFrom` is inclusive, so the request asks for one extra name.

@@ -10,15 +10,17 @@
  */
 import { createHash } from 'node:crypto';
 import { orAborted } from '../../lib/async/abort.js';
+import { totalBytes } from '../../lib/base/bytes.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
 import { isDiskError, syncIfThere, type Disk, type DiskEntry, type DiskFile } from '../../lib/base/ports/disk.js';
 import { nextIdentity, type Random } from '../../lib/base/ports/random.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
-import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
+import { checkListing, checkObjectName, isObjectName } from './names.js';
 import { splitIntoChunks } from './parts.js';
 import {
   ObjectStoreError,
   type GetOptions,
+  type ListOptions,
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
@@ -111,15 +113,10 @@ export class FileObjectStore implements ObjectStore {
     });
   }
 
-  list(
-    prefix: string,
-    options: ObjectOptions & { readonly after?: string; readonly limit: number },
-  ): Promise<ObjectEntry[]> {
+  list(prefix: string, options: ListOptions): Promise<ObjectEntry[]> {
     const { after = '', limit, signal } = options;
     return this.#run(options, async () => {
-      checkNameBeginning('prefix', prefix);
-      checkNameBeginning('after', after);
-      checkListLimit(limit);
+      checkListing(prefix, after, limit);
       await this.#checkPresent();
       const found: ObjectEntry[] = [];
       await this.#walk('', { prefix, after, limit, signal, found });
@@ -218,7 +215,7 @@ export class FileObjectStore implements ObjectStore {
       for (const chunk of splitIntoChunks(parts, writeBytesMax)) {
         signal?.throwIfAborted();
         await file.write(chunk, position);
-        position += chunk.reduce((sum, { length }) => sum + length, 0);
+        position += totalBytes(chunk);
       }
       await file.datasync();
       await file.close();

@@ -6,17 +6,18 @@
  * not exist. The store verifies and keeps the CRC-32C of an upload, and every get of a whole object verifies it again.
  */
 import { crc32c } from '@node-rs/crc32';
+import { totalBytes } from '../../lib/base/bytes.js';
 import { nextIdentity, type Random } from '../../lib/base/ports/random.js';
 import { AccessTokens } from './access-tokens.js';
 import { googleTokenRequest } from './gcs-tokens.js';
 import { HttpBucket, Refusal, type HttpStoreOptions, type RefusalMeaning } from './http-bucket.js';
 import { documentOf, HttpClient, type HttpResponse, type HttpRequest } from './http.js';
 import type { GcsLocation } from './location.js';
-import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
-import { totalBytes } from './parts.js';
+import { checkListing, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
 import {
   ObjectStoreError,
   type GetOptions,
+  type ListOptions,
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
@@ -103,14 +104,9 @@ export class GcsObjectStore implements ObjectStore {
     return this.#bucket.get(name, `${this.#urlOf(name)}?alt=media`, options);
   }
 
-  async list(
-    prefix: string,
-    { signal, after = '', limit }: ObjectOptions & { readonly after?: string; readonly limit: number },
-  ): Promise<ObjectEntry[]> {
+  async list(prefix: string, { signal, after = '', limit }: ListOptions): Promise<ObjectEntry[]> {
     const attempts = this.#bucket.begin(signal);
-    checkNameBeginning('prefix', prefix);
-    checkNameBeginning('after', after);
-    checkListLimit(limit);
+    checkListing(prefix, after, limit);
     const entries: ObjectEntry[] = [];
     const query = new URLSearchParams({
       prefix: this.#namePrefix + prefix,

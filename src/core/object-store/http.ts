@@ -1,8 +1,8 @@
 /** The HTTP client for the stores of Google and Azure, and for the servers that issue their access tokens. */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { joinBytes, totalBytes } from '../../lib/base/bytes.js';
 import { Connections } from '../../lib/platform/outgoing/connections.js';
 import { readChunks, sendRequest } from '../../lib/platform/outgoing/request.js';
-import { joined, totalBytes } from './parts.js';
 
 export interface HttpRequest {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
@@ -40,7 +40,7 @@ export class HttpClient {
       const parts = await readChunks(response, bytesMax);
       if (parts === undefined) return tooLong;
       // A single part may be a view of the socket's memory.
-      return { status, headers, body: parts.length === 1 ? new Uint8Array(joined(parts)) : joined(parts) };
+      return { status, headers, body: parts.length === 1 ? new Uint8Array(joinBytes(parts)) : joinBytes(parts) };
     } finally {
       response.destroy();
     }

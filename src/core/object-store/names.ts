@@ -33,7 +33,9 @@ export function checkNameBeginning(field: 'prefix' | 'after', value: string): vo
 }
 
 /** @throws ObjectStoreError INVALID */
-export function checkListLimit(limit: number): void {
+export function checkListing(prefix: string, after: string, limit: number): void {
+  checkNameBeginning('prefix', prefix);
+  checkNameBeginning('after', after);
   if (Number.isSafeInteger(limit) && limit >= 1) return;
   throw new ObjectStoreError('INVALID', `The limit ${limit} of a list is not a whole number of 1 or more.`);
 }

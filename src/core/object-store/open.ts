@@ -14,7 +14,18 @@ import {
 import { defaultProbePrefix, probeName, probePutIfAbsent } from './probe.js';
 import type { S3Options } from './s3-bucket.js';
 import type { S3ObjectStore } from './s3.js';
-import { isObjectStoreError, ObjectStoreError, type GetOptions, type ObjectEntry, type ObjectOptions, type ObjectStore, type OldVersion, type PutOptions, type UnfinishedUpload } from './types.js';
+import {
+  isObjectStoreError,
+  ObjectStoreError,
+  type GetOptions,
+  type ListOptions,
+  type ObjectEntry,
+  type ObjectOptions,
+  type ObjectStore,
+  type OldVersion,
+  type PutOptions,
+  type UnfinishedUpload,
+} from './types.js';
 
 export type ObjectStoreEnvironment = Pick<Environment, 'clock' | 'random' | 'disk' | 'crc32'>;
 
@@ -215,10 +226,7 @@ class UnprobedObjectStore implements ObjectStore {
     return this.#store.get(name, options);
   }
 
-  list(
-    prefix: string,
-    options: ObjectOptions & { readonly after?: string; readonly limit: number },
-  ): Promise<ObjectEntry[]> {
+  list(prefix: string, options: ListOptions): Promise<ObjectEntry[]> {
     return this.#store.list(prefix, options);
   }
 

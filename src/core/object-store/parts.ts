@@ -1,9 +1,3 @@
-export function totalBytes(parts: readonly Uint8Array[]): number {
-  let total = 0;
-  for (const part of parts) total += part.length;
-  return total;
-}
-
 /**
  * Splits the bytes into chunks of `chunkBytes`. The last chunk may be shorter, and no chunk is empty. Nothing is
  * copied: each chunk is a list of views.
@@ -24,16 +18,4 @@ export function* splitIntoChunks(parts: readonly Uint8Array[], chunkBytes: numbe
     }
   }
   if (chunk.length > 0) yield chunk;
-}
-
-/** Concatenates the parts. A single part is returned itself, not copied. */
-export function joined(parts: readonly Uint8Array[]): Uint8Array {
-  if (parts.length === 1) return parts[0] as Uint8Array;
-  const bytes = new Uint8Array(totalBytes(parts));
-  let at = 0;
-  for (const part of parts) {
-    bytes.set(part, at);
-    at += part.length;
-  }
-  return bytes;
 }

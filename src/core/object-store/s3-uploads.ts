@@ -8,9 +8,10 @@ import {
   UploadPartCommand,
   type CompletedPart,
 } from '@aws-sdk/client-s3';
+import { joinBytes } from '../../lib/base/bytes.js';
 import type { Attempts } from './attempts.js';
 import { checkNameBeginning } from './names.js';
-import { joined, splitIntoChunks } from './parts.js';
+import { splitIntoChunks } from './parts.js';
 import { contentType, meaningOf, notImplemented, unlessExists, type S3Bucket } from './s3-bucket.js';
 import { describeS3Error } from './s3-errors.js';
 import { ObjectStoreError, type ObjectOptions, type UnfinishedUpload } from './types.js';
@@ -169,7 +170,7 @@ export class S3Uploads {
       readonly chunk: readonly Uint8Array[];
     },
   ): Promise<CompletedPart> {
-    const Body = joined(part.chunk);
+    const Body = joinBytes(part.chunk);
     return attempts.run(
       async (abortSignal, transfers) => {
         transfers(Body.length);

@@ -14,9 +14,9 @@ import {
   PutObjectCommand,
   type GetObjectCommandOutput,
 } from '@aws-sdk/client-s3';
+import { joinBytes, totalBytes } from '../../lib/base/bytes.js';
 import type { Attempts } from './attempts.js';
-import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
-import { joined, totalBytes } from './parts.js';
+import { checkListing, checkObjectName, isObjectName } from './names.js';
 import { contentType, S3Bucket, unlessExists, type S3Options } from './s3-bucket.js';
 import { describeS3Error } from './s3-errors.js';
 import { S3Uploads } from './s3-uploads.js';
@@ -24,6 +24,7 @@ import { listOldVersions } from './s3-versions.js';
 import {
   ObjectStoreError,
   type GetOptions,
+  type ListOptions,
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
@@ -86,7 +87,7 @@ export class S3ObjectStore implements ObjectStore {
     // object exists.
     if (!isRepair && totalBytes(parts) > this.#multipartAboveBytes)
       return this.#uploads.put(attempts, name, parts, metadata);
-    return this.#putWhole(attempts, name, joined(parts), { metadata, isRepair });
+    return this.#putWhole(attempts, name, joinBytes(parts), { metadata, isRepair });
   }
 
   async get(name: string, { signal, bytesMax, offset }: GetOptions): Promise<Uint8Array> {
@@ -109,14 +110,9 @@ export class S3ObjectStore implements ObjectStore {
     );
   }
 
-  async list(
-    prefix: string,
-    { signal, after = '', limit }: ObjectOptions & { readonly after?: string; readonly limit: number },
-  ): Promise<ObjectEntry[]> {
+  async list(prefix: string, { signal, after = '', limit }: ListOptions): Promise<ObjectEntry[]> {
     const attempts = this.#bucket.begin(signal);
-    checkNameBeginning('prefix', prefix);
-    checkNameBeginning('after', after);
-    checkListLimit(limit);
+    checkListing(prefix, after, limit);
     const entries: ObjectEntry[] = [];
     let continuation: string | undefined;
     do {
@@ -229,7 +225,7 @@ export class S3ObjectStore implements ObjectStore {
           'TOO_LARGE',
           `${this.description}: ${name} has ${length} or more bytes, more than ${bytesMax}.`,
         );
-      return parts.length === 1 ? new Uint8Array(parts[0] as Uint8Array) : joined(parts);
+      return parts.length === 1 ? new Uint8Array(parts[0] as Uint8Array) : joinBytes(parts);
     } finally {
       abortSignal.removeEventListener('abort', abort);
       body.destroy();

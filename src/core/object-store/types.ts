@@ -39,10 +39,7 @@ export interface ObjectStore {
    * result has `limit` (1 or more) entries, or fewer only if no more exist. `prefix` and `after` may be partial names,
    * and `''` matches every object.
    */
-  list(
-    prefix: string,
-    options: ObjectOptions & { readonly after?: string; readonly limit: number },
-  ): Promise<ObjectEntry[]>;
+  list(prefix: string, options: ListOptions): Promise<ObjectEntry[]>;
   /**
    * Returns the entries of those of the named objects that exist. Only a store whose listings read a whole folder has this
    * method.
@@ -106,6 +103,11 @@ export interface GetOptions extends ObjectOptions {
    * covers only the whole object, so the caller needs its own.
    */
   readonly offset?: number;
+}
+
+export interface ListOptions extends ObjectOptions {
+  readonly after?: string;
+  readonly limit: number;
 }
 
 export interface ObjectEntry {

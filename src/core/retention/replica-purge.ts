@@ -8,13 +8,14 @@ import { SingleFlight } from '../../lib/async/background-jobs.js';
 import { backoffMs } from '../../lib/async/backoff.js';
 import type { Semaphore } from '../../lib/async/semaphore.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
+import { firstIndexWhere } from '../../lib/base/binary-search.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import { isDiskError } from '../../lib/base/ports/disk.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Replica } from '../partition/index.js';
 import type { PurgeStage, StateStore } from '../state-store/common/types.js';
-import { firstIndexWhere, type StreamsResult, type StreamsStateMachine } from '../streams/index.js';
+import type { StreamsResult, StreamsStateMachine } from '../streams/index.js';
 
 export type PurgedReplica = Pick<
   Replica<StreamsResult, StreamsStateMachine>,

@@ -1,11 +1,10 @@
-import { createHash } from 'node:crypto';
 import { LogboomError, isLogboomError } from '../../lib/base/errors.js';
 import { asPartitionId, type PartitionId } from '../../lib/base/ids.js';
 import { noLogger } from '../../lib/base/ports/logger.js';
 import type { ObjectOptions, ObjectStore } from '../object-store/types.js';
 import { PartitionArchive } from './archive.js';
 import { corrupt, onObject } from './common/failures.js';
-import { JsonFieldReader } from './format/fields.js';
+import { jsonChecksum, JsonFieldReader } from './format/fields.js';
 import { isClusterId, randomHex, repositoryName } from './format/names.js';
 import { defaultGraceMs, defaultSnapshotSizes, type SnapshotOptions, type SnapshotTools } from './common/options.js';
 
@@ -214,5 +213,4 @@ export function parseRepository(bytes: Uint8Array): string {
   return id;
 }
 
-const checksum = (id: string, createdUnixMs: number): string =>
-  createHash('sha256').update(JSON.stringify({ formatVersion, id, createdUnixMs })).digest('hex');
+const checksum = (id: string, createdUnixMs: number): string => jsonChecksum({ formatVersion, id, createdUnixMs });

@@ -4,10 +4,11 @@
  * state machine, memory or disk. It does not withstand an adversary.
  */
 import { assert } from '../../lib/base/assert.js';
+import { totalBytes } from '../../lib/base/bytes.js';
 import type { Lsn } from '../../lib/base/ids.js';
 import type { Crc32 } from '../../lib/base/ports/environment.js';
 import type { IndexWrite } from '../../lib/base/state-machine.js';
-import { bytesOfAll, crc32OfAll } from './common/buffers.js';
+import { crc32OfAll } from './common/buffers.js';
 import type { RecordsWrite, StateHash } from './common/types.js';
 
 export const initialStateHash: StateHash = { low: 0, high: 0 };
@@ -57,7 +58,7 @@ export function hashEffects(
   for (const { buffers, crc32: known } of records) {
     if ((at + 3) * 4 > scratch.length) cutBlock();
     words[at++] = 0;
-    words[at++] = bytesOfAll(buffers);
+    words[at++] = totalBytes(buffers);
     words[at++] = known ?? crc32OfAll(crc32, buffers);
   }
   for (const { key, value } of index) {

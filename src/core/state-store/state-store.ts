@@ -1,4 +1,5 @@
 import { assert, InvariantViolation } from '../../lib/base/assert.js';
+import { totalBytes } from '../../lib/base/bytes.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../lib/base/ids.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
@@ -12,7 +13,7 @@ import { IndexCompactor } from './flush/index-compactor.js';
 import { type StateStoreMetrics, stateStoreMetrics } from './common/metrics.js';
 import type { StateStoreOptions, StateStoreSizes } from './common/options.js';
 import { type OrderedStore, StoreCorruption, StoreFailure } from './common/ordered-store.js';
-import { bytesOfAll, joined } from './common/buffers.js';
+import { joined } from './common/buffers.js';
 import { PhysicalDeletions } from './records/physical-deletions.js';
 import type { RecordsStore } from './records/records-store.js';
 import {
@@ -537,7 +538,7 @@ const deletionsMax = 65_536;
 /** Returns the bytes of the database entries that a batch writes, even if later batches overwrite them. */
 function entryBytesOf({ records, index, requested, doneWith }: HeldBatch): number {
   let bytes = markEntryBytes + (requested.length + doneWith.length) * deletionEntryBytes;
-  for (const { buffers } of records) bytes += storedRecordsBytes(bytesOfAll(buffers));
+  for (const { buffers } of records) bytes += storedRecordsBytes(totalBytes(buffers));
   for (const { key, value } of index) bytes += storedIndexBytes(key, value);
   return bytes;
 }

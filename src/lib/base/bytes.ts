@@ -1,4 +1,4 @@
-/** Handles bytes without `Buffer`: allocation, UTF-8, and big-endian integers (so that key order is numeric order). */
+/** Handles bytes without `Buffer`: allocation, joining, UTF-8, and big-endian integers (so that key order is numeric order). */
 import { joinWords } from './whole-numbers.js';
 
 const utf8Encoder = new TextEncoder();
@@ -78,4 +78,26 @@ export function writeUint64(bytes: Uint8Array, offset: number, value: number): v
 /** The result may exceed 2^53 - 1 if `writeUint64` did not write the bytes, so decoders must check it. */
 export function readUint64(bytes: Uint8Array, offset: number): number {
   return joinWords(readUint32(bytes, offset), readUint32(bytes, offset + 4));
+}
+
+export function totalBytes(parts: readonly Uint8Array[]): number {
+  let total = 0;
+  for (const part of parts) total += part.length;
+  return total;
+}
+
+/** Concatenates the parts. A single part is returned itself, not copied. */
+export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
+  if (parts.length === 1) return parts[0] as Uint8Array;
+  const bytes = new Uint8Array(totalBytes(parts));
+  let at = 0;
+  for (const part of parts) {
+    bytes.set(part, at);
+    at += part.length;
+  }
+  return bytes;
+}
+
+export function areEqualBytes(one: Uint8Array, other: Uint8Array): boolean {
+  return one.length === other.length && one.every((byte, at) => byte === other[at]);
 }

@@ -2,7 +2,13 @@
 import { existsSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
 import path from 'node:path';
-import type { DivergedRange, DivergedStateName, LogboomClient, LogRecord, RecordAttribute } from '../../../client/index.js';
+import type {
+  DivergedRange,
+  DivergedStateName,
+  LogboomClient,
+  LogRecord,
+  RecordAttribute,
+} from '../../../client/index.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import { asksBeforeDeleting, confirmDeletion } from '../../common/ask.js';

@@ -3,7 +3,15 @@ import type { FilesSource } from '../../../server/pipelines/pipeline.js';
 import { encodingNamed } from '../../../lib/content/encoding.js';
 import type { GenerationRecord } from '../../tailer/tracking/generation.js';
 import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
-import type { AgentSource, SliceOutcome, SourceCheckpoint, SourceCollector, SourceHandle, SourceRegistry, SourceStatus } from '../common/source.js';
+import type {
+  AgentSource,
+  SliceOutcome,
+  SourceCheckpoint,
+  SourceCollector,
+  SourceHandle,
+  SourceRegistry,
+  SourceStatus,
+} from '../common/source.js';
 import { FileSet } from './file-set.js';
 import type { FileRule } from './file-set.js';
 import { Globs } from './globs.js';

@@ -346,10 +346,7 @@ export class FileTracker {
 }
 
 /** Checks the invariants after every scan. A violation would skip or repeat lines, so it must not reach a checkpoint. */
-function assertGenerations(
-  generations: readonly FileGeneration[],
-  openFiles: ReadonlyMap<string, TailedFile>,
-): void {
+function assertGenerations(generations: readonly FileGeneration[], openFiles: ReadonlyMap<string, TailedFile>): void {
   const records = new Map(generations.map(({ record }) => [record.id, record]));
   assert(records.size === generations.length, () => `${generations.length} generations have ${records.size} ids`);
   const taken = new Set<TailedFile>();

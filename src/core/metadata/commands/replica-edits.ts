@@ -7,6 +7,8 @@ import { refused, type ApplyContext } from './apply-context.js';
 /** Whether the replica is part of the target placement. */
 export const isDesired = (replica: ReplicaView): boolean => replica.state === 'joining' || replica.state === 'settled';
 
+export const isVoter = ({ role }: ReplicaView): boolean => role === 'voter';
+
 /** Whether the group counts the replica's vote, as far as the table knows. */
 export const isCounted = (replica: ReplicaView): boolean => replica.role === 'voter' && replica.state !== 'joining';
 

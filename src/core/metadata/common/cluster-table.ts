@@ -3,6 +3,7 @@
  * after the next `publish`, because until then its effects are not in the store.
  */
 import { assert } from '../../../lib/base/assert.js';
+import { areEqualBytes } from '../../../lib/base/bytes.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { StateTransaction } from '../../../lib/base/state-machine.js';
 import { clusterKey, nodeKey, partitionKey, settingKey, slotsKey } from './keys.js';
@@ -163,21 +164,24 @@ export class TableDraft {
 
   putCluster(record: ClusterRecord): void {
     const previous = this.#changes.cluster;
-    if (previous !== undefined && isEqual(encodeClusterRecord(record), encodeClusterRecord(previous))) return;
+    if (previous !== undefined && areEqualBytes(encodeClusterRecord(record), encodeClusterRecord(previous))) return;
     this.#changes.cluster = record;
     this.#hasChanged = true;
   }
 
   putNode(node: NodeView): void {
     const previous = this.node(node.id);
-    if (previous && isEqual(encodeNode({ ...node, version: previous.version }), encodeNode(previous))) return;
+    if (previous && areEqualBytes(encodeNode({ ...node, version: previous.version }), encodeNode(previous))) return;
     this.#changes.nodes.set(node.id, { ...node, version: this.nextVersion });
     this.#hasChanged = true;
   }
 
   putPartition(partition: PartitionView): void {
     const previous = this.partition(partition.id);
-    if (previous && isEqual(encodePartition({ ...partition, version: previous.version }), encodePartition(previous))) {
+    if (
+      previous &&
+      areEqualBytes(encodePartition({ ...partition, version: previous.version }), encodePartition(previous))
+    ) {
       return;
     }
     this.#changes.partitions.set(partition.id, { ...partition, version: this.nextVersion });
@@ -208,8 +212,4 @@ interface TableChanges {
 /** Sorts numeric keys in ascending order, and string keys by UTF-16 code units. */
 function sortedMap<Key extends number | string, Value>(map: ReadonlyMap<Key, Value>): Map<Key, Value> {
   return new Map([...map].sort(([one], [other]) => (one < other ? -1 : one > other ? 1 : 0)));
-}
-
-function isEqual(one: Uint8Array, other: Uint8Array): boolean {
-  return one.length === other.length && one.every((byte, at) => byte === other[at]);
 }

@@ -5,7 +5,7 @@
  * more would only slow down each change. The others are learners. One is promoted when a voter's node dies or drains.
  */
 import type { NodeId } from '../../../lib/base/ids.js';
-import { isNeededForQuorum } from '../commands/replica-edits.js';
+import { isDesired, isNeededForQuorum, isVoter } from '../commands/replica-edits.js';
 import { metadataPartitionId, sizeLimitsOf } from '../common/limits.js';
 import { clusterSettings } from '../common/settings.js';
 import type { ClusterSettings } from '../common/settings.js';
@@ -23,9 +23,6 @@ export function metadataVoters(nodes: number): number {
   if (nodes >= 5) return 5;
   return nodes >= 3 ? 3 : 1;
 }
-
-const isDesired = ({ state }: ReplicaView): boolean => state === 'joining' || state === 'settled';
-const isVoter = ({ role }: ReplicaView): boolean => role === 'voter';
 
 /** Returns the next change to the metadata group's placement, or undefined if none is needed or possible now. */
 export function nextMetadataMove(state: ClusterState, liveness: Liveness, strictZones = false): Move | undefined {

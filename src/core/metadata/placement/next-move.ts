@@ -3,6 +3,7 @@
  * result.
  */
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
+import { isDesired, isVoter } from '../commands/replica-edits.js';
 import { clusterSettings } from '../common/settings.js';
 import type { ClusterSettings } from '../common/settings.js';
 import type { ClusterState, NodeView, PartitionView, ReplicaView } from '../common/types.js';
@@ -67,7 +68,6 @@ export function shortByZones(state: ClusterState, liveness: Liveness): Partition
 
 /** Whether all of the partition's replicas are settled. */
 const isAtRest = (partition: PartitionView): boolean => partition.replicas.every(({ state }) => state === 'settled');
-const isDesired = ({ state }: ReplicaView): boolean => state === 'joining' || state === 'settled';
 const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
 
 class Planner {
@@ -321,8 +321,6 @@ class Planner {
     return this.#loads.get(nodeId) ?? 0;
   }
 }
-
-const isVoter = ({ role }: ReplicaView): boolean => role === 'voter';
 
 function firstDefined<Item, Value>(items: readonly Item[], find: (item: Item) => Value | undefined): Value | undefined {
   for (const item of items) {

@@ -1,7 +1,6 @@
 /** A claim ties a prefix of the repository to one history of a partition. docs/formats/snapshots.md has the layout. */
-import { createHash } from 'node:crypto';
 import { corrupt } from '../common/failures.js';
-import { JsonFieldReader } from './fields.js';
+import { jsonChecksum, JsonFieldReader } from './fields.js';
 
 const formatVersion = 1;
 export const claimBytesMax = 4096;
@@ -30,7 +29,4 @@ export function parseClaim(object: string, bytes: Uint8Array): Claim {
 
 const plain = ({ number, token }: Claim): object => ({ formatVersion, number, token });
 
-const checksum = (claim: Claim): string =>
-  createHash('sha256')
-    .update(JSON.stringify(plain(claim)))
-    .digest('hex');
+const checksum = (claim: Claim): string => jsonChecksum(plain(claim));

@@ -6,10 +6,9 @@
  * to ask, so they use only confirmed snapshots. The confirmation contains the manifest's checksum, so it cannot confirm
  * different content under the same name.
  */
-import { createHash } from 'node:crypto';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import { corrupt } from '../common/failures.js';
-import { JsonFieldReader } from './fields.js';
+import { jsonChecksum, JsonFieldReader } from './fields.js';
 import { manifestChecksum } from './manifest.js';
 import type { Manifest } from '../common/types.js';
 
@@ -61,7 +60,4 @@ function plain({ clusterId, partitionId, manifest, manifestSha256 }: Confirmatio
   return { formatVersion, clusterId, partition: partitionId, manifest, manifestSha256 };
 }
 
-const checksum = (confirmation: Confirmation): string =>
-  createHash('sha256')
-    .update(JSON.stringify(plain(confirmation)))
-    .digest('hex');
+const checksum = (confirmation: Confirmation): string => jsonChecksum(plain(confirmation));

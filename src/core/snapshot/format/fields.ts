@@ -1,4 +1,5 @@
 /** Strict reader of JSON objects: every field must have the right type, and unknown fields are rejected. */
+import { createHash } from 'node:crypto';
 import { forEachInSteps, type Steps } from '../../../lib/async/steps.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { corrupt } from '../common/failures.js';
@@ -123,3 +124,7 @@ export class JsonFieldReader {
     return this.#path === '' ? name : `${this.#path}.${name}`;
   }
 }
+
+/** Returns the `sha256` field of a small document, which covers the compact JSON of its other fields. */
+export const jsonChecksum = (fields: object): string =>
+  createHash('sha256').update(JSON.stringify(fields)).digest('hex');

@@ -9,6 +9,7 @@
  * never collide, and a delayed delete request cannot hit a later upload. src/core/snapshot/gc/collector.ts relies on this.
  */
 import { assert } from '../../../lib/base/assert.js';
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 import { asLsn, asTerm, type Lsn, type PartitionId, type ReplicaId, type Term } from '../../../lib/base/ids.js';
 import type { Random } from '../../../lib/base/ports/random.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
@@ -128,14 +129,7 @@ export function newestLsn(manifests: Iterable<string>): number {
 
 /** Returns how many of `count` ascending texts sort before `text`. */
 export function countBelow(text: string, count: number, textAt: (at: number) => string): number {
-  let low = 0;
-  let high = count;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (textAt(middle) < text) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstIndexWhere(count, (at) => textAt(at) >= text);
 }
 
 /** Each word has 32 random bits. */

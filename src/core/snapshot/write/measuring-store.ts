@@ -1,3 +1,4 @@
+import { totalBytes } from '../../../lib/base/bytes.js';
 import { ObjectStoreError, type ObjectEntry, type ObjectStore } from '../../object-store/types.js';
 
 /** An object store that keeps only each object's name and size. It measures a snapshot without using the space. */
@@ -9,10 +10,7 @@ export class MeasuringStore implements ObjectStore {
 
   putIfAbsent(name: string, parts: readonly Uint8Array[]): Promise<'created' | 'exists'> {
     if (this.#bytes.has(name)) return Promise.resolve('exists');
-    this.#bytes.set(
-      name,
-      parts.reduce((sum, { length }) => sum + length, 0),
-    );
+    this.#bytes.set(name, totalBytes(parts));
     return Promise.resolve('created');
   }
 

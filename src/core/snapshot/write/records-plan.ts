@@ -1,4 +1,5 @@
 /** Decides which records chunks of an earlier snapshot to reuse, and which LSN ranges to read from the store. */
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { chunkRecordsEntryBytes } from '../format/chunk.js';
 import type { RecordsChunk } from '../common/types.js';
@@ -118,15 +119,8 @@ export class RecordsPlan {
   }
 
   #elementOf(lsn: Lsn): number {
-    let low = 0;
-    let high = this.#chunks.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#chunks[middle]?.lastLsn ?? 0) < lsn) low = middle + 1;
-      else high = middle;
-    }
-    // `low` is the first chunk that ends at or after `lsn`.
-    const chunk = this.#chunks[low];
-    return chunk !== undefined && chunk.firstLsn <= lsn ? 2 * low + 1 : 2 * low;
+    const at = firstIndexWhere(this.#chunks.length, (index) => (this.#chunks[index]?.lastLsn ?? 0) >= lsn);
+    const chunk = this.#chunks[at];
+    return chunk !== undefined && chunk.firstLsn <= lsn ? 2 * at + 1 : 2 * at;
   }
 }

@@ -9,6 +9,7 @@ import { sleep } from '../../../lib/base/ports/clock.js';
 import type { IndexEntry, LogicalView, NamedSegment, SealedSummary } from '../../../lib/base/state-machine.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import { equalStateHashes, type StateSnapshot } from '../../state-store/index.js';
+import { hexOf } from '../format/chunk-check.js';
 import { isUnusable, type ArchivedObjects } from '../read/archived-objects.js';
 import { Bandwidth } from '../common/bandwidth.js';
 import { ChunkBuilder, chunkHeaderBytes, chunkIndexEntryBytes, chunkRecordsEntryBytes } from '../format/chunk.js';
@@ -540,8 +541,6 @@ export class SnapshotWriter {
 }
 
 const bytesOf = (step: RecordsStep): number => ('reuse' in step ? step.reuse.bytes : step.live.bytes);
-
-const hexOf = (key: Uint8Array): string => Buffer.from(key.buffer, key.byteOffset, key.length).toString('hex');
 
 function requireLsn(lsn: Lsn, appliedLsn: Lsn): Lsn {
   if (lsn > 0 && lsn <= appliedLsn) return lsn;

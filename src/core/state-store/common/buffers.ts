@@ -1,12 +1,6 @@
 /** Helpers for a value that is split across several buffers. */
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 
-export function bytesOfAll(buffers: readonly Uint8Array[]): number {
-  let bytes = 0;
-  for (const buffer of buffers) bytes += buffer.length;
-  return bytes;
-}
-
 export function crc32OfAll(crc32: Crc32, buffers: readonly Uint8Array[]): number {
   let sum = 0;
   for (const buffer of buffers) sum = crc32(buffer, sum);

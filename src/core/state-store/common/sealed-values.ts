@@ -3,12 +3,12 @@
  * and key, so that neither a corrupt value nor an intact value under the wrong key is ever served.
  */
 import { assert } from '../../../lib/base/assert.js';
+import { totalBytes } from '../../../lib/base/bytes.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import { joinWords } from '../../../lib/base/whole-numbers.js';
 import { memtableEntryCharge } from './ordered-store.js';
-import { bytesOfAll } from './buffers.js';
 import type { StateHash } from './types.js';
 
 export type DatabaseName = 'records' | 'index';
@@ -81,7 +81,7 @@ export function seal(crc32: Crc32, key: Uint8Array, value: Uint8Array): Uint8Arr
 
 /** Works like `seal`, for a value in several buffers whose CRC is known. */
 export function sealAll(crc32: Crc32, key: Uint8Array, buffers: readonly Uint8Array[], valueCrc: number): Uint8Array {
-  const sealed = Buffer.allocUnsafe(checksumBytes + bytesOfAll(buffers));
+  const sealed = Buffer.allocUnsafe(checksumBytes + totalBytes(buffers));
   sealed.writeUInt32BE(crc32(key, valueCrc), 0);
   let at = checksumBytes;
   for (const buffer of buffers) {

@@ -1,9 +1,9 @@
 import { assert } from '../../../lib/base/assert.js';
+import { totalBytes } from '../../../lib/base/bytes.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { IndexEntry, IndexWrite } from '../../../lib/base/state-machine.js';
 import { keyString } from '../common/key-strings.js';
 import { memtableEntryCharge, type StoreEntry } from '../common/ordered-store.js';
-import { bytesOfAll } from '../common/buffers.js';
 import {
   type AppliedMark,
   deletionEntryBytes,
@@ -287,7 +287,7 @@ export class HeldWrites {
   }
 }
 
-const heldBytesOf = ({ buffers }: RecordsWrite): number => bytesOfAll(buffers) + recordsOverheadBytes;
+const heldBytesOf = ({ buffers }: RecordsWrite): number => totalBytes(buffers) + recordsOverheadBytes;
 
 const indexCharge = ({ key, value }: IndexWrite): number => memtableEntryCharge(storedIndexBytes(key, value));
 const requestCharge = memtableEntryCharge(deletionEntryBytes);

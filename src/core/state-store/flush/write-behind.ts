@@ -1,4 +1,5 @@
 import { assert } from '../../../lib/base/assert.js';
+import { totalBytes } from '../../../lib/base/bytes.js';
 import type { Lsn } from '../../../lib/base/ids.js';
 import type { Clock, Timer } from '../../../lib/base/ports/clock.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
@@ -6,7 +7,6 @@ import type { Semaphore } from '../../../lib/async/semaphore.js';
 import type { IndexWrite } from '../../../lib/base/state-machine.js';
 import { type IndexGeneration, type HeldBatch, HeldWrites } from './held-writes.js';
 import type { OrderedStore, StoreOperation } from '../common/ordered-store.js';
-import { bytesOfAll } from '../common/buffers.js';
 import type { RecordsStore } from '../records/records-store.js';
 import {
   type DatabaseName,
@@ -258,7 +258,7 @@ export class WriteBehind {
       } finally {
         release();
       }
-      const bytes = writes.reduce((sum, { buffers }) => sum + storedRecordsBytes(bytesOfAll(buffers)), 0);
+      const bytes = writes.reduce((sum, { buffers }) => sum + storedRecordsBytes(totalBytes(buffers)), 0);
       this.#events.onWritten('records', bytes);
       this.held.releaseRecords(writes);
       this.#wakeWaiters();

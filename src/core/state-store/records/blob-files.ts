@@ -1,11 +1,12 @@
 import { assert } from '../../../lib/base/assert.js';
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
+import { totalBytes } from '../../../lib/base/bytes.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { type Disk, DiskError, type DiskFile } from '../../../lib/base/ports/disk.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { Reservations } from '../../disk-space/disk-space.js';
 import type { BlobSizes } from '../common/options.js';
-import { bytesOfAll } from '../common/buffers.js';
 import type { RecordsWrite } from '../common/types.js';
 import {
   blobLsnsMax,
@@ -110,13 +111,7 @@ export class BlobFiles {
   }
 
   #firstEndingAbove(lsn: number): number {
-    let low = 0;
-    for (let high = this.#files.length; low < high;) {
-      const middle = (low + high) >>> 1;
-      if ((this.#files[middle] as BlobFile).endLsn <= lsn) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstIndexWhere(this.#files.length, (at) => (this.#files[at] as BlobFile).endLsn > lsn);
   }
 
   /** Returns each value's extent. The values are readable immediately, and durable after `sync`. */
@@ -139,10 +134,10 @@ export class BlobFiles {
     const { file } = newest;
     const buffers = file.bytes === 0 ? [encodeHeader(crc32, [])] : [];
     const extents: Extent[] = [];
-    let offset = file.bytes + bytesOfAll(buffers);
+    let offset = file.bytes + totalBytes(buffers);
     for (const value of values) {
       if (!spans(file, value.lsn)) break;
-      const bytes = bytesOfAll(value.buffers);
+      const bytes = totalBytes(value.buffers);
       buffers.push(...value.buffers);
       extents.push({ offset, bytes });
       offset += bytes;

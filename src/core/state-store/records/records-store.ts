@@ -1,3 +1,4 @@
+import { totalBytes } from '../../../lib/base/bytes.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { isDiskError } from '../../../lib/base/ports/disk.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
@@ -11,7 +12,7 @@ import {
   StoreFailure,
   type StoreOperation,
 } from '../common/ordered-store.js';
-import { bytesOfAll, crc32OfAll } from '../common/buffers.js';
+import { crc32OfAll } from '../common/buffers.js';
 import { lsnOfRecordsKey, recordsKey, sealAll, unsealed } from '../common/sealed-values.js';
 import type { PurgeStage, RecordsWrite } from '../common/types.js';
 import { BlobCollector } from './blob-collector.js';
@@ -111,7 +112,7 @@ export class RecordsStore {
     const blobs: RecordsWrite[] = [];
     for (const { lsn, buffers, crc32: valueCrc = crc32OfAll(crc32, buffers) } of writes) {
       const key = recordsKey(lsn);
-      if (files === undefined || bytesOfAll(buffers) < this.#blobBytesMin)
+      if (files === undefined || totalBytes(buffers) < this.#blobBytesMin)
         operations.push({ type: 'put', key, value: sealAll(crc32, key, buffers, valueCrc) });
       // Compute only the checksum prefix, so that the buffers are not copied.
       else blobs.push({ lsn, buffers: [sealAll(crc32, key, [], valueCrc), ...buffers] });

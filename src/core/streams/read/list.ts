@@ -1,4 +1,5 @@
 /** Lists streams of one partition by name. */
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 import type { StreamView } from '../common/types.js';
 
 /** The input of `listStreams`. The state machine implements it. */
@@ -39,17 +40,6 @@ export function listStreams(
 }
 
 const firstNotBelow = (names: readonly string[], name: string): number =>
-  search(names, (candidate) => candidate >= name);
-const firstAbove = (names: readonly string[], name: string): number => search(names, (candidate) => candidate > name);
-
-/** Returns the index of the first name for which `holds`, which stays true from there on. */
-function search(names: readonly string[], holds: (name: string) => boolean): number {
-  let low = 0;
-  let high = names.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(names[middle] ?? '')) high = middle;
-    else low = middle + 1;
-  }
-  return low;
-}
+  firstIndexWhere(names.length, (at) => (names[at] ?? '') >= name);
+const firstAbove = (names: readonly string[], name: string): number =>
+  firstIndexWhere(names.length, (at) => (names[at] ?? '') > name);
