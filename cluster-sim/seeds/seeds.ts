@@ -93,7 +93,7 @@ export const storedSeeds: readonly StoredSeed[] = [
     profile: 'bootstrap',
     durationMs: 60_000,
     found:
-      'the leader of a group that could commit nothing waited for a checkpoint, and the replica that it lacked for its state (snapshot-offers.ts)',
+      'the leader of a group that could commit nothing waited for a checkpoint, and the replica that it lacked for its state (offered-state.ts)',
   },
   {
     seed: 9,

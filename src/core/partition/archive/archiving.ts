@@ -35,11 +35,11 @@ export class Archiving {
       this.#onPressed(demandedLsn);
       tickNow();
     }));
-    const collection = (this.#collection = new GarbageCollection({ ...context, guards, bootstrapHolds }));
-    const schedule = (this.schedule = new SnapshotSchedule({ ...context, age, pressure, collection }));
-    const archiver = (this.archiver = new Archiver({ ...context, guards, schedule, collection }));
-    this.trimProposer = new TrimProposer({ ...context, archiver, pressure, bootstrapHolds });
-    this.responder = new CheckpointResponder({ ...context, pressure, bootstrapHolds });
+    const collection = (this.#collection = new GarbageCollection({ guards, bootstrapHolds, ...context }));
+    const schedule = (this.schedule = new SnapshotSchedule({ age, pressure, collection, ...context }));
+    const archiver = (this.archiver = new Archiver({ guards, schedule, collection, ...context }));
+    this.trimProposer = new TrimProposer({ archiver, pressure, bootstrapHolds, ...context });
+    this.responder = new CheckpointResponder({ pressure, bootstrapHolds, ...context });
   }
 
   get status(): Pick<

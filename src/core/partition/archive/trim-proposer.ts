@@ -62,8 +62,8 @@ export class TrimProposer {
     const { replica, repository, trims } = this.#parts;
     if (!replica.isLeader || repository === undefined) {
       this.#trimHeld = [];
-    } else if (trims && !this.#trimming.isRunning) {
-      this.#trimming.run(() => this.#trim(repository)).catch((error: unknown) => replica.fail(error));
+    } else if (trims) {
+      void this.#trimming.run(() => this.#trim(repository).catch((error: unknown) => replica.fail(error)));
     }
   }
 

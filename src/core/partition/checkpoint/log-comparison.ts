@@ -37,7 +37,7 @@ export interface LogComparisonParts {
     awaitLinearizable(signal: AbortSignal): Promise<void>;
     fail(error: unknown): void;
   };
-  /** The signal aborts when the replica stops. */
+  /** The signal aborts when the replica stops or fails. */
   readonly signal: AbortSignal;
   /** Passes a message to the Raft core. */
   readonly deliver: (message: RaftMessage) => void;

@@ -79,7 +79,7 @@ export class ReplicaGroup {
       onFailed: (error) => this.#hasBegun && parts.onFault(error),
     });
     this.#core = makeCore(parts, { ...start, log, applied: watermarks.applied }, parts.isIdle);
-    this.followerSpace = new FollowerSpace({ ...parts, raftStatus: () => this.raftStatus });
+    this.followerSpace = new FollowerSpace({ raftStatus: () => this.raftStatus, ...parts });
     this.#storageFaults = new StorageFaults({
       core: this.#core,
       host,

@@ -75,8 +75,8 @@ export class SnapshotImport {
     const receiving = { partitionId, clusterId, environment, ask: host.ask, sizes: parts.snapshotSizes };
     this.#lastLsnAtStart = log.lastLsn;
     this.bootstrap = new Bootstrap({
-      ...parts,
       permits: parts.importPermits,
+      ...parts,
       retryMsMin: options.retryMsMin,
       retryMsMax: options.retryMsMax,
       restore: (source, manifest, restoreOptions, from) =>

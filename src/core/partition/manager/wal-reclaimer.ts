@@ -47,7 +47,7 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   // Otherwise only a snapshot frees the log. A busy partition takes one when it reaches its size threshold. But a few
   // entries of a low-traffic or idle partition would retain all later WAL segments for up to snapshots.maxAgeMs.
   else if (status.trimMode === 'archived' && (group.isQuiet || isLittleUsed)) {
-    group.report(() => archiving.schedule.request());
+    replica.snapshotSoon();
     scheduler.sampleSoon(oldestSegmentHeldBy);
   }
 }
@@ -58,8 +58,8 @@ function reclaimAll<Result, Machine extends StateMachine<Result>>(parts: WalRecl
     const replica = parts.replicas.get(partitionId);
     if (replica === undefined) continue;
     replica.trimPersisted();
-    const { status, group, archiving } = replica;
+    const { status } = replica;
     if (isHeldByPersistence(status)) parts.flushScheduler.flushSoon(partitionId);
-    else if (status.trimMode === 'archived') group.report(() => archiving.pressure.ask());
+    else if (status.trimMode === 'archived') replica.askForSpace();
   }
 }

@@ -20,7 +20,7 @@ export interface CorruptionHandoverParts extends SpareParts {
   readonly replica: SpareParts['replica'] & { readonly stopped: Error | undefined };
   readonly processor: Pick<ApplyProcessor<unknown>, 'lastStore'>;
   readonly observer: ReplicaObserver | undefined;
-  /** The signal aborts when the replica stops, which ends the requests that other replicas work on for this one. */
+  /** The signal aborts when the replica stops or fails, which ends the requests that other replicas work on for this one. */
   readonly signal: AbortSignal;
 }
 
@@ -31,7 +31,7 @@ export class CorruptionHandover {
 
   constructor(parts: CorruptionHandoverParts) {
     this.#parts = parts;
-    this.#intactPeer = new IntactPeer({ ...parts, ask: parts.host.ask });
+    this.#intactPeer = new IntactPeer({ ask: parts.host.ask, ...parts });
     parts.signal.addEventListener('abort', () => this.#intactPeer.cancel());
   }
 

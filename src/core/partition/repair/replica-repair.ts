@@ -52,9 +52,9 @@ export class ReplicaRepair {
     onProgress?: (progress: VerificationProgress) => void,
     signal?: AbortSignal,
   ): Promise<ReplicaVerification> {
-    const { replica, processor, machine, segments, committed } = this.#parts;
+    const { replica, processor, machine, segments } = this.#parts;
     if (replica.stopped !== undefined) throw replica.stopped;
-    const isRemote = (sealLsn: number): boolean => sealLsn <= committed.remoteLsn;
+    const isRemote = (sealLsn: number): boolean => segments.remote.holds({ sealLsn });
     const stored = { store: processor.store, machine, files: segments.files, isRemote };
     const verification = await verifyReplica(stored, onProgress, signal);
     // If the replica was removed meanwhile, its missing files must not be reported as damage.

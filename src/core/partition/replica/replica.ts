@@ -131,13 +131,14 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     const metrics = (this.#metrics = partitionMetrics(environment.metrics, partitionId, unarchivedBytes));
     const observer = (this.#observer = observeStart(parts, start, store));
     const watermarks = (this.lsns = startWatermarks(log, store));
-    const shared = { ...parts, partitionId, replica: this, watermarks, observer, metrics, jobs, signal: jobs.signal };
+    // No object here begins with a spread. Node.js 20 would give it a hidden class for each replica, and slow all that read it.
+    const shared = { partitionId, replica: this, watermarks, observer, metrics, jobs, signal: jobs.signal, ...parts };
     setMaxListeners(0, jobs.signal);
 
-    const agreement = (this.#agreement = new StateAgreement({ ...shared, agreementMs: options.archiving.agreementMs }));
+    const agreement = (this.#agreement = new StateAgreement({ agreementMs: options.archiving.agreementMs, ...shared }));
     const group = (this.group = new ReplicaGroup({
-      ...shared,
       start,
+      ...shared,
       agreement,
       isIdle: () => this.#isIdle,
       isInstalling: () => this.snapshotImport.isInstalling,
@@ -151,9 +152,9 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
       onFault: (error) => this.fail(error),
     }));
     const processor = (this.processor = new ApplyProcessor<Result>({
+      store,
       ...shared,
       options: options.processor,
-      store,
       openStore: () => stores.open(),
       events: {
         awaitCapacity: () => host.awaitCapacity(),
@@ -168,11 +169,11 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     }));
     stores.onPersisted = (persistedLsn) => this.#onPersisted(persistedLsn);
     stores.onFailed = (error) => this.#onStoreFailed(error);
-    const proposals = (this.proposals = new ReplicaProposals({ ...shared, group, processor }));
-    const commands = (this.#commands = new PartitionCommands({ ...shared, group, processor, proposals }));
+    const proposals = (this.proposals = new ReplicaProposals({ group, processor, ...shared }));
+    const commands = (this.#commands = new PartitionCommands({ group, processor, proposals, ...shared }));
     this.reads = new ReplicaReads({
-      ...shared,
       group,
+      ...shared,
       processor,
       isBootstrapping: () => this.snapshotImport.isInProgress,
     });
@@ -190,32 +191,32 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     }));
 
     const context = {
-      ...shared,
-      options: options.archiving,
-      metrics: archivingMetrics(environment.metrics, partitionId),
       group,
       processor,
       proposals,
       commands,
       agreement,
-      committed: (this.#committed = new CommittedArchive({ ...shared, commands }, store)),
+      committed: (this.#committed = new CommittedArchive({ commands, ...shared }, store)),
       segments,
+      ...shared,
+      options: options.archiving,
+      metrics: archivingMetrics(environment.metrics, partitionId),
       trims: options.trimMode === 'archived',
       jitter: 0.8 + nextInteger(environment.random, 400) / 1000,
     };
     const upkeep = (this.#upkeep = new RepositoryUpkeep(context));
     const archiving = (this.archiving = new Archiving(context, upkeep, () => this.#tickRepositoryWork()));
     this.snapshotImport = new SnapshotImport({
-      ...context,
       age: archiving.age,
+      ...context,
       readSegment: (segment, signal) => upkeep.archivedSegments.read(segment, signal),
       onInstalled: (logStart) => this.#onInstalled(logStart),
     });
     this.#sender = new SnapshotSender(context);
-    this.purge = new ArchivePurge({ ...context, archiving, upkeep, flushAndTrim: () => this.#flushAndTrim() });
+    this.purge = new ArchivePurge({ archiving, upkeep, flushAndTrim: () => this.#flushAndTrim(), ...context });
     this.repair = new ReplicaRepair(context);
-    this.#stateComparison = new StateComparison({ ...context, archiver: archiving.archiver });
-    this.#logComparison = new LogComparison({ ...shared, deliver: (message) => group.deliver(message) });
+    this.#stateComparison = new StateComparison({ archiver: archiving.archiver, ...context });
+    this.#logComparison = new LogComparison({ deliver: (message) => group.deliver(message), ...shared });
     const unwatch = parts.throttle.watch(() => this.movedBytes);
     jobs.signal.addEventListener('abort', unwatch);
     log.setPersistedLsn(store.persistedLsn);
@@ -419,6 +420,16 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
 
   purgeVersions(lsn: Lsn): VersionsProgress {
     return this.purge.ofVersions(lsn);
+  }
+
+  /** On a leader, requests a snapshot soon, so that the partition's entries can be trimmed from the WAL. */
+  snapshotSoon(): void {
+    this.group.report(() => this.archiving.schedule.request());
+  }
+
+  /** Asks the leader to archive and trim as soon as it safely can, because this node's disk is running out. */
+  askForSpace(): void {
+    this.group.report(() => this.archiving.pressure.ask());
   }
 
   /** Asks the leader to archive and trim up to the LSN as soon as it safely can. */

@@ -23,13 +23,13 @@ export class LeftHistories {
    * @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_MISMATCH, ...
    */
   async valuesOf(key: Uint8Array, sealLsn: number, signal: AbortSignal): Promise<Uint8Array[]> {
-    const { partitionId, repository, committed } = this.#parts;
+    const { partitionId, repository, segments } = this.#parts;
     if (repository?.pin === undefined || repository.pin.histories.length < 2) return [];
     const own = repository.archive(partitionId);
     // The absence of a value proves nothing in another repository.
     await own.requireSameRepository({ signal });
     // Until the first snapshot after the fork, the archived one is that of the history before.
-    const isArchivedBefore = sealLsn <= committed.remoteLsn && (await own.claims.confirmedLsn({ signal })) === 0;
+    const isArchivedBefore = segments.remote.holds({ sealLsn }) && (await own.claims.confirmedLsn({ signal })) === 0;
     const values: Uint8Array[] = [];
     let later = own;
     for (const archive of repository.inherited(partitionId)) {

@@ -20,9 +20,9 @@ export class RepositoryUpkeep implements RepositoryGuards {
   constructor(context: ArchivingContext) {
     const history = (this.history = new HistoryGuard(context));
     const archived = (this.archivedSegments = new ArchivedSegments(context));
-    this.remoteReads = new RemoteReads({ ...context, archived, proof: new EvictionProof({ ...context, history }) });
+    this.remoteReads = new RemoteReads({ archived, proof: new EvictionProof({ history, ...context }), ...context });
     this.#chunkScrub = new ChunkScrub(context);
-    this.#damageMarks = new DamageMarks({ ...context, history, archived });
+    this.#damageMarks = new DamageMarks({ history, archived, ...context });
   }
 
   /** Call about once a second. */
