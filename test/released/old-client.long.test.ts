@@ -169,7 +169,7 @@ describe.runIf(isSoak).each(releases)('release $version', (pinned) => {
   });
 
   test.runIf(hasSignIn(pinned))('its sign-in and its commands for a secured node do so too', async () => {
-    expect(missingFacts(pinnedFacts(pinned, 'secured'), await securedFacts(release, today))).toEqual([]);
+    expect(missingFacts(pinnedFacts(pinned, 'secured'), await securedFacts(release, today, pinned))).toEqual([]);
   });
 
   test('its `status` and `cluster status` find a missing repository, a lost node and a lost majority', async () => {

@@ -1,9 +1,6 @@
 /** Lets a release write the fixtures that stored-forked.test.ts opens. */
-import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
-import { readDirectory } from '../../../src/services/query/segment/directory.js';
-import { bytesInMemory, PartFile } from '../../../src/services/query/segment/part-file.js';
 import { segmentFiles } from '../../integration/support/sealed-history.js';
 import { ServerHost } from '../../integration/support/server-process.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
@@ -23,15 +20,11 @@ import { buildOf } from '../support/history.js';
 import { loseSegment } from '../support/lost-segment.js';
 import { releaseWithOldIndex } from '../support/releases.js';
 import { archive, release, writeRecorded } from './release.js';
+import { derivedVersionOf } from './segment-versions.js';
 
 /** A snapshot of more than 500 segments has pages. */
 const pagedSegments = 501;
 const corruptLine = 'corrupt '.repeat(4000);
-
-function derivedVersionOf(name: string): number {
-  const file = new PartFile(bytesInMemory(readFileSync(name)));
-  return readDirectory(file.read(file.directoryPart)).derivedVersion;
-}
 
 async function leaveDisk(client: LogboomClient, topic: string): Promise<void> {
   await eventually(() => client.cluster.createSnapshot(1));
@@ -93,11 +86,11 @@ test('one node with reindexed, merged and given-up segments, a fork, claims and 
 
   await node.start();
   await expect.poll(async () => (await node.metrics()).sum('logboom_sealing_reindexed_total')).toBe(3);
-  expect(segmentFiles(node).slice(-3).map(derivedVersionOf)).toEqual([2, 2, 2]);
+  expect(segmentFiles(node).slice(-3).map(derivedVersionOf)).toEqual([3, 3, 3]);
   const mergeAndGiveUp = async (round: number): Promise<void> => {
     await appendSegments(client, 'merged', mergedSegments);
     await expect.poll(async () => (await node.metrics()).sum('logboom_sealing_merges_total')).toBe(round);
-    expect(derivedVersionOf(segmentFiles(node).at(-1)!)).toBe(2);
+    expect(derivedVersionOf(segmentFiles(node).at(-1)!)).toBe(3);
     const putBack = await loseSegment(client, filesToLose[round]!, repository);
     await client.cluster.giveUpSegments(1);
     putBack();

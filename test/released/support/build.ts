@@ -41,7 +41,7 @@ export class Build {
 
   /** What `import 'logboom'` gives. It has today's types: use only what the build has. */
   library(): Promise<typeof library> {
-    return this.#import('dist/client/index.js');
+    return this.import('dist/client/index.js');
   }
 
   /** A client that is closed with the test. */
@@ -53,7 +53,7 @@ export class Build {
 
   /** Runs a command line in this process: a process for each of a hundred commands would take a minute. */
   async run(args: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
-    const program = await this.#import<{ runCommandLine: typeof runCommandLine }>('dist/cli/program.js');
+    const program = await this.import<{ runCommandLine: typeof runCommandLine }>('dist/cli/program.js');
     const interruption = new AbortController();
     options.signal?.addEventListener('abort', () => interruption.abort(new Error('SIGINT')));
     const written = { stdout: '', stderr: '' };
@@ -87,8 +87,15 @@ export class Build {
     return stdout;
   }
 
-  #import<Module>(file: string): Promise<Module> {
-    return import(pathToFileURL(this.path(file)).href) as Promise<Module>;
+  /** Builds the package `logboom-client` in the folder, as `npm run pack:client` does before it makes the tarball. */
+  async packClient(folder: string): Promise<void> {
+    type Script = { buildClientPackage: (root: string, folder: string) => Promise<void> };
+    await (await this.import<Script>('scripts/build/client-package.mjs')).buildClientPackage(this.root, folder);
+  }
+
+  /** The path is absolute, or relative to the checkout. */
+  import<Module = object>(file: string): Promise<Module> {
+    return import(pathToFileURL(path.resolve(this.root, file)).href) as Promise<Module>;
   }
 }
 

@@ -16,6 +16,7 @@ export const releases: readonly Release[] = [
   { version: '0.2.0', commit: 'b7b91147', featureLevel: 2 },
   { version: '0.3.0', commit: '480e0bbe', featureLevel: 3 },
   { version: '0.4.0', commit: 'f3db0a4e', featureLevel: 4 },
+  { version: '0.5.0', commit: '63e711e3', featureLevel: 5 },
 ];
 
 /** Only this release writes segments of derived version 1, which later ones reindex. */
@@ -40,6 +41,9 @@ export const hasForks = ({ featureLevel }: Release): boolean => featureLevel >= 
 
 /** Whether the release has sign-in and the features that came with it: stored tokens, dashboards, ingest and recording rules. */
 export const hasSignIn = ({ featureLevel }: Release): boolean => featureLevel >= 4;
+
+/** Whether the release has topics that grow and the features that came with them: recovery, protection, silences and survivors. */
+export const hasGrowth = ({ featureLevel }: Release): boolean => featureLevel >= 5;
 
 export const pinnedFile = ({ commit }: Release, name: string): string =>
   path.resolve(import.meta.dirname, '../testdata', commit, name);

@@ -1,8 +1,7 @@
 /**
- * The client library as its declarations describe it. Types are followed by structure, so that renaming or moving a type
- * that is not exported changes no fact.
+ * The client library and `logboom/testing`, as their declarations describe them. Types are followed by structure, so that
+ * renaming or moving a type that is not exported changes no fact.
  */
-import { readFileSync } from 'node:fs';
 import ts from 'typescript';
 import type { Build } from '../support/build.js';
 
@@ -13,50 +12,67 @@ const publicParameters: Readonly<Record<string, number>> = { LogboomClient: 1, L
 type Maker = 'program' | 'library' | 'either';
 const opposite = { program: 'library', library: 'program', either: 'either' } as const;
 
-export async function clientFacts(build: Build): Promise<string[]> {
-  const manifest = JSON.parse(readFileSync(build.path('package.json'), 'utf8')) as {
-    exports: { '.': { types: string } };
-  };
+/** The files that declare `logboom`, `logboom/testing` and `logboom-client`. */
+export type DeclarationFiles = Readonly<Record<'client' | 'testing' | 'clientAlone', string>>;
+
+export async function clientFacts(build: Build, files: DeclarationFiles): Promise<string[]> {
   const library = await build.library();
+  // One program serves all three, because the declarations of Node.js take most of its time.
+  const program = ts.createProgram(Object.values(files), {
+    strict: true,
+    module: ts.ModuleKind.NodeNext,
+    lib: ['lib.es2023.d.ts'],
+    types: ['node'],
+    typeRoots: [build.path('node_modules/@types')],
+  });
+  const reasons = Object.keys(library.errorRegistry);
+  const client = exportsOf(program, files.client);
+  const testing = exportsOf(program, files.testing);
+  const declarations = new Declarations(program, [...client, ...testing], reasons);
   return [
-    ...Object.entries(library).map(([name, value]) => `client export ${name}: ${typeof value}`),
+    ...valueFacts('client', library),
     ...Object.entries(library.errorRegistry).map(
       ([reason, { status, retryable }]) => `error ${reason}: status ${status}, ${retryable ? 'retryable' : 'final'}`,
     ),
-    ...new Declarations(build, build.path(manifest.exports['.'].types), Object.keys(library.errorRegistry)).facts(),
+    ...declarations.factsOf(client).map((fact) => `client ${fact}`),
+    ...declarations.factsOf(testing).map((fact) => `testing ${fact}`),
+    // Its declarations are copies of the client's, so only their names are recorded again.
+    ...exportsOf(program, files.clientAlone).map(([name]) => `logboom-client name ${name}`),
   ];
 }
 
+export const valueFacts = (entry: string, module: object): string[] =>
+  Object.entries(module).map(([name, value]) => `${entry} export ${name}: ${typeof value}`);
+
+type Export = readonly [name: string, symbol: ts.Symbol];
+
+function exportsOf(program: ts.Program, file: string): Export[] {
+  const checker = program.getTypeChecker();
+  return checker
+    .getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file)!)!)
+    .map((symbol) => [symbol.name, symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol]);
+}
+
 class Declarations {
-  readonly #program: ts.Program;
   readonly #checker: ts.TypeChecker;
-  readonly #exports: readonly (readonly [name: string, symbol: ts.Symbol])[];
+  /** A class among these is named where it is used, and described once. */
+  readonly #exports: readonly Export[];
   /** As literal types. Each is a fact of its own, which is not repeated wherever a reason is taken. */
   readonly #reasons: ReadonlySet<string>;
   readonly #facts: string[] = [];
   /** The types on the way to the present one: a type may contain itself. */
   readonly #open = new Set<ts.Type>();
 
-  constructor(build: Build, entry: string, reasons: readonly string[]) {
+  constructor(program: ts.Program, exports: readonly Export[], reasons: readonly string[]) {
+    this.#checker = program.getTypeChecker();
+    this.#exports = exports;
     this.#reasons = new Set(reasons.map((reason) => `"${reason}"`));
-    this.#program = ts.createProgram([entry], {
-      strict: true,
-      module: ts.ModuleKind.NodeNext,
-      lib: ['lib.es2023.d.ts'],
-      types: ['node'],
-      typeRoots: [build.path('node_modules/@types')],
-    });
-    const checker = (this.#checker = this.#program.getTypeChecker());
-    const module = checker.getSymbolAtLocation(this.#program.getSourceFile(entry)!)!;
-    this.#exports = checker
-      .getExportsOfModule(module)
-      .map((symbol) => [symbol.name, symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol]);
   }
 
-  facts(): string[] {
+  factsOf(exports: readonly Export[]): string[] {
     const checker = this.#checker;
-    for (const [name, symbol] of this.#exports) {
-      this.#facts.push(`client name ${name}`);
+    for (const [name, symbol] of exports) {
+      this.#facts.push(`name ${name}`);
       // Its type has the explanations, which may be reworded.
       if (name === 'errorRegistry') continue;
       if (symbol.flags & ts.SymbolFlags.Class) {
@@ -67,7 +83,7 @@ class Declarations {
       } else if (symbol.flags & ts.SymbolFlags.Value) this.#type(name, checker.getTypeOfSymbol(symbol), 'library');
       else this.#type(name, checker.getDeclaredTypeOfSymbol(symbol), 'either');
     }
-    return this.#facts;
+    return this.#facts.splice(0);
   }
 
   #type(place: string, type: ts.Type, maker: Maker): void {
@@ -114,7 +130,7 @@ class Declarations {
     }
     const indexed = type.getStringIndexType();
     if (indexed) this.#type(`${place}.*`, indexed, maker);
-    if (maker === 'library') this.#facts.push(...required.map((name) => `client ${place}.${name} is always there`));
+    if (maker === 'library') this.#facts.push(...required.map((name) => `${place}.${name} is always there`));
     if (maker === 'program' && type.getProperties().length > 0) this.#needs(place, required);
   }
 
@@ -129,11 +145,11 @@ class Declarations {
   }
 
   #is(place: string, type: string): void {
-    this.#facts.push(`client ${place}: ${this.#reasons.has(type) ? 'Reason' : type}`);
+    this.#facts.push(`${place}: ${this.#reasons.has(type) ? 'Reason' : type}`);
   }
 
   #needs(place: string, names: readonly string[]): void {
-    this.#facts.push(`client ${place} needs [${names.toSorted().join(' ')}]`);
+    this.#facts.push(`${place} needs [${names.toSorted().join(' ')}]`);
   }
 
   /** Declared by the language or by Node.js. */

@@ -1,9 +1,9 @@
 /** A surface is a set of facts, a line of text each. A later build must show all facts of a release, and may show more. */
 import type { Build } from '../support/build.js';
 import { agentSettingFacts } from './agent-settings.js';
-import { clientFacts } from './client.js';
 import { commandFacts } from './commands.js';
 import { metricFacts, settingFacts } from './documented.js';
+import { packageFacts } from './packages.js';
 import { protoFacts } from './proto.js';
 import { chartFacts, customResourceFacts, openApiFacts } from './schemas.js';
 
@@ -11,7 +11,7 @@ import { chartFacts, customResourceFacts, openApiFacts } from './schemas.js';
 export async function declaredFacts(build: Build): Promise<string[]> {
   return [
     ...protoFacts(build),
-    ...(await clientFacts(build)),
+    ...(await packageFacts(build)),
     ...(await commandFacts(build)),
     ...settingFacts(build),
     ...metricFacts(build),

@@ -6,6 +6,8 @@ import type { Build, CommandOptions } from '../support/build.js';
 const codes = /\.(error\.reason|held\[\]\.kind|findings\[\]\.severity|settings\[\]\.name|event|end|mode)$/;
 /** These fields depend on timing: a replica or a snapshot is in progress, or growth was measured in time. */
 const transient = /\.(behind\[\]|wait\b|replicas\[\]\.(snapshot|bootstrap)\b|growth\.\w+\[\])/;
+/** The session asks for the status before the first snapshot, when a leader may not have read the repository yet. */
+const ofUnreadRepository = /^json (cluster )?status .*\.replicas\[\]\.(archived_lsn|trim_holds\[\]\.details)/;
 /** The event of a stopped node may or may not still name its process. */
 const ofStoppedProcess = /^json cluster local \.(pid|process_start)$/;
 
@@ -40,7 +42,7 @@ export class Session {
 }
 
 export function jsonFacts(place: string, value: unknown): string[] {
-  if (transient.test(place)) return [];
+  if (transient.test(place) || ofUnreadRepository.test(place)) return [];
   if (Array.isArray(value)) return [`${place}: array`, ...value.flatMap((item) => jsonFacts(`${place}[]`, item))];
   if (value === null) return [`${place}: null`];
   if (ofStoppedProcess.test(place)) return [];

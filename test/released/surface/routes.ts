@@ -136,9 +136,10 @@ async function askAsShippers(ask: Ask, facts: string[]): Promise<void> {
   const elastic = (...paths: string[]): string[] => paths.map((path) => `/elasticsearch${path}`);
   const bulk = '{"index":{}}\n{"message":"line"}\n{"create":{}}\n{"message":"line"}\n{"delete":{}}\n';
   await askEach(['POST', 'PUT'], elastic('/_bulk', '/logs/_bulk', '/logs/_doc/_bulk'), bulk);
+  await askEach(['POST', 'PUT'], elastic('/logs/_doc', '/logs/_doc/1', '/logs/_create/1'), '{"message":"line"}');
   await askEach(
     ['GET', 'HEAD'],
-    elastic('', '/_license', '/_xpack', '/_cluster/health', '/_cat/health', '/_cat/templates/logs'),
+    elastic('', '/_license', '/_xpack', '/_cluster/health', '/_cat/health', '/_cat/templates/logs', '/_nodes/ingest'),
   );
   for (const kind of elasticsearchSetup) await askEach(['GET', 'HEAD', 'PUT', 'POST'], elastic(`/${kind}/logs`));
   await askEach(['GET', 'POST'], elastic('/_refresh', '/logs/_refresh'));

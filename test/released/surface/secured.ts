@@ -13,6 +13,7 @@ import { eventually } from '../../support/patience.js';
 import type { Build } from '../support/build.js';
 import { recordsOf, withRepository } from '../support/contents.js';
 import { loseSegment } from '../support/lost-segment.js';
+import { hasGrowth, releases } from '../support/releases.js';
 import {
   adminToken,
   dashboards,
@@ -27,8 +28,8 @@ import { mcpFacts } from './mcp.js';
 import { jsonFacts, Session } from './output.js';
 import { healthFacts } from './routes.js';
 
-/** The command line of one build against a node of another, or of the same. */
-export async function securedFacts(commandLine: Build, server: Build): Promise<string[]> {
+/** The command line of one build against a node of another, or of the same. Only the commands that the release `pinned` has are run. */
+export async function securedFacts(commandLine: Build, server: Build, pinned = releases.at(-1)!): Promise<string[]> {
   const repository = temporaryDirectory();
   const { node, provider } = await securedNode(
     {
@@ -52,6 +53,7 @@ export async function securedFacts(commandLine: Build, server: Build): Promise<s
   await useRecordingRules(session, client);
   await useSignIn(person, node, provider);
   await useDashboards(session, node);
+  if (hasGrowth(pinned)) await useDashboardVersions(session, client);
   const tools = await mcpFacts(commandLine, env);
   await withdrawAccess(session);
   await useSetup(session);
@@ -157,6 +159,14 @@ async function useDashboards(session: Session, { port }: ServerHost): Promise<vo
   await session.run('owner change', ['ops', 'ci']);
   await session.run('dashboard delete', ['Shop']);
   await session.fail('dashboard delete Shop');
+}
+
+async function useDashboardVersions(session: Session, { views }: LogboomClient): Promise<void> {
+  for (const text of [dashboards, dashboards.replace('from: 6h', 'from: 1h')])
+    await session.run('dashboard apply', [fileWith(text)]);
+  await session.run('dashboard history', ['Shop']);
+  const [, earlier] = await views.history('dashboard', 'Shop');
+  await session.run('dashboard rollback', ['Shop', earlier!.view.version]);
 }
 
 async function useSetup(session: Session): Promise<void> {

@@ -12,7 +12,7 @@ import { eventually } from '../../support/patience.js';
 import { startAgent } from '../support/agent.js';
 import type { Build } from '../support/build.js';
 import { fixtureSettings, withRepository } from '../support/contents.js';
-import { hasSealing, releases } from '../support/releases.js';
+import { hasGrowth, hasSealing, releases, type Release } from '../support/releases.js';
 import { jsonFacts, Session } from './output.js';
 import { apiFacts, healthFacts, ruleGroup } from './routes.js';
 
@@ -22,9 +22,10 @@ import { apiFacts, healthFacts, ruleGroup } from './routes.js';
  */
 export async function serviceFacts(commandLine: Build, server: Build, pinned = releases.at(-1)!): Promise<string[]> {
   const lake = temporaryDirectory();
+  const repository = temporaryDirectory();
   const settings = {
     ...fixtureSettings,
-    ...withRepository(temporaryDirectory()),
+    ...withRepository(repository),
     stateStore: { flushAgeMs: 100 },
     sealing: { segmentBatches: 4, intervalMs: 50 },
     alerts: { webhookUrls: [(await startWebhook()).url] },
@@ -43,9 +44,13 @@ export async function serviceFacts(commandLine: Build, server: Build, pinned = r
   await useGroups(session);
   await useExports(session, lake);
   await useAgent(session, commandLine, node);
+  if (hasGrowth(pinned)) {
+    await useStaleReads(session);
+    await useRecovery(session, client);
+  }
   if (hasSealing(pinned)) {
     await usePatterns(session, client);
-    await useAlerts(session, client);
+    await useAlerts(session, client, pinned);
     await useLimits(session, client);
     await useErasure(session, lake);
   }
@@ -56,6 +61,7 @@ export async function serviceFacts(commandLine: Build, server: Build, pinned = r
   ];
   await session.run('topic delete', ['web']);
   await node.process.kill();
+  if (hasGrowth(pinned)) await useSurvivor(session, node, repository, server);
   return [...session.facts, ...http];
 }
 
@@ -111,7 +117,7 @@ async function usePatterns(session: Session, client: LogboomClient): Promise<voi
   await session.run('patterns --compare', ['1h', 'web', '--since', '1h']);
 }
 
-async function useAlerts(session: Session, client: LogboomClient): Promise<void> {
+async function useAlerts(session: Session, client: LogboomClient, pinned: Release): Promise<void> {
   const file = path.join(temporaryDirectory(), 'shop.yaml');
   const rules = [...ruleGroup.rules, { alert: 'Panic', expr: '{topic="web"} |= "panic"' }];
   writeFileSync(file, JSON.stringify({ groups: [{ ...ruleGroup, rules }] }));
@@ -123,8 +129,10 @@ async function useAlerts(session: Session, client: LogboomClient): Promise<void>
     alerts: [{ samples: expect.arrayContaining([expect.anything()]) as unknown }],
   };
   await expect.poll(() => client.alerts.rules()).toMatchObject({ groups: [{ rules: [firing, firing] }] });
+  if (hasGrowth(pinned)) await session.run('alert silence', ['Panic', '--for', '1h']);
   await session.run('alert list');
   await session.run('alert show');
+  if (hasGrowth(pinned)) await session.run('alert unsilence', ['Panic']);
   await session.run('alert test', [file, '--since', '10m']);
   await session.run('alert delete', ['shop']);
   await session.fail('alert delete shop');
@@ -168,6 +176,37 @@ async function useErasure(session: Session, lake: string): Promise<void> {
   await session.run('erase list');
   await session.run('read', ['cold']);
   await session.run('erase purge', ['cold']);
+}
+
+async function useStaleReads(session: Session): Promise<void> {
+  for (const command of ['topic list', 'stream list']) await session.run(`${command} --stale`);
+  for (const command of ['topic describe', 'stream describe']) await session.run(`${command} --stale`, ['web']);
+  await session.run('search --stale', ['web', 'second']);
+  await session.run('sql --stale', ['SELECT line FROM web']);
+}
+
+/** It must come before any erasure, during which a recovery is refused. */
+async function useRecovery(session: Session, client: LogboomClient): Promise<void> {
+  await session.run('topic create', ['payments', '--protected', 'on', '--keep-all', 'on']);
+  for (const line of ['one', 'two']) await client.append('payments', [line]);
+  await session.fail('topic delete payments');
+  await session.run('topic update', ['payments', '--protected', 'off', '--keep-all', 'off']);
+  await session.run('snapshot create', ['--all']);
+  const before = ['--before', new Date(Date.now() + 1).toISOString()];
+  await session.run('stream delete-records', ['payments', '--before-seq', '1']);
+  await session.run('topic recover --dry-run', ['payments', ...before]);
+  await session.run('topic recover', ['payments', ...before]);
+  // A sound node has neither a diverged state nor a rollback.
+  await session.run('partition salvage');
+  await session.fail('cluster accept-rollback 1');
+}
+
+/** The node must be down. A restore reads its directory, so it takes the server's build. */
+async function useSurvivor(session: Session, node: ServerHost, repository: string, server: Build): Promise<void> {
+  const target = ['--data-dir', temporaryDirectory(), '--partitions', `${fixtureSettings.partitions}`];
+  const flags = ['--dry-run', '--repository', repository, ...target];
+  await session.run('snapshot restore --survivor', [node.dataDirectory, ...flags], {}, server);
+  await session.run('snapshot restore --before', ['0s', ...flags], {}, server);
 }
 
 async function useAgent(session: Session, build: Build, node: ServerHost): Promise<void> {
