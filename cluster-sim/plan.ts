@@ -359,7 +359,7 @@ export const sealingSteps = [
   'sweep',
   'upload',
   'install',
-  'giving up',
+  'eviction',
 ] as const;
 export type SealingStep = (typeof sealingSteps)[number];
 

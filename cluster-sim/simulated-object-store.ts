@@ -200,7 +200,7 @@ export class SimulatedObjectStore {
         if (life.over && nextInteger(this.#random, 2) === 0) return;
         this.#arrive(name, fault, run).then(
           (result) => answer(() => resolve(result), this.#networkMs()),
-          (error: Error) => answer(() => reject(error), this.available ? this.#networkMs() : this.#giveUpMs()),
+          (error: Error) => answer(() => reject(error), this.available ? this.#networkMs() : this.#timeoutMs()),
         );
       });
     });
@@ -228,7 +228,7 @@ export class SimulatedObjectStore {
     return this.#durationMs(this.options.networkMsMax);
   }
 
-  #giveUpMs(): number {
+  #timeoutMs(): number {
     return this.#durationMs(this.options.unavailableMsMax);
   }
 

@@ -88,7 +88,7 @@ export const slow = [
   '{server/api/topics/read-audit,server/auth/route-permissions,services/owners/owners}',
   'lib/platform/worker-pool',
   'lib/zstd/{client,server}-zstd',
-  'node/{corrupt-tail,given-up-history,lost-files,many-partitions,merging,node-lifecycle,node-limits,repository-findings}',
+  'node/{corrupt-tail,evicted-history,lost-files,many-partitions,merging,node-lifecycle,node-limits,repository-findings}',
   'server/api/{admin/diagnose-without-node-ca,admin/growth,agents/simulated-cluster}',
   'server/api/streams/{rate-limits,remote-reads,sealed-appends,sealed-reads}',
   'server/api/{local-api,streams/checkpoints,topics/{audit,default-retention,local-limits,topics},wire/wire}',

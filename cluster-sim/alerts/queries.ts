@@ -36,7 +36,7 @@ export interface QueryWatcher {
 
 type Parts = Parameters<AlertPorts['queries']>[0];
 
-/** As search gives up a leader that hangs. */
+/** As a search times out on a leader that hangs. */
 const answerWithinMs = 4000;
 /** A scan ends early, like one that has used up its turn in a worker. */
 const batchesMax = 8;

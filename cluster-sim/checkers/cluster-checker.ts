@@ -35,7 +35,7 @@ export interface ClusterEvents {
   onTrim(record: ReplicaRecord): void;
   /** The group has committed that its log may be trimmed further. */
   onGroupTrim(record: ReplicaRecord, trimPoint: number): void;
-  onLeadershipGivenUp(record: ReplicaRecord, fault: StorageFault): void;
+  onSteppedDown(record: ReplicaRecord, fault: StorageFault): void;
   onPersisted(record: ReplicaRecord): void;
   /** The group has committed that a newer snapshot is archived. */
   onArchived(record: ReplicaRecord, archive: ArchiveState): void;
@@ -358,8 +358,8 @@ class Observation implements ReplicaObserver {
     this.#parts.events.onStoreReopened(record);
   }
 
-  onLeadershipGivenUp(fault: StorageFault): void {
-    this.#parts.events.onLeadershipGivenUp(this.#record, fault);
+  onSteppedDown(fault: StorageFault): void {
+    this.#parts.events.onSteppedDown(this.#record, fault);
   }
 
   onPersisted(persistedLsn: number): void {

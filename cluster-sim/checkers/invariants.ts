@@ -131,15 +131,15 @@ export const invariants = {
   'replicas-read-their-own-disks':
     'A replica has every retained record in its store, or in a synced file of its own, unless the stream has had local limits and the segment was archived or is remote in a confirmed snapshot that the replica has installed, or an erasure has rewritten it (rule 15).',
   'files-go-only-when-asked':
-    "A replica gives up the file of a live segment only if it is beyond the stream's local limits (rule 15).",
+    "A replica evicts the file of a live segment only if it is beyond the stream's local limits (rule 15).",
   'files-go-only-when-archived':
-    'A replica gives up a file only if an archived snapshot names the segment, and the replica has read its object and found it sound (rule 15).',
+    'A replica evicts a file only if an archived snapshot names the segment, and the replica has read its object and found it sound (rule 15).',
   'segments-keep-a-copy':
     'No server deletes the last sound copy of a live segment, and no snapshot calls a sound one missing.',
   'only-the-pinned-repository-counts':
     'A cluster archives nothing in another repository and trims nothing for its sake, until an operator adopts it. Its status names the mismatch (rule 17).',
   'files-go-with-the-proof-of-a-trim':
-    "A replica gives up a file only if the cluster's own repository and history have the segment, and every voter's node has seen it there (rule 17).",
+    "A replica evicts a file only if the cluster's own repository and history have the segment, and every voter's node has seen it there (rule 17).",
   'no-votes-from-the-past':
     'A replica on a disk that a running peer knows to be old neither votes nor acknowledges (rule 21).',
   'sound-disks-are-trusted': 'No crash, power loss or other fault makes a node take its disk for an old one (rule 21).',

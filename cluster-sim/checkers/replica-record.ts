@@ -50,7 +50,7 @@ export class ReplicaRecord {
   /** It has handed over because it is corrupt, and had reason to. */
   mayBeRebuilt = false;
   running = false;
-  /** Its node has given it up. */
+  /** Its node has discarded it. */
   discarded = false;
   /** Writes that are not known to be synced, in order. */
   #handovers: Handover[] = [];

@@ -260,12 +260,12 @@ export class SegmentChecker {
       return 'sweep';
     }
     const [persistedLsn, appliedLsn] = [record?.persisted ?? 0, record?.applied ?? 0];
-    // A file that may be given up need not wait for its retirement to be persisted.
+    // A file that may be evicted need not wait for its retirement to be persisted.
     const liveLsn = segment !== undefined && this.tiers.mayBeRemote(segment) ? persistedLsn : appliedLsn;
     if (this.#cluster.plan.tiering !== undefined && segment !== undefined && liveLsn < endedLsn) {
-      this.tiers.givesUp(node, segment, appliedLsn);
-      this.merges.meets('the giving up of a part', partitionId, (part) => part === segment);
-      return 'giving up';
+      this.tiers.evicts(node, segment, appliedLsn);
+      this.merges.meets('the eviction of a part', partitionId, (part) => part === segment);
+      return 'eviction';
     }
     this.#cluster.count('files of segments deleted');
     this.#cluster.verdict.require(

@@ -1,4 +1,4 @@
-/** Which files a replica may give up or do without, by the limits that the log has set and by what the repository holds. */
+/** Which files a replica may evict or do without, by the limits that the log has set and by what the repository holds. */
 import type { Clock } from '../../src/lib/base/ports/clock.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { Surroundings } from '../nodes/surroundings.js';
@@ -13,7 +13,7 @@ export class TierChecker {
   readonly #cluster: Surroundings;
   readonly #history: HistoryBook;
   readonly #objects: SegmentObjects;
-  readonly #givenUp = new Set<string>();
+  readonly #evicted = new Set<string>();
   /** By partition, replica and segment: the files that a snapshot has let a replica do without. */
   readonly #leftOut = new Set<string>();
   /** The ids of those among them that the snapshot's own state did not know as archived. */
@@ -61,10 +61,9 @@ export class TierChecker {
   }
 
   /** A node deletes the file of a segment that its state, as of that LSN, names. */
-  givesUp(node: SimulatedNode, segment: KnownSegment, appliedLsn: number): void {
+  evicts(node: SimulatedNode, segment: KnownSegment, appliedLsn: number): void {
     const { verdict, faultsOn } = this.#cluster;
-    const what = (why: string) => () =>
-      `node ${node.id}: gives up ${segmentPath(segment)} at LSN ${appliedLsn}, ${why}`;
+    const what = (why: string) => () => `node ${node.id}: evicts ${segmentPath(segment)} at LSN ${appliedLsn}, ${why}`;
     const stream = this.#streamOf(segment);
     const limits = stream.limits.findLast(({ lsn }) => lsn <= appliedLsn);
     const { localAgeMs = 0, localBytes = 0 } = limits ?? {};
@@ -77,15 +76,15 @@ export class TierChecker {
     );
     const problem = this.#objects.whyNotKept(node.id, segment);
     verdict.require(problem === undefined, 'files-go-only-when-archived', what(`and ${problem}`));
-    this.#givenUp.add(`${node.id} ${segmentPath(segment)}`);
-    this.#cluster.count('files given up');
-    if (faultsOn) this.#cluster.count('files given up under faults');
-    this.#cluster.count(isTooMuch ? 'files given up for their bytes' : 'files given up for their age');
+    this.#evicted.add(`${node.id} ${segmentPath(segment)}`);
+    this.#cluster.count('files evicted');
+    if (faultsOn) this.#cluster.count('files evicted under faults');
+    this.#cluster.count(isTooMuch ? 'files evicted for their bytes' : 'files evicted for their age');
   }
 
   /** A file gets its name. */
   stores(node: SimulatedNode, path: string): void {
-    if (this.#givenUp.delete(`${node.id} ${path}`)) this.#cluster.count('given-up files brought back');
+    if (this.#evicted.delete(`${node.id} ${path}`)) this.#cluster.count('evicted files brought back');
   }
 
   /**

@@ -228,11 +228,11 @@ export class WritingApplication extends Application {
     if (!this.isExpected(error)) this.broken(String(error));
     if (this.#appender !== appender || !this.#isNumbered) return;
     this.#appender = undefined;
-    // Those that fail with it are younger than the first one, which it was given up for.
+    // Those that fail with it are younger than the first one, for which the appender timed out.
     const sinceMs = Math.max(this.#storedMs, Math.min(...this.#pendingSinceMs.values()));
     const triedMs = this.cluster.world.nowMs - sinceMs;
-    const hasGivenUp = triedMs >= giveUpAfterMs - slackMs || isLogboomError(error, 'DATA_CORRUPT');
-    if (!hasGivenUp) this.broken(`an appender has given up after ${triedMs.toFixed(0)} ms: ${String(error)}`);
+    const mayFail = triedMs >= giveUpAfterMs - slackMs || isLogboomError(error, 'DATA_CORRUPT');
+    if (!mayFail) this.broken(`an appender has failed after ${triedMs.toFixed(0)} ms: ${String(error)}`);
   }
 }
 

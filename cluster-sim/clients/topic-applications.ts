@@ -66,7 +66,7 @@ export class TopicKeeper extends TopicApplication {
         ? topics.get(name)
         : topics.create(name, { shards, indexDisabled: shards % 2 === 0, ifNotExists: true }),
     );
-    // Some give up halfway, as a process does that is killed.
+    // Some stop halfway, as a process does that is killed.
     const deadlineMs = random.chance(0.3) ? random.integer(5, 200) : undefined;
     const step = random.pick(['append', 'append', 'grow', 'configure', 'delete'] as const);
     if (step === 'append') return this.#append(topic);

@@ -19,7 +19,7 @@ export interface Sighting {
   readonly id: number;
   readonly kind: (typeof placeKinds)[number];
   readonly place: string;
-  /** Of an object that arrived after its sender had died or given up. */
+  /** Of an object that arrived after its sender had died or timed out. */
   readonly abandonedAtMs?: number | undefined;
 }
 

@@ -108,7 +108,7 @@ const withQuickFlushes = (plan: Plan): Plan => ({
 
 /**
  * A file goes only after a seal, a flush, a release and a snapshot, so these come soon, and most seeds have fewer faults than `sealing`.
- * All nodes see the same repository: what one of them gives up to a repository of its own, the others cannot read.
+ * All nodes see the same repository: what one of them leaves only in a repository of its own, the others cannot read.
  */
 export function withTiering(plan: Plan): Plan {
   const random = new RandomStream(plan.seed, 'tiering');
@@ -145,7 +145,7 @@ function drawSealing(random: RandomStream, { profile, durationMs, clients }: Pla
   const segmentBatches = scale * random.pick(presses ? [2, 3, 6] : [6, 12]);
   const batchWeight = 300 + ((1 + clients.recordsMax) * clients.recordBytesMax) / 4;
   const sometimes = (everyMs: number): number => (random.chance(presses ? 0.7 : 0.3) ? everyMs : 0);
-  const steps = sealingSteps.filter((step) => step !== 'giving up' || profile === 'tiering');
+  const steps = sealingSteps.filter((step) => step !== 'eviction' || profile === 'tiering');
   return {
     segmentBatches,
     segmentBytes: Math.max(kibibyte, Math.floor(segmentBatches * batchWeight * random.pick([0.8, 8]))),

@@ -87,7 +87,7 @@ export class Operators {
   /** Once all that is under way with the node is done: it may be on its way out of the cluster. */
   replaceDamaged(node: SimulatedNode): void {
     if (!node.damaged) return;
-    if (!this.isBusyWith(node)) return this.#work(node.id, 'is replaced for its damage', () => this.#giveUpData(node));
+    if (!this.isBusyWith(node)) return this.#work(node.id, 'is replaced for its damage', () => this.#discardData(node));
     this.#cluster.world.after(lookAgainMs, () => this.replaceDamaged(node));
   }
 
@@ -168,7 +168,7 @@ export class Operators {
   }
 
   /** Of a node that was removed meanwhile, nobody needs the data. */
-  async #giveUpData(node: SimulatedNode): Promise<void> {
+  async #discardData(node: SimulatedNode): Promise<void> {
     const { world, checker } = this.#cluster;
     if (this.#isMember(node)) return this.#replace(node, 500);
     while (node.keptDown === undefined) await world.sleep(lookAgainMs);

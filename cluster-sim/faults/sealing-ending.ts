@@ -135,7 +135,7 @@ export class SealingEnding {
       const isLocal = segments.hasIntactFile(node, segment);
       if (!isLocal && (place === 'disk' || !segments.tiers.mayBeRemote(segment)))
         return `a sound ${segmentPath(segment)}`;
-      if (isLocal && place === 'repository') return `the giving up of ${segmentPath(segment)}`;
+      if (isLocal && place === 'repository') return `the eviction of ${segmentPath(segment)}`;
       if (segments.objects.isDamaged(segment)) return `a sound object of segment ${segment.id}`;
       const key = batchKey(segment.streamId, segment.toSeq - segment.last.recordCount);
       if (replica.reader.getIndex(key) !== undefined) return `the release of segment ${segment.id}`;

@@ -22,7 +22,7 @@ const blowsAt: Readonly<Record<SealingStep, readonly Blow[]>> = {
   sweep: ['crash', 'crash', 'error'],
   upload: ['crash', 'depose'],
   install: [...ofFiles, 'crash', 'crash'],
-  'giving up': ['crash', 'crash', 'error', 'stall'],
+  eviction: ['crash', 'crash', 'error', 'stall'],
 };
 
 interface Moment {

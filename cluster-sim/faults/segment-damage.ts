@@ -96,7 +96,7 @@ export class SegmentDamage {
   }
 }
 
-/** The voters that have the file, and whose disks are not about to be given up. */
+/** The voters that have the file, and whose disks are not about to be discarded. */
 function soundHolders(cluster: Cluster, segment: KnownSegment): SimulatedNode[] {
   const { partitionId } = segment;
   const voters: readonly number[] = cluster.checker.truth(partitionId)?.newestConfiguration.voters ?? [];

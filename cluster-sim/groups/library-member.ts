@@ -12,7 +12,7 @@ interface Run extends ClientProcess {
   readonly consumer: Consumer;
   readonly isManual: boolean;
   readonly sessionTimeoutMs: number;
-  /** What its loop does with the next record: gives up on it, or takes so long over it. */
+  /** What its loop does with the next record: breaks out at it, or takes so long over it. */
   next: 'break' | number;
   hasOwned: boolean;
   isLeaving: boolean;

@@ -65,7 +65,7 @@ export class RawMember extends GroupActor {
 
   async #heartbeat(): Promise<void> {
     const memberId = this.#memberId;
-    // Now and then it refuses to give up what was taken from it.
+    // Now and then it refuses to release what was taken from it.
     const claimed = this.random.chance(0.2) ? [...this.#owned, ...this.#lost] : this.#owned;
     const request = {
       group,

@@ -62,8 +62,8 @@ export const operatorMutants = {
     provenBy: 'one-history-a-prefix',
     patches: [replace('src/server/restore/make-plan.ts', 'if (others.length === 0) return only;', 'return only;')],
   },
-  'gives-up-what-one-node-sees': {
-    description: 'a replica gives up a file although the node of another voter has another repository',
+  'evicts-what-one-node-sees': {
+    description: 'a replica evicts a file although the node of another voter has another repository',
     provenBy: 'files-go-with-the-proof-of-a-trim',
     patches: [
       remove(
@@ -73,7 +73,7 @@ export const operatorMutants = {
     ],
   },
   'loss-takes-the-older-segments': {
-    description: 'giving up a segment also gives up those before it',
+    description: 'declaring a segment lost also loses those before it',
     provenBy: 'damage-costs-only-its-records',
     patches: [
       replace(

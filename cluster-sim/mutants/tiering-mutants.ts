@@ -8,8 +8,8 @@ const remoteReads = 'src/core/partition/repository/remote-reads.ts';
 const withoutAssertion = remove(tiers, 'this.#assertEvictable(segment);');
 
 export const tieringMutants = {
-  'gives-up-before-archived': {
-    description: 'a replica gives up the file of a segment that no archived snapshot names',
+  'evicts-before-archived': {
+    description: 'a replica evicts the file of a segment that no archived snapshot names',
     provenBy: 'files-go-only-when-archived',
     patches: [
       withoutAssertion,
@@ -17,13 +17,13 @@ export const tieringMutants = {
       replace(tiers, 'await replica.segments.remote.isKept(segment, signal)', 'true'),
     ],
   },
-  'gives-up-without-reading-back': {
-    description: 'a replica trusts the manifest, and does not read the object before it gives up its file',
+  'evicts-without-reading-back': {
+    description: 'a replica trusts the manifest, and does not read the object before it evicts its file',
     provenBy: 'files-go-only-when-archived',
     patches: [replace(remoteReads, 'await archived.archive.isReadable(object, signal)', 'true')],
   },
-  'gives-up-without-being-asked': {
-    description: 'a replica gives up the archived files of a stream that has no local limits',
+  'evicts-without-being-asked': {
+    description: 'a replica evicts the archived files of a stream that has no local limits',
     provenBy: 'files-go-only-when-asked',
     patches: [
       withoutAssertion,
@@ -31,8 +31,8 @@ export const tieringMutants = {
       replace(tiers, 'Math.max(seq,', 'Math.max(isTiered(stream.config) ? seq : stream.nextSeq,'),
     ],
   },
-  'gives-up-within-the-limits': {
-    description: 'a replica gives up files that are younger than the local age',
+  'evicts-within-the-limits': {
+    description: 'a replica evicts files that are younger than the local age',
     provenBy: 'files-go-only-when-asked',
     patches: [replace(tiers, '+ localAgeMs <= nowMs', '<= nowMs')],
   },
@@ -42,7 +42,7 @@ export const tieringMutants = {
     patches: [replace('src/core/streams/state/logical-view.ts', 'if (isTiered(config)) tiered', 'tiered')],
   },
   'files-never-return': {
-    description: 'the files that were given up are not fetched again when the limits are removed',
+    description: 'the files that were evicted are not fetched again when the limits are removed',
     provenBy: 'no-liveness',
     patches: [replace(tiers, 'return returned.flat();', 'return [];')],
   },

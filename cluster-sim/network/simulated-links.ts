@@ -287,7 +287,7 @@ export class SimulatedLinks implements NodeLinks {
       );
       const hello = this.helloTo(toNodeId);
       let isTaken = false;
-      // A real connection delivers a frame in the end, or is given up when its pings stay unanswered.
+      // A real connection delivers a frame in the end, or is closed when its pings stay unanswered.
       const onLost = (): void => {
         if (!this.isRunning) return;
         clock.setTimer(options.pingTimeoutMs, () =>

@@ -306,7 +306,7 @@ export class Cluster implements Surroundings {
         this.count('stores reopened');
         this.note(record.nodeId, `store of partition ${record.partitionId} reopened at ${record.applied}`);
       },
-      onLeadershipGivenUp: (_record, fault) => this.count(`leaders that stepped down for ${reasonOf[fault]}`),
+      onSteppedDown: (_record, fault) => this.count(`leaders that stepped down for ${reasonOf[fault]}`),
       onTrim: (record) => {
         this.count('trims');
         if (plan.snapshots === undefined || this.#nodesKnown === 1) return;

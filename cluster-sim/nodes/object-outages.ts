@@ -19,8 +19,8 @@ export const outageCounts: Readonly<Record<Outage, string>> = {
 /**
  * Undefined: this request meets nothing of it, or is lost on its way.
  *
- * @param isResumed whether a request that hung is carried out in the end, as in a directory whose server is back; otherwise its
- * caller has given it up by then, as behind a network
+ * @param isResumed whether a request that hung is carried out in the end, as in a directory whose server is back;
+ * otherwise its caller has timed out by then, as behind a network
  */
 export function outageFault(
   { how, untilMs }: OutagePeriod,

@@ -8,7 +8,7 @@ export function withOverrides(observer: ReplicaObserver, overrides: Partial<Repl
     onConfChange: (lsn, term, confState) => observer.onConfChange(lsn, term, confState),
     onApplied: (appliedLsn, stateHash) => observer.onApplied(appliedLsn, stateHash),
     onStoreReopened: (appliedLsn) => observer.onStoreReopened(appliedLsn),
-    onLeadershipGivenUp: (fault) => observer.onLeadershipGivenUp(fault),
+    onSteppedDown: (fault) => observer.onSteppedDown(fault),
     onPersisted: (persistedLsn) => observer.onPersisted(persistedLsn),
     onTrimPoint: (trimPoint) => observer.onTrimPoint(trimPoint),
     onArchive: (archive) => observer.onArchive(archive),

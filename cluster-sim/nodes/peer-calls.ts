@@ -23,16 +23,16 @@ export function askPeer(
   return new Promise((resolve, reject) => {
     const end = (settle: () => void): void => {
       timer.cancel();
-      signal.removeEventListener('abort', giveUp);
+      signal.removeEventListener('abort', onAbort);
       settle();
     };
     const fail = (reason: 'NODE_UNREACHABLE' | 'CANCELLED', message: string): void =>
       end(() => reject(new LogboomError(reason, message)));
-    const giveUp = (): void => fail('CANCELLED', 'the caller gave up');
+    const onAbort = (): void => fail('CANCELLED', 'the caller cancelled the call');
     const timer = from.clock.setTimer(Math.min(timeoutMs, noticedMs), () => fail('NODE_UNREACHABLE', 'no answer came'));
     const target = cluster.nodeOfReplica(partitionId, to);
     if (target === undefined) return fail('NODE_UNREACHABLE', 'no node has this replica');
-    signal.addEventListener('abort', giveUp, { once: true });
+    signal.addEventListener('abort', onAbort, { once: true });
     const caller = from.manager;
     /** Nothing arrives at another process than the one that has asked. */
     const back = (bytes: number, settle: () => void): void =>

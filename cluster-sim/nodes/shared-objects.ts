@@ -11,7 +11,7 @@ export class SharedObjects extends MemoryObjectStore {
   /** Objects that a node has stored in a copy of the repository instead. */
   readonly elsewhere = new Set<string>();
 
-  /** By name: when an object arrived whose sender had died or given up. */
+  /** By name: when an object arrived whose sender had died or timed out. */
   readonly abandonedAtMs = new Map<string, number>();
 
   override put(name: string, parts: readonly Uint8Array[]): void {

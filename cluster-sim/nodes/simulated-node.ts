@@ -52,7 +52,7 @@ export class SimulatedNode implements Machine {
   damaged = false;
   /** An operator has given it an old disk. */
   wasPutBack = false;
-  /** Simulated time at which its damaged data was last given up. */
+  /** Simulated time at which its damaged data was last discarded. */
   damageEndedMs = Number.NEGATIVE_INFINITY;
   /** It is not started again until this is undefined; why. */
   keptDown: string | undefined;

@@ -210,7 +210,7 @@ export class LaterCluster extends Cluster {
       onDurable: ignore,
       onConfChange: ignore,
       onStoreReopened: ignore,
-      onLeadershipGivenUp: ignore,
+      onSteppedDown: ignore,
       onPersisted: ignore,
       onInstalling: ignore,
       onDiscarded: ignore,

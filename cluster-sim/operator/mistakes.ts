@@ -229,7 +229,7 @@ export class Mistakes {
     await new DeletedTopic(this.#site.operator, this.#random, mistake).run();
   }
 
-  /** Something else lies in the place of the repository for a while, and the operator even tries to give up a segment. */
+  /** Something else takes the repository's place for a while, and the operator even tries to declare a segment lost. */
   async #unmount({ finds, isOnAll, isAtStart }: Of<'unmounted'>): Promise<void> {
     const { cluster, operator, checker } = this.#site;
     const nodes = isOnAll ? cluster.nodes : [this.#random.pick(cluster.nodes)];
@@ -255,7 +255,7 @@ export class Mistakes {
       unseen.filter(({ stream }) => isTiered(stream)).length,
     );
     const [remote] = this.#random.shuffled(segments.filter((segment) => holdersOf(cluster, segment).length === 0));
-    if (remote !== undefined) await operator.tryOnce(() => operator.giveUp(remote.partitionId, [remote.id]));
+    if (remote !== undefined) await operator.tryOnce(() => operator.declareLost(remote.partitionId, [remote.id]));
     checker.seenUpTo = undefined;
     for (const { repository } of nodes) repository?.leavesCopy();
     cluster.note(0, 'operator: mounts the repository');
@@ -290,7 +290,7 @@ export class Mistakes {
     await this.#pause();
     const isStopped = this.#random.chance(0.5);
     const booked = cluster.liveSegments.filter(({ stream }) => operator.book.streams.has(stream));
-    // A running node may have read an object, and be about to give up its file.
+    // A running node may have read an object, and be about to evict its file.
     const segments = booked.filter(
       (each) => isStopped || !isTiered(each.stream) || holdersOf(cluster, each).length === 0,
     );
@@ -305,9 +305,9 @@ export class Mistakes {
     cluster.beginFaults();
     operator.writer.resume();
     await this.#pass(3000);
-    // An operator in a hurry gives up a segment whether or not it has a copy.
+    // An operator in a hurry declares a segment lost whether or not it has a copy.
     const [hasty] = this.#random.shuffled([...chosen]);
-    if (hasty !== undefined) await operator.tryOnce(() => operator.giveUp(hasty.partitionId, [hasty.id]));
+    if (hasty !== undefined) await operator.tryOnce(() => operator.declareLost(hasty.partitionId, [hasty.id]));
   }
 
   async #erase(hasMatches: boolean): Promise<void> {

@@ -130,8 +130,8 @@ export class Operator extends Actor {
     }
   }
 
-  /** Lists what would be given up, and then gives it up. Without ids, the leader chooses the segments. */
-  async giveUp(partitionId: number, segments: readonly number[]): Promise<void> {
+  /** Lists what would be lost, and then declares it lost. Without ids, the leader chooses the segments. */
+  async declareLost(partitionId: number, segments: readonly number[]): Promise<void> {
     for (const dryRun of [true, false]) {
       const { givenUp, inDoubt } = await this.client.cluster.giveUpSegments(partitionId, {
         segments,
@@ -140,7 +140,7 @@ export class Operator extends Actor {
       });
       for (const range of givenUp) this.book.mark(range, 'isNamed');
       if (dryRun) continue;
-      this.cluster.count('segments given up', givenUp.length);
+      this.cluster.count('segments declared lost', givenUp.length);
       this.cluster.count('segments left in doubt', inDoubt.length);
     }
   }
@@ -177,7 +177,7 @@ export class Operator extends Actor {
     for (const [stream, { records }] of book.streams) {
       const acknowledged = records.length;
       const found = await this.read(stream).catch((error: unknown) => this.#unreadable(stream, error));
-      // A restore or a command may have named only those that it gave up itself.
+      // A restore or a command may have named only those that it declared lost itself.
       if (found.some(({ lost }) => lost)) await this.#listLosses();
       book.readBack(cluster.name, stream, found, acknowledged);
       cluster.count('lost records read', found.filter(({ lost }) => lost).length);
@@ -224,9 +224,9 @@ export class Operator extends Actor {
       const ids = this.random.chance(0.5) ? lost.map(({ details }) => Number(details['segment'])) : [];
       cluster.note(
         0,
-        `operator: gives up segments of partition ${partitionId}: ${ids.join(' ') || 'all without a copy'}`,
+        `operator: declares segments of partition ${partitionId} lost: ${ids.join(' ') || 'all without a copy'}`,
       );
-      await this.giveUp(partitionId, ids);
+      await this.declareLost(partitionId, ids);
     }
   }
 

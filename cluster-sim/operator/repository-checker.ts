@@ -29,7 +29,7 @@ export class BucketBook {
   readonly deletedAtMs = new Map<string, number>();
 }
 
-/** A replica gives up a file within this time after it has read the object. */
+/** A replica evicts a file within this time after it has read the object. */
 const evictionMsMax = 20_000;
 
 export class RepositoryChecker {
@@ -160,7 +160,7 @@ export class RepositoryChecker {
       cluster.verdict.require(
         holds,
         'files-go-with-the-proof-of-a-trim',
-        () => `${cluster.name}, node ${node.id}: gives up ${path}, ${but}`,
+        () => `${cluster.name}, node ${node.id}: evicts ${path}, ${but}`,
       );
     const [prefix = ''] = cluster.prefixes;
     const isJustDeleted =
@@ -174,7 +174,7 @@ export class RepositoryChecker {
         ...live,
         partitionId,
       }), 'and the repository lacks it');
-    cluster.count('files given up by later clusters');
+    cluster.count('files evicted by later clusters');
   }
 
   /** Returns the confirmed snapshots that are not in the past of this cluster. */

@@ -156,7 +156,7 @@ export class Restore {
     if (snapshot?.survivor !== undefined) this.#cluster.count('partitions restored from a survivor');
     for (const { topic, shard, fromSeq, toSeq } of lost)
       this.#operator.book.mark({ stream: shardName(topic, shard), fromSeq, toSeq }, 'isNamed');
-    if (lost.some(({ isGivenUp }) => isGivenUp)) this.#cluster.count('restores that gave up segments');
+    if (lost.some(({ isGivenUp }) => isGivenUp)) this.#cluster.count('restores that declared segments lost');
   }
 
   /** Notes which records the partition must have now. */

@@ -296,7 +296,7 @@ export const storedSeeds: readonly StoredSeed[] = [
     profile: 'swarm',
     durationMs: 600_000,
     seals: true,
-    found: 'in the simulator: a full node had to keep the files of an import that it gave up (segment-checker.ts)',
+    found: 'in the simulator: a full node had to keep the files of an import that it abandoned (segment-checker.ts)',
   },
   {
     seed: 61400022,
@@ -341,7 +341,8 @@ export const storedSeeds: readonly StoredSeed[] = [
     durationMs: 10_000,
     seals: true,
     reindexes: true,
-    found: 'a reindexed file that no snapshot had was given up, though the repository had the one before (rebuild.ts)',
+    found:
+      'a reindexed file that no snapshot had was declared lost, though the repository had the one before (rebuild.ts)',
   },
   {
     seed: 84000010,

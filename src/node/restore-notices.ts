@@ -239,7 +239,7 @@ function undoneErasures({ erasedLater = [] }: RestoredState): RestoreNotice[] {
   return [...new Set(erasedLater.map(topicOfStream))].map((topic) => ({
     code: 'ERASURE_ROLLED_BACK',
     subject: topic,
-    what: `records of topic ${topic} were erased or given up after its snapshot, and may come back`,
+    what: `records of topic ${topic} were erased or declared lost after its snapshot, and may come back`,
     action: 'Before clients can reach the cluster, repeat that erasure with `logboom erase`.',
   }));
 }

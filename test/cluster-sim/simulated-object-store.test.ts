@@ -88,7 +88,7 @@ test('a delay takes its time, and what hangs ends with the signal only', async (
   });
 });
 
-test('a request that hangs for a while was not carried out, and is given up then', async () => {
+test('a request that hangs for a while was not carried out, and times out then', async () => {
   await simulated(async ({ stored, world }) => {
     const store = stored.mount();
     const startMs = world.nowMs;

@@ -41,8 +41,8 @@ describe('a seed takes the same course each time', () => {
   });
 });
 
-test('a few seeds of `tiering` give files up, read their records from the repository, and bring them back', async () => {
-  let wanted = ['files given up under faults', 'pages read that no disk has', 'given-up files brought back'];
+test('a few seeds of `tiering` evict files, read their records from the repository, and bring them back', async () => {
+  let wanted = ['files evicted under faults', 'pages read that no disk has', 'evicted files brought back'];
   // Any change of the server gives a seed another course, so further ones run until all is reached.
   for (let seed = 1; seed <= 2 || (seed <= 20 && wanted.length > 0); seed += 1) {
     const { outcome, counts } = await run(makePlan(seed, 'tiering', 40_000));

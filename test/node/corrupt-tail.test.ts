@@ -60,21 +60,24 @@ async function expectAllGoesOn({ client, run }: Awaited<ReturnType<typeof start>
   expect(await run('status')).toMatchObject({ code: 0 });
 }
 
-test.each(['the log', 'a snapshot'] as const)('they are recovered from %s, and nothing is given up', async (copyIn) => {
-  const { node } = await damaged(copyIn);
-  expect(await node.client.cluster.giveUpSegments(1)).toMatchObject({
-    recovered: [
-      { fromSeq: 1, toSeq: 3 },
-      { fromSeq: 5, toSeq: 6 },
-    ],
-    givenUp: [],
-    inDoubt: [],
-  });
-  expect(await node.read()).toEqual(words);
-  await expectAllGoesOn(node);
-});
+test.each(['the log', 'a snapshot'] as const)(
+  'they are recovered from %s, and nothing is declared lost',
+  async (copyIn) => {
+    const { node } = await damaged(copyIn);
+    expect(await node.client.cluster.giveUpSegments(1)).toMatchObject({
+      recovered: [
+        { fromSeq: 1, toSeq: 3 },
+        { fromSeq: 5, toSeq: 6 },
+      ],
+      givenUp: [],
+      inDoubt: [],
+    });
+    expect(await node.read()).toEqual(words);
+    await expectAllGoesOn(node);
+  },
+);
 
-test('without a copy they are given up on request, and cost no other record', async () => {
+test('without a copy they are declared lost on request, and cost no other record', async () => {
   const { node, restart } = await damaged('nothing');
   await expect(node.client.cluster.createSnapshot(1)).rejects.toMatchObject({ reason: 'DATA_CORRUPT' });
   const listed = await node.run('partition', 'give-up', '1');
@@ -82,7 +85,7 @@ test('without a copy they are given up on request, and cost no other record', as
   await expect(node.read()).rejects.toMatchObject({ reason: 'DATA_CORRUPT' });
 
   const done = await node.run('partition', 'give-up', '1', '--yes');
-  expect([done.code, done.text.match(/^given up/gm)?.length]).toEqual([0, 2]);
+  expect([done.code, done.text.match(/^declared lost/gm)?.length]).toEqual([0, 2]);
   const expected = words.map((word, seq) => (rotten.includes(seq) ? 'lost' : word));
   expect(await node.read()).toEqual(expected);
   await expectAllGoesOn(node);

@@ -72,7 +72,7 @@ test('a deleted file is rebuilt from the last snapshot and the log, without the 
   expect(await command(node, 'snapshot', 'verify', '1', '--repository', repository)).toMatchObject({ code: 0 });
 });
 
-test('a file that the log no longer has is given up, and snapshots, trimming and erasure go on', async () => {
+test('a file that the log no longer has is declared lost, and snapshots, trimming and erasure go on', async () => {
   const [repository, directory] = [await temporaryDirectory(), await temporaryDirectory()];
   const before = await startTestNode({ flags, directory });
   await before.call('createStream', { name: 's' });
@@ -107,13 +107,15 @@ test('a file that the log no longer has is given up, and snapshots, trimming and
   await rename(`${directory}/unmounted`, repository);
   await expect.poll(() => command(node, 'partition', 'give-up', '1'), patience).toMatchObject({ code: 0 });
 
-  expect((await command(node, 'partition', 'give-up', '1', '--yes')).text).toMatch(/^given up: .*seqs 10 to 19 of s/);
+  expect((await command(node, 'partition', 'give-up', '1', '--yes')).text).toMatch(
+    /^declared lost: .*seqs 10 to 19 of s/,
+  );
   expect(await linesOf(node)).toEqual([...lines.slice(0, 10), ...lines.slice(20)]);
   const { archivedLsn } = await client.cluster.createSnapshot(1);
   await expect.poll(async () => (await client.cluster.trim(1)).trimPoint, patience).toBeGreaterThanOrEqual(archivedLsn);
   const noted = {
     code: 0,
-    text: expect.stringMatching(/seqs 10 to 19 of topic s, appended from .* were given up/) as string,
+    text: expect.stringMatching(/seqs 10 to 19 of topic s, appended from .* were declared lost/) as string,
   };
   await expect.poll(() => command(node, 'status'), patience).toMatchObject(noted);
   const erased = await command(node, 'erase', '{topic="s"} |= "line 25"', '--yes', '--wait');
@@ -121,7 +123,7 @@ test('a file that the log no longer has is given up, and snapshots, trimming and
   expect(await linesOf(node)).toEqual(lines.filter((_, seq) => seq !== 25 && (seq < 10 || seq >= 20)));
 });
 
-test('all segments that were given up can be listed later, also those that the status only counts', async () => {
+test('all segments that were declared lost can be listed later, also those that the status only counts', async () => {
   const options = {
     flags: flags.map((flag) => flag.replace('batches=10', 'batches=2')),
     directory: await temporaryDirectory(),
@@ -144,7 +146,7 @@ test('all segments that were given up can be listed later, also those that the s
     .toMatch(/like 5 further segments[^]*`logboom partition give-up 1` lists them all/);
 
   const { code, text } = await command(node, 'partition', 'give-up', '1');
-  const listed = [...text.matchAll(/^given up before: segment \d+, seqs (\d+) to (\d+) of s,/gm)];
+  const listed = [...text.matchAll(/^declared lost before: segment \d+, seqs (\d+) to (\d+) of s,/gm)];
   expect([code, listed.flatMap((match) => match.slice(1).map(Number))]).toEqual([0, [...lines.keys()]]);
 });
 
@@ -159,8 +161,9 @@ test('HTTP, Kafka and a group get lost records marked, and an export reports the
   await before.stop();
   const node = await startKafkaNode([...flags, '--api-enabled', `--export-allowed-locations=${root}`], directory);
   const client = clientOf(node);
-  const giveUp = (): Promise<unknown> => rm(files[1]!, { force: true }).then(() => client.cluster.giveUpSegments(1));
-  await expect.poll(giveUp, patience).toMatchObject({ givenUp: [{ fromSeq: 10, toSeq: 20 }] });
+  const declareLost = (): Promise<unknown> =>
+    rm(files[1]!, { force: true }).then(() => client.cluster.giveUpSegments(1));
+  await expect.poll(declareLost, patience).toMatchObject({ givenUp: [{ fromSeq: 10, toSeq: 20 }] });
   const expected = lines.map((line, seq) => (seq >= 10 && seq < 20 ? 'lost' : line));
 
   const page = await fetch(`${node.node.addresses.api}/v1/topics/s/records`);

@@ -17,14 +17,14 @@ interface GiveUpOptions extends CommonOptions {
 const help = `
 Asks every replica and the repository for the segments that the leader knows to
 be missing or damaged. A segment that one of them has, or can rebuild, is
-recovered. The others are listed with their records, and given up with --yes.
+recovered. The others are listed with their records; --yes declares them lost.
 The same goes for corrupt batches that are not sealed, which the log, another
 replica or a snapshot may still have. Without --yes, it also lists all that was
-given up before.
+declared lost before.
 
-Giving up cannot be undone. Readers then get a gap, and snapshots, trimming and
-erasure go on. A segment stays if a node or the repository does not answer, and
-the exit code is then 1.
+Declaring records lost cannot be undone. Readers then get a gap, and snapshots,
+trimming and erasure go on. A segment stays if a node or the repository does not
+answer, and the exit code is then 1.
 
 Examples:
   logboom partition give-up 3
@@ -38,10 +38,10 @@ export function addGiveUp(partition: Command, io: CommandIo): void {
   );
   const command = partition
     .command('give-up')
-    .description('recover damaged records, or give them up if no copy is left')
+    .description('recover damaged records, or declare them lost if no copy is left')
     .argument('<id>', 'number of the partition', positiveArgument)
     .addOption(segment)
-    .option('-y, --yes', 'give them up, and do not only list them')
+    .option('-y, --yes', 'declare them lost, and do not only list them')
     .option('--force', 'even if a node or the repository does not answer')
     .addHelpText('after', help)
     .action((id: number, options: GiveUpOptions) => giveUp(io, id, options));
@@ -58,7 +58,8 @@ async function giveUp(io: CommandIo, partition: number, options: GiveUpOptions):
     await context.output.write(
       isJson ? toJsonLine({ partition, dryRun, ...result }) : resultText(partition, result, dryRun),
     );
-    if (dryRun && result.givenUp.length > 0) context.note('nothing was given up: run the command again with --yes');
+    if (dryRun && result.givenUp.length > 0)
+      context.note('nothing was declared lost: run the command again with --yes');
     if (result.inDoubt.length === 0) return;
     throw new CommandError(
       'SEGMENT_UNAVAILABLE',
@@ -78,7 +79,7 @@ function resultText(partition: number, result: GivenUpSegments, dryRun: boolean)
     ]);
   const lines = [
     ...linesOf('recovered', recovered),
-    ...linesOf(dryRun ? 'no copy' : 'given up', givenUp),
+    ...linesOf(dryRun ? 'no copy' : 'declared lost', givenUp),
     ...linesOf('in doubt', inDoubt),
   ];
   if (lines.length === 0)
@@ -86,6 +87,6 @@ function resultText(partition: number, result: GivenUpSegments, dryRun: boolean)
       `partition ${partition}: no segment is known to be missing or damaged; \`logboom snapshot create ${partition}\` looks for missing objects`,
     );
   // The result of --yes shows only what that run did.
-  const earlier = dryRun ? linesOf('given up before', givenUpBefore) : [];
+  const earlier = dryRun ? linesOf('declared lost before', givenUpBefore) : [];
   return `${[...lines, ...earlier].map(escapeControls).join('\n')}\n`;
 }

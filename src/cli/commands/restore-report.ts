@@ -63,7 +63,7 @@ export function partitionText(
   for (const records of lost) lines.push(`    ${recordsText(records)} (${records.object})`);
   if (lost.some(({ isGivenUp }) => !isGivenUp))
     lines.push(
-      '  Reads of these records fail until they are put back or given up: see "A damaged segment" in docs/operate/recovery.md',
+      '  Reads of these records fail until they are put back or declared lost: see "A damaged segment" in docs/operate/recovery.md',
     );
   return `${lines.join('\n')}\n`;
 }

@@ -282,7 +282,7 @@ export function addRestoreCommand(snapshot: Command, io: CommandIo): void {
     .option('--survivor <dir>', 'data directory of a stopped node, which is only read; repeatable', repeatedArgument)
     .option('--trust <dir>', 'the survivor whose state counts where it is disputed or has diverged')
     .option('--before <time>', 'take the newest snapshots from before this time, or this long ago', timeArgument)
-    .option('--allow-missing', 'give up damaged segments, and partitions that have no snapshot')
+    .option('--allow-missing', 'declare damaged segments and partitions without a snapshot lost')
     .option('--without <manifest...>', 'snapshots to exclude')
     .option('--dry-run', 'only show what would be restored')
     .allowUnknownOption()

@@ -220,9 +220,9 @@ export class Cluster {
   }
 
   /**
-   * Gives up a partition's segments of which no copy is left, or only those in `segments`. Their records are then lost.
-   * A segment is left alone if a replica or the repository does not answer, unless `force` is set. The call looks for
-   * copies first, so it has no deadline unless one is given.
+   * Declares a partition's segments lost if no copy of them is left, or only those in `segments`. That cannot be
+   * undone. A segment is left alone if a replica or the repository does not answer, unless `force` is set. The call
+   * looks for copies first, so it has no deadline unless one is given.
    *
    * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED, PARTITION_NOT_FOUND, INVALID_ARGUMENT
    */

@@ -100,7 +100,7 @@ export class LogRecord {
     return isErasedRecord(this.#batch.bytes, this.#start, this.#end);
   }
 
-  /** No copy of the record was left, and it was given up. It counts as erased too, and its append time is approximate. */
+  /** The record had no copy, and was declared lost. It counts as erased too, and its append time is approximate. */
   get lost(): boolean {
     return this.lsn === 0 && this.erased;
   }

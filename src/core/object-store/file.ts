@@ -38,8 +38,8 @@ const staleStagingMs = 60 * 60 * 1000;
 const writeBytesMax = 4 * 1024 * 1024;
 const knownDirectoriesMax = 10_000;
 /**
- * A call to a hung file server blocks its thread even after the caller has given up. The WAL and the state stores share
- * the same sixteen threads, so some must stay free.
+ * A call to a hung file server blocks its thread even after the caller has abandoned it. The WAL and the state stores
+ * share the same sixteen threads, so some must stay free.
  */
 const operationsMax = 4;
 

@@ -63,7 +63,7 @@ export class FileReconciler {
   }
 
   /**
-   * Copies a file that the leader is about to seal, or recovers one that it is about to give up.
+   * Copies a file that the leader is about to seal, or recovers one that it is about to declare lost.
    * @throws LogboomError SEGMENT_UNAVAILABLE, DATA_CORRUPT, DISK_FULL, ...
    */
   async copy(descriptor: Uint8Array, holder: ReplicaId, signal: AbortSignal): Promise<void> {

@@ -16,7 +16,10 @@ const counters = (metrics: Metrics) => ({
   mergeFailures: metrics.counter('logboom_sealing_merge_failures_total', 'Merges that failed again after a failure.'),
   copies: metrics.counter('logboom_sealing_copies_total', 'Segment files that this node has fetched or built again.'),
   repairs: metrics.counter('logboom_sealing_repairs_total', 'Those of them that replaced a damaged or lost file.'),
-  givenUp: metrics.counter('logboom_sealing_given_up_total', 'Files that this node has left to the repository.'),
+  evicted: metrics.counter(
+    'logboom_sealing_given_up_total',
+    'Files that this node has evicted, which the repository keeps.',
+  ),
   scrubbedBytes: metrics.counter('logboom_sealing_scrubbed_bytes_total', 'Bytes of files checked by the scrub.'),
 });
 

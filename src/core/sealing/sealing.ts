@@ -26,7 +26,7 @@ import { LogRate } from '../../lib/base/log-rate.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { DiskSpace } from '../disk-space/disk-space.js';
 import { FileReconciler, type MissingSegment } from './file-reconciler.js';
-import { giveUpSegments } from './give-up.js';
+import { declareSegmentsLost } from './declare-lost.js';
 import { SealingMetrics } from './metrics.js';
 import type { ReindexRequest, ReindexStatus, ReindexStep } from './reindexer.js';
 import { SealingThrottle } from './throttle.js';
@@ -36,7 +36,7 @@ import { Tiers } from './tiers.js';
 import type { SealedSegment } from '../streams/index.js';
 import type {
   ExaminedSegment,
-  GiveUpRequest,
+  DeclareLostRequest,
   ReplicaSealingParts,
   SealedReplica,
   SealingOptions,
@@ -131,9 +131,9 @@ export class Sealing {
     return this.#replicas.get(partitionId)?.bytesOf(streamId);
   }
 
-  /** @throws LogboomError PARTITION_NOT_FOUND; as {@link giveUpSegments} does */
-  async giveUp(partitionId: number, request: GiveUpRequest, signal: AbortSignal): Promise<ExaminedSegment[]> {
-    return this.#require(partitionId).giveUp(request, signal);
+  /** @throws LogboomError PARTITION_NOT_FOUND; as {@link declareSegmentsLost} does */
+  async declareLost(partitionId: number, request: DeclareLostRequest, signal: AbortSignal): Promise<ExaminedSegment[]> {
+    return this.#require(partitionId).declareLost(request, signal);
   }
 
   /** @throws LogboomError PARTITION_NOT_FOUND; as `Reindexer.step` does */
@@ -279,10 +279,10 @@ class ReplicaSealing {
     return { localBytes: fileBytes - remoteBytes, remoteBytes };
   }
 
-  giveUp(request: GiveUpRequest, signal: AbortSignal): Promise<ExaminedSegment[]> {
+  declareLost(request: DeclareLostRequest, signal: AbortSignal): Promise<ExaminedSegment[]> {
     const { takeover, tailRepair } = this.#sealer;
     return this.#serve(signal, (either) =>
-      giveUpSegments(this.#parts, { reconciler: this.#reconciler, takeover, tailRepair }, request, either),
+      declareSegmentsLost(this.#parts, { reconciler: this.#reconciler, takeover, tailRepair }, request, either),
     );
   }
 

@@ -1,7 +1,7 @@
 /**
- * Gets a stream past corrupt batches in its tail, at the operator's request. The tail is sealed up to
- * the last of them, after which the store deletes them. A batch with a copy goes into a segment as usual. Any other can only be given
- * up, and is then sealed as a lost segment that never had a file.
+ * Gets a stream past corrupt batches in its tail, at the operator's request. The tail is sealed up to the last of them,
+ * after which the store deletes them. A batch with a copy goes into a segment as usual. Any other can only be declared
+ * lost, and is then sealed as a lost segment that never had a file.
  */
 import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../lib/base/ids.js';
@@ -13,7 +13,7 @@ import type { BatchEntry, SealedSegment } from '../streams/index.js';
 import { tailOf } from './seal-choice.js';
 import { beginSegment, buildSegment, commitSegment, copyToQuorum, heldSearchVersion, type SealIntent } from './seal.js';
 import { describeRange, loadSegmentRange } from './segment-loader.js';
-import type { ExaminedSegment, GiveUpRequest, ReplicaSealingParts, SealedReplica } from './types.js';
+import type { DeclareLostRequest, ExaminedSegment, ReplicaSealingParts, SealedReplica } from './types.js';
 
 /** Consecutive corrupt batches with the same outcome. */
 interface Run extends Omit<ExaminedSegment, 'segment'> {
@@ -33,7 +33,7 @@ export class TailRepair {
   }
 
   /** Reads all tails, and returns their corrupt ranges as segments of id 0. @throws LogboomError; the signal's reason */
-  async run({ dryRun, force }: GiveUpRequest, signal: AbortSignal): Promise<ExaminedSegment[]> {
+  async run({ dryRun, force }: DeclareLostRequest, signal: AbortSignal): Promise<ExaminedSegment[]> {
     const { replica, environment, releaseNow } = this.#parts;
     const copies = new BatchCopies(replica, signal);
     const examined: ExaminedSegment[] = [];
@@ -43,17 +43,18 @@ export class TailRepair {
       for (const { batches, ...found } of await this.#examine(streamId, copies, signal)) {
         const segment = withoutFile(streamId, batches);
         let { outcome, problem } = found;
-        if (force && outcome === 'in-doubt') outcome = 'given-up';
-        if (isHeldUp && outcome === 'recovered') problem = 'its copy is used once the earlier batches are given up';
+        if (force && outcome === 'in-doubt') outcome = 'declared-lost';
+        if (isHeldUp && outcome === 'recovered')
+          problem = 'its copy is used once the earlier batches are declared lost';
         if (isHeldUp && !dryRun) outcome = 'in-doubt';
         examined.push({ segment, outcome, problem });
-        isHeldUp ||= outcome === 'in-doubt' || (outcome === 'given-up' && dryRun);
+        isHeldUp ||= outcome === 'in-doubt' || (outcome === 'declared-lost' && dryRun);
         if (isHeldUp) continue;
         const { fromSeq, toSeq } = segment;
         if (outcome === 'recovered') await this.#sealBelow(streamId, toSeq, copies.readerWith(batches), signal);
-        else await this.#giveUp(segment, signal);
+        else await this.#declareLost(segment, signal);
         const facts = { partition: replica.partitionId, stream: name, fromSeq, toSeq, outcome };
-        environment.logger.warn('corrupt batches were recovered or given up', facts);
+        environment.logger.warn('corrupt batches were recovered or declared lost', facts);
       }
     }
     await releaseNow();
@@ -91,10 +92,10 @@ export class TailRepair {
       if (!isLogboomError(error)) throw error;
       return { outcome: 'in-doubt', problem: error.message };
     }
-    return { outcome: 'given-up', problem: 'they are corrupt, and no log, replica or snapshot has them' };
+    return { outcome: 'declared-lost', problem: 'they are corrupt, and no log, replica or snapshot has them' };
   }
 
-  async #giveUp(lost: SealedSegment, signal: AbortSignal): Promise<void> {
+  async #declareLost(lost: SealedSegment, signal: AbortSignal): Promise<void> {
     const { streamId, fromSeq, toSeq } = lost;
     await this.#sealBelow(streamId, fromSeq, this.#parts.replica.reader, signal);
     if (this.#tailSeq(streamId) >= toSeq) return;

@@ -5,7 +5,7 @@
  * costs it none.
  *
  * A takeover cannot be undone, and a replica that is down may still have the file with those records. So every replica must first
- * say that it has no copy, as before a segment is given up.
+ * say that it has no copy, as before a segment is declared lost.
  */
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';

@@ -242,8 +242,8 @@ export class Tiers {
     // The limits may have been raised while the object was read.
     if (segment.toSeq > (this.#boundaryOf(segment.streamId)?.coldSeq ?? 0) || !this.isRemote(segment)) return false;
     this.#assertEvictable(segment);
-    await replica.segments.files.giveUp(segment);
-    metrics.count('givenUp');
+    await replica.segments.files.evict(segment);
+    metrics.count('evicted');
     return true;
   }
 

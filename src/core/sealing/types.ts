@@ -86,18 +86,18 @@ export interface ReplicaSealingParts extends SealingParts {
   readonly signal: AbortSignal;
 }
 
-export interface GiveUpRequest {
+export interface DeclareLostRequest {
   /** Without any id, everything is examined that the leader knows to be missing, damaged or lost. */
   readonly segmentIds: readonly number[];
   readonly dryRun: boolean;
-  /** Whether to give up a segment although a source has not answered. */
+  /** Whether to declare a segment lost although a source has not answered. */
   readonly force: boolean;
 }
 
 export interface ExaminedSegment {
   /** The id is 0 for batches that were not sealed. */
   readonly segment: SealedSegment;
-  /** `in-doubt` means that a source has not answered. In a dry run, `given-up` means that it would be. */
-  readonly outcome: 'recovered' | 'given-up' | 'in-doubt';
+  /** `in-doubt` means that a source has not answered. In a dry run, `declared-lost` means that it would be. */
+  readonly outcome: 'recovered' | 'declared-lost' | 'in-doubt';
   readonly problem: string;
 }

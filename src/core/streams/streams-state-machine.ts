@@ -125,7 +125,7 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
    * runs before the first entry of the new log and takes the place of one entry, with the same effects on every
    * replica.
    *
-   * @param lostIds the segments that the restore gives up
+   * @param lostIds the segments that the restore declares lost
    */
   fork(
     lsn: Lsn,

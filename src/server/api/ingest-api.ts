@@ -4,7 +4,7 @@
  */
 import { abortWatchers } from '../../lib/async/abort.js';
 import { isLogboomError } from '../../lib/base/errors.js';
-import { callerGaveUp, deadlinePassed } from './common/calls.js';
+import { callerCancelled, deadlinePassed } from './common/calls.js';
 import { ErrorReporter } from './common/error-reporter.js';
 import { methodTable } from './method-table.js';
 import type { StreamView } from '../../core/streams/index.js';
@@ -115,9 +115,9 @@ export class IngestApi {
     const { clock } = this.#parts.environment;
     return new Promise((resolve, reject) => {
       const leftMs = deadlineUnixMs - clock.wallMs();
-      if (signal?.aborted) throw callerGaveUp;
+      if (signal?.aborted) throw callerCancelled;
       if (leftMs <= 0) throw deadlinePassed;
-      const onAbort = (): void => fail(callerGaveUp);
+      const onAbort = (): void => fail(callerCancelled);
       const watchers = signal && abortWatchers(signal).add(onAbort);
       const timer = clock.setTimer(leftMs, () => fail(deadlinePassed));
       const end = (): void => {

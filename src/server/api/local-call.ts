@@ -3,7 +3,7 @@ import { LogboomError } from '../../lib/base/errors.js';
 import type { Clock, Timer } from '../../lib/base/ports/clock.js';
 import { ProtobufError } from '../../lib/base/protobuf.js';
 import type { MessageCodec } from '../../lib/proto/codec.js';
-import { callerGaveUp, deadlinePassed, type AdapterCall } from './common/calls.js';
+import { callerCancelled, deadlinePassed, type AdapterCall } from './common/calls.js';
 import type { RequestContext } from './api.js';
 
 /**
@@ -54,7 +54,7 @@ export class LocalCall implements AdapterCall {
     this.end();
   }
 
-  readonly end = (): void => this.#end(callerGaveUp);
+  readonly end = (): void => this.#end(callerCancelled);
 
   #checkDeadline(): void {
     const leftMs = this.deadlineUnixMs - this.#clock.wallMs();

@@ -499,9 +499,9 @@ export const methodTable: MethodTable = {
   },
   GiveUpSegments: {
     requires: onCluster('admin'),
-    // A second attempt would not report what the first has given up.
+    // A second attempt would not report what the first has declared lost.
     route: routes.partitionLeader({ isIdempotent: false }),
-    handle: ({ segments }, request, context) => segments.giveUp(request, context),
+    handle: ({ segments }, request, context) => segments.declareLost(request, context),
   },
   CompareDivergedState: {
     requires: onCluster('admin'),

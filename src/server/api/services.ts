@@ -76,7 +76,7 @@ export interface ServicesParts {
   /** Aborts when the node drains: sessions and tails end. */
   readonly drain: AbortSignal;
   readonly nodeFacts: () => NodeFacts;
-  readonly sealing: Pick<Sealing, 'statusOf' | 'bytesOf' | 'admitAppend' | 'giveUp' | 'reindex'>;
+  readonly sealing: Pick<Sealing, 'statusOf' | 'bytesOf' | 'admitAppend' | 'declareLost' | 'reindex'>;
   /** Finds the replica of any partition, including the metadata partition. @throws LogboomError PARTITION_NOT_FOUND */
   readonly replicaOf: (id: PartitionId) => ReturnType<SnapshotParts['replicaOf']> & TransferredReplica;
   readonly repository: SnapshotParts['repository'];

@@ -1,10 +1,10 @@
 /**
  * The segments of a snapshot that have no intact object.
  *
- * All replicas of a partition must give up the same ones, although an object may break or be put back between two nodes'
- * restores. So the first node that has read a partition's segments stores its verdict, with put-if-absent, as
- * `restored/partition-<id>.json`, and every node follows that. A node that lacks a file which is not given up fetches it from
- * the others when it runs.
+ * All replicas of a partition must declare the same ones lost, although an object may break or be put back between two
+ * nodes' restores. So the first node that has read a partition's segments stores its verdict, with put-if-absent, as
+ * `restored/partition-<id>.json`, and every node follows that. A node that lacks a file which is not declared lost
+ * fetches it from the others when it runs.
  */
 import * as z from 'zod';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
@@ -24,7 +24,7 @@ export interface LostRecords {
   readonly lastAppendUnixMs: number;
   readonly segment: number;
   readonly object: string;
-  /** If false, the new cluster still looks for a copy, and reads of these records fail. */
+  /** Whether the restore declares them lost. If not, the new cluster still looks for a copy, and reads of them fail. */
   readonly isGivenUp: boolean;
 }
 
@@ -41,7 +41,7 @@ export class LossVerdict {
     this.#name = `restored/partition-${partitionId}.json`;
   }
 
-  /** Returns the ids of the segments that are given up, or undefined if no node has decided yet. */
+  /** Returns the ids of the segments that are declared lost, or undefined if no node has decided yet. */
   async read(signal: AbortSignal): Promise<ReadonlySet<number> | undefined> {
     try {
       const bytes = await this.#repository.readDocument(this.#clusterId, this.#name, { signal });
@@ -67,7 +67,7 @@ export class LossVerdict {
 export async function lostRecordsOf(
   archive: PartitionArchive,
   manifest: Manifest,
-  { ids, givenUp }: { readonly ids: ReadonlySet<number>; readonly givenUp: ReadonlySet<number> },
+  { ids, declaredLost }: { readonly ids: ReadonlySet<number>; readonly declaredLost: ReadonlySet<number> },
   signal: AbortSignal,
 ): Promise<LostRecords[]> {
   if (ids.size === 0) return [];
@@ -86,7 +86,7 @@ export async function lostRecordsOf(
         lastAppendUnixMs: appendTimeMsMax,
         segment: id,
         object: `${archive.prefixes.segments}${names.get(id)}`,
-        isGivenUp: givenUp.has(id),
+        isGivenUp: declaredLost.has(id),
       })),
   );
 }
@@ -105,7 +105,7 @@ export async function foreseeLosses(
   const segments = await readSnapshotSegments(archive, manifest, signal);
   const absent = segments.filter(({ name, fileBytes }) => sizes.get(name) !== fileBytes);
   const ids = new Set(snapshot.survivor?.missingSegments ?? absent.map((segment) => segment.id));
-  return lostRecordsOf(archive, manifest, { ids, givenUp: plan.allowMissing ? ids : new Set() }, signal);
+  return lostRecordsOf(archive, manifest, { ids, declaredLost: plan.allowMissing ? ids : new Set() }, signal);
 }
 
 export function lostRecordsText(lost: LostRecords): string {

@@ -26,7 +26,7 @@ export interface PlanOptions {
   readonly sourceClusterId: string | undefined;
   /** Names of manifests to exclude. */
   readonly without: readonly string[];
-  /** Whether segments without an intact object are given up, and partitions without a usable snapshot begin empty. */
+  /** Whether segments without an intact object are declared lost, and partitions without a usable snapshot begin empty. */
   readonly allowMissing: boolean;
   /** Only snapshots that were complete before this time are used. */
   readonly beforeUnixMs?: number | undefined;

@@ -73,7 +73,7 @@ export const planSchema = z.object({
     .array(z.object({ id: z.int().min(1).transform(asNodeId), linkAddress: z.string(), incarnation: identity }))
     .min(1),
   partitions: z.array(partitionSchema),
-  /** Whether every node gives up the segments that have no intact object. Plans of release 0.3.0 lack this field. */
+  /** Whether every node declares the segments without an intact object lost. Plans of release 0.3.0 lack this field. */
   allowMissing: z.boolean().optional(),
   survivors: z.array(z.string()).optional(),
   trusted: z.string().optional(),

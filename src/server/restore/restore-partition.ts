@@ -25,7 +25,7 @@ export interface PartitionRestoreParts {
   /** The absolute path of the state store. */
   readonly directory: string;
   readonly sizing: Pick<ReturnType<typeof partitionManagerOptions>, 'storeProvider' | 'storeSizes' | 'space'>;
-  /** Whether segments without an intact object are given up. */
+  /** Whether segments without an intact object are declared lost. */
   readonly allowMissing: boolean;
   readonly signal: AbortSignal;
   /** The callback receives the part of the snapshot's bytes that is done. */
@@ -90,9 +90,9 @@ class PartitionRestore {
       },
       lostIds,
     });
-    const givenUp = await lostIds();
-    const ids = new Set([...givenUp, ...uncopied]);
-    return { ...restored, lost: await lostRecordsOf(this.#archive, manifest, { ids, givenUp }, signal) };
+    const declaredLost = await lostIds();
+    const ids = new Set([...declaredLost, ...uncopied]);
+    return { ...restored, lost: await lostRecordsOf(this.#archive, manifest, { ids, declaredLost }, signal) };
   }
 
   get #sizes(): { readonly sizes?: NonNullable<PartitionRestoreParts['sizing']['storeSizes']> } {
@@ -160,7 +160,7 @@ class PartitionRestore {
     return unfetched;
   }
 
-  /** Without `allowMissing`, a tiered segment is not given up, and the new cluster reports it as the old one did. */
+  /** Without `allowMissing`, a tiered segment is not declared lost: the new cluster reports it as the old one did. */
   async #settleLosses(unfetched: readonly ManifestSegment[], uncopied: readonly number[]): Promise<void> {
     const { allowMissing, signal } = this.#parts;
     if ((await this.#verdict.read(signal)) !== undefined) return;
@@ -170,7 +170,7 @@ class PartitionRestore {
 
   /** Snapshots share their segments, so an older one seldom helps. The old nodes and their backups have the same bytes. */
   async #refusal(unfetched: readonly ManifestSegment[]): Promise<LogboomError> {
-    const chosen = { ids: new Set(unfetched.map(({ id }) => id)), givenUp: new Set<number>() };
+    const chosen = { ids: new Set(unfetched.map(({ id }) => id)), declaredLost: new Set<number>() };
     const [lost] = (await lostRecordsOf(this.#archive, this.#manifest, chosen, this.#parts.signal)) as [LostRecords];
     const file = this.#files.pathOf(unfetched.find(({ id }) => id === lost.segment) as ManifestSegment);
     const more = unfetched.length > 1 ? `, like ${plural(unfetched.length - 1, 'other segment')} of the partition` : '';
@@ -178,7 +178,7 @@ class PartitionRestore {
       'SNAPSHOT_CORRUPT',
       `${lost.object} of the snapshot repository is damaged or missing${more}. It holds ${lostRecordsText(lost)}. ` +
         `If an old node or a backup has ${path.basename(path.dirname(file))}/${path.basename(file)}, copy that file over the ` +
-        'object and run the restore again. Otherwise run it again with --allow-missing, which gives up only those records',
+        'object and run the restore again. Otherwise run it again with --allow-missing, which declares only those records lost',
       { facts: { object: lost.object } },
     );
   }

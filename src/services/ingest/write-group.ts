@@ -9,7 +9,7 @@ import { Codec } from '../../lib/base/ports/compressor.js';
 import { asBuffer } from '../../lib/base/byte-buffer.js';
 import { shardName } from '../../lib/base/shards.js';
 import { freeBytes } from '../../lib/platform/free-bytes.js';
-import { callerGaveUp } from '../../server/api/common/calls.js';
+import { callerCancelled } from '../../server/api/common/calls.js';
 import { isRateLimited, isTransient } from './errors.js';
 import { RepeatCheck, type RepeatCheckParts } from './repeat-check.js';
 import { retrying } from './retrying.js';
@@ -119,7 +119,7 @@ export class WriteGroup {
       const appends = shards.map((shard) => this.#appendAll(first, shard));
       await (appends.length === 1 ? appends[0] : Promise.all(appends));
       // An append that was given up may still wait to be proposed, which the signal prevents.
-      if (this.#hasFailedAppend) this.#ended.abort(callerGaveUp);
+      if (this.#hasFailedAppend) this.#ended.abort(callerCancelled);
       if (!this.#ended.signal.aborted && spareControllers.length < spareControllersMax)
         spareControllers.push(this.#ended);
     } catch (error) {

@@ -130,7 +130,7 @@ export class SnapshotShard {
     return { bytes: Math.max(0, (last?.bytesThrough ?? 0) - bytesBefore), lastAppendMs: last?.appendTimeMs ?? 0 };
   }
 
-  /** Finds the segments that were given up or have no object. Other damage shows only when they are read. */
+  /** Finds the segments that were declared lost or have no object. Other damage shows only when they are read. */
   async gapsIn(range: SeqRange): Promise<RecoveryGap[]> {
     const { archive, machine, signal } = this.#opened;
     const segments = [...machine.segments.of(this.stream.id).between(range.fromSeq, range.toSeq)];
@@ -145,7 +145,7 @@ export class SnapshotShard {
         damaged,
       }));
     return [
-      ...gapsOf(lost, 'their segments were lost and given up', false),
+      ...gapsOf(lost, 'their segments were declared lost', false),
       ...gapsOf(missing, 'the repository has lost their segments', true),
     ];
   }

@@ -13,7 +13,7 @@ const repository = (code: string, details = {}): NodeFields => ({ repositoryProb
 
 test.each<[string, NodeFields, ReplicaFields, string | undefined]>([
   ['a lost object', {}, { sealing: { lost: [segment] } }, 'SEGMENT_LOST'],
-  ['records that were given up', {}, { sealing: { givenUp: [segment] } }, undefined],
+  ['records that were declared lost', {}, { sealing: { givenUp: [segment] } }, undefined],
   ['an election', {}, { role: 'candidate' }, undefined],
   ['a stopped partition', {}, { role: 'stopped', fault: 'broken' }, 'NO_LEADER'],
   ['a full disk', { problem: { code: 'DISK_FULL' } }, {}, undefined],

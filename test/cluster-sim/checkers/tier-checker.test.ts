@@ -13,7 +13,7 @@ const last = { ...batch, storedBytes: 34 };
 const segment = { partitionId: 1, streamId: 1, id: 11, sha256: new Uint8Array(32), last } as unknown as KnownSegment;
 const node = { id: 1, clock: { wallMs: () => 55_000 } } as SimulatedNode;
 
-/** What breaks if a node gives up a file that is 3 s old by its stored time, under a local age of 5 s. */
+/** What breaks if a node evicts a file that is 3 s old by its stored time, under a local age of 5 s. */
 function brokenBy(at: { resetLsn: number; appliedLsn: number; isRetained: boolean }): string | undefined {
   const ignore = (): void => {};
   const verdict = new Verdict(() => 0, ignore);
@@ -33,7 +33,7 @@ function brokenBy(at: { resetLsn: number; appliedLsn: number; isRetained: boolea
 
   const cluster = { verdict, count: ignore } as unknown as Surroundings;
   const objects = { whyNotKept: () => undefined } as unknown as SegmentObjects;
-  new TierChecker(cluster, book, objects).givesUp(node, segment, at.appliedLsn);
+  new TierChecker(cluster, book, objects).evicts(node, segment, at.appliedLsn);
   return verdict.violation?.invariant;
 }
 

@@ -80,7 +80,7 @@ test('written bytes count once, and a failed write gives back the rest', async (
   await expect(space.require('recovery', 1000)).rejects.toMatchObject({ facts: { free_bytes: 75 } });
 });
 
-test.each(['succeeds', 'gives up'])('disposable files make room for a refused write until it %s', async (end) => {
+test.each(['succeeds', 'is abandoned'])('disposable files make room for a refused write until it %s', async (end) => {
   const { disk, clock, space, evictions } = make(1000);
   await expect(space.require('replica', 950)).rejects.toMatchObject(full);
   await space.require('replica', 1);

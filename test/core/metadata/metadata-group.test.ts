@@ -134,7 +134,7 @@ describe('metadata', () => {
     expect(cluster.replicas(0).at(-1)).toBe('5@2 learner settled');
   });
 
-  test('one that dies on its way to vote is given up for another', () => {
+  test('one that dies on its way to vote is dropped for another', () => {
     const cluster = founded(3);
     for (const id of [4, 5]) join(cluster, id);
     for (;;) {
@@ -149,7 +149,7 @@ describe('metadata', () => {
     expect(nextMove(cluster.state, livenessOf(cluster, [4]))).toMatchObject({ reason: 'redirect', from: 4, to: 5 });
   });
 
-  test('one that dies on its way to take the place of a dead voter is given up for another', () => {
+  test('one that dies on its way to take the place of a dead voter is dropped for another', () => {
     const cluster = founded(3);
     for (const id of [4, 5]) join(cluster, id);
     for (const _id of [4, 5]) {
@@ -217,7 +217,7 @@ describe('metadata', () => {
     expect(cluster.replicas(0)).toEqual(['1@1 voter settled', '3@2 learner settled']);
   });
 
-  test('a node alone is given up for another one', () => {
+  test('a node alone is dropped for another one', () => {
     const cluster = founded(1);
     join(cluster, 2);
     toEnd(cluster);

@@ -448,7 +448,7 @@ describe('moves', () => {
     expect(kindOf(nextMove(state, livenessOf(nodes)))).toBe('redirect 1,2,5');
   });
 
-  test('a replica on its way to a node that died is given up where there is no other: the old one stays', () => {
+  test('a replica on its way to a node that died is dropped where there is no other: the old one stays', () => {
     const nodes = [...three, { zone: 4, state: 'active', life: 'dead' }] as MadeNode[];
     const made = (factor: number): ClusterState => {
       const state = stateOf(nodes, [[1, 2, 3]], { 'replication-factor': factor });

@@ -386,7 +386,7 @@ test('a replica counts as removed only when it was in the group: one that was no
   const desired = partition([replica(2), replica(3), replica(5, 'joining'), replica(4, 'leaving')]);
   const outdated = configuration([1, 2, 3]);
   expect(placementReports(desired, outdated, facts(1, [1]))).toEqual([]);
-  // One that was given up before it came in: nobody can add it any more, and then it is reported.
+  // One that was dropped before it came in: nobody can add it any more, and then it is reported.
   const never = partition([replica(1), replica(2), replica(3), replica(4, 'leaving')]);
   const before = configuration([1, 2, 3]);
   expect(placementReports(never, before, facts(1, [1, 2, 3]))).toEqual([]);

@@ -73,20 +73,20 @@ test('a file goes if its segment was retired while its name was synced', async (
   expect(await node.fileNames()).toHaveLength(1);
 });
 
-test('a copy for which the leader waits no more gives up its place in the queue', async () => {
+test('a copy for which the leader waits no more releases its place in the queue', async () => {
   const node = await withSegments({ app: 1 });
   const leader = new AbortController();
   const warnings = vi.spyOn(process, 'emitWarning');
-  const givenUp: number[] = [];
+  const cancelled: number[] = [];
   for (let id = 100; id < 106; id++) {
     const descriptor = encodeSegmentValue({ ...node.sealed[0]!, id });
-    node.segments.onCopy!(descriptor, asReplicaId(2), leader.signal).catch(() => givenUp.push(id));
+    node.segments.onCopy!(descriptor, asReplicaId(2), leader.signal).catch(() => cancelled.push(id));
   }
   await node.tick();
   leader.abort();
   await node.tick();
   // Four are being fetched, and may still be of use.
-  expect(givenUp).toEqual([104, 105]);
+  expect(cancelled).toEqual([104, 105]);
   expect(warnings).not.toHaveBeenCalled();
 });
 
@@ -113,7 +113,7 @@ test('a start finds a file of another history under a live id, however many file
   const node = await withSegments({ app: 1 });
   const segment = node.sealed[0]!;
   const { files } = node.segments;
-  await files.giveUp(segment);
+  await files.evict(segment);
   const ids = Array.from({ length: 40 }, (_, at) => 2000 - at);
   for (const id of [...ids, segment.id])
     await files.store({ ...segment, id, sha256: '0'.repeat(64) }, { bytes: async () => Uint8Array.of(1) });
@@ -129,7 +129,7 @@ test('a start finds a file of another history under a live id, however many file
 
 test('a missing file is noticed although the round that took its change has failed', async () => {
   const node = await withSegments({ app: 1 });
-  await node.segments.files.giveUp(node.sealed[0]!);
+  await node.segments.files.evict(node.sealed[0]!);
   await node.partition.restart();
   vi.spyOn(node.partition.machine.segments, 'summaries').mockImplementationOnce(() => {
     throw new LogboomError('STATE_STORE_FAILED', 'too many open files');

@@ -165,7 +165,7 @@ test('a segment whose first records have expired is not merged, and those after 
   expect([counts(), await read()]).toEqual([[2, 18], sent.slice(1)]);
 });
 
-test('a part that is given up meanwhile stays lost, and the others are merged around it', async () => {
+test('a part that is declared lost meanwhile stays lost, and the others are merged around it', async () => {
   const { node, sent, upgrade, duringBuild, read, counts } = await start(11);
   duringBuild({ type: 'lose-segment', id: node.sealed[2]!.id });
   await upgrade();

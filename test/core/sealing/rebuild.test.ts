@@ -31,9 +31,12 @@ async function reindexed() {
   expect(node.sealed).toMatchObject([{ generation: 1, search: { version: 2 } }]);
   const trim = (): unknown => node.snapshots.shift();
   const loseFile = (): Promise<void> => node.disk.removeFile(segments.files.pathOf(node.sealed[0]!));
-  const giveUp = async (): Promise<string | undefined> => {
+  const declareLost = async (): Promise<string | undefined> => {
     const request = { segmentIds: [node.sealed[0]!.id], dryRun: false, force: false };
-    const [examined] = await Promise.all([node.sealing.giveUp(1, request, new AbortController().signal), node.tick(5)]);
+    const [examined] = await Promise.all([
+      node.sealing.declareLost(1, request, new AbortController().signal),
+      node.tick(5),
+    ]);
     return examined[0]?.outcome;
   };
   const read = async () => {
@@ -51,7 +54,7 @@ async function reindexed() {
     expect(node.sealed).toMatchObject([{ generation: 2 }]);
   };
   const forgetMarks = (): unknown => partition.run({ type: 'forget-erased', streamId, lsn: partition.log.length });
-  return { node, old, trim, loseFile, giveUp, read, erase, forgetMarks };
+  return { node, old, trim, loseFile, declareLost, read, erase, forgetMarks };
 }
 
 test('the file is rebuilt from its earlier generation without an operator', async () => {
@@ -64,47 +67,47 @@ test('the file is rebuilt from its earlier generation without an operator', asyn
 });
 
 test('the log serves if the earlier object is gone too', async () => {
-  const { node, loseFile, giveUp, read } = await reindexed();
+  const { node, loseFile, declareLost, read } = await reindexed();
   node.objects.clear();
   await loseFile();
-  expect([await giveUp(), await read()]).toEqual(['recovered', sent]);
+  expect([await declareLost(), await read()]).toEqual(['recovered', sent]);
 });
 
 test('after a fork, the earlier generation is found in the history before it', async () => {
-  const { node, old, loseFile, giveUp, read } = await reindexed();
+  const { node, old, loseFile, declareLost, read } = await reindexed();
   node.snapshots.length = 0;
   node.leftValues = [encodeSegmentValue(old)];
   await loseFile();
-  expect([await giveUp(), await read()]).toEqual(['recovered', sent]);
+  expect([await declareLost(), await read()]).toEqual(['recovered', sent]);
 });
 
-test('the segment is given up only when the repository has said that the earlier object is gone', async () => {
-  const { node, old, trim, loseFile, giveUp } = await reindexed();
+test('the segment is declared lost only when the repository has said that the earlier object is gone', async () => {
+  const { node, old, trim, loseFile, declareLost } = await reindexed();
   trim();
   node.objectErrors.set(old.id, new LogboomError('REPOSITORY_UNAVAILABLE', 'it does not answer'));
   await loseFile();
-  expect(await giveUp()).toBe('in-doubt');
+  expect(await declareLost()).toBe('in-doubt');
   node.objectErrors.clear();
   node.objects.clear();
-  expect(await giveUp()).toBe('given-up');
+  expect(await declareLost()).toBe('declared-lost');
 });
 
 test('a file of an erasure is rebuilt without the erased record', async () => {
-  const { trim, loseFile, giveUp, read, erase, forgetMarks } = await reindexed();
+  const { trim, loseFile, declareLost, read, erase, forgetMarks } = await reindexed();
   trim();
   await erase();
   await loseFile();
-  expect(await giveUp()).toBe('recovered');
+  expect(await declareLost()).toBe('recovered');
   forgetMarks();
   expect(await read()).toEqual(['first', '']);
 });
 
 test('an object and a log from before a finished erasure bring nothing back', async () => {
-  const { node, loseFile, giveUp, erase, forgetMarks } = await reindexed();
+  const { node, loseFile, declareLost, erase, forgetMarks } = await reindexed();
   await erase();
   forgetMarks();
   await loseFile();
-  expect([await giveUp(), await node.fileNames()]).toEqual(['given-up', []]);
+  expect([await declareLost(), await node.fileNames()]).toEqual(['declared-lost', []]);
 });
 
 test('the rebuild of a lost object is repeated after an outage of the repository', async () => {

@@ -183,7 +183,7 @@ test('a disk that is short of space does not wait for the next flush to drop a r
   expect([versions(), node.releases]).toEqual([[1, 2], releases + 1]);
 });
 
-test('a segment that is given up during its build stays lost, and is not tried again', async () => {
+test('a segment that is declared lost during its build stays lost, and is not tried again', async () => {
   const { node, partition, streamId } = await upgraded(1);
   const { id } = node.sealed[0]!;
   partition.featureLevel = 4;

@@ -50,9 +50,12 @@ async function forked() {
       return new Uint8Array(0);
     throw new LogboomError('SEGMENT_UNAVAILABLE', 'it has no copy', { facts: { no_copy: 1 } });
   };
-  const giveUp = async (options: { dryRun: boolean; force: boolean }): Promise<string | undefined> => {
+  const declareLost = async (options: { dryRun: boolean; force: boolean }): Promise<string | undefined> => {
     const request = { segmentIds: [lost.id], ...options };
-    const [examined] = await Promise.all([node.sealing.giveUp(1, request, new AbortController().signal), node.tick(5)]);
+    const [examined] = await Promise.all([
+      node.sealing.declareLost(1, request, new AbortController().signal),
+      node.tick(5),
+    ]);
     return examined[0]?.outcome;
   };
   const read = async () => {
@@ -61,11 +64,11 @@ async function forked() {
     const batches = await readBatches(partition.machine, reader, lost.streamId, range);
     return batches.flatMap(({ payload }) => decodeValues(payload));
   };
-  return { node, lost, third, giveUp, read };
+  return { node, lost, third, declareLost, read };
 }
 
 test('the leader waits for the replica, whose file then saves the erased record', async () => {
-  const { node, lost, third, giveUp, read } = await forked();
+  const { node, lost, third, declareLost, read } = await forked();
   node.remote.lost.set(lost.id, 'it is missing');
   await node.tick(70);
   Object.assign(third, { isDown: false, hasFile: true });
@@ -73,7 +76,7 @@ test('the leader waits for the replica, whose file then saves the erased record'
   expect(node.sealed).toEqual([lost]);
   // Like the real reader of the repository, this one falls back on the replicas.
   node.remote.readWhole = (segment) => node.segments.fetch(segment as never, new AbortController().signal) as never;
-  expect([await read(), await giveUp({ dryRun: true, force: false })]).toEqual([sent, 'recovered']);
+  expect([await read(), await declareLost({ dryRun: true, force: false })]).toEqual([sent, 'recovered']);
 });
 
 test('the leader takes the segment over when the replica has said that it has no copy either', async () => {
@@ -87,10 +90,10 @@ test('the leader takes the segment over when the replica has said that it has no
 });
 
 test('only an operator who forces it, and not in a dry run, gets the segment without that answer', async () => {
-  const { node, lost, giveUp, read } = await forked();
-  expect(await giveUp({ dryRun: true, force: false })).toBe('in-doubt');
-  expect(await giveUp({ dryRun: false, force: false })).toBe('in-doubt');
-  await giveUp({ dryRun: true, force: true });
+  const { node, lost, declareLost, read } = await forked();
+  expect(await declareLost({ dryRun: true, force: false })).toBe('in-doubt');
+  expect(await declareLost({ dryRun: false, force: false })).toBe('in-doubt');
+  await declareLost({ dryRun: true, force: true });
   expect(node.sealed).toEqual([lost]);
-  expect([await giveUp({ dryRun: false, force: true }), await read()]).toEqual(['recovered', ['first', '']]);
+  expect([await declareLost({ dryRun: false, force: true }), await read()]).toEqual(['recovered', ['first', '']]);
 });

@@ -1,4 +1,4 @@
-/** When a replica gives up the files of its segments, and when it fetches them again. */
+/** When a replica evicts the files of its segments, and when it fetches them again. */
 import { expect, test } from 'vitest';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { SealingNode } from './support/sealing-node.js';
@@ -51,7 +51,7 @@ test('keeps the newest files that fit, and all files of a stream without limits'
   expect(await onDisk(node)).toEqual([false, false, false, true]);
 });
 
-test('gives up a file when its last record is old enough', async () => {
+test('evicts a file when its last record is old enough', async () => {
   const node = await archived(2);
   await node.clock.advance(Math.max(0, node.sealed[1]!.last.appendTimeMs - node.clock.wallMs()));
   await limit(node, { localAgeMs: node.clock.wallMs() - node.sealed[0]!.last.appendTimeMs + 60_000 });
@@ -60,7 +60,7 @@ test('gives up a file when its last record is old enough', async () => {
   expect(await onDisk(node)).toEqual([false, false]);
 });
 
-test('gives up nothing before the store has let go of the batches, a snapshot names it, and the object is there', async () => {
+test('evicts nothing before the store has let go of the batches, a snapshot names it, and the object is there', async () => {
   const node = await withSegments(2);
   await node.archive();
   await limit(node, { localBytes: 1 });
@@ -77,7 +77,7 @@ test('gives up nothing before the store has let go of the batches, a snapshot na
   expect(await onDisk(node)).toEqual([false, true]);
 });
 
-test('gives up nothing while the repository is away, and goes on afterwards', async () => {
+test('evicts nothing while the repository is away, and goes on afterwards', async () => {
   const node = await archived(2);
   const { isKept } = node.remote;
   node.remote.isKept = () => Promise.reject(new LogboomError('REPOSITORY_UNAVAILABLE', 'away'));

@@ -209,7 +209,7 @@ describe('a write that is repeated', () => {
     expect(await (await restored(archive, second.manifest)).digest()).toBe(await stored.digest());
   });
 
-  test('gives up after half the grace period, before and after the manifest', async () => {
+  test('is abandoned after half the grace period, before and after the manifest', async () => {
     const { stored } = await filled(20);
     for (const slow of ['/chunks/', '/manifests/']) {
       const repository = new TestRepository();

@@ -146,7 +146,7 @@ class History {
     }
     await wal.stop();
     if (life !== this.lives) return new Promise(() => {});
-    // A stop on a full disk gives up what does not fit.
+    // A stop on a full disk drops what does not fit.
     const mayBeFull = Number.isFinite(sim.disk.capacityBytes);
     if (mayBeFull && this.operations.some(({ durable }) => !durable)) this.totals.fullDisks++;
     for (const operation of mayBeFull ? [] : this.operations) {

@@ -110,7 +110,7 @@ describe('reading', () => {
       await sleep(sim.clock, 100);
     }));
 
-  test('after a partition was removed, the others still give up what they do not need in memory', () =>
+  test('after a partition was removed, the others still release what they do not need in memory', () =>
     run(async (_sim, wal, log) => {
       const removed = await wal.createPartition(partitionId(2), replicaId(2), confState(2));
       await appended(removed, entries(1, 3, 1, 400));

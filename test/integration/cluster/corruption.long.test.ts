@@ -92,7 +92,7 @@ test('a corrupt leader is kept while it has the last copy of another batch', { t
   for (const [name, value] of Object.entries(values)) await expect.poll(() => textsOf(client, name)).toEqual([value]);
 });
 
-test('--force gives up no batch that a running follower has', { timeout: 4 * patienceMs }, async () => {
+test('--force declares no batch lost that a running follower has', { timeout: 4 * patienceMs }, async () => {
   const repository = await temporaryDirectory();
   const trim = { delayMs: 0, marginEntries: 0 };
   const cluster = await ClusterHosts.make({ ...settingsWith(repository), partitions: 1, trim });
@@ -120,7 +120,7 @@ test('--force gives up no batch that a running follower has', { timeout: 4 * pat
 });
 
 test(
-  'a corrupt leader is rebuilt once the others can do without it, and a segment is given up once all have answered',
+  'a corrupt leader is rebuilt once the others can do without it, and a segment is declared lost once all have answered',
   { timeout: 4 * patienceMs },
   async () => {
     const repository = await temporaryDirectory();

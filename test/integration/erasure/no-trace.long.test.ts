@@ -15,7 +15,7 @@ import { patient, replicaOn, settingsWith, until } from '../support/written-clus
 import { filesWith } from './traces.js';
 
 const secret = 'hunter2';
-/** Each topic has the secret in another kind of file. `cold` is given up to the repository, and `plain` has no index. */
+/** Each topic has the secret in another kind of file. `cold` is evicted, and `plain` has no index. */
 const topics = ['tail', 'large', 'labelled', 'sealed', 'plain', 'cold'] as const;
 type Topic = (typeof topics)[number];
 const query = `{} |= anywhere "${secret}"`;

@@ -184,7 +184,7 @@ wayOut(['SEGMENT_MISSING'], async (row) => {
     rmSync(file);
   const { client, address } = await startHere(host);
   await reports(client, 'SEGMENT_MISSING');
-  expect(await row.type({ address, words: partition })).toContain('nothing was given up');
+  expect(await row.type({ address, words: partition })).toContain('nothing was declared lost');
   await row.type({ address, words: partition });
   expect(await lettersOf(client)).toBe('--cd');
   await client.cluster.createSnapshot(1);

@@ -167,7 +167,7 @@ test.skipIf(s3ServerBinary === undefined)(
     for await (const record of restored.read(topic)) read.push(record.lost ? 'lost' : record.text);
     const wrongSeq = read.findIndex((text, seq) => text !== (seq >= fromSeq && seq < toSeq ? 'lost' : lineOf(seq)));
     expect([read.length, wrongSeq]).toEqual([records, -1]);
-    // A snapshot is confirmed only if the replicas have given up the same segment.
+    // A snapshot is confirmed only if the replicas have declared the same segment lost.
     await expectWithinLimit(cluster, restored);
   },
 );

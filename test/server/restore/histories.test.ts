@@ -137,7 +137,7 @@ test.each(rounds(['the command'], ['the command', 'the leader alone']))(
 
     const original = await start('data');
     await expect.poll(() => findingsOf(original)).toContain('HISTORY_DIVERGED');
-    expect((await command(original, 'partition', 'give-up', '1', '--yes')).text).not.toContain('given up');
+    expect((await command(original, 'partition', 'give-up', '1', '--yes')).text).not.toContain('declared lost');
     const kept = old.filter((_, seq) => seq !== 3 && seq !== 5);
     if (by === 'the command') {
       expect(await command(original, 'snapshot', 'fork')).toMatchObject({ code: 0 });
@@ -176,7 +176,7 @@ test('a fork does not bring back a record that it has erased from the history th
   await rm(`${folder}/${(await readdir(folder)).sort((one, other) => parseInt(one) - parseInt(other)).at(-1)}`);
   await snapshot(fork);
 
-  expect((await command(fork, 'partition', 'give-up', '1', '--yes')).text).toMatch(/^given up: .*seqs 0 to 9/);
+  expect((await command(fork, 'partition', 'give-up', '1', '--yes')).text).toMatch(/^declared lost: .*seqs 0 to 9/);
   expect(await read(fork)).toEqual(old.slice(10));
 });
 

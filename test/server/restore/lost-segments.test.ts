@@ -15,7 +15,7 @@ const jsonLines = ({ text }: CommandResult) =>
     .split('\n')
     .map((line) => JSON.parse(line) as Record<string, unknown>);
 
-test('--allow-missing gives up the records of a damaged and of a missing segment, and no others', async () => {
+test('--allow-missing declares the records of a damaged and of a missing segment lost, and no others', async () => {
   const directory = await temporaryDirectory();
   const [repository, data] = [`${directory}/repository`, `${directory}/data`];
   const flags = [

@@ -29,7 +29,7 @@ const flagsFor = (repository: string): string[] => [
   '--trim-margin-entries=0',
 ];
 
-/** A stopped node that has given up its four segments. */
+/** A stopped node that has evicted its four segments. */
 async function history() {
   const directory = await temporaryDirectory();
   const [repository, data] = [`${directory}/repository`, `${directory}/data`];
@@ -98,7 +98,7 @@ test('a repository that lacks it takes no snapshot until it has been copied', as
   expect(await linesOf(node)).toEqual(lines);
 });
 
-test('after the loss of the repository, status names all of it, and one command gives it up', async () => {
+test('after the loss of the repository, status names all of it, and one command declares it lost', async () => {
   const { directory, data } = await history();
   const node = await startTestNode({ flags: flagsFor(`${directory}/empty`), directory: data });
   expect(await command(node, 'snapshot', 'adopt-repository', '--allow-empty')).toMatchObject({ code: 0 });

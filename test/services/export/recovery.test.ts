@@ -30,7 +30,7 @@ test.each([
   { what: 'the new epoch has objects', objects: '1:5-20! 2:20-23', seq: 23 },
   { what: 'the last range has no rows', objects: '1:5-9 1:9-12!', seq: 12 },
   { what: 'a begun object was erased', objects: '1:5-9 1:9-12? 1:9-12!', seq: 12 },
-  { what: 'a begun object was given up', objects: '1:5-9? 1:9-12', seq: 12, holes: [{ fromSeq: 5, toSeq: 9 }] },
+  { what: 'a begun object was abandoned', objects: '1:5-9? 1:9-12', seq: 12, holes: [{ fromSeq: 5, toSeq: 9 }] },
   { what: 'a deleted export has left an entry', objects: '1:5-9? 1:5-12', seq: 12 },
   { what: 'an unknown epoch has objects', objects: '3:5-40', seq: 5 },
   { what: 'a range was skipped', objects: '1:5-9 1:11-12', seq: 12, holes: [{ fromSeq: 9, toSeq: 11 }] },

@@ -24,7 +24,7 @@ control.mergeEagerly();
 
 async function seal(replica: OwnStreamsReplica): Promise<void> {
   await control.seal(replica);
-  if (isTieredRun) await control.giveUp(replica);
+  if (isTieredRun) await control.evict(replica);
 }
 
 function dependsOnStoredBatch(result: StreamsResult): boolean {

@@ -22,7 +22,7 @@ export class SealingControl {
   /** How often somebody has turned to the repository for a segment. */
   remoteReads = 0;
   /** By hash. */
-  readonly #givenUp = new Set<string>();
+  readonly #evicted = new Set<string>();
   readonly #released = new Set<string>();
   readonly #retentions = new Set<RetentionTask>();
   readonly #restores: (() => void)[] = [];
@@ -50,7 +50,7 @@ export class SealingControl {
     this.#wrap(
       Tiers.prototype,
       'isRemote',
-      (isRemote, segment) => this.#givenUp.has(keyOf(segment)) || isRemote(segment),
+      (isRemote, segment) => this.#evicted.has(keyOf(segment)) || isRemote(segment),
     );
     this.#wrap(RemoteReads.prototype, 'readRange', (read, ...args) => ((this.remoteReads += 1), read(...args)));
     this.#wrap(RemoteReads.prototype, 'readWhole', (read, ...args) => ((this.remoteReads += 1), read(...args)));
@@ -119,7 +119,7 @@ export class SealingControl {
   }
 
   /** Archives the segments and deletes their files. The streams get no limits for that, because tests look at their settings. */
-  async giveUp(replica: OwnStreamsReplica): Promise<void> {
+  async evict(replica: OwnStreamsReplica): Promise<void> {
     const { files, remote } = replica.segments;
     const leads = (): boolean => this.replicas.has(replica) && replica.isLeader;
     if (!leads()) return;
@@ -134,8 +134,8 @@ export class SealingControl {
       });
     }
     for (const segment of released) {
-      this.#givenUp.add(keyOf(segment));
-      await files.giveUp(segment);
+      this.#evicted.add(keyOf(segment));
+      await files.evict(segment);
     }
   }
 

@@ -1,6 +1,6 @@
 /**
  * Finds out whether the nodes of all voters can read a snapshot, in the same repository as this node. A snapshot that
- * only one node can read is useless to the others, so a log is trimmed and a file is given up only with this proof.
+ * only one node can read is useless to the others, so a log is trimmed and a file is evicted only with this proof.
  */
 import type { Lsn, ReplicaId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';

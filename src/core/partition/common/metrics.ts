@@ -17,7 +17,7 @@ export interface PartitionMetrics {
   groupApplied(entries: number, durationMs: number): void;
   storeReopened(): void;
   proposalApplied(durationMs: number): void;
-  leadershipGivenUp(reason: StorageFault): void;
+  steppedDown(reason: StorageFault): void;
   /** Updates the gauges if a watermark or the leadership has changed, if `all` is set, and periodically otherwise. */
   sample(status: () => ReplicaStatus, watermarks: WatermarkValues, leadership: Leadership, all: boolean): void;
 }
@@ -51,9 +51,9 @@ export function partitionMetrics(
     archived: { ...labels, kind: 'archived' },
   };
   const leader = metrics.gauge('logboom_partition_leader', '1 if the replica on this node is the leader.');
-  const givenUp = metrics.counter(
+  const stepDowns = metrics.counter(
     'logboom_partition_leadership_given_up_total',
-    "Times the replica gave up leadership because its node's disk hung or was full, or its applies stalled, by reason.",
+    "Times the replica stepped down as leader because its node's disk hung or was full, or its applies stalled, by reason.",
   );
   const trimHeld = metrics.gauge(
     'logboom_partition_trim_held',
@@ -97,7 +97,7 @@ export function partitionMetrics(
     },
     storeReopened: () => reopened.add(1, labels),
     proposalApplied: (durationMs) => proposalSeconds.observe(durationMs / 1000),
-    leadershipGivenUp: (reason) => givenUp.add(1, { ...labels, reason }),
+    steppedDown: (reason) => stepDowns.add(1, { ...labels, reason }),
     sample: (status, { durable, commit, applied, persisted }, leadership, all) => {
       samplesLeft -= 1;
       const now = [durable, commit, applied, persisted, leadership];

@@ -31,7 +31,7 @@ export interface ReplicaObserver {
   /** The store failed and was reopened, at or below its previous applied LSN. */
   onStoreReopened(appliedLsn: Lsn): void;
   /** The replica led, and steps down because its node's disk hangs or is full. */
-  onLeadershipGivenUp(fault: StorageFault): void;
+  onSteppedDown(fault: StorageFault): void;
   onPersisted(persistedLsn: Lsn): void;
   onTrimPoint(trimPoint: Lsn): void;
   /** The group has committed that a snapshot is archived, and how far the log may be trimmed; as applied here. */

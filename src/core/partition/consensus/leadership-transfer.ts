@@ -51,7 +51,8 @@ const pollShare = 1 / 8;
  * 3. Start the core's transfer, and wait until there is a leader.
  *
  * Safety does not depend on these steps: they only wait and reject, and an election decides who leads. For liveness,
- * step 2 ends after `refusingMsMax` or with the leadership, and the core gives up after an election timeout.
+ * step 2 ends after `refusingMsMax` or with the leadership, and the core abandons the transfer after an election
+ * timeout.
  */
 export class GracefulTransfer {
   readonly #parts: GracefulTransferParts;

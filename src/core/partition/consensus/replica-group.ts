@@ -41,7 +41,7 @@ export interface ReplicaGroupParts
       | 'onFault'
     > {
   readonly start: StartState;
-  readonly metrics: Pick<PartitionMetrics, 'leadershipGivenUp'>;
+  readonly metrics: Pick<PartitionMetrics, 'steppedDown'>;
   readonly agreement: StateAgreement;
   /** Whether this replica has no work that requires the group to stay awake. */
   readonly isIdle: () => boolean;
@@ -87,9 +87,9 @@ export class ReplicaGroup {
       agreement: parts.agreement,
       electionTicks: options.electionTicks,
       logger: environment.logger,
-      onLeadershipGivenUp: (fault) => {
-        metrics.leadershipGivenUp(fault);
-        observer?.onLeadershipGivenUp(fault);
+      onSteppedDown: (fault) => {
+        metrics.steppedDown(fault);
+        observer?.onSteppedDown(fault);
         this.#withdraw();
       },
     });

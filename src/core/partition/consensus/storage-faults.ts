@@ -18,7 +18,7 @@ export interface StorageFaultsParts {
   readonly agreement: Pick<StateAgreement, 'askApplied' | 'reports'>;
   readonly electionTicks: number;
   readonly logger: Logger;
-  readonly onLeadershipGivenUp: (fault: StorageFault) => void;
+  readonly onSteppedDown: (fault: StorageFault) => void;
 }
 
 /**
@@ -101,7 +101,7 @@ export class StorageFaults {
    * The limit resets once this node has had space again, because the others may then have space too.
    */
   #tickSpace(isShort: boolean): void {
-    const { core, logger, onLeadershipGivenUp } = this.#parts;
+    const { core, logger, onSteppedDown } = this.#parts;
     if (!this.#mayNameForSpace(isShort) || this.#reported !== undefined || core.role !== 'leader') return;
     const status = core.status();
     if (!othersCanGoOn(status)) return;
@@ -112,7 +112,7 @@ export class StorageFaults {
     if (next === undefined || !core.transferLeader(next).ok) return;
     this.#namedForSpace.push(next);
     this.#namedTicks = 0;
-    onLeadershipGivenUp('full');
+    onSteppedDown('full');
     logger.warn('stepping down as leader, because the node is short of disk space', { term: status.term, to: next });
   }
 
@@ -137,7 +137,7 @@ export class StorageFaults {
   }
 
   #report(fault: StorageFault, status: RaftStatus): void {
-    const { core, logger, onLeadershipGivenUp } = this.#parts;
+    const { core, logger, onSteppedDown } = this.#parts;
     if (this.#partInSpiteOf !== undefined) return;
     const leads = status.role === 'leader';
     if (leads && !othersCanGoOn(status)) return;
@@ -145,7 +145,7 @@ export class StorageFaults {
     this.#leaderlessTicks = 0;
     core.onStorageFault(fault);
     if (!leads) return;
-    onLeadershipGivenUp(fault);
+    onSteppedDown(fault);
     logger.warn(`stepping down as leader, because ${describeStorageFault(fault)}`, { term: status.term });
   }
 
@@ -202,7 +202,7 @@ export class StorageFaults {
     if (this.#transferTicks === undefined || status.leader === 0) return;
     this.#transferTicks = undefined;
     this.#partInSpiteOf = undefined;
-    this.#parts.onLeadershipGivenUp('stall');
+    this.#parts.onSteppedDown('stall');
   }
 }
 

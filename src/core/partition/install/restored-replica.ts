@@ -2,8 +2,9 @@
  * Builds a replica's state store for a new group, from a snapshot of a lost group.
  *
  * The snapshot is followed by a fork: writes at the next LSNs that come from no log entry. The fork sets the new
- * group's configuration, clears the old archive state, gives up lost segments, and gives every stream a new epoch. It depends
- * only on the snapshot and on what the restore has stored in the repository, so all replicas reach the same state and hash. Their logs begin after the fork.
+ * group's configuration, clears the old archive state, declares the segments without a copy lost, and gives every
+ * stream a new epoch. It depends only on the snapshot and on what the restore has stored in the repository, so all
+ * replicas reach the same state and hash. Their logs begin after the fork.
  *
  * ```
  *   partitions/7.staging    being imported; resumable
@@ -53,7 +54,7 @@ export interface RestoredReplicaParts {
   readonly openStore: (directory: string) => Promise<StateStore>;
   /** Builds a complete, closed, durable store from the snapshot. Resumes an interrupted import. */
   readonly restore: (directory: string) => Promise<void>;
-  /** Returns the ids of the segments to give up, once `restore` has succeeded. They must be the same for all replicas of a group. */
+  /** Returns the ids of the segments to declare lost, once `restore` has succeeded. All replicas must get the same. */
   readonly lostIds: () => Promise<ReadonlySet<number>>;
 }
 

@@ -91,7 +91,7 @@ export class SegmentFiles {
    * Deletes a file that the repository keeps. `has` is false at once, so a reader that misses it reports no damage.
    * @throws DiskError
    */
-  async giveUp(segment: SegmentRef): Promise<void> {
+  async evict(segment: SegmentRef): Promise<void> {
     const name = nameOf(segment);
     const removal = this.#remove(name);
     // A fetch of the same file must not end before the removal does.

@@ -33,7 +33,7 @@ export interface SnapshotTools {
   readonly sizes: SnapshotSizes;
   /**
    * How long an unreferenced chunk is kept. It must be equal on all nodes that use the repository, because a writer
-   * gives up after half of it (src/core/snapshot/gc/collector.ts has the proof).
+   * abandons its snapshot after half of it (src/core/snapshot/gc/collector.ts has the proof).
    */
   readonly graceMs: number;
 }

@@ -43,10 +43,10 @@
  * chunks. A run that finds a listed manifest gone may have missed that successor, so it counts no chunk as
  * unreferenced.
  *
- * Two cases break these assumptions: the object store executes a manifest's upload long after the writer gave up, or a
- * person deletes a chunk. They are detected, not prevented. The writer lists its chunks before it writes the manifest,
- * and `readBack` lists them again afterwards, so a snapshot with a missing chunk is not marked archived. A restore that
- * misses a chunk fails, and its caller tries an older snapshot.
+ * Two cases break these assumptions: the object store executes a manifest's upload long after the writer abandoned it,
+ * or a person deletes a chunk. They are detected, not prevented. The writer lists its chunks before it writes the
+ * manifest, and `readBack` lists them again afterwards, so a snapshot with a missing chunk is not marked archived. A
+ * restore that misses a chunk fails, and its caller tries an older snapshot.
  *
  * A segment's object may be its only copy, so two kinds stay although no manifest names them: all segments while the
  * archived manifest is gone, and other objects of a segment whose named object is gone or damaged (spare-objects.ts).

@@ -173,8 +173,8 @@ function mayBeEvicted(sealed: NamedSegment, found: FoundObject, sources: Segment
 }
 
 /**
- * If a snapshot has failed for a segment that its repository lacks, reports all such segments. The operator can then copy
- * them or give them up in one step, and does not learn of one with each attempt.
+ * If a snapshot has failed for a segment that its repository lacks, reports all such segments. The operator can then
+ * copy them or declare them lost in one step, and does not learn of one with each attempt.
  */
 export function reportAbsent(
   error: unknown,

@@ -198,7 +198,7 @@ export interface AbortSegmentsCommand {
   readonly ids: readonly number[];
 }
 
-/** Gives up a segment of which no copy is left. */
+/** Declares a segment lost, because no copy of it is left. */
 export interface LoseSegmentCommand {
   readonly type: 'lose-segment';
   readonly streamId: number;

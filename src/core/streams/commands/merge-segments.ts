@@ -31,12 +31,15 @@ export function applyMergeSegments(command: MergeSegmentsCommand, context: Apply
   return { type: 'segment-sealed' };
 }
 
-/** A file replaces only the segments that it was made from, so it brings back no record that was erased, retired or given up since. */
+/**
+ * A file replaces only the segments that it was made from, so it brings back no record that was erased, retired or
+ * declared lost since.
+ */
 function misfitOfMerge({ segment, partIds }: MergeSegmentsCommand, { segments }: ApplyContext): string | undefined {
   const { id, streamId, fromSeq, toSeq } = segment;
   if (!segments.isBegun(id)) return 'it was aborted, or is sealed already';
   const parts = [...segments.applying(streamId).between(fromSeq, toSeq)];
   const areSame = parts.length === partIds.length && parts.every((part, at) => part.id === partIds[at] && !part.isLost);
-  if (!areSame) return 'one of its parts was deleted, rewritten or given up meanwhile';
+  if (!areSame) return 'one of its parts was deleted, rewritten or declared lost meanwhile';
   return parts[0]?.fromSeq === fromSeq && parts.at(-1)?.toSeq === toSeq ? undefined : 'its parts have another range';
 }

@@ -120,7 +120,7 @@ export function applyLoseSegment({ streamId, id }: LoseSegmentCommand, context: 
   const stream = context.streams.applyingById(streamId);
   if (stream === undefined) return streamGone(streamId);
   if (loseSegments(stream, new Set([id]), context)) return { type: 'segment-lost' };
-  return refused('SEQ_MISMATCH', `Segment ${id} was deleted, rewritten or given up meanwhile.`);
+  return refused('SEQ_MISMATCH', `Segment ${id} was deleted, rewritten or declared lost meanwhile.`);
 }
 
 /** Marks those of the stream's segments as lost that have one of the ids, and returns whether there were any. */

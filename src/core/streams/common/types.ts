@@ -77,7 +77,7 @@ export interface StreamView extends StreamWithResets {
 
 /** The descriptor of a file that holds a range of a stream's batches in place of the store. */
 export interface SealedSegment extends PlacedSegment {
-  /** The number of times that the range was rewritten or given up. */
+  /** The number of times that the range was rewritten or declared lost. */
   readonly generation: number;
   readonly streamId: number;
   readonly batchCount: number;
@@ -95,7 +95,7 @@ export interface SealedSegment extends PlacedSegment {
   };
   /** A plain file has no search data. */
   readonly search: SearchFacts | undefined;
-  /** No copy of the file was left, and it was given up. The descriptor keeps the place of its records, and names no file. */
+  /** The file had no copy, and was declared lost. The descriptor keeps the place of its records, and names no file. */
   readonly isLost?: true;
 }
 

@@ -84,7 +84,7 @@ interface CallMethodBase {
   readonly requestBytesMax: number;
 }
 
-/** A handler throws a LogboomError for every expected failure; it must give up when `context.signal` aborts. */
+/** A handler throws a LogboomError for every expected failure; it must stop when `context.signal` aborts. */
 export type CallMethod =
   | (CallMethodBase & {
       readonly kind: 'unary';

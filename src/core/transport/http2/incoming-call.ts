@@ -50,7 +50,8 @@ export class IncomingPeerCall {
           );
     const onGone = (): void => {
       // The caller also ends its half of the stream after a completed call. That is not a cancellation.
-      if (!this.#isFinished) this.cancel(new LogboomError('CANCELLED', `the caller of ${this.#name} gave up`));
+      if (!this.#isFinished)
+        this.cancel(new LogboomError('CANCELLED', `the caller of ${this.#name} cancelled the call`));
     };
     this.#stream.once('end', onGone);
     this.#stream.once('close', onGone);

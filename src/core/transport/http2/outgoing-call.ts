@@ -102,18 +102,18 @@ function openCall(parts: LinkParts, session: ClientHttp2Session, call: OutgoingC
   }
 }
 
-/** Calls back when the deadline passes or the caller gives up, until the returned function is called. */
+/** Calls back when the deadline passes or the caller cancels, until the returned function is called. */
 function watchLimits(
   { environment }: LinkParts,
   { method, options: { timeoutMs, signal } }: OutgoingCall,
-  giveUp: (failure: LogboomError) => void,
+  fail: (failure: LogboomError) => void,
 ): () => void {
-  const onAbort = (): void => giveUp(cancelled(method));
+  const onAbort = (): void => fail(cancelled(method));
   signal?.addEventListener('abort', onAbort, { once: true });
   const timer =
     timeoutMs === undefined
       ? undefined
-      : environment.clock.setTimer(timeoutMs, () => giveUp(deadlineExceeded(method, timeoutMs)));
+      : environment.clock.setTimer(timeoutMs, () => fail(deadlineExceeded(method, timeoutMs)));
   return () => {
     timer?.cancel();
     signal?.removeEventListener('abort', onAbort);
@@ -125,7 +125,7 @@ function outcomeOf(stream: ClientHttp2Stream): CallOutcome {
 }
 
 function cancelled(method: string): LogboomError {
-  return new LogboomError('CANCELLED', `the caller of ${method} gave up`);
+  return new LogboomError('CANCELLED', `the caller of ${method} cancelled the call`);
 }
 
 function deadlineExceeded(method: string, timeoutMs: number): LogboomError {

@@ -322,7 +322,7 @@ export class PeerLink {
         if (failure === undefined) resolve();
         else reject(failure);
       };
-      const onAbort = (): void => finish(new LogboomError('CANCELLED', `the caller of ${method} gave up`));
+      const onAbort = (): void => finish(new LogboomError('CANCELLED', `the caller of ${method} cancelled the call`));
       const timer =
         timeoutMs === undefined
           ? undefined

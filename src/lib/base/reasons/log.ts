@@ -167,7 +167,7 @@ export const logReasons = {
   RECORDS_LOST: {
     status: GrpcStatus.dataLoss,
     retryable: false,
-    explanation: 'The answer would lack records that were given up, because no copy of their segment was left.',
+    explanation: 'The answer would lack records that were declared lost, because no copy of their segment was left.',
   },
   SEQ_BEYOND_END: {
     status: GrpcStatus.outOfRange,

@@ -15,20 +15,20 @@ export function sealingMessage(
   const failed = missing.filter(({ segment, failures }) => failures > 1 && !lostIds.has(segment.id));
   const named = (all: SealingStatus['lost']): messages.MissingSegment[] =>
     all.slice(0, namedMax).map((each) => segmentMessage(each, machine));
-  const givenUp = givenUpSegmentsOf(machine);
+  const declaredLost = declaredLostSegmentsOf(machine);
   return {
     ...same,
     missingCount: failed.length,
     missing: named(failed),
     lostCount: lost.length,
     lost: named(lost.toSorted((left, right) => left.segment.id - right.segment.id)),
-    givenUpCount: givenUp.length,
-    givenUp: named(givenUp),
+    givenUpCount: declaredLost.length,
+    givenUp: named(declaredLost),
     tieredStreams: [...machine.streams()].filter(({ config }) => isTiered(config)).length,
   };
 }
 
-export function givenUpSegmentsOf({ segments }: StreamsReplica['machine']): SealingStatus['lost'] {
+export function declaredLostSegmentsOf({ segments }: StreamsReplica['machine']): SealingStatus['lost'] {
   return [...segments.streamIds()].flatMap((id) => segments.lostOf(id)).map((segment) => ({ segment, problem: '' }));
 }
 

@@ -5,12 +5,12 @@ import { asPartitionId } from '../../../lib/base/ids.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import type { Partitions } from '../../cluster/common/partitions.js';
 import type { CallContext } from '../common/context.js';
-import { givenUpSegmentsOf, segmentMessage } from './sealing-message.js';
+import { declaredLostSegmentsOf, segmentMessage } from './sealing-message.js';
 import type { OutdatedSegment } from '../../../core/sealing/reindexer.js';
 
 interface SegmentParts {
   readonly partitions: Pick<Partitions, 'replicaOf'>;
-  readonly sealing: Pick<Sealing, 'giveUp' | 'reindex'>;
+  readonly sealing: Pick<Sealing, 'declareLost' | 'reindex'>;
 }
 
 export class SegmentMethods {
@@ -20,7 +20,7 @@ export class SegmentMethods {
     this.#parts = parts;
   }
 
-  async giveUp(
+  async declareLost(
     { partition, segments: segmentIds, dryRun, force }: messages.GiveUpSegmentsRequest,
     { signal }: CallContext,
   ): Promise<messages.GiveUpSegmentsResponse> {
@@ -32,11 +32,16 @@ export class SegmentMethods {
     }
     await replica.awaitLinearizable(signal);
     // The answer to an earlier call may have been lost, and the status names only the first few segments.
-    const givenUpBefore = givenUpSegmentsOf(replica.machine).map((each) => segmentMessage(each, replica.machine));
-    const examined = await this.#parts.sealing.giveUp(partition, { segmentIds, dryRun, force }, signal);
+    const givenUpBefore = declaredLostSegmentsOf(replica.machine).map((each) => segmentMessage(each, replica.machine));
+    const examined = await this.#parts.sealing.declareLost(partition, { segmentIds, dryRun, force }, signal);
     const having = (outcome: (typeof examined)[number]['outcome']): messages.MissingSegment[] =>
       examined.filter((each) => each.outcome === outcome).map((each) => segmentMessage(each, replica.machine));
-    return { givenUp: having('given-up'), recovered: having('recovered'), inDoubt: having('in-doubt'), givenUpBefore };
+    return {
+      givenUp: having('declared-lost'),
+      recovered: having('recovered'),
+      inDoubt: having('in-doubt'),
+      givenUpBefore,
+    };
   }
 
   async reindex(

@@ -17,7 +17,7 @@ export interface AdapterCall extends Pick<
 > {
   /** The sender's claim that it has audited the call. See node-proofs.ts. */
   readonly auditProof?: string | undefined;
-  /** Calls back once, when the response has left or the caller is gone, with `deadlinePassed` or `callerGaveUp`. */
+  /** Calls back once, when the response has left or the caller is gone, with `deadlinePassed` or `callerCancelled`. */
   onEnded(callback: (reason: LogboomError) => void): void;
   /** Cuts off a caller that does not read its response. */
   disconnect(): void;
@@ -26,7 +26,7 @@ export interface AdapterCall extends Pick<
 // These errors are created once, because every call ends with one of them, even a successful call, and their stacks are
 // useless.
 export const deadlinePassed = new LogboomError('DEADLINE_EXCEEDED', 'the deadline of the call has passed');
-export const callerGaveUp = new LogboomError('CANCELLED', 'the caller gave up');
+export const callerCancelled = new LogboomError('CANCELLED', 'the caller cancelled the call');
 
 export interface CallReads {
   readonly onRead: OnRead;

@@ -19,7 +19,7 @@ const ordinarySegmentsMax = 4;
 export function sealingFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
   return [
     ...partitions.flatMap(({ id, replicas }) => replicas.flatMap((replica) => missingFindings(nodes, id, replica))),
-    ...partitions.flatMap(givenUpFindings),
+    ...partitions.flatMap(declaredLostFindings),
     ...ofLeaders(partitions, ({ sealing }) => (sealing === undefined ? [] : failureFindings(sealing))),
     ...backlogFindings(partitions),
     ...reindexFindings(partitions),
@@ -58,7 +58,7 @@ function missingFindings(nodes: readonly Node[], partition: number, { nodeId, se
 }
 
 /** The operator has accepted these losses, so they are only a note. */
-function givenUpFindings(partition: Partition): Finding[] {
+function declaredLostFindings(partition: Partition): Finding[] {
   const { givenUp = [], givenUpCount = 0 } = leaderOf(partition)?.sealing ?? {};
   return givenUp.map((segment, at) => {
     const [first, last] = [segment.firstAppendUnixMs, segment.lastAppendUnixMs].map((ms) => new Date(ms).toISOString());
@@ -67,7 +67,7 @@ function givenUpFindings(partition: Partition): Finding[] {
     return finding({
       code: 'RECORDS_LOST',
       severity: 'note',
-      what: `${recordsText(segment)}, appended from ${first} to ${last}, were given up${more}`,
+      what: `${recordsText(segment)}, appended from ${first} to ${last}, were declared lost${more}`,
       action: moreCount > 0 ? `\`logboom partition give-up ${partition.id}\` lists them all.` : '',
       partitions: [partition.id],
       details: segmentDetails(segment, givenUpCount),

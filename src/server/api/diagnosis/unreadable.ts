@@ -1,4 +1,4 @@
-/** Decides whether a diagnosis shows records that cannot be read. Those that an operator has given up do not count. */
+/** Decides whether a diagnosis shows records that cannot be read. Those that an operator has declared lost do not count. */
 import type { Finding, Node, Partition } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { isMetadata, isSilent, leaderOf } from './reports.js';
 

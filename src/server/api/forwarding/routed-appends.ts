@@ -107,7 +107,7 @@ export class RoutedAppends implements SessionAppends {
       // The leader has changed since the notification, perhaps just now, so the wait starts again.
       if (!isSameRoute(route, before)) return this.#onLeaderChange(partitionId);
       const leader = route.type === 'local' ? undefined : route.nodeId;
-      for (const [nodeId, upstream] of this.#upstreams) if (nodeId !== leader) upstream.giveUp(partitionId);
+      for (const [nodeId, upstream] of this.#upstreams) if (nodeId !== leader) upstream.failPending(partitionId);
     });
     this.#timers.add(timer);
   }

@@ -30,7 +30,7 @@ export class UpstreamSession {
   readonly #remote: RemoteCalls;
   readonly #node: RemoteNode;
   readonly #onEnd: () => void;
-  /** The requests that the other node has not responded to, in the order sent, including those that were given up. */
+  /** The requests that the other node has not responded to, in the order sent, including those that have already failed. */
   readonly #pending: Pending[] = [];
   /** Requests wait here until it is known who answers at the node's address. */
   readonly #unsent: Buffer[] = [];
@@ -56,7 +56,7 @@ export class UpstreamSession {
   }
 
   /** Fails the pending appends of a partition that another node leads now. */
-  giveUp(partitionId: PartitionId): void {
+  failPending(partitionId: PartitionId): void {
     for (const pending of this.#pending) {
       if (pending.partitionId === partitionId) this.#fail(pending, this.#outcomeUnknown(partitionId));
     }

@@ -134,8 +134,8 @@ export class AppendHandler {
   }
 
   /**
-   * Carries out an AppendRequest. Resolves when the batch is durable on a quorum and applied here; a caller
-   * that gives up before the proposal keeps it from being made.
+   * Carries out an AppendRequest. Resolves when the batch is durable on a quorum and applied here; a caller that
+   * cancels before the proposal keeps it from being made.
    *
    * @param message must not change as long as the append is in flight
    * @throws LogboomError

@@ -3,8 +3,8 @@
  * to an LSN that the caller names, or it may be stale.
  *
  * A replica that may lag cannot decide that something does not exist. It may just not have applied the stream, epoch or
- * record yet, and the caller would give up. So such a refusal is reported only once the replica is known to be up to
- * date.
+ * record yet, and the caller would not try again. So such a refusal is reported only once the replica is known to be up
+ * to date.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asLsn } from '../../../lib/base/ids.js';

@@ -6,7 +6,7 @@
  * not waited for: their new records go out as they come.
  *
  * A large message holds a share of the read budget, which the next shard in the merge order may need for its own. So a
- * large message that has waited for a while is given up, and its shard is followed again when its records are next.
+ * large message that has waited for a while is dropped, and its shard is followed again when its records are next.
  */
 import { linkAbort } from '../../../lib/async/abort.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
@@ -102,11 +102,11 @@ export class MergedTail {
         ({ head }) => head !== undefined && sliceMessageBytes(head) > unreservedBytesMax,
       );
       stalledMs = large.length === 0 ? undefined : (stalledMs ?? clock.monotonicMs());
-      const giveUpMs = (stalledMs ?? Infinity) + largeMessageWaitsMs;
-      if (clock.monotonicMs() >= giveUpMs) for (const queue of large) this.#suspend(queue);
+      const suspendAtMs = (stalledMs ?? Infinity) + largeMessageWaitsMs;
+      if (clock.monotonicMs() >= suspendAtMs) for (const queue of large) this.#suspend(queue);
       const next = hasBegun ? firstOf(this.#queues, 'forward') : undefined;
       if (next && this.#followed[next.shard]?.controller.signal.aborted) this.#follow(next, true);
-      await this.#news(Math.min(checkedMs + growthCheckMs, giveUpMs, hasBegun ? sentMs + keepaliveMs : Infinity));
+      await this.#news(Math.min(checkedMs + growthCheckMs, suspendAtMs, hasBegun ? sentMs + keepaliveMs : Infinity));
     }
   }
 

@@ -43,7 +43,7 @@ export class AuditQueue {
     const { action, token } = event;
     const line = JSON.stringify({ time: new Date(timeMs).toISOString(), ...event });
     const isFull = this.#waiting.length >= waitingMax.events || this.#characters >= waitingMax.characters;
-    if (isFull || this.#stopping.signal.aborted) return this.#giveUp(line);
+    if (isFull || this.#stopping.signal.aborted) return this.#reportMissing(line);
     this.#waiting.push({ line, attributes: { action, ...(token !== '' && { token }) } });
     this.#characters += line.length;
     if (this.#isFailing) this.#logWaiting(line);
@@ -87,7 +87,7 @@ export class AuditQueue {
       this.#isFailing = !isStored;
       if (!isStored) await sleep(clock, retryMs, signal);
     }
-    for (const { line } of this.#waiting.splice(0)) this.#giveUp(line);
+    for (const { line } of this.#waiting.splice(0)) this.#reportMissing(line);
     this.#storing = undefined;
   }
 
@@ -96,7 +96,7 @@ export class AuditQueue {
     this.#parts.environment.logger.info(`an event waits to be stored in ${this.#topic}`, { event });
   }
 
-  #giveUp(event: string): void {
+  #reportMissing(event: string): void {
     this.#failures.add(1);
     this.#parts.environment.logger.warn(`an event is missing from ${this.#topic}; only this log has it`, { event });
   }

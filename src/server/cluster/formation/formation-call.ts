@@ -118,7 +118,7 @@ export class InitRequests {
   async ask(chosen: readonly number[], signal: AbortSignal): Promise<InitOutcome> {
     if (this.#final !== undefined) return this.#final;
     return new Promise((resolve, reject) => {
-      const giveUp = (): void => {
+      const onAbort = (): void => {
         this.#waiting.delete(init);
         reject(signal.reason as Error);
       };
@@ -126,11 +126,11 @@ export class InitRequests {
         chosen,
         settle: (outcome) => {
           this.#waiting.delete(init);
-          signal.removeEventListener('abort', giveUp);
+          signal.removeEventListener('abort', onAbort);
           resolve(outcome);
         },
       };
-      signal.addEventListener('abort', giveUp, { once: true });
+      signal.addEventListener('abort', onAbort, { once: true });
       this.#waiting.add(init);
     });
   }

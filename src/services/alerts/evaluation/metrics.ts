@@ -61,7 +61,7 @@ export function alertMetrics(metrics: Metrics): AlertMetrics {
     ),
     dropped: metrics.counter(
       'logboom_alert_dropped_total',
-      'Resolved alerts that were given up because too many waited for a receiver.',
+      'Resolved alerts that were dropped because too many waited for a receiver.',
     ),
     series: metrics.gauge('logboom_alert_recorded_series', 'Series of the recording rules that this node evaluates.'),
     unsent: metrics.gauge('logboom_alert_samples_waiting', 'Samples of recording rules that wait for remote write.'),

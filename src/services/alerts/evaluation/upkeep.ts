@@ -63,7 +63,7 @@ export async function sweepAlerts(parts: TermParts, entries: AlertEntries): Prom
   const count = due.filter((alert) => dropped.has(alert)).length;
   if (count === 0) return;
   parts.metrics.dropped.add(count);
-  parts.environment.logger.warn('resolved alerts are given up, because too many wait for a receiver', { count });
+  parts.environment.logger.warn('resolved alerts are dropped, because too many wait for a receiver', { count });
 }
 
 /**

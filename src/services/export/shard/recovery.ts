@@ -1,6 +1,6 @@
 /**
  * Finds where a shard's objects end, when the table cannot know: a restore has set it back, or the export has adopted them. Every
- * data object has an index entry, which was stored before it. An entry without its object was begun, or given up.
+ * data object has an index entry, which was stored before it. An entry without its object was begun, or abandoned.
  */
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { SeqRange } from '../../query/common/records.js';

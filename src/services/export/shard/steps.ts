@@ -87,7 +87,7 @@ export class ShardStep {
     const hasRecords = stream?.epoch === position.epoch;
     const file = hasRecords ? await rebuildFile(this.#source(stream), position.seq, intent) : undefined;
     if (file !== undefined) return this.#upload(position, intent, file);
-    // The whole range is given up. The first writer's put may still arrive, so no other object may hold a part of it.
+    // The whole range is abandoned. The first writer's put may still arrive, so no other object may hold a part of it.
     return intent.bytes === 0 ? this.#advance(position, intent) : this.#skip(position, intent.toSeq);
   }
 

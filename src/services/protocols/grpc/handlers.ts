@@ -6,7 +6,7 @@ import type {
   UntypedHandleCall,
   sendUnaryData,
 } from '@grpc/grpc-js';
-import { callerGaveUp, deadlinePassed, type AdapterCall } from '../../../server/api/common/calls.js';
+import { callerCancelled, deadlinePassed, type AdapterCall } from '../../../server/api/common/calls.js';
 import type { EncodedApi } from '../../../server/api/encoded-api.js';
 import { auditProofHeader, forwardedHeader, ownAppendHeader } from '../../../server/api/forwarding/remote-calls.js';
 import type { SessionChannel } from '../../../server/api/streams/append-session.js';
@@ -130,7 +130,7 @@ function incoming(call: AnyCall, clock: Clock): AdapterCall {
     deadlineUnixMs,
     // grpc-js emits 'cancelled' at the end of every call, whether it was cancelled, answered or cut off.
     onEnded: (callback) =>
-      void call.once('cancelled', () => callback(deadlineUnixMs <= clock.wallMs() ? deadlinePassed : callerGaveUp)),
+      void call.once('cancelled', () => callback(deadlineUnixMs <= clock.wallMs() ? deadlinePassed : callerCancelled)),
     disconnect: () => disconnect(call, isForwarded),
   };
 }

@@ -1,7 +1,7 @@
 /** OTLP over gRPC: `LogsService/Export`, on the node's gRPC port. */
 import type { ServerHttp2Stream } from 'node:http2';
 import { Metadata, type sendUnaryData, type ServerReadableStream } from '@grpc/grpc-js';
-import { callerGaveUp } from '../../../server/api/common/calls.js';
+import { callerCancelled } from '../../../server/api/common/calls.js';
 import { ErrorReporter } from '../../../server/api/common/error-reporter.js';
 import { GrpcStatus, LogboomError } from '../../../lib/base/errors.js';
 import { bodyTooLarge, isTransient } from '../../ingest/errors.js';
@@ -69,7 +69,7 @@ class Exports {
     const { stream, incomingEncoding } = transport;
     stream.removeAllListeners('data');
     const ended = new AbortController();
-    call.once('cancelled', () => ended.abort(callerGaveUp));
+    call.once('cancelled', () => ended.abort(callerCancelled));
     const header = (name: string): string | undefined => call.metadata.get(name)[0]?.toString() || undefined;
     const topic = header('x-logboom-topic') ?? header('x-scope-orgid') ?? configuration.ingest.topic;
     const context = { authorization: asBearer(header('authorization')), signal: ended.signal };

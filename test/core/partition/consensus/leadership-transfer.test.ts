@@ -152,7 +152,7 @@ test('a leader that is cut off while it hands over takes appends nowhere, and sa
       return isCut && (from === leader.id || to === leader.id) ? undefined : 1;
     };
     expect(await reasonOf(handOver(leader, other as TestNode))).toMatch(/TRANSFER_FAILED|NOT_LEADER/);
-    // The transfer may be given up a tick before the leadership is.
+    // The transfer may be abandoned a tick before the leader steps down.
     await nodes.until(() => !leader.replica.isLeader);
     nodes.travel = () => 1;
     await nodes.propose(await nodes.leader(), 'goes on');

@@ -1,4 +1,4 @@
-/** A replica whose own disk hangs or is full gives up leadership, where others can go on, and comes back when it is well. */
+/** A replica whose own disk hangs or is full steps down as leader, where others can go on, and comes back when it is well. */
 import { describe, expect, it, vi } from 'vitest';
 import { defaultReplicaOptions } from '../../../../src/core/partition/index.js';
 import type { RaftMessage } from '../../../../src/core/raft/types.js';
@@ -503,10 +503,10 @@ describe('a leader whose state store makes no progress', () => {
         await appendFor(group, 80 * electionMs);
         const terms = new Set(group.nodes.map(({ replica }) => replica.status.term));
         expect(Math.max(...terms)).toBeLessThanOrEqual(term + 2);
-        const givenUp = group.nodes.flatMap(({ complaints }) =>
+        const stepDowns = group.nodes.flatMap(({ complaints }) =>
           complaints.filter((line) => line.includes('stepping down')),
         );
-        expect(givenUp.length).toBeLessThanOrEqual(2);
+        expect(stepDowns.length).toBeLessThanOrEqual(2);
         await group.world.sleep(30_000);
         await group.propose(await group.leader(), 'goes on');
       },

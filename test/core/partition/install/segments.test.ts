@@ -270,7 +270,7 @@ describe('a group with sealed segments', () => {
       const [name] = namesOf(objects) as [string];
       const intact = objects.objects.get(name)!;
       damage(objects, name);
-      for (const { replica } of group.nodes) await replica.segments.files.giveUp(segment);
+      for (const { replica } of group.nodes) await replica.segments.files.evict(segment);
       expect(await leader.replica.segments.remote.isKept({ ...segment, sealLsn: 1 } as never, signal)).toBe(false);
       const lostIds = (): number[] => group.nodes.flatMap(({ replica }) => [...replica.segments.remote.lost.keys()]);
       await group.until(() => lostIds().length > 0);

@@ -1,4 +1,4 @@
-/** Replicas that a node gives up, and what is left of them when it is killed on the way. */
+/** Replicas that a node removes, and what is left of them when it is killed on the way. */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { asPartitionId, asReplicaId } from '../../../../src/lib/base/ids.js';

@@ -1,4 +1,4 @@
-/** What a replica must know before it gives up the file of a segment. */
+/** What a replica must know before it evicts the file of a segment. */
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import type { PlacedSegment } from '../../../../src/lib/base/ports/segment-codec.js';
@@ -18,20 +18,20 @@ async function sealAndArchive(group: TestGroup, leader: TestNode): Promise<Place
   return { ...segment, sealLsn: id + 1, fromSeq: 0, toSeq: 1 } as PlacedSegment;
 }
 
-const mayGiveUp = ({ replica }: TestNode, segment: PlacedSegment): Promise<boolean> =>
+const mayEvict = ({ replica }: TestNode, segment: PlacedSegment): Promise<boolean> =>
   replica.segments.remote.isKept(segment, signal).catch(() => false);
 
 test('a leader that has found its archived snapshot lost lets no file go, until it has another', () => {
   const objects = sharedObjects();
   return three(1, archived(objects, { trimDelayMs: 2000 }), async (group, leader) => {
     const segment = await sealAndArchive(group, leader);
-    expect(await mayGiveUp(leader, segment)).toBe(true);
+    expect(await mayEvict(leader, segment)).toBe(true);
     // The segment's object stays sound, and the proof above is still recent.
     for (const name of objects.objects.keys()) if (name.includes('/manifests/')) objects.objects.delete(name);
     await group.until(() => leader.replica.status.trimHeldBecause.includes('cannot be read back'), 30_000);
-    expect(await mayGiveUp(leader, segment)).toBe(false);
+    expect(await mayEvict(leader, segment)).toBe(false);
     await leader.replica.snapshot();
-    expect(await mayGiveUp(leader, segment)).toBe(true);
+    expect(await mayEvict(leader, segment)).toBe(true);
   });
 });
 
@@ -41,7 +41,7 @@ test('no replica lets a file go while the snapshot lacks a chunk', () => {
     const segment = await sealAndArchive(group, leader);
     await group.world.sleep(1000);
     for (const name of objects.objects.keys()) if (name.includes('/chunks/')) objects.objects.delete(name);
-    for (const node of group.nodes) expect(await mayGiveUp(node, segment)).toBe(false);
+    for (const node of group.nodes) expect(await mayEvict(node, segment)).toBe(false);
   });
 });
 
@@ -60,10 +60,10 @@ test.each([
     if (hasSameId) for (const [name, object] of shared.objects) own.objects.set(name, object);
     await restartWith(own);
     const segment = await sealAndArchive(group, leader);
-    for (const node of group.nodes) expect(await mayGiveUp(node, segment)).toBe(false);
+    for (const node of group.nodes) expect(await mayEvict(node, segment)).toBe(false);
     await restartWith(shared);
     await group.world.sleep(10_000);
-    for (const node of group.nodes) expect(await mayGiveUp(node, segment)).toBe(true);
+    for (const node of group.nodes) expect(await mayEvict(node, segment)).toBe(true);
   });
 });
 
@@ -73,7 +73,7 @@ test('a node that is down counts by its record, as it does for a trim', () =>
     const [away, follower] = group.nodes.filter((node) => node !== leader) as [TestNode, TestNode];
     away.crash('process');
     await group.world.sleep(100);
-    expect(await mayGiveUp(follower, segment)).toBe(true);
+    expect(await mayEvict(follower, segment)).toBe(true);
     away.recordedRepository = '';
-    expect(await mayGiveUp(leader, segment)).toBe(false);
+    expect(await mayEvict(leader, segment)).toBe(false);
   }));

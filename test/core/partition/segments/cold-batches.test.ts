@@ -109,7 +109,7 @@ test('a look at a few batches fetches nothing ahead', async () => {
   expect(bench.requests).toHaveLength(1);
 });
 
-test('a file that is given up during a read is no damage, and the read goes on from the repository', async () => {
+test('a file that is evicted during a read is no damage, and the read goes on from the repository', async () => {
   const { bench, segments, files, read, keepLocally } = await open(1);
   await keepLocally(0);
   await read(0);
@@ -117,7 +117,7 @@ test('a file that is given up during a read is no damage, and the read goes on f
   const pathOf = files.pathOf.bind(files);
   // The reader has chosen the file, and opens it too late.
   files.pathOf = (segment) => `${pathOf(segment)}.gone`;
-  await Promise.all([read(0), files.giveUp(segments[0]!)]);
+  await Promise.all([read(0), files.evict(segments[0]!)]);
   expect([files.damaged, bench.requests.length]).toEqual([[], 1]);
 });
 

@@ -1,4 +1,4 @@
-/** Deletions and give-ups follow from an unusable object, so one bad transfer must not make it so. */
+/** Deletions and declared losses follow from an unusable object, so one bad transfer must not make it so. */
 import { expect, test, vi } from 'vitest';
 import {
   readIndexEntries,

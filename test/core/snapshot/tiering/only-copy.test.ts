@@ -143,7 +143,7 @@ test('all objects of a retired segment go, although the named one is damaged', a
   expect(history.objects).toEqual([]);
 });
 
-test('a cluster that returns to its former repository does not call missing what it has given up to the other', async () => {
+test('a cluster that returns to its former repository does not call missing what it has left only in the other', async () => {
   const history = await History.of(1, tiered);
   const former = await history.repository.archive();
   await history.write(former);

@@ -1,4 +1,4 @@
-/** Segments that were given up: their records keep their seqs, and everything else goes on around them. */
+/** Segments that were declared lost: their records keep their seqs, and everything else goes on around them. */
 import { expect, test } from 'vitest';
 import {
   expectResult,
@@ -105,7 +105,7 @@ test('retention goes on from a seq at which only the lost file had a batch', asy
   expect(partition.machine.segments.lostOf(streamId)).toEqual([]);
 });
 
-test('batches that are given up unsealed count as an erasure, so that copies of them are dropped', async () => {
+test('batches that are declared lost unsealed count as an erasure, so that copies of them are dropped', async () => {
   const { partition, streamId } = await partitionWithLoss();
   const { segment } = await partition.build('s', 1);
   const lost = { ...segment, sha256: '0'.repeat(64), fileBytes: 0, search: undefined, isLost: true } as const;

@@ -152,7 +152,7 @@ test("a leader that has handed over had no time to answer when another partition
   expect(await answer).toBe('stored a');
 });
 
-test('a silent leader is given up also when only the election was told of, not its end', async () => {
+test('a silent leader is abandoned also when only the election was told of, not its end', async () => {
   const clock = new ManualClock();
   const setup = new Setup(clock);
   setup.lead(1, 2);

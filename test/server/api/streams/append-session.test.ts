@@ -191,7 +191,7 @@ describe('a message with several appends', () => {
 });
 
 test('a session whose caller is gone before it begins ends at once', async () => {
-  const gone = new LogboomError('CANCELLED', 'the caller gave up');
+  const gone = new LogboomError('CANCELLED', 'the caller cancelled the call');
   const session = new Session({ signal: AbortSignal.abort(gone) });
   await settle();
   expect(session.failure).toBe(gone);

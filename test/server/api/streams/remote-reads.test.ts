@@ -48,8 +48,8 @@ async function start(flags: readonly string[] = []) {
     wake: () => wake(),
     texts: async (name: string, options: object) =>
       Array.from(await node.client.readPage(name, options), ({ text }) => text),
-    /** Has the topic's two segments given up, and answers the paths of their objects. */
-    giveUp: async (name: string): Promise<string[]> => {
+    /** Has the topic's two segments evicted, and answers the paths of their objects. */
+    evict: async (name: string): Promise<string[]> => {
       await node.control.sealAll();
       await node.client.streams.update(name, { localBytes: 1 });
       const env = { LOGBOOM_ADDRESS: node.started.node.addresses.grpc };
@@ -66,7 +66,7 @@ test.each([
   ['with', '1GiB'],
   ['without', '0'],
 ])('every read gives the same answer from the repository, %s a cache on the disk', async (_, cacheBytes) => {
-  const { node, giveUp, texts } = await start([
+  const { node, evict, texts } = await start([
     `--cold-reads-cache-bytes=${cacheBytes}`,
     '--disk-low-water-mark-bytes=0',
   ]);
@@ -74,7 +74,7 @@ test.each([
   const before: Record<string, object> = {};
   for (const [what, { read }] of Object.entries(reads)) before[what] = await read(node, topic);
   const { nextPageToken: pageToken } = await node.client.readPage('t', { limit: 10 });
-  expect(await giveUp('t')).toHaveLength(2);
+  expect(await evict('t')).toHaveLength(2);
   await node.restart();
 
   for (const [what, { read }] of Object.entries(reads)) expect(await read(node, topic), what).toEqual(before[what]);
@@ -93,9 +93,9 @@ test.each([
 });
 
 test('while the repository is away, cold reads name it and can be retried, and all else goes on', async () => {
-  const { node, call, giveUp, texts, bucket, repository } = await start();
+  const { node, call, evict, texts, bucket, repository } = await start();
   await node.fill('t');
-  const objects = await giveUp('t');
+  const objects = await evict('t');
   await node.restart();
   bucket.away = objects;
   await expect(call('Read', { stream: 't', fromSeq: 0 })).rejects.toMatchObject({
@@ -129,9 +129,9 @@ test('while the repository is away, cold reads name it and can be retried, and a
 });
 
 test('a repository that hangs holds up no local read, no other partition of a Kafka fetch, and no retention', async () => {
-  const { node, call, giveUp, texts, bucket, hang, wake } = await start(['--read-in-flight-bytes=32MiB']);
+  const { node, call, evict, texts, bucket, hang, wake } = await start(['--read-in-flight-bytes=32MiB']);
   await node.fill('t');
-  await giveUp('t');
+  await evict('t');
   await node.restart();
   await node.fill('local');
   await node.client.append('t', textsAt([recordCount]));
@@ -168,9 +168,9 @@ test('a repository that hangs holds up no local read, no other partition of a Ka
 });
 
 test('merged pages, HTTP reads and Kafka fetches that wait for it leave their memory to local ones', async () => {
-  const { node, call, giveUp, bucket, hang, wake } = await start(['--read-in-flight-bytes=16MiB', '--api-enabled']);
+  const { node, call, evict, bucket, hang, wake } = await start(['--read-in-flight-bytes=16MiB', '--api-enabled']);
   await node.fill('t');
-  await giveUp('t');
+  await evict('t');
   await node.client.topics.update('t', { shards: 2 });
   await node.restart();
   await node.client.topics.create('local', { shards: 2 });
@@ -203,9 +203,9 @@ test.each([
   ['missing', (object: string) => rm(object)],
   ['damaged', async (object: string) => writeFile(object, (await readFile(object)).fill(7, 20, 40))],
 ])('an object that is %s is an error that names its seqs, and the others are read', async (_, harm) => {
-  const { node, call, giveUp, texts } = await start(['--trim-delay-ms=0', '--trim-margin-entries=0']);
+  const { node, call, evict, texts } = await start(['--trim-delay-ms=0', '--trim-margin-entries=0']);
   await node.fill('t');
-  const [, second] = await giveUp('t');
+  const [, second] = await evict('t');
   // The log must not have the records, or it would rebuild the segment. The trim point is stored with the next write.
   const { archivedLsn } = await node.client.cluster.createSnapshot(1);
   await expect.poll(async () => (await node.client.cluster.trim(1)).trimPoint, patience).toBe(archivedLsn);
@@ -226,9 +226,9 @@ test.each([
 });
 
 test('a read just after a start waits until the node has reached the repository', async () => {
-  const { node, call, giveUp, hang, wake } = await start();
+  const { node, call, evict, hang, wake } = await start();
   await node.fill('t');
-  await giveUp('t');
+  await evict('t');
   hang();
   await node.restart();
   const read = call('Read', { stream: 't', fromSeq: 0 });

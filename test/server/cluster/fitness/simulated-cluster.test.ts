@@ -55,7 +55,7 @@ test('a drain ends a hold', () =>
     expect(cluster.leaderOf(1)!.id).not.toBe(node);
   }));
 
-test('an unreachable node gives up what it holds, is named by every node, and is no successor until it is mended', () =>
+test('an unreachable node hands over what it holds, is named by every node, and is no successor until it is mended', () =>
   simulate(async (cluster, world) => {
     const odd = cluster.leaderOf(0)!;
     await apiOf(odd).call('SetClusterSetting', { name: 'leader-return-delay-ms', value: '3600000' }, {});

@@ -1,4 +1,4 @@
-/** Which old addresses node 1 gives up when it starts with another configuration. */
+/** Which old addresses node 1 abandons when it starts with another configuration. */
 import { rm, writeFile } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { beforeEach, expect, test } from 'vitest';
@@ -94,7 +94,7 @@ test('only a member at an old address proves that there is one installation', as
   await moved.settled;
 });
 
-test('of two processes that run as one node, only one that is new at its address gives up, and for good', async () => {
+test('of two processes that run as one node, only one that is new at its address withdraws, and for good', async () => {
   expect((await start('a1 a2 a3')).foundTwin()).toBe(false);
   const accepted = await start('b1 a2 a3');
   accepted.met('a2');

@@ -26,7 +26,7 @@ async function benchWith(segments: number, how: Parameters<SealedBench['seal']>[
   const bench = await SealedBench.open();
   await bench.append(5 * segments);
   for (let count = 0; count < segments; count += 1) await bench.seal(5, how);
-  await bench.giveUp(segments - 2);
+  await bench.evict(segments - 2);
   return bench;
 }
 
@@ -63,11 +63,11 @@ describe('a search of the repository', () => {
     expect(await asked({ ...all, limit: 3 })).toEqual([0]);
   });
 
-  it('goes on from it when a file is given up or damaged in the middle of a segment', async () => {
+  it('goes on from it when a file is evicted or damaged in the middle of a segment', async () => {
     const bench = await benchWith(2);
     let tasks = 0;
     bench.flip(bench.sealed[1]!, 0);
-    bench.duringSearch = async () => ++tasks === 2 && bench.giveUp(1);
+    bench.duringSearch = async () => ++tasks === 2 && bench.evict(1);
     const found = await bench.search(all);
     expect([seqsOf(found), found.work.recordsScanned, found.work.recordsUnindexed]).toEqual([between(0, 20), 20, 0]);
     await bench.indexer.stop();
@@ -128,7 +128,7 @@ describe.each(['stored', 'plain'] as const)('with %s files', (how) => {
     expect(bench.derivedFiles).toHaveLength(1);
     for (let count = 0; count < 2; count += 1) await bench.seal(5, how);
     await bench.pass();
-    await bench.giveUp(2);
+    await bench.evict(2);
     await bench.pass(40);
     bench.restart();
     await bench.pass(40);

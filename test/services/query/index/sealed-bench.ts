@@ -222,13 +222,13 @@ export class SealedBench {
     return this.files.store(segment, { bytes: () => Promise.resolve(this.#built.get(segment.id)!) });
   }
 
-  /** Puts all segments into the repository, and gives up the files of the oldest so many. */
-  async giveUp(count: number): Promise<void> {
+  /** Puts all segments into the repository, and evicts the files of the oldest so many. */
+  async evict(count: number): Promise<void> {
     for (const segment of this.sealed) await this.repository.put(segment, this.#built.get(segment.id)!);
     await this.release();
     const { clearing } = this.partition.machine;
     for (const segment of this.sealed.slice(0, count))
-      if (segment.toSeq <= clearing.storedFrom(segment.streamId)) await this.files.giveUp(segment);
+      if (segment.toSeq <= clearing.storedFrom(segment.streamId)) await this.files.evict(segment);
   }
 
   /** @param where as a share of the file */

@@ -278,7 +278,7 @@ const changes = {
   seal: (bench, at) => seal(bench, at, 'stored'),
   sealOther: (bench, at) => seal(bench, at, pick(['absent', 'plain', 'of another version'] as const, at)),
   release: (bench) => bench.release(),
-  giveUp: (bench, at) => bench.giveUp(Math.round(at * bench.sealed.length)),
+  evict: (bench, at) => bench.evict(Math.round(at * bench.sealed.length)),
   index: (bench, at) => bench.pass(at < 0.5 ? 1 : 7),
   restart: (bench) => bench.restart(),
   elect: (bench, at) => (bench.isLeader = at < 0.5),
@@ -327,7 +327,7 @@ const step = fc.record({
     minLength: 2,
     maxLength: 6,
   }),
-  during: fc.array(changeOf('seal', 'release', 'index', 'repair', 'trim', 'damage', 'giveUp', 'rewrite'), {
+  during: fc.array(changeOf('seal', 'release', 'index', 'repair', 'trim', 'damage', 'evict', 'rewrite'), {
     maxLength: 4,
   }),
   from: share,

@@ -2,7 +2,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { RequestContext } from '../../../../server/api/api.js';
-import { callerGaveUp } from '../../../../server/api/common/calls.js';
+import { callerCancelled } from '../../../../server/api/common/calls.js';
 import type { LogboomError } from '../../../../lib/base/errors.js';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
 import { asBearer } from '../../common/basic-authentication.js';
@@ -94,7 +94,7 @@ export class Exchange {
     this.#takesRecords = route?.protocol !== undefined;
     const controller = this.#takesRecords ? controllerOf(request.socket) : new AbortController();
     response.on('close', () => {
-      if (!response.writableFinished) controller.abort(callerGaveUp);
+      if (!response.writableFinished) controller.abort(callerCancelled);
     });
     this.signal = controller.signal;
     const { authorization } = request.headers;

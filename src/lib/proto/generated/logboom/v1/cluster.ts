@@ -581,7 +581,7 @@ export interface Sealing {
   readonly lost: readonly MissingSegment[];
   /** The partition's streams that have local limits. */
   readonly tieredStreams: number;
-  /** Segments that were given up and whose seqs are still retained; and the first ten of them. */
+  /** Segments that were declared lost and whose seqs are still retained; and the first ten of them. */
   readonly givenUpCount: number;
   readonly givenUp: readonly MissingSegment[];
   /** The files with an outdated search index: those on the leader's disk, and those that only the repository has. */
@@ -658,9 +658,9 @@ export interface GiveUpSegmentsRequest {
   readonly partition: number;
   /** The ids of the segments. Without any, all that the leader knows to be missing, damaged or lost. */
   readonly segments: readonly number[];
-  /** Only reports what would be given up. */
+  /** Only reports what would be declared lost. */
   readonly dryRun: boolean;
-  /** Also gives up the segments that are in doubt. */
+  /** Also declares the segments in doubt lost. */
   readonly force: boolean;
 }
 
@@ -670,7 +670,7 @@ export interface GiveUpSegmentsResponse {
   readonly recovered: readonly MissingSegment[];
   /** No copy was found, but a replica or the repository has not said that it has none. */
   readonly inDoubt: readonly MissingSegment[];
-  /** All of the partition's segments that were given up before this call, and that retention has not deleted yet. */
+  /** All of the partition's segments that were declared lost before this call, and that retention has not deleted yet. */
   readonly givenUpBefore: readonly MissingSegment[];
 }
 
@@ -7835,8 +7835,9 @@ export const ClusterServiceDefinition = {
       options: {},
     },
     /**
-     * Gives up a partition's segments of which no copy is left, so that snapshots, trimming and erasure go on. Their records are
-     * then lost. A segment that some replica or the repository has, or can rebuild, is recovered instead. Needs feature level 4.
+     * Declares a partition's segments lost if no copy of them is left, so that snapshots, trimming and erasure go on.
+     * That cannot be undone. A segment that some replica or the repository has, or can rebuild, is recovered instead.
+     * Needs feature level 4.
      */
     giveUpSegments: {
       name: "GiveUpSegments",

@@ -73,7 +73,7 @@ export interface GroupHeartbeatRequest {
   readonly sessionTimeoutMs: number;
   /**
    * The leases that the member still works on. A shard that is taken from a member gets its next owner only when it is missing
-   * here, or when the member has had a session timeout to give it up.
+   * here, or when the member has had a session timeout to release it.
    */
   readonly owned: readonly ShardLease[];
   /** While the member's assignment equals `owned`, the answer waits up to this long for a change; at most a third of the timeout. */
@@ -81,7 +81,7 @@ export interface GroupHeartbeatRequest {
 }
 
 export interface GroupHeartbeatResponse {
-  /** The member's complete assignment. It commits and gives up every other lease, and then sends a heartbeat at once. */
+  /** The member's complete assignment. It commits and releases every other lease, and then sends a heartbeat at once. */
   readonly shards: readonly AssignedShard[];
 }
 

@@ -54,8 +54,8 @@ export interface Gap {
   readonly topic: string;
   readonly shard: number;
   /**
-   * RECORD_TRIMMED when retention deleted them, STREAM_NOT_FOUND when the topic was deleted, RECORDS_LOST when they were
-   * given up, otherwise the reason of the error that the shard, or a sealed segment of it, failed with.
+   * RECORD_TRIMMED when retention deleted them, STREAM_NOT_FOUND when the topic was deleted, RECORDS_LOST when they
+   * were declared lost, otherwise the reason of the error that the shard, or a sealed segment of it, failed with.
    */
   readonly reason: string;
   readonly message: string;

@@ -10,7 +10,7 @@ import { startTestNode } from '../support/test-node.js';
 const linesOf = (from: number, to: number): string[] =>
   Array.from({ length: to - from }, (_, at) => `line ${from + at}`);
 const namesIn = (directory: string): Promise<string[]> => readdir(directory).catch(() => []);
-/** Many rounds of the task that gives files up. */
+/** Many rounds of the task that evicts files. */
 const someRounds = (): Promise<void> => pause(700);
 
 async function start(directory: string, repository: string) {
@@ -56,7 +56,7 @@ async function start(directory: string, repository: string) {
   };
 }
 
-async function withGivenUpFiles() {
+async function withEvictedFiles() {
   const directory = await temporaryDirectory();
   const repository = `${directory}/repository`;
   const node = await start(directory, repository);
@@ -84,7 +84,7 @@ test('while uploads fail, no file goes, however far it is beyond the limits', as
 });
 
 test('after a restart without any file, the stream begins and ends where it did', async () => {
-  const { directory, repository, node } = await withGivenUpFiles();
+  const { directory, repository, node } = await withEvictedFiles();
   const { storedBytes } = await node.client.streams.get('s');
   await node.stop();
   const again = await start(directory, repository);
@@ -98,8 +98,8 @@ test('after a restart without any file, the stream begins and ends where it did'
 test.each([
   ['an empty place', undefined],
   ['a copy that lacks the segments', '/segments'],
-])('a node that is pointed at %s says what to copy, and gives up and trims nothing until then', async (_, leftOut) => {
-  const { directory, repository, node: before } = await withGivenUpFiles();
+])('a node that is pointed at %s says what to copy, and evicts and trims nothing until then', async (_, leftOut) => {
+  const { directory, repository, node: before } = await withEvictedFiles();
   await before.stop();
   const moved = `${directory}/moved`;
   const copy = (without = 'repository.json'): Promise<void> =>
@@ -141,7 +141,7 @@ const findingsOf = async ({ client }: { client: LogboomClient }) =>
   (await client.cluster.diagnose()).findings.filter(({ code }) => /^(REPOSITORY|SEGMENT)_/.test(code));
 
 test('a node that starts before its mount gives nothing to the empty directory, and resumes when it is there', async () => {
-  const { directory, repository, node: before } = await withGivenUpFiles();
+  const { directory, repository, node: before } = await withEvictedFiles();
   await before.stop();
   await rename(repository, `${directory}/unmounted`);
   const node = await start(directory, repository);
@@ -164,7 +164,7 @@ test('a node that starts before its mount gives nothing to the empty directory, 
 });
 
 test('a repository that is swapped under a running node takes no snapshot, and no segment counts as lost', async () => {
-  const { directory, repository, node } = await withGivenUpFiles();
+  const { directory, repository, node } = await withEvictedFiles();
   await rename(repository, `${directory}/unmounted`);
   await mkdir(`${repository}/.staging`, { recursive: true });
   await node.seal(30, 40);
@@ -174,7 +174,7 @@ test('a repository that is swapped under a running node takes no snapshot, and n
 });
 
 test('during a move, history is read from the copy before the cluster has adopted it', async () => {
-  const { directory, repository, node: before } = await withGivenUpFiles();
+  const { directory, repository, node: before } = await withEvictedFiles();
   await before.stop();
   await rm(`${repository}/repository.json`);
   const node = await start(directory, repository);
@@ -188,7 +188,7 @@ test('during a move, history is read from the copy before the cluster has adopte
 });
 
 test('a requested snapshot ends a move to a copy, but does not go back to the location before it', async () => {
-  const { directory, repository, node: before } = await withGivenUpFiles();
+  const { directory, repository, node: before } = await withEvictedFiles();
   await before.stop();
   const moved = `${directory}/moved`;
   await cp(repository, moved, { recursive: true, filter: (name) => !name.endsWith('repository.json') });

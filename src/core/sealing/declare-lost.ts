@@ -1,6 +1,6 @@
 /**
- * Gives up segments through the log, at the operator's request. That destroys whatever is left of their records, so the leader
- * first has every replica and the repository say that they have no copy, and cannot rebuild one.
+ * Declares segments lost through the log, at the operator's request. That destroys whatever is left of their records,
+ * so the leader first has every replica and the repository say that they have no copy, and cannot rebuild one.
  */
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
@@ -11,7 +11,7 @@ import { lacksObject } from './old-batches.js';
 import { propose } from './seal.js';
 import type { TailRepair } from './tail-repair.js';
 import type { Takeover } from './takeover.js';
-import type { ExaminedSegment, GiveUpRequest, ReplicaSealingParts } from './types.js';
+import type { DeclareLostRequest, ExaminedSegment, ReplicaSealingParts } from './types.js';
 
 export interface Remedies {
   readonly reconciler: FileReconciler;
@@ -20,21 +20,21 @@ export interface Remedies {
 }
 
 /** @throws LogboomError NOT_LEADER, FEATURE_LEVEL_UNSUPPORTED, INVALID_ARGUMENT, DATA_CORRUPT; the signal's reason */
-export async function giveUpSegments(
+export async function declareSegmentsLost(
   parts: ReplicaSealingParts,
   remedies: Remedies,
-  request: GiveUpRequest,
+  request: DeclareLostRequest,
   signal: AbortSignal,
 ): Promise<ExaminedSegment[]> {
   const { segmentIds, dryRun, force } = request;
   const { reconciler, tailRepair } = remedies;
-  requireFeatureLevel('giving up a segment', fourthFeatureLevel, parts.featureLevel());
+  requireFeatureLevel('declaring a segment lost', fourthFeatureLevel, parts.featureLevel());
   const examined: ExaminedSegment[] = [];
   for (const segment of segmentIds.length > 0 ? namedSegments(parts, segmentIds) : await suspects(parts, reconciler)) {
     signal.throwIfAborted();
     const found = await examine(parts, remedies, segment, request, signal);
-    const outcome = force && found.outcome === 'in-doubt' ? 'given-up' : found.outcome;
-    if (outcome === 'given-up' && !dryRun) await giveUp(parts, segment);
+    const outcome = force && found.outcome === 'in-doubt' ? 'declared-lost' : found.outcome;
+    if (outcome === 'declared-lost' && !dryRun) await declareLost(parts, segment);
     examined.push({ ...found, outcome, segment });
   }
   const { replica } = parts;
@@ -42,7 +42,7 @@ export async function giveUpSegments(
   examined.push(...(await tailRepair.run(request, signal)));
   const left = examined.length === 0 ? await replica.findCorruption() : undefined;
   if (left === undefined) return examined;
-  const message = `partition ${replica.partitionId} has a corrupt value that is no batch of a topic or stream, and cannot be given up: ${left}`;
+  const message = `partition ${replica.partitionId} has a corrupt value that is no batch of a topic or stream, and cannot be declared lost: ${left}`;
   throw new LogboomError('DATA_CORRUPT', message, { facts: { partition: replica.partitionId } });
 }
 
@@ -50,7 +50,7 @@ function namedSegments({ replica }: ReplicaSealingParts, ids: readonly number[])
   return [...new Set(ids)].map((id) => {
     const segment = replica.machine.segments.byId(id);
     if (segment !== undefined) return segment;
-    const message = `partition ${replica.partitionId} has no segment ${id}, or has given it up already: \`logboom status\` names those without a copy`;
+    const message = `partition ${replica.partitionId} has no segment ${id}, or has already declared it lost: \`logboom status\` names those without a copy`;
     throw new LogboomError('INVALID_ARGUMENT', message, { facts: { partition: replica.partitionId } });
   });
 }
@@ -68,7 +68,7 @@ async function examine(
   { replica }: ReplicaSealingParts,
   { reconciler, takeover }: Remedies,
   segment: SealedSegment,
-  { dryRun, force }: GiveUpRequest,
+  { dryRun, force }: DeclareLostRequest,
   signal: AbortSignal,
 ): Promise<Omit<ExaminedSegment, 'segment'>> {
   const { segments, replicaId } = replica;
@@ -97,7 +97,7 @@ async function examine(
       else doubts.push(`${source}: ${error.message}`);
     }
   }
-  // A takeover may destroy records too, so a doubt stops it whenever that would stop giving up.
+  // A takeover may destroy records too, so a doubt stops it whenever that would stop a declaration of loss.
   const mayTakeOver = doubts.length === 0 || (force && !dryRun);
   try {
     if (mayTakeOver && (await takeover.takeOver(segment, { asksReplicas: false }, signal)))
@@ -109,16 +109,16 @@ async function examine(
   }
   return doubts.length > 0
     ? { outcome: 'in-doubt', problem: doubts.join('; ') }
-    : { outcome: 'given-up', problem: problems[0] ?? '' };
+    : { outcome: 'declared-lost', problem: problems[0] ?? '' };
 }
 
 const repository = 'the repository';
 
-async function giveUp(parts: ReplicaSealingParts, { id, streamId, fromSeq, toSeq }: SealedSegment): Promise<void> {
+async function declareLost(parts: ReplicaSealingParts, { id, streamId, fromSeq, toSeq }: SealedSegment): Promise<void> {
   const { replica, environment } = parts;
   expectResult(await propose(parts, { type: 'lose-segment', streamId, id }), 'segment-lost');
   const stream = replica.machine.streamById(streamId)?.name;
-  environment.logger.warn('a segment was given up', {
+  environment.logger.warn('a segment was declared lost', {
     partition: replica.partitionId,
     segment: id,
     stream,
