@@ -1,11 +1,13 @@
 'use strict';
 
-const { layers, pathOf, rooms, confinedPackages } = require('../scripts/layers.cjs');
+const { layers, entries, pathOf, rooms, confinedPackages } = require('../scripts/layers.cjs');
 
 const literal = (text) => text.replace(/[.]/g, '[.]');
 
 /** `raft` stands for the folder, `raft/types.ts` for that file alone. */
-const patternOf = (entry) => literal(pathOf(entry)) + (entry.endsWith('.ts') ? '$' : '/');
+const patternOf = (item) => literal(pathOf(item)) + (item.endsWith('.ts') ? '$' : '/');
+
+const onlyReexports = (file) => /(^|\/)(index|for-[\w-]+)[.]ts$/.test(file);
 
 const layerRules = Object.entries(layers).map(([layer, allowed]) => ({
   name: `layer-${layer}`,
@@ -14,6 +16,24 @@ const layerRules = Object.entries(layers).map(([layer, allowed]) => ({
   from: { path: `^${pathOf(layer)}/` },
   to: { path: '^src/', pathNot: `^(${[layer, ...allowed].map(patternOf).join('|')})` },
 }));
+
+const entryRules = Object.entries(entries).flatMap(([layer, files]) => [
+  {
+    name: `entry-${layer}`,
+    comment: `Other layers may import from ${pathOf(layer)} only: ${files.join(', ')} (see scripts/layers.cjs).`,
+    severity: 'error',
+    from: { path: '^src/', pathNot: `^${pathOf(layer)}/` },
+    to: { path: `^${pathOf(layer)}/`, pathNot: `^(${files.map((file) => patternOf(`${layer}/${file}`)).join('|')})` },
+  },
+  {
+    name: `own-entry-${layer}`,
+    comment:
+      'An entry that only re-exports is for other layers. Within the layer, import the file that defines the name.',
+    severity: 'error',
+    from: { path: `^${pathOf(layer)}/` },
+    to: { path: files.filter(onlyReexports).map((file) => `^${patternOf(`${layer}/${file}`)}`) },
+  },
+]);
 
 const roomRules = Object.entries(rooms).flatMap(([layer, order]) =>
   order.map((room, index) => {
@@ -48,6 +68,7 @@ const kernelRules = ['base', 'text', 'index', 'columns', 'split', 'rows'].map((f
 module.exports = {
   forbidden: [
     ...layerRules,
+    ...entryRules,
     ...roomRules,
     ...packageRules,
     ...kernelRules,

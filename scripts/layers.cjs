@@ -19,7 +19,7 @@ const nodeChannels = ['client/common/channels.ts', 'client/common/never-sent.ts'
 
 /**
  * The folders of src/ with their layers, both from the bottom up, and what each layer may import: imports go down only. An
- * entry is a layer, or a sub-folder or a file of one. The rules of .config/dependency-cruiser.cjs are generated from this table,
+ * item is a layer, or a sub-folder or a file of one. The rules of .config/dependency-cruiser.cjs are generated from this table,
  * and test/tooling/tidy.test.ts fails on a folder that it does not name.
  *
  * @type {Readonly<Record<string, Readonly<Record<string, readonly string[]>>>>}
@@ -141,7 +141,7 @@ const areas = {
     ],
     owners: [...basics, 'proto', 'auth', 'api'],
     access: [...basics, 'proto', 'config', 'platform/outgoing', 'auth', 'api'],
-    dashboards: [...basics, 'proto', 'auth', 'api', 'pipelines/field.ts', 'query/language/named-topics.ts'],
+    dashboards: [...basics, 'proto', 'auth', 'api', 'pipelines/field.ts', 'query/for-any-thread.ts'],
     erasure: [...basics, 'streams', 'proto', 'config', 'auth', 'cluster', 'api', 'query', 'sealing/sealing.ts'],
     recovery: [
       ...basics,
@@ -267,7 +267,10 @@ const areas = {
       'disk-space/rule.ts',
       'retention/forecast.ts',
       'metadata/common/settings.ts',
-      'api/diagnosis',
+      'api/diagnosis/index.ts',
+      'api/diagnosis/quorum-findings.ts',
+      'api/diagnosis/reports.ts',
+      'api/diagnosis/trim-explanation.ts',
       'alerts/rules',
       'dashboards/written.ts',
       'ingest-rules/rule-set.ts',
@@ -278,7 +281,7 @@ const areas = {
       'query/common/searched-text.ts',
       'query/common/segments.ts',
       'query/common/shown-fields.ts',
-      'query/common/syntax.ts',
+      'query/for-any-thread.ts',
       'config',
       'auth',
       'node',
@@ -288,11 +291,68 @@ const areas = {
 
 const layers = Object.assign({}, ...Object.values(areas));
 
+/**
+ * The entry files of a layer: the only ones that the other layers of src/ may import. A layer that is not named here is open.
+ * `index.ts` and `for-*.ts` only re-export. An import loads all that its entry exports, so an ordinary file is an entry too where
+ * a command or a worker needs that file alone.
+ *
+ * @type {Readonly<Record<string, readonly string[]>>}
+ */
+const entries = {
+  raft: ['index.ts', 'types.ts'],
+  streams: ['index.ts', 'format/record-batch.ts'],
+  metadata: ['index.ts', 'common/settings.ts'],
+  wal: ['index.ts'],
+  'state-store': ['index.ts', 'flush/flush-decision.ts'],
+  'object-store': ['index.ts', 'types.ts'],
+  snapshot: ['index.ts'],
+  partition: ['index.ts', 'manager/partition-manager-options.ts'],
+  transport: ['index.ts'],
+  config: ['index.ts'],
+  cluster: [
+    'index.ts',
+    'for-admin.ts',
+    'for-node.ts',
+    'for-restore.ts',
+    'clocks/clock-vote.ts',
+    'common/partition-options.ts',
+  ],
+  api: [
+    'index.ts',
+    'for-node.ts',
+    'for-protocols.ts',
+    'diagnosis/index.ts',
+    'forwarding/index.ts',
+    'topic-reads/index.ts',
+    'diagnosis/quorum-findings.ts',
+    'diagnosis/reports.ts',
+    'diagnosis/trim-explanation.ts',
+    'wire/cold-responses.ts',
+  ],
+  query: [
+    'for-any-thread.ts',
+    'for-index-worker.ts',
+    'for-node.ts',
+    'for-query-worker.ts',
+    'for-services.ts',
+    'for-tasks.ts',
+    'for-validation.ts',
+    'pipeline/templates/index.ts',
+    'common/records.ts',
+    'common/searched-text.ts',
+    'common/segments.ts',
+    'common/shown-fields.ts',
+    'language/compile.ts',
+    'sealed/read-tasks.ts',
+  ],
+  node: ['index.ts'],
+};
+
 /** `raft/types.ts` is at `src/core/raft/types.ts`. A layer with the name of its area is that whole folder. */
-function pathOf(entry) {
-  const [layer] = entry.split('/');
+function pathOf(item) {
+  const [layer] = item.split('/');
   const area = Object.keys(areas).find((name) => layer in areas[name]);
-  return area === layer ? `src/${entry}` : `src/${area}/${entry}`;
+  return area === layer ? `src/${item}` : `src/${area}/${item}`;
 }
 
 /**
@@ -414,4 +474,4 @@ const confinedPackages = [
   { name: 'command-line', package: 'commander', importers: '^src/cli/' },
 ];
 
-module.exports = { areas, layers, pathOf, rooms, confinedPackages };
+module.exports = { areas, layers, entries, pathOf, rooms, confinedPackages };

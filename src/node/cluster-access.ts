@@ -1,14 +1,12 @@
 /** Gives the services of a node access to the cluster's members, and to gRPC calls to them. */
-import { makeNodeChannels, makeStreamChannels } from '../server/api/forwarding/node-channels.js';
-import { RemoteCalls, type RemoteCallsParts } from '../server/api/forwarding/remote-calls.js';
-import { ClusterNodes } from '../server/api/admin/cluster-nodes.js';
-import { requireQuorumWithSpace } from '../server/cluster/leadership/quorum-space.js';
+import { makeNodeChannels, makeStreamChannels, RemoteCalls } from '../server/api/forwarding/index.js';
+import type { RemoteCallsParts } from '../server/api/forwarding/index.js';
+import { ClusterNodes, type ClusterAccess } from '../server/api/for-node.js';
+import { requireQuorumWithSpace, type ClusterMember } from '../server/cluster/for-node.js';
 import type { NodeId, PartitionId } from '../lib/base/ids.js';
 import type { Clock } from '../lib/base/ports/clock.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
-import type { ClusterMember } from '../server/cluster/cluster-member.js';
 import type { NodeSecurity } from '../server/auth/node-security.js';
-import type { ClusterAccess } from '../server/api/services.js';
 
 export interface ClusterAccessParts {
   readonly nodeId: NodeId;

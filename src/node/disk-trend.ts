@@ -5,7 +5,7 @@
  * sawtooth. So a window is cut into four parts, and the disk is filling only if the lowest point of each is below that of the one
  * before. A step lowers one of them, and the low points of a sawtooth stay level.
  */
-import type { DiskForecast } from '../server/api/admin/cluster-service.js';
+import type { DiskForecast } from '../server/api/for-node.js';
 
 const minuteMs = 60_000;
 const pointMs = 5000;

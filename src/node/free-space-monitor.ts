@@ -2,7 +2,7 @@
 import type { Environment } from '../lib/base/ports/environment.js';
 import { PeriodicTask } from '../lib/async/periodic-task.js';
 import type { DiskSpace } from '../core/disk-space/disk-space.js';
-import type { DiskForecast } from '../server/api/admin/cluster-service.js';
+import type { DiskForecast } from '../server/api/for-node.js';
 import { DiskTrend } from './disk-trend.js';
 
 export interface FreeSpaceMonitorOptions {

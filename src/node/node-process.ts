@@ -24,13 +24,12 @@ import { alertPortsOf, exportPortsOf, kafkaCluster } from './service-ports.js';
 import { BatchVerifier } from '../services/ingest/batch-verifier.js';
 import { Listeners, type ListenersParts } from './listeners.js';
 import { NodeLogTopic } from './log-topic.js';
-import { MajorityClock, type MemberEnvironment } from '../server/cluster/clocks/majority-clock.js';
+import { MajorityClock, type MemberEnvironment } from '../server/cluster/for-node.js';
 import { NodeServer } from './node-server.js';
 import { connectRepository } from './snapshots.js';
 import { NodeSecurity } from '../server/auth/node-security.js';
 import { WorkerPool } from '../lib/platform/worker-pool.js';
-import { startSearch } from '../services/query/search-service.js';
-import { workerSegmentCodec } from '../services/query/sealed/worker-codec.js';
+import { startSearch, workerSegmentCodec } from '../services/query/for-node.js';
 import { SqlService } from '../services/sql/sql-service.js';
 import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
@@ -41,8 +40,8 @@ import type { SqlEngine } from '../services/sql/common/sql.js';
 import type { Environment } from '../lib/base/ports/environment.js';
 import type { Logger } from '../lib/base/ports/logger.js';
 import type { Configuration, ListenerName } from '../server/config/index.js';
-import type { NodeIdentity } from '../server/cluster/common/data-directory.js';
-import type { Api } from '../server/api/api.js';
+import type { NodeIdentity } from '../server/cluster/index.js';
+import type { Api } from '../server/api/index.js';
 
 export interface StartOptions {
   /** The default logger writes to standard error. */

@@ -4,7 +4,16 @@
  */
 import { setMaxListeners } from 'node:events';
 import { sleep } from '../lib/base/ports/clock.js';
-import { shuttingDown } from '../server/api/common/admission.js';
+import {
+  shuttingDown,
+  type Api,
+  type CallContext,
+  type FetchFindings,
+  type Finding,
+  type NodeService,
+  type NodeServiceName,
+  type NodeServiceParts,
+} from '../server/api/index.js';
 import { openClusterAccess } from './cluster-access.js';
 import { advertisedLinkAddress } from '../server/config/index.js';
 import { AccessService } from '../services/access/access.js';
@@ -14,7 +23,20 @@ import type { ErasureSearch } from '../services/erasure/common/ports.js';
 import { DashboardService } from '../services/dashboards/dashboards.js';
 import type { NameTopics } from '../services/dashboards/panel-topics.js';
 import { ErasureService } from '../services/erasure/erasures.js';
-import { PassSharing } from '../server/api/common/pass-sharing.js';
+import {
+  EmptyTopics,
+  EncodedApi,
+  IngestApi,
+  LocalApi,
+  makeServices,
+  makeSharedServices,
+  noArchives,
+  PassSharing,
+  serveAgentFindings,
+  ShareRetention,
+  TopicGrowth,
+} from '../server/api/for-node.js';
+import type { NodeFacts, Services, ServicesParts } from '../server/api/for-node.js';
 import { ExportService } from '../services/export/exports.js';
 import { FreeSpaceMonitor } from './free-space-monitor.js';
 import { GroupService } from '../services/groups/groups.js';
@@ -25,37 +47,21 @@ import type { RuleSource } from '../services/ingest/rules.js';
 import { IngestRuleService, type RuleWorkers } from '../services/ingest-rules/ingest-rules.js';
 import { formatAddress, reachableAddress } from '../lib/platform/listen.js';
 import { NodeStorage, type NodeStorageParts } from './node-storage.js';
-import { noArchives } from '../server/api/common/archive-methods.js';
-import { EncodedApi } from '../server/api/encoded-api.js';
-import { IngestApi } from '../server/api/ingest-api.js';
-import { LocalApi } from '../server/api/local-api.js';
-import { makeServices, makeSharedServices, type Services, type ServicesParts } from '../server/api/services.js';
-import { EmptyTopics } from '../server/api/topics/empty-topics.js';
-import { ShareRetention } from '../server/api/topics/share-retention.js';
-import { TopicGrowth } from '../server/api/topics/topic-growth.js';
 import { grpcHandlers, type GrpcHandler } from '../services/protocols/grpc/handlers.js';
 import { guardReceiver } from '../services/protocols/grpc/receiver-guard.js';
 import { opened } from './opened.js';
 import { repositoryProbe } from './snapshots.js';
 import { StopSequence } from './stop-sequence.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
-import type { Api } from '../server/api/api.js';
-import type { CallContext } from '../server/api/common/context.js';
-import type { Finding } from '../server/api/diagnosis/finding.js';
-import type { ClusterMember } from '../server/cluster/cluster-member.js';
-import type { PeerChecks } from '../server/cluster/fitness/peer-checks.js';
-import type { NodeManager } from '../server/cluster/common/replicas.js';
+import type { ClusterMember, PeerChecks } from '../server/cluster/for-node.js';
+import type { NodeManager } from '../server/cluster/index.js';
 import type { MakeGrpcServer, ServesGrpc } from '../services/protocols/grpc/grpc-server.js';
 import type { ArchiveService, ArchiveServiceParts } from '../services/export/archive/archive-service.js';
 import type { ExportPorts } from '../services/export/common/ports.js';
 import type { NodeSecurity } from '../server/auth/node-security.js';
-import type { SearchService } from '../services/query/search-service.js';
+import type { SearchService } from '../services/query/for-node.js';
 import type { TableParts } from '../services/sql/feed/tables.js';
 import type { SqlService } from '../services/sql/sql-service.js';
-import type { NodeFacts } from '../server/api/admin/cluster-service.js';
-import type { NodeServiceName } from '../server/api/common/service-methods.js';
-import { serveAgentFindings } from '../server/api/agent-findings.js';
-import type { FetchFindings, NodeService, NodeServiceParts } from '../server/api/node-service.js';
 
 /** How long clients that were asked to leave may take before their connections are closed. */
 const leaveMs = 500;

@@ -14,8 +14,15 @@ import { NodePurge, type PurgedPart, type PurgeLsns } from '../core/retention/no
 import { RetentionSchedule } from '../core/retention/retention-schedule.js';
 import { RetentionTask, type RetentionTaskOptions } from '../core/retention/retention-task.js';
 import { Sealing } from '../core/sealing/sealing.js';
-import { ClusterMember, type ClusterMemberParts } from '../server/cluster/cluster-member.js';
-import { openDataDirectory } from '../server/cluster/common/data-directory.js';
+import { ClusterMember, openDataDirectory } from '../server/cluster/for-node.js';
+import type {
+  ClusterMemberParts,
+  DataDirectory,
+  DataDirectoryOptions,
+  LinkSecurity,
+  MemberEnvironment,
+  OwnStreamsReplica,
+} from '../server/cluster/for-node.js';
 import {
   partitionManagerOptions,
   sealingOptionsOf,
@@ -29,13 +36,9 @@ import { DiskSpace } from '../core/disk-space/disk-space.js';
 import { floorsOf } from '../core/disk-space/rule.js';
 import type { OrderedStoreProvider } from '../core/state-store/index.js';
 import type { MakeLinks } from '../core/transport/index.js';
-import type { LinkSecurity } from '../server/cluster/peers/cluster-links.js';
 import type { Configuration } from '../server/config/index.js';
-import type { MemberEnvironment } from '../server/cluster/clocks/majority-clock.js';
-import type { ClusterRepository } from '../server/cluster/common/cluster-view.js';
-import type { DataDirectory, DataDirectoryOptions } from '../server/cluster/common/data-directory.js';
+import type { ClusterRepository, NodeManager } from '../server/cluster/index.js';
 import type { ManagerOptions, MemberOptions } from '../server/cluster/common/partition-options.js';
-import type { NodeManager, OwnStreamsReplica } from '../server/cluster/common/replicas.js';
 import type { NodeRepository } from './snapshots.js';
 
 export interface NodeStorageParts {

@@ -5,12 +5,16 @@ import { fileTasks } from '../services/export/files/tasks.js';
 import { serveTasks } from '../lib/platform/worker-pool.js';
 import { renderSearchTask } from '../services/protocols/http/search/render-task.js';
 import { lokiTasks } from '../services/protocols/loki/search/tasks.js';
-import { neighboursTask } from '../services/query/follow/neighbours-task.js';
-import { languageTasks } from '../services/query/language/tasks.js';
-import { evaluateTask, joinSeriesTask, mergeSamplesTask } from '../services/query/metrics/tasks.js';
-import { foldTask } from '../services/query/patterns/fold-task.js';
-import { maskTask } from '../services/query/patterns/mask-task.js';
-import { scanTasks } from '../services/query/scan/tasks.js';
+import {
+  evaluateTask,
+  foldTask,
+  joinSeriesTask,
+  languageTasks,
+  maskTask,
+  mergeSamplesTask,
+  neighboursTask,
+  scanTasks,
+} from '../services/query/for-query-worker.js';
 
 serveTasks([
   mergeSamplesTask,

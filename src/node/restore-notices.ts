@@ -6,7 +6,7 @@ import { formatBytes, plural } from '../lib/base/format.js';
 import { isUnlisted, shardIndexOf, shardName, systemStreams, topicOfStream } from '../lib/base/shards.js';
 import { restoredHoldBytes } from '../core/retention/retention-task.js';
 import type { StreamView } from '../core/streams/index.js';
-import { topicIdsOf } from '../server/api/topics/shard-sync.js';
+import { topicIdsOf } from '../server/api/index.js';
 import { exportDefinitionsOf } from '../services/export/control/export-table.js';
 import { seqIn } from '../services/groups/shards/positions.js';
 import { topicsOfGroup, type GroupEntries } from '../services/groups/table/group-entries.js';

@@ -2,7 +2,7 @@
 import { isLogboomError } from '../lib/base/errors.js';
 import { systemStreams } from '../lib/base/shards.js';
 import { unlessUnusable, type PartitionArchive, type SnapshotRepository } from '../core/snapshot/index.js';
-import { editsOf } from '../server/api/streams/system-stream.js';
+import { editsOf } from '../server/api/for-node.js';
 import type { Configuration } from '../server/config/index.js';
 import { prefixOf, type PlannedSnapshot, type RestorePlan } from '../server/restore/plan.js';
 import { readSnapshotStreams } from '../server/restore/snapshot-reader.js';

@@ -4,12 +4,10 @@ import { OwnLog } from '../lib/own-logs/own-log.js';
 import { limitingGroup, thisMachine } from '../lib/platform/container.js';
 import { sizeHeapByLoad } from '../lib/platform/heap-sizing.js';
 import { returnFreedMemory } from '../lib/platform/malloc.js';
-import { memoryBytesMin } from '../server/config/index.js';
-import { nodeNameOf, startNode } from './node-process.js';
+import { memoryBytesMin, type Configuration } from '../server/config/index.js';
+import { nodeNameOf, startNode, type RunningNode, type StartOptions } from './node-process.js';
 import { isRuntimeTuned } from '../lib/platform/runtime-tuning.js';
 import type { Logger } from '../lib/base/ports/logger.js';
-import type { Configuration } from '../server/config/index.js';
-import type { RunningNode, StartOptions } from './node-process.js';
 
 export interface RunNodeOptions {
   /** This callback runs once the node serves, for example to print a banner. */

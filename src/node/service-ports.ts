@@ -15,7 +15,7 @@ import { PooledFileWriters } from '../services/export/files/writer.js';
 import { openObjectStore } from '../core/object-store/index.js';
 import { slotOf } from '../lib/base/hash-slot.js';
 import { opened } from './opened.js';
-import type { ClusterMember } from '../server/cluster/cluster-member.js';
+import type { ClusterMember } from '../server/cluster/for-node.js';
 import type { KafkaCluster } from '../services/protocols/kafka/cluster/brokers.js';
 
 /**

@@ -5,10 +5,10 @@ import { RepositoryConnection, type RepositoryAccess } from '../core/partition/i
 import { folderLevels, onObjectStore, SnapshotRepository } from '../core/snapshot/index.js';
 import type { Environment } from '../lib/base/ports/environment.js';
 import type { Configuration } from '../server/config/index.js';
-import type { NodeFacts } from '../server/api/admin/cluster-service.js';
-import type { ClusterRepository } from '../server/cluster/common/cluster-view.js';
+import type { NodeFacts } from '../server/api/for-node.js';
+import type { ClusterRepository } from '../server/cluster/index.js';
 import type { Clock } from '../lib/base/ports/clock.js';
-import type { RepositoryProbe } from '../server/cluster/fitness/peer-checks.js';
+import type { RepositoryProbe } from '../server/cluster/for-node.js';
 import { WriteCheck } from './repository-write-check.js';
 
 const secondMs = 1000;

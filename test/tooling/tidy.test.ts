@@ -4,10 +4,11 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { projectRoot } from './planted-tree.js';
 
-const { areas, layers, pathOf, rooms } = createRequire(import.meta.url)('../../scripts/layers.cjs') as {
+const { areas, layers, entries, pathOf, rooms } = createRequire(import.meta.url)('../../scripts/layers.cjs') as {
   readonly areas: Readonly<Record<string, object>>;
   readonly pathOf: (layer: string) => string;
   readonly layers: Readonly<Record<string, readonly string[]>>;
+  readonly entries: Readonly<Record<string, readonly string[]>>;
   readonly rooms: Readonly<Record<string, readonly string[]>>;
 };
 
@@ -80,10 +81,19 @@ test('every folder of src/ is an area of layers, and nothing lies beside them', 
 
 test('every sub-folder of a layer has its place in the order of imports', () => {
   for (const layer of Object.keys(layers)) {
-    const entries = readdirSync(path.join(projectRoot, pathOf(layer)), { withFileTypes: true });
-    const folders = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
+    const children = readdirSync(path.join(projectRoot, pathOf(layer)), { withFileTypes: true });
+    const folders = children.filter((child) => child.isDirectory()).map(({ name }) => name);
     expect(folders.toSorted(), `rooms of ${layer} in scripts/layers.cjs`).toEqual((rooms[layer] ?? []).toSorted());
   }
+});
+
+test('every entry file exists, and the table of layers names no other file of its layer', () => {
+  const declared = Object.entries(entries).flatMap(([layer, files]) => files.map((file) => `${layer}/${file}`));
+  expect(declared.filter((file) => !existsSync(path.join(projectRoot, pathOf(file))))).toEqual([]);
+  const parts = Object.values(layers)
+    .flat()
+    .filter((item) => item.includes('/') && item.split('/')[0]! in entries);
+  expect(parts.filter((item) => !declared.includes(item))).toEqual([]);
 });
 
 test('the table of layers goes down only', () => {

@@ -1,8 +1,7 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import type { Configuration, RunningNode, SettingEntry } from '../../node/index.js';
-import { makeContext } from '../common/context.js';
-import type { CommandContext } from '../common/context.js';
+import { makeContext, type CommandContext } from '../common/context.js';
 import { formatDuration, formatFields } from '../common/format.js';
 import { expandHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';

@@ -1,7 +1,6 @@
 /** `snapshot verify` and `snapshot restore` work directly on a repository, and need no node. */
 import path from 'node:path';
-import { Option } from 'commander';
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import {
   countArgument,
   makeContext,
@@ -16,8 +15,7 @@ import { isLogboomError } from '../../lib/base/errors.js';
 import { formatBytes, formatCount, formatTime, plural } from '../common/format.js';
 import { expandHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
-import { ProgressBar, progressLine } from '../output/progress.js';
-import type { ProgressBarState } from '../output/progress.js';
+import { ProgressBar, progressLine, type ProgressBarState } from '../output/progress.js';
 import { readServerConfiguration } from '../common/server-configuration.js';
 import {
   copyAdvice,

@@ -1,8 +1,12 @@
 import type { Command } from 'commander';
 import { isSilent, leaderOf, nodeNameOf } from '../../server/api/diagnosis/reports.js';
-import { withoutRepository, type HeldReason } from '../../server/api/diagnosis/trim-advice.js';
-import { cannotFollow, explainTrim, heldInGroup } from '../../server/api/diagnosis/trim-explanation.js';
-import type { ReplicaBehind, TrimExplanation } from '../../server/api/diagnosis/trim-explanation.js';
+import {
+  cannotFollow,
+  explainTrim,
+  heldInGroup,
+  withoutRepository,
+} from '../../server/api/diagnosis/trim-explanation.js';
+import type { HeldReason, ReplicaBehind, TrimExplanation } from '../../server/api/diagnosis/trim-explanation.js';
 import type { ClusterInfo, LogboomClient, PartitionInfo } from '../../client/index.js';
 import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';

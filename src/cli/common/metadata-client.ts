@@ -1,8 +1,7 @@
 import { metadataBlock } from '../../server/api/diagnosis/quorum-findings.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { Finding, LogboomClient } from '../../client/index.js';
-import { withClient } from './context.js';
-import type { CommonOptions } from './context.js';
+import { withClient, type CommonOptions } from './context.js';
 import { CommandError } from './failure.js';
 
 /** The errors that a call may get while the metadata group has no leader. */

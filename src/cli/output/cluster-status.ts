@@ -1,8 +1,6 @@
 /** Fetches and formats the diagnosis that `status`, `cluster status` and `partition list` show. */
-import { causesFirst, causesOf } from '../../server/api/diagnosis/causes.js';
-import { diagnose } from '../../server/api/diagnosis/diagnose.js';
+import { causesFirst, causesOf, diagnose, findUnreadable } from '../../server/api/diagnosis/index.js';
 import { mayBeCutOff, nodeNameOf } from '../../server/api/diagnosis/reports.js';
-import { findUnreadable } from '../../server/api/diagnosis/unreadable.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { Diagnosis, Finding, LogboomClient, NodeInfo } from '../../client/index.js';
 import { withClient, type CommonOptions } from '../common/context.js';

@@ -2,8 +2,7 @@
 import { isBeyondAscii, labelName } from '../../services/query/common/records.js';
 import { UsageError } from '../common/failure.js';
 import { escapeControls, escapeQuotedControls } from '../common/format.js';
-import { areSubstrings, quoteRegexp, regexpOfPatterns } from './patterns.js';
-import type { Patterns } from './patterns.js';
+import { areSubstrings, quoteRegexp, regexpOfPatterns, type Patterns } from './patterns.js';
 
 /**
  * Returns a LogQL string literal. It has no control characters, so a query can be shown on a terminal and copied from

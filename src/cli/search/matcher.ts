@@ -12,8 +12,7 @@ import {
   textOfField,
 } from '../../services/query/common/searched-text.js';
 import type { SearchedFieldKind, Text } from '../../services/query/common/searched-text.js';
-import { regexpOfPatterns } from './patterns.js';
-import type { Patterns } from './patterns.js';
+import { regexpOfPatterns, type Patterns } from './patterns.js';
 
 /** A range of UTF-16 code units that excludes `end`. */
 export type MatchSpan = readonly [start: number, end: number];

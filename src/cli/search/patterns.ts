@@ -1,5 +1,5 @@
 /** Combines the patterns of `search` into one regular expression in RE2's syntax, with the meaning that grep gives them. */
-import type { FilterScope } from '../../services/query/common/syntax.js';
+import type { FilterScope } from '../../services/query/for-any-thread.js';
 import { UsageError } from '../common/failure.js';
 
 export interface Patterns {

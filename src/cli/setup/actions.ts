@@ -4,8 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { advertisedLinkAddress, isListed, nodesMax } from '../../server/config/index.js';
 import type { CommandContext } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
-import { hostsIn, issueCertificate, newAuthority, newKey } from './authority.js';
-import type { Authority } from './authority.js';
+import { hostsIn, issueCertificate, newAuthority, newKey, type Authority } from './authority.js';
 import {
   checkBucket,
   checkHosts,
@@ -26,8 +25,7 @@ import {
   tokenFiles,
 } from './contents.js';
 import type { Plan } from './contents.js';
-import { folderOf, SetupDirectory } from './directory.js';
-import type { Files } from './directory.js';
+import { folderOf, SetupDirectory, type Files } from './directory.js';
 import { addressOf, parseEndpoint, parseFounders, parseLoadBalancer, requireFit, requireOwnName } from './hosts.js';
 import type { Machine } from './hosts.js';
 import { chooseSizing, endpointsOn, nodesOn, nodesPerMachine, savedSizing, serviceNameOf } from './layout.js';

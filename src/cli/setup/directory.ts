@@ -7,12 +7,10 @@ import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from '
 import path from 'node:path';
 import { decodeTextFile } from '../../lib/base/text-file.js';
 import { readOwnCertificate } from '../../server/auth/certificates.js';
-import { loadConfiguration } from '../../server/config/index.js';
-import type { Configuration } from '../../server/config/index.js';
+import { loadConfiguration, type Configuration } from '../../server/config/index.js';
 import { UsageError } from '../common/failure.js';
 import type { Authority } from './authority.js';
-import { parseEndpoint } from './hosts.js';
-import type { Machine } from './hosts.js';
+import { parseEndpoint, type Machine } from './hosts.js';
 import type { SavedOptions } from './options.js';
 
 /** The contents of a folder's files, by name. */

@@ -1,8 +1,7 @@
 /** Parses the hosts that the user names, and refuses lists that could not work. */
 import { isIPv4, isIPv6 } from 'node:net';
 import { formatAddress, isEverywhere, isLoopback, withoutBrackets } from '../../lib/base/address.js';
-import { listenerPortOffsets } from '../../server/config/listener-settings.js';
-import { settings } from '../../server/config/settings.js';
+import { listenerPortOffsets, settings } from '../../server/config/index.js';
 import { UsageError } from '../common/failure.js';
 
 export interface Endpoint {

@@ -1,10 +1,8 @@
 /** Chooses the size of a new cluster's partition table, and places several nodes on one machine. */
 import { topicShardsMax } from '../../lib/base/shards.js';
-import { nodesMax } from '../../server/config/index.js';
-import { settings } from '../../server/config/settings.js';
+import { nodesMax, settings } from '../../server/config/index.js';
 import { UsageError } from '../common/failure.js';
-import { addressOf, requireFit } from './hosts.js';
-import type { Endpoint, Machine } from './hosts.js';
+import { addressOf, requireFit, type Endpoint, type Machine } from './hosts.js';
 import type { ClusterOptions, Sizing, SavedOptions } from './options.js';
 
 /** The first ports of a machine's nodes are this far apart. */

@@ -1,4 +1,4 @@
-export { parseObjectStoreLocation } from './location.js';
-export { loadS3, openObjectStore } from './open.js';
+export { parseObjectStoreLocation, urlForms, type ObjectStoreLocation } from './location.js';
+export { loadS3, openObjectStore, type OpeningOptions } from './open.js';
 export { probePutIfAbsent } from './probe.js';
 export * from './types.js';

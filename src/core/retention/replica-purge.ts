@@ -14,7 +14,7 @@ import { sleep } from '../../lib/base/ports/clock.js';
 import { isDiskError } from '../../lib/base/ports/disk.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Replica } from '../partition/index.js';
-import type { PurgeStage, StateStore } from '../state-store/common/types.js';
+import type { PurgeStage, StateStore } from '../state-store/index.js';
 import type { StreamsResult, StreamsStateMachine } from '../streams/index.js';
 
 export type PurgedReplica = Pick<

@@ -27,7 +27,7 @@ import type { PartitionId } from '../../lib/base/ids.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Counter } from '../../lib/base/ports/metrics.js';
 import type { StateReader } from '../../lib/base/state-machine.js';
-import type { StateStore } from '../state-store/common/types.js';
+import type { StateStore } from '../state-store/index.js';
 import type {
   HistoryReader,
   Hold,
@@ -39,7 +39,7 @@ import type {
   StreamsResult,
   StreamsStateMachine,
 } from '../streams/index.js';
-import type { Applied, ProposalOptions, ReadableSegments } from '../partition/common/types.js';
+import type { Applied, ProposalOptions, ReadableSegments } from '../partition/index.js';
 import { firstSeqAtCutoff } from './cutoff.js';
 
 export interface RetentionTaskOptions {

@@ -11,7 +11,7 @@ import type { StreamView } from '../../core/streams/index.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Authenticator } from '../auth/authenticator.js';
-import type { Leaders } from '../cluster/leadership/leaders.js';
+import type { Leaders } from '../cluster/index.js';
 import type { Api, RequestContext, AppendSession } from './api.js';
 import type { Services } from './services.js';
 import type { OwnAppend } from './streams/appends.js';

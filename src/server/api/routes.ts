@@ -9,7 +9,7 @@ import {
 import { asPartitionId } from '../../lib/base/ids.js';
 import { systemStreams, type SystemStream } from '../../lib/base/shards.js';
 import { optionalSettingNames, requireSettingLevel, requireSettingLevels } from '../../lib/base/topic-settings.js';
-import { metadataPartition } from '../cluster/common/replicas.js';
+import { metadataPartition } from '../cluster/index.js';
 import { methods, type Method, type MethodName } from '../../lib/proto/methods.js';
 import { checkpointPageBytesMax, type ConfigChange } from '../../core/streams/index.js';
 import type { CallContext, UnaryMethod } from './common/context.js';

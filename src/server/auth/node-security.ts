@@ -1,10 +1,9 @@
 /** Loads the tokens and certificates of a node's listeners at startup, and reloads them when their files change. */
 import type { SecureContextOptions, TlsOptions } from 'node:tls';
-import { credentials, ServerCredentials } from '@grpc/grpc-js';
-import type { ChannelCredentials } from '@grpc/grpc-js';
+import { credentials, ServerCredentials, type ChannelCredentials } from '@grpc/grpc-js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { PeriodicTask } from '../../lib/async/periodic-task.js';
-import { isCertifiedFor } from '../../core/transport/index.js';
+import { isCertifiedFor, type LinkTls } from '../../core/transport/index.js';
 import {
   expiryOf,
   findMissingUsage,
@@ -13,18 +12,14 @@ import {
   requireIssuedBy,
   requireUsable,
 } from './certificates.js';
-import { openAuthenticator, TokenAuthenticator } from './authenticator.js';
+import { openAuthenticator, TokenAuthenticator, type Authenticator } from './authenticator.js';
 import { TokenTable } from './token-table.js';
 import { parseTokensFile } from './tokens-file.js';
-import { WatchedFiles } from './watched-files.js';
+import { WatchedFiles, type NamedFile } from './watched-files.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Gauge } from '../../lib/base/ports/metrics.js';
-import type { LinkTls } from '../../core/transport/index.js';
-import { advertisedLinkAddress, isListed } from '../config/index.js';
-import type { Configuration, ListedNode } from '../config/index.js';
+import { advertisedLinkAddress, isListed, type Configuration, type ListedNode } from '../config/index.js';
 import type { CertificateProblem, KeyUsage, OwnCertificate } from './certificates.js';
-import type { Authenticator } from './authenticator.js';
-import type { NamedFile } from './watched-files.js';
 import { tlsCredentials } from '../../client/common/tls-credentials.js';
 
 /** The interval for polling the files. A revocation takes effect within about this time after a file is replaced. */

@@ -2,9 +2,8 @@
 import { isLoopback, secureBaseUrl } from '../../lib/base/address.js';
 import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
 import { validateStreamName } from '../../core/streams/index.js';
-import { listenerPortOffsets } from './listener-settings.js';
+import { listenerPortOffsets, type ListenerName, type TokenlessListener } from './listener-settings.js';
 import { isAddress } from './setting-kinds.js';
-import type { ListenerName, TokenlessListener } from './listener-settings.js';
 import type { Configuration } from './settings.js';
 
 export interface Violation {

@@ -1,7 +1,6 @@
 /** Keeps an operator who has lost one node from replacing a cluster that still serves. */
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
-import { FormationOperator } from '../cluster/formation/formation-operator.js';
-import { majorityOf } from '../cluster/formation/formation-verdict.js';
+import { FormationOperator, majorityOf } from '../cluster/for-restore.js';
 import type { Configuration } from '../config/index.js';
 
 /**

@@ -16,7 +16,7 @@ import {
 import type { Manifest, PartitionArchive, SnapshotRepository } from '../../core/snapshot/index.js';
 import { restoreSalt } from '../../core/streams/index.js';
 import { replicationFactorOf, type Configuration } from '../config/index.js';
-import { metadataPartition } from '../cluster/common/replicas.js';
+import { metadataPartition } from '../cluster/index.js';
 import { describeHistories, excludedHistory, takenBefore } from './histories.js';
 import type { PlannedPartition, RestorePlan, SkippedSnapshot } from './plan.js';
 import { readSnapshotSegments } from './snapshot-reader.js';

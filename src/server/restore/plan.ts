@@ -11,7 +11,7 @@ import * as z from 'zod';
 import { LogboomError } from '../../lib/base/errors.js';
 import { asLsn, asNodeId, asPartitionId, asTerm, type NodeId } from '../../lib/base/ids.js';
 import { supportedFeatureLevel } from '../../core/metadata/index.js';
-import type { FormationRecord } from '../cluster/common/formation-record.js';
+import type { FormationRecord } from '../cluster/for-restore.js';
 
 /** A plan with survivors has version 2, so that older builds reject it. Others keep version 1. */
 const planVersion = 2;

@@ -30,12 +30,17 @@ import type { Environment } from '../../lib/base/ports/environment.js';
 import { beginLogs, type ReplicaPlacement, type RestoredLog } from '../../core/partition/index.js';
 import { restorePlanName, type SnapshotProgress, type SnapshotRepository } from '../../core/snapshot/index.js';
 import { LevelDbProvider } from '../../core/state-store/index.js';
-import { initialCommand } from '../cluster/formation/cluster-start.js';
-import { writeFormationRecord } from '../cluster/common/formation-record.js';
-import { confStateOf } from '../cluster/common/own-replicas.js';
+import {
+  confStateOf,
+  initialCommand,
+  lockForRestore,
+  restoredFile,
+  survivorsScratch,
+  writeFormationRecord,
+  writeIdentity,
+  type DataDirectoryOptions,
+} from '../cluster/for-restore.js';
 import { replicationFactorOf, type Configuration } from '../config/index.js';
-import { lockForRestore, restoredFile, survivorsScratch, writeIdentity } from '../cluster/common/data-directory.js';
-import type { DataDirectoryOptions } from '../cluster/common/data-directory.js';
 import { partitionManagerOptions, type ManagerOptions } from '../cluster/common/partition-options.js';
 import { damaged, readChecksummedJson, writeChecksummedJson } from '../../lib/platform/checksummed-json.js';
 import { DiskSpace } from '../../core/disk-space/disk-space.js';

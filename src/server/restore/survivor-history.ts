@@ -5,7 +5,7 @@ import { historiesOf, MetadataMachine, repositoryOfCluster, type ClusterState } 
 import { isMachineCommand } from '../../core/partition/index.js';
 import type { ManifestEntry, SnapshotRepository } from '../../core/snapshot/index.js';
 import type { StoppedLog } from '../../core/wal/index.js';
-import { metadataPartition } from '../cluster/common/replicas.js';
+import { metadataPartition } from '../cluster/index.js';
 import type { PlanOptions } from './make-plan.js';
 import { damageOf, type Survivor } from './survivor.js';
 import { withLastState, type Workspace } from './survivor-state.js';

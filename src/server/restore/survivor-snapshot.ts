@@ -14,7 +14,7 @@ import { SegmentRebuilds } from '../../core/sealing/rebuild.js';
 import { onObjectStore, parseSegmentObjectName } from '../../core/snapshot/index.js';
 import type { PartitionArchive, SnapshotProgress, WrittenSnapshot } from '../../core/snapshot/index.js';
 import type { SealedSegment, StreamsStateMachine } from '../../core/streams/index.js';
-import { confStateOf } from '../cluster/common/own-replicas.js';
+import { confStateOf } from '../cluster/for-restore.js';
 import type { LastState, StateSource, Workspace } from './survivor-state.js';
 
 export interface SurvivorSnapshotParts extends Workspace {

@@ -7,8 +7,8 @@ import type { Environment } from '../../lib/base/ports/environment.js';
 import { withoutWrites } from '../../lib/base/ports/read-only-disk.js';
 import { FencedReplicas, SegmentFiles, segmentsDirectory } from '../../core/partition/index.js';
 import { readStoppedWal, type StoppedWal } from '../../core/wal/index.js';
-import { readIdentity, type NodeIdentity } from '../cluster/common/data-directory.js';
-import { readFormationRecord } from '../cluster/common/formation-record.js';
+import { readFormationRecord, readIdentity } from '../cluster/for-restore.js';
+import type { NodeIdentity } from '../cluster/index.js';
 
 export interface Survivor {
   readonly directory: string;

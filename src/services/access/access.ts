@@ -6,12 +6,15 @@ import type { NodeId } from '../../lib/base/ids.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/access.js';
-import { shuttingDown } from '../../server/api/common/admission.js';
-import type { CallContext } from '../../server/api/common/context.js';
-import type { ServiceMethods } from '../../server/api/common/service-methods.js';
-import type { FetchFindings, NodeService, NodeServiceParts } from '../../server/api/node-service.js';
-import { TableMirror } from '../../server/api/streams/table-mirror.js';
-import type { AuditEvent } from '../../server/api/topics/audit.js';
+import { shuttingDown, TableMirror } from '../../server/api/index.js';
+import type {
+  AuditEvent,
+  CallContext,
+  FetchFindings,
+  NodeService,
+  NodeServiceParts,
+  ServiceMethods,
+} from '../../server/api/index.js';
 import { TokenAuthenticator, type Authenticator } from '../../server/auth/authenticator.js';
 import { clusterTokenPrefix, digestOf } from '../../server/auth/token-table.js';
 import * as administration from './administration.js';

@@ -1,7 +1,7 @@
 /** Validates an administrator's requests, and decides how they change `@access`. */
 import { LogboomError } from '../../lib/base/errors.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/access.js';
-import type { AuditEvent } from '../../server/api/topics/audit.js';
+import type { AuditEvent } from '../../server/api/index.js';
 import type { TokenTable } from '../../server/auth/token-table.js';
 import { entryProblems, type Rights } from '../../server/auth/tokens-file.js';
 import { byName, drop, put, requireSize, userPrefix } from './common/table.js';

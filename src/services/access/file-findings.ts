@@ -1,8 +1,7 @@
 /** Compares the tokens files of the nodes with each other, and with the cluster's tokens. */
 import { ifInTime } from '../../lib/async/if-in-time.js';
 import type { NodeId } from '../../lib/base/ids.js';
-import { finding, type Finding } from '../../server/api/diagnosis/finding.js';
-import type { FetchFindings, NodeServiceParts } from '../../server/api/node-service.js';
+import { finding, type FetchFindings, type Finding, type NodeServiceParts } from '../../server/api/index.js';
 import type { TokenAuthenticator } from '../../server/auth/authenticator.js';
 import { digestOf } from '../../server/auth/token-table.js';
 import { byName, type AccessView } from './common/table.js';

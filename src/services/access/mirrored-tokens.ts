@@ -1,5 +1,5 @@
 /** Gives the authenticator the tokens and sign-ins in this node's copy of `@access`. */
-import type { TableMirror } from '../../server/api/streams/table-mirror.js';
+import type { TableMirror } from '../../server/api/index.js';
 import type { ClusterTokens } from '../../server/auth/authenticator.js';
 import { TokenTable } from '../../server/auth/token-table.js';
 import type { Rights, TokenEntry } from '../../server/auth/tokens-file.js';

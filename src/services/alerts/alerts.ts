@@ -6,22 +6,19 @@ import { LogboomError } from '../../lib/base/errors.js';
 import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import { alertTopic, systemStreams } from '../../lib/base/shards.js';
-import { shuttingDown } from '../../server/api/common/admission.js';
-import { serveLeaderCall } from '../../server/api/common/leader-call.js';
-import type { OwnedItems } from '../../server/api/common/owned-items.js';
-import type { PassSharing } from '../../server/api/common/pass-sharing.js';
-import type { ServiceMethods } from '../../server/api/common/service-methods.js';
-import type { Finding } from '../../server/api/diagnosis/finding.js';
-import { SystemTable } from '../../server/api/streams/system-table.js';
-import type { OwnRecord, OwnTopics } from '../../server/api/topics/own-topics.js';
+import { LeaderTerm, serveLeaderCall, serveLeaderFindings, shuttingDown, SystemTable } from '../../server/api/index.js';
+import type {
+  FetchFindings,
+  Finding,
+  NodeService,
+  NodeServiceParts,
+  OwnedItems,
+  OwnRecord,
+  OwnTopics,
+  PassSharing,
+  ServiceMethods,
+} from '../../server/api/index.js';
 import type { Authenticator } from '../../server/auth/authenticator.js';
-import { LeaderTerm } from '../../server/api/leader-term.js';
-import {
-  serveLeaderFindings,
-  type FetchFindings,
-  type NodeService,
-  type NodeServiceParts,
-} from '../../server/api/node-service.js';
 import type { Receiver, RuleLanguage, SampleDestination } from './common/ports.js';
 import type { AlertQueries } from './common/queries.js';
 import { alertMetrics } from './evaluation/metrics.js';

@@ -1,7 +1,7 @@
 /** Finds the topics that panels watch. The main thread parses no query, so a worker does that before a permission is checked. */
 import { LruCache } from '../../lib/base/lru-cache.js';
 import type { Panel } from '../../lib/proto/generated/logboom/v1/dashboards.js';
-import type { NamedTopics } from '../query/language/named-topics.js';
+import type { NamedTopics } from '../query/for-any-thread.js';
 
 export type NameTopics = (queries: readonly string[], signal: AbortSignal) => Promise<NamedTopics[]>;
 export type TopicsOfPanel = (panel: Panel) => NamedTopics;

@@ -1,8 +1,7 @@
 /** The pure functions that decide who sees and changes the entries of `@dashboards`. */
 import { LogboomError } from '../../lib/base/errors.js';
 import * as messages from '../../lib/proto/generated/logboom/v1/dashboards.js';
-import { watchedByAll, type OwnedItem } from '../../server/api/common/owned-items.js';
-import type { TableEdits, TableState } from '../../server/api/streams/system-table.js';
+import { watchedByAll, type OwnedItem, type TableEdits, type TableState } from '../../server/api/index.js';
 import type { Caller } from '../../server/auth/authenticator.js';
 import { mayWatch } from '../../server/auth/watching.js';
 import type { TopicsOfPanel } from './panel-topics.js';

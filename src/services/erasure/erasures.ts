@@ -5,16 +5,8 @@ import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-l
 import { plural } from '../../lib/base/format.js';
 import type { Gauge } from '../../lib/base/ports/metrics.js';
 import { systemStreams } from '../../lib/base/shards.js';
-import type { ServiceMethods } from '../../server/api/common/service-methods.js';
-import { finding, type Finding } from '../../server/api/diagnosis/finding.js';
-import { SystemTable } from '../../server/api/streams/system-table.js';
-import { LeaderTerm } from '../../server/api/leader-term.js';
-import {
-  serveLeaderFindings,
-  type FetchFindings,
-  type NodeService,
-  type NodeServiceParts,
-} from '../../server/api/node-service.js';
+import { finding, LeaderTerm, serveLeaderFindings, SystemTable } from '../../server/api/index.js';
+import type { FetchFindings, Finding, NodeService, NodeServiceParts, ServiceMethods } from '../../server/api/index.js';
 import { CopyLock } from './common/copy-lock.js';
 import { erasuresOf, isOpen, type StoredErasure, type ErasureTableValue } from './common/table.js';
 import { erase, listErasures, type MethodParts } from './methods.js';

@@ -2,21 +2,19 @@
 import { setMaxListeners } from 'node:events';
 import * as z from 'zod';
 import { BackgroundJobs } from '../../lib/async/background-jobs.js';
-import { shuttingDown } from '../../server/api/common/admission.js';
-import type { OwnedItems } from '../../server/api/common/owned-items.js';
-import type { ServiceMethods } from '../../server/api/common/service-methods.js';
+import { LeaderTerm, serveLeaderCall, serveLeaderFindings, shuttingDown } from '../../server/api/index.js';
+import type {
+  FetchFindings,
+  LeaderCall,
+  NodeService,
+  NodeServiceParts,
+  OwnedItems,
+  ServiceMethods,
+} from '../../server/api/index.js';
 import { orAborted } from '../../lib/async/abort.js';
 import { secondFeatureLevel } from '../../lib/base/feature-level.js';
 import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { systemStreams } from '../../lib/base/shards.js';
-import { serveLeaderCall, type LeaderCall } from '../../server/api/common/leader-call.js';
-import { LeaderTerm } from '../../server/api/leader-term.js';
-import {
-  serveLeaderFindings,
-  type FetchFindings,
-  type NodeService,
-  type NodeServiceParts,
-} from '../../server/api/node-service.js';
 import type { SharedGroupParts } from '../groups/groups.js';
 import type { ExportCatalog } from './archive/types.js';
 import { pollRequestSchema, reportSchema, stepSchema, type StepRequest } from './common/calls.js';

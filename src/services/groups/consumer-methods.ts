@@ -2,7 +2,7 @@
  * Implements heartbeats, commits and checkpoint reads for native consumers, and their equivalents for members of
  * another protocol.
  */
-import type { CallContext } from '../../server/api/common/context.js';
+import type { CallContext } from '../../server/api/index.js';
 import { withAnySignal } from '../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { Counter, Metrics } from '../../lib/base/ports/metrics.js';

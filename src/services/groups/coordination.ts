@@ -1,11 +1,9 @@
 /** Gives access to this node's coordinator, and combines a group's native members with those of other protocols. */
-import type { CallContext } from '../../server/api/common/context.js';
+import { LeaderTerm, type CallContext, type NodeServiceParts } from '../../server/api/index.js';
 import type { Caller } from '../../server/auth/authenticator.js';
 import { requireFeatureLevel, secondFeatureLevel } from '../../lib/base/feature-level.js';
 import { shardName, systemStreams } from '../../lib/base/shards.js';
 import { GroupProtocol } from '../../lib/proto/generated/logboom/v1/groups.js';
-import { LeaderTerm } from '../../server/api/leader-term.js';
-import type { NodeServiceParts } from '../../server/api/node-service.js';
 import { otherTopicsDenied, requireOnName, rightsToSee } from './access.js';
 import type { ExternalMember, ExternalMembership } from './external-groups.js';
 import { NativeCoordinator, type NativeCoordinatorParts } from './members/coordinator.js';

@@ -4,7 +4,7 @@
  */
 import type { LogboomError } from '../../lib/base/errors.js';
 import type { CommitResult, GroupCheckpoint } from '../../lib/proto/generated/logboom/v1/groups.js';
-import type { RequestContext } from '../../server/api/api.js';
+import type { RequestContext } from '../../server/api/index.js';
 
 export interface ExternalMember {
   readonly memberId: string;

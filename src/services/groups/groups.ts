@@ -1,12 +1,13 @@
 /** Assembles consumer groups on one node, and runs their background work. See docs/decisions/0037-consumer-groups.md. */
 import * as z from 'zod';
-import type { RequestContext } from '../../server/api/api.js';
-import { shuttingDown } from '../../server/api/common/admission.js';
-import type { CallContext } from '../../server/api/common/context.js';
-import { serveLeaderCall } from '../../server/api/common/leader-call.js';
-import type { ServiceMethods } from '../../server/api/common/service-methods.js';
-import { LocalCall } from '../../server/api/local-call.js';
-import { SystemTable } from '../../server/api/streams/system-table.js';
+import { LocalCall, serveLeaderCall, shuttingDown, SystemTable } from '../../server/api/index.js';
+import type {
+  CallContext,
+  NodeService,
+  NodeServiceParts,
+  RequestContext,
+  ServiceMethods,
+} from '../../server/api/index.js';
 import { orAborted } from '../../lib/async/abort.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { PartitionId } from '../../lib/base/ids.js';
@@ -20,7 +21,6 @@ import type { ExternalGroups } from './external-groups.js';
 import { Holds } from './holds.js';
 import { LagMetrics } from './lag.js';
 import { OperatorMethods } from './operator-methods.js';
-import type { NodeService, NodeServiceParts } from '../../server/api/node-service.js';
 import { ShardProbe } from './shards/shard-probe.js';
 import type { GroupTable } from './table/draft.js';
 import { GroupEntries, isReserved, topicsOfGroup } from './table/group-entries.js';

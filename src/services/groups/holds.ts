@@ -11,7 +11,7 @@ import type { PartitionId } from '../../lib/base/ids.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { shardIndexOf, topicOfStream } from '../../lib/base/shards.js';
 import type { Hold, StreamView } from '../../core/streams/index.js';
-import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../../server/api/common/leader-call.js';
+import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../../server/api/index.js';
 import { seqIn } from './shards/positions.js';
 import { positionSchema } from './shards/shard-probe.js';
 import type { GroupTable } from './table/draft.js';

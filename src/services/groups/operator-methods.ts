@@ -1,5 +1,5 @@
 /** Implements the methods that list, describe, update, reset and delete groups. */
-import type { CallContext } from '../../server/api/common/context.js';
+import type { CallContext } from '../../server/api/index.js';
 import type { Caller } from '../../server/auth/authenticator.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../lib/base/shards.js';

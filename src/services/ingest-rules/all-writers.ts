@@ -5,8 +5,8 @@
 import type { StreamsLimits, VerifiedBatch } from '../../core/streams/index.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { isSystemStream, topicOfStream } from '../../lib/base/shards.js';
-import type { BatchContent, DirectRules, MaskedBatch } from '../../server/api/streams/direct-appends.js';
-import { systemTopics } from '../../server/api/topics/system-topics.js';
+import type { BatchContent, DirectRules, MaskedBatch } from '../../server/api/for-protocols.js';
+import { systemTopics } from '../../lib/base/system-topics.js';
 import type { RuleReport } from '../ingest/rules.js';
 import { appliesTo, type MaskSet } from './rule-set.js';
 

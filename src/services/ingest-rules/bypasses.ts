@@ -2,7 +2,7 @@
 import { LogRate } from '../../lib/base/log-rate.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Counter } from '../../lib/base/ports/metrics.js';
-import { finding, type Finding } from '../../server/api/diagnosis/finding.js';
+import { finding, type Finding } from '../../server/api/index.js';
 
 const rememberedMs = 3_600_000;
 const rememberedMax = 100;

@@ -1,7 +1,6 @@
 /** Stores the rules that drop, mask and route records in `@ingest-rules`. See docs/send/ingest-rules.md. */
 import { fifthFeatureLevel, fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
-import type { ServiceMethods } from '../../server/api/common/service-methods.js';
-import type { FetchFindings, NodeService } from '../../server/api/node-service.js';
+import type { FetchFindings, NodeService, ServiceMethods } from '../../server/api/index.js';
 import type { MaskInWorker } from './all-writers.js';
 import { bypassFindings } from './bypasses.js';
 import { NodeRules, type NodeRulesParts } from './node-rules.js';

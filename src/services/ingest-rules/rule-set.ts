@@ -1,5 +1,5 @@
 /** A rule set as it is stored. docs/send/ingest-rules.md has the written form. */
-import { systemTopics } from '../../server/api/topics/system-topics.js';
+import { systemTopics } from '../../lib/base/system-topics.js';
 import type { Mask } from '../../server/pipelines/pipeline.js';
 
 /** Each of these labels or fields must have one of its values. */

@@ -1,7 +1,7 @@
 /** The entries of `@ingest-rules`, and the pure steps that change them. */
 import { LogboomError } from '../../lib/base/errors.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/ingest_rules.js';
-import type { TableEdits } from '../../server/api/streams/system-table.js';
+import type { TableEdits } from '../../server/api/index.js';
 import { byName, type MaskSet, type RuleSet } from './rule-set.js';
 
 export interface StoredSet extends Omit<messages.IngestRuleSet, 'name' | 'seesFewerFields'> {

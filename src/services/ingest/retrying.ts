@@ -1,10 +1,9 @@
 /** Retries the sink's API calls, so that they survive leader elections. */
-import { shuttingDown } from '../../server/api/common/admission.js';
+import { shuttingDown, type RequestContext } from '../../server/api/for-protocols.js';
 import { jitteredBackoffMs } from '../../lib/async/backoff.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import { writeNotConfirmed } from './errors.js';
-import type { RequestContext } from '../../server/api/api.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 
 export interface RetryParts {

@@ -6,7 +6,7 @@ import { inParallel } from '../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { topicShardsMax } from '../../lib/base/shards.js';
-import type { RequestContext } from '../../server/api/api.js';
+import type { RequestContext } from '../../server/api/for-protocols.js';
 import type { Authenticator } from '../../server/auth/authenticator.js';
 import { isTransient } from './errors.js';
 import type { DecodedRequest } from './group-decoder.js';

@@ -1,7 +1,7 @@
 /** The contract between the sink and the ingest rules, which src/services/ingest-rules stores and runs. */
 import type { ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { shardName } from '../../lib/base/shards.js';
-import type { DirectRules } from '../../server/api/streams/direct-appends.js';
+import type { DirectRules } from '../../server/api/for-protocols.js';
 import type { EncodedLabelSet, LabelPair, LabelSets } from './label-sets.js';
 
 /** One version of all rule sets. */

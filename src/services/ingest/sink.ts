@@ -3,7 +3,7 @@
  * quorum.
  */
 import { setMaxListeners } from 'node:events';
-import { shuttingDown } from '../../server/api/common/admission.js';
+import { shuttingDown, type Api, type IngestApi, type RequestContext } from '../../server/api/for-protocols.js';
 import { abortWatchers, withAnySignal } from '../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { fifthFeatureLevel, secondFeatureLevel } from '../../lib/base/feature-level.js';
@@ -18,12 +18,10 @@ import { RulePlans } from './rule-plans.js';
 import { Throttles, type Flow } from './throttles.js';
 import { TopicDirectory, type Topic } from './topic-directory.js';
 import { WriteQueues } from './write-queues.js';
-import type { Api, RequestContext } from '../../server/api/api.js';
 import type { Authenticator, Caller } from '../../server/auth/authenticator.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
 import type { DecodedRequest } from './group-decoder.js';
-import type { IngestApi } from '../../server/api/ingest-api.js';
 import type { InlineDecoder } from './inline-decoder.js';
 import type { Format } from './format.js';
 import type { IngestLimits } from './limits.js';

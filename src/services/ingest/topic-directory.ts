@@ -2,8 +2,7 @@
 import { isLogboomError } from '../../lib/base/errors.js';
 import { shardName, shardOfKey } from '../../lib/base/shards.js';
 import { timeModes } from '../../lib/parsers/event-time/finder.js';
-import type { Api, RequestContext } from '../../server/api/api.js';
-import type { IngestApi } from '../../server/api/ingest-api.js';
+import type { Api, IngestApi, RequestContext } from '../../server/api/for-protocols.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
 import type { StreamConfig } from '../../core/streams/index.js';
 import type { TimeSetting } from './record-times.js';

@@ -1,5 +1,5 @@
 /** One request on its way from the sink to the log. */
-import type { RequestContext } from '../../server/api/api.js';
+import type { RequestContext } from '../../server/api/for-protocols.js';
 import type { DecodedRequest } from './group-decoder.js';
 import type { Timing } from './record-times.js';
 import type { Format } from './format.js';

@@ -3,18 +3,17 @@ import * as z from 'zod';
 import { LogboomError } from '../../lib/base/errors.js';
 import { fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
 import type { ChangeOwnerRequest, Owned } from '../../lib/proto/generated/logboom/v1/owners.js';
-import type { CallContext } from '../../server/api/common/context.js';
-import { serveLeaderCall } from '../../server/api/common/leader-call.js';
-import type { OwnedItem, OwnedItems } from '../../server/api/common/owned-items.js';
-import type { ServiceMethods } from '../../server/api/common/service-methods.js';
-import { finding } from '../../server/api/diagnosis/finding.js';
-import {
-  serveLeaderFindings,
-  type FetchFindings,
-  type NamingFinding,
-  type NodeService,
-  type NodeServiceParts,
-} from '../../server/api/node-service.js';
+import { finding, serveLeaderCall, serveLeaderFindings } from '../../server/api/index.js';
+import type {
+  CallContext,
+  FetchFindings,
+  NamingFinding,
+  NodeService,
+  NodeServiceParts,
+  OwnedItem,
+  OwnedItems,
+  ServiceMethods,
+} from '../../server/api/index.js';
 import type { Authenticator, Caller } from '../../server/auth/authenticator.js';
 import { mayWatch, type Watched } from '../../server/auth/watching.js';
 

@@ -2,7 +2,7 @@
 import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import type { PurgeProgress } from '../../lib/base/ports/purge.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
-import type { ServiceMethods } from '../../server/api/common/service-methods.js';
+import type { ServiceMethods } from '../../server/api/index.js';
 import type { SearchIndex } from './common/segments.js';
 import type { QueryParts } from './common/parts.js';
 import { Peers } from './common/peers.js';

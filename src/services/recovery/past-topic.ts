@@ -2,7 +2,7 @@
 import type { StreamOutline } from '../../core/streams/index.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import { shardName, topicShardsMax } from '../../lib/base/shards.js';
-import { topicIdsOf } from '../../server/api/topics/shard-sync.js';
+import { topicIdsOf } from '../../server/api/index.js';
 import { producerOf, type Copies } from './progress.js';
 import type { SnapshotSource } from './snapshot-shard.js';
 import { Timeline, type ShardVersion } from './timeline.js';

@@ -5,8 +5,8 @@
 import * as z from 'zod';
 import type { StreamFork } from '../../core/streams/index.js';
 import { asBuffer } from '../../lib/base/byte-buffer.js';
-import type { Api, RequestContext } from '../../server/api/api.js';
-import { decodeMessage, encodeMessage } from '../../server/cluster/peers/json-call.js';
+import type { Api, RequestContext } from '../../server/api/index.js';
+import { decodeMessage, encodeMessage } from '../../server/cluster/index.js';
 import { countOf, covers, overlaps, type SeqRange } from './seq-ranges.js';
 
 /** Records of one source that lie, as copies, in another shard. */

@@ -1,6 +1,6 @@
 import type { Timer } from '../../lib/base/ports/clock.js';
 import type { Counter, Gauge } from '../../lib/base/ports/metrics.js';
-import type { QueryParts } from '../query/common/parts.js';
+import type { QueryParts } from '../query/for-services.js';
 import { EngineProcess } from './engine-process.js';
 
 type PoolParts = Pick<QueryParts, 'environment' | 'configuration'>;

@@ -1,16 +1,10 @@
 /** Puts SQL together, for SqlService of the API and for listeners in this process. */
-import type { RequestContext } from '../../server/api/api.js';
-import type { CallContext } from '../../server/api/common/context.js';
-import type { ServiceMethods } from '../../server/api/common/service-methods.js';
-import { LocalCall, pulled } from '../../server/api/local-call.js';
+import { LocalCall, pulled } from '../../server/api/index.js';
+import type { CallContext, RequestContext, ServiceMethods } from '../../server/api/index.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { assert } from '../../lib/base/assert.js';
 import { SqlFormat, type ExecuteSqlRequest, type SqlValue } from '../../lib/proto/generated/logboom/v1/sql.js';
-import type { Peers } from '../query/common/peers.js';
-import type { SearchIndex } from '../query/common/segments.js';
-import { isInRepository } from '../query/fan-out/open-shard.js';
-import { invalidField } from '../query/fan-out/requests.js';
-import { loadBytes } from '../query/shard/shard-walk.js';
+import { invalidField, isInRepository, loadBytes, type Peers, type SearchIndex } from '../query/for-services.js';
 import type {
   StatementDescription,
   RowEncoding,

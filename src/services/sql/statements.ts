@@ -1,14 +1,12 @@
 /** Runs statements in child processes, with limits on concurrency and time, and records their metrics. */
-import type { CallContext } from '../../server/api/common/context.js';
+import type { CallContext } from '../../server/api/index.js';
 import { orAborted } from '../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { latencyBoundsSeconds, type Counter, type Gauge, type Histogram } from '../../lib/base/ports/metrics.js';
 import { asBuffer } from '../../lib/base/byte-buffer.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
-import { limitExceeded } from '../query/common/errors.js';
-import { remoteWorkOf } from '../query/common/shard-search.js';
-import { withProgress } from '../query/fan-out/progress.js';
-import { withTimeLimit } from '../query/fan-out/time-limit.js';
+import { limitExceeded } from '../query/for-any-thread.js';
+import { remoteWorkOf, withProgress, withTimeLimit } from '../query/for-services.js';
 import { invalidStatement } from './common/errors.js';
 import type { Job, JobOutcome, ChildRequest } from './common/messages.js';
 import type { SqlEvent } from './common/sql.js';

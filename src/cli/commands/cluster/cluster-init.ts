@@ -1,7 +1,6 @@
 /** `cluster init` forms a cluster when some of the configured nodes never start. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { InvalidArgumentError, Option } from 'commander';
-import type { Command } from 'commander';
+import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { FormationResponse, FormationOperator, FormationRecord } from '../../../node/index.js';
 import { makeContext, positiveArgument, toJsonLine } from '../../common/context.js';
 import type { CommandContext, OutputFormat } from '../../common/context.js';

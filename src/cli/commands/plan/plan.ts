@@ -1,5 +1,4 @@
-import { InvalidArgumentError, Option } from 'commander';
-import type { Command } from 'commander';
+import { InvalidArgumentError, Option, type Command } from 'commander';
 import { formatDurationMs } from '../../../lib/base/units.js';
 import { durationArgument, makeContext, positiveArgument, sizeArgument, toJsonLine } from '../../common/context.js';
 import type { OutputFormat } from '../../common/context.js';

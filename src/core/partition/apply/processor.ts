@@ -9,7 +9,7 @@ import type { StateMachine } from '../../../lib/base/state-machine.js';
 import type { DiskSpace } from '../../disk-space/disk-space.js';
 import { EntryKind, type ConfState, type RaftEntry } from '../../raft/types.js';
 import { ApplyTransaction, type StateStore, type StateStoreStats } from '../../state-store/index.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import {
   confStateKey,
   encodeConfState,

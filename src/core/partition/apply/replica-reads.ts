@@ -3,7 +3,7 @@ import type { LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn, type PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Leadership, RequestResult } from '../../raft/types.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import { notLeader, refused } from '../common/errors.js';
 import { Watchers } from '../common/watchers.js';
 import type { WatermarkValues } from '../common/watermarks.js';

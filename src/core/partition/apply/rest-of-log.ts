@@ -2,7 +2,7 @@ import { asLsn } from '../../../lib/base/ids.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import { ApplyTransaction, type StateStore } from '../../state-store/index.js';
-import type { StoredEntries } from '../../wal/types.js';
+import type { StoredEntries } from '../../wal/index.js';
 import { isMachineCommand } from '../common/partition-command.js';
 
 const replayBytes = 4 << 20;

@@ -5,7 +5,7 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import type { ConfState, RaftStatus } from '../../raft/types.js';
 import type { PartitionArchive, WriteSnapshotParts } from '../../snapshot/index.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import type { ApplyProcessor } from '../apply/processor.js';
 import type { StateAgreement } from '../checkpoint/state-agreement.js';
 import type { ArchivingMetrics } from '../common/archiving-metrics.js';

@@ -16,7 +16,7 @@
 import { encodeUtf8 } from '../../../lib/base/bytes.js';
 import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
-import type { StateHash } from '../../state-store/common/types.js';
+import type { StateHash } from '../../state-store/index.js';
 
 const version = 1;
 const kinds = {

@@ -12,7 +12,7 @@ import { asLsn, type Lsn, type ReplicaId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { EntryKind, type RaftEntry, type RaftMessage, type RaftStatus } from '../../raft/types.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import { decodePartitionCommand, isPartitionCommand } from '../common/partition-command.js';
 import type { ReplicaHost } from '../common/replica-host.js';
 import { lostByLeader } from '../common/state-errors.js';

@@ -10,8 +10,7 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
 import { membersOf, isQuorum } from '../../raft/index.js';
 import type { ConfState, Leadership } from '../../raft/types.js';
-import { equalStateHashes, formatStateHash } from '../../state-store/index.js';
-import type { StateHash } from '../../state-store/common/types.js';
+import { equalStateHashes, formatStateHash, type StateHash } from '../../state-store/index.js';
 import { checkpointsKey, decodeCheckpoints } from '../common/archive-state.js';
 import {
   encodeCheckpointMessage,

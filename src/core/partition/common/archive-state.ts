@@ -6,7 +6,7 @@ import { encodeUtf8 } from '../../../lib/base/bytes.js';
 import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { Claim } from '../../snapshot/index.js';
-import type { StateHash } from '../../state-store/common/types.js';
+import type { StateHash } from '../../state-store/index.js';
 
 /** The index key of the newest checkpoints. */
 export const checkpointsKey = Uint8Array.of(0x09);

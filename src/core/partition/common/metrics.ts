@@ -1,8 +1,7 @@
 /** A partition's metrics. */
 import type { PartitionId } from '../../../lib/base/ids.js';
-import type { StorageFault } from '../../raft/types.js';
+import type { Leadership, StorageFault } from '../../raft/types.js';
 import { latencyBoundsSeconds, type Metrics } from '../../../lib/base/ports/metrics.js';
-import type { Leadership } from '../../raft/types.js';
 import type { ReplicaStatus } from './types.js';
 import type { WatermarkValues } from './watermarks.js';
 import { isHeldUp } from './trim-holds.js';

@@ -4,7 +4,7 @@
  */
 import type { Lsn, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
 import type { ConfState, HardState, LogReader, LogStart, RaftOutput, StorageFault } from '../../raft/types.js';
-import type { StateHash } from '../../state-store/common/types.js';
+import type { StateHash } from '../../state-store/index.js';
 import type { ArchiveState } from './archive-state.js';
 
 /** A replica's state at startup. */

@@ -1,7 +1,7 @@
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { RaftEntry, WireMessage, StorageFault } from '../../raft/types.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import type { ReplicaTransport } from './types.js';
 
 /** The services that a node provides to its replicas. */

@@ -3,8 +3,7 @@
  */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
-import { formatStateHash } from '../../state-store/index.js';
-import type { StateHash } from '../../state-store/common/types.js';
+import { formatStateHash, type StateHash } from '../../state-store/index.js';
 
 export type FencingReason = 'STATE_DIVERGED' | 'STATE_DISPUTED';
 

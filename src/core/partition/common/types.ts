@@ -6,7 +6,7 @@ import type { ColdSegments, SegmentReader, SegmentRef } from '../../../lib/base/
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import type { WireMessage, Role } from '../../raft/types.js';
 import type { SnapshotProgress } from '../../snapshot/index.js';
-import type { StateHash, StateStoreVerification } from '../../state-store/common/types.js';
+import type { StateHash, StateStoreVerification } from '../../state-store/index.js';
 import type { ArchiveState } from './archive-state.js';
 import type { TrimHold } from './trim-holds.js';
 import type { WatermarkValues } from './watermarks.js';

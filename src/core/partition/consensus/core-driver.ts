@@ -3,7 +3,7 @@ import { assert } from '../../../lib/base/assert.js';
 import type { Lsn } from '../../../lib/base/ids.js';
 import type { RaftCore } from '../../raft/index.js';
 import type { ConfirmedRead, Leadership, LogStart, RaftMessage, RaftOutput } from '../../raft/types.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import type { ReplicaObserver } from '../common/observer.js';
 import type { Watermarks } from '../common/watermarks.js';
 

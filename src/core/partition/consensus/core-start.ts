@@ -5,7 +5,7 @@ import type { DiskSpace } from '../../disk-space/disk-space.js';
 import { RaftCore } from '../../raft/index.js';
 import type { ConfState, HardState, QuietOptions, RaftLimits, RaftOptions } from '../../raft/types.js';
 import type { StateStore } from '../../state-store/index.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import { confStateKey, decodeConfState } from '../common/conf-state.js';
 import type { ReplicaHost, ReplicaNodeHeartbeats } from '../common/replica-host.js';
 

@@ -1,7 +1,7 @@
 /** The Raft core's view of the log. Requested entries that are not in memory are loaded in the background. */
 import type { Lsn, Term } from '../../../lib/base/ids.js';
 import type { RaftEntry, LogReader } from '../../raft/types.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 
 interface Wanted {
   readonly from: Lsn;

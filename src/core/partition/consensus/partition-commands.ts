@@ -4,7 +4,7 @@ import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, Term } from '../../../lib/base/ids.js';
 import type { ConfState, RaftEntry } from '../../raft/types.js';
 import type { StateSnapshot } from '../../state-store/index.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import type { ApplyProcessor } from '../apply/processor.js';
 import { encodePartitionCommand, type PartitionCommand } from '../common/partition-command.js';
 import { PendingProposals, type ReplicaProposals } from './proposals.js';

@@ -1,7 +1,7 @@
 /** Checks once per tick whether the WAL's disk hangs or is full. */
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { StorageFault } from '../../raft/types.js';
-import type { WriteAheadLog } from '../../wal/types.js';
+import type { WriteAheadLog } from '../../wal/index.js';
 
 export interface WalStallDetectorParts {
   readonly wal: Pick<WriteAheadLog, 'writeAgeMs'>;

@@ -21,7 +21,7 @@ import { asLsn, asTerm, noReplica } from '../../../lib/base/ids.js';
 import { replaceFile, syncIfThere, type Disk } from '../../../lib/base/ports/disk.js';
 import type { HardState, LogStart } from '../../raft/types.js';
 import { removeProgress } from '../../snapshot/index.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import { segmentsDirectory } from '../segments/segment-files.js';
 import { decodeConfState, encodeConfState } from '../common/conf-state.js';
 

@@ -11,7 +11,7 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import { noMetrics } from '../../../lib/base/ports/metrics.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import { openStateStore, type StateStore } from '../../state-store/index.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import { applyRestOfLog } from '../apply/rest-of-log.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
 import { SegmentFiles, segmentsDirectory } from '../segments/segment-files.js';

@@ -7,7 +7,7 @@ import type { Disk } from '../../../lib/base/ports/disk.js';
 import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import type { FlushScheduler } from '../../state-store/index.js';
-import type { WriteAheadLog } from '../../wal/types.js';
+import type { WriteAheadLog } from '../../wal/index.js';
 import { trimObstacle } from '../repository/archive-purge.js';
 import { holdsText } from '../common/trim-holds.js';
 import type { Replica } from '../replica/replica.js';

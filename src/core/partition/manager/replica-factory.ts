@@ -4,7 +4,7 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import { defaultSnapshotSizes, restoreSnapshot } from '../../snapshot/index.js';
 import { openStateStore } from '../../state-store/index.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import { SnapshotThrottle } from '../archive/snapshot-throttle.js';
 import type { ReplicaHost } from '../common/replica-host.js';
 import { ImportPermits } from '../install/import-permits.js';

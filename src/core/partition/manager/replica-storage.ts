@@ -5,7 +5,7 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { PartitionLog, WriteAheadLog } from '../../wal/types.js';
+import type { PartitionLog, WriteAheadLog } from '../../wal/index.js';
 import {
   finishInstallation,
   holdsState,

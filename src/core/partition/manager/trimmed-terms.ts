@@ -7,7 +7,7 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { firstIndexWhere } from '../../../lib/base/binary-search.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import { readReplicaRows, writeReplicaRows, type ReplicaFileParts } from './replica-file.js';
 
 type TermStart = Readonly<Record<'partition' | 'replica' | 'lsn' | 'term', number>>;

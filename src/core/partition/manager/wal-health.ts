@@ -3,7 +3,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { DiskSpace } from '../../disk-space/disk-space.js';
 import type { RaftEntry, StorageFault } from '../../raft/types.js';
-import type { WriteAheadLog } from '../../wal/types.js';
+import type { WriteAheadLog } from '../../wal/index.js';
 import { WalStallDetector } from '../consensus/wal-stall-detector.js';
 
 /** An upper bound of the bytes that the WAL adds to an entry. */

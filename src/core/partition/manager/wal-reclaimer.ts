@@ -5,7 +5,7 @@
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import type { FlushScheduler } from '../../state-store/index.js';
-import type { WriteAheadLog } from '../../wal/types.js';
+import type { WriteAheadLog } from '../../wal/index.js';
 import { isHeldByPersistence } from '../archive/trim.js';
 import type { Replica } from '../replica/replica.js';
 import type { ReplicaScheduler } from './replica-scheduler.js';

@@ -5,7 +5,7 @@ import type { IndexEntry, LogicalView, PastState } from '../../../lib/base/state
 import { indexPages, isLiveEntry, readIndexEntries, readRecordsEntries, unlessUnusable } from '../../snapshot/index.js';
 import type { Manifest, PartitionArchive } from '../../snapshot/index.js';
 import type { StateSnapshot } from '../../state-store/index.js';
-import type { StoredEntries } from '../../wal/types.js';
+import type { StoredEntries } from '../../wal/index.js';
 import { isMachineCommand } from '../common/partition-command.js';
 
 export interface PastStateRequest {

@@ -3,7 +3,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import { asLsn } from '../../../lib/base/ids.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import type { StateStore } from '../../state-store/index.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import type { ReplicaObserver } from '../common/observer.js';
 import type { ReplicaParts, StoreEvents } from './replica-options.js';
 import { Watermarks } from '../common/watermarks.js';

@@ -1,6 +1,6 @@
 /** Derives a replica's status from its components. */
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
-import type { PartitionLog } from '../../wal/types.js';
+import type { PartitionLog } from '../../wal/index.js';
 import type { ApplyProcessor } from '../apply/processor.js';
 import type { Archiving } from '../archive/archiving.js';
 import { holdsText, type TrimHold } from '../common/trim-holds.js';

@@ -1,5 +1,5 @@
 /** Lists the other nodes of the cluster, and collects their reports about themselves. */
-import { metadataPartition } from '../../cluster/common/replicas.js';
+import { metadataPartition } from '../../cluster/index.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { ClusterState, NodeView, PartitionView } from '../../../core/metadata/index.js';
 import type { RemoteCalls } from '../forwarding/remote-calls.js';

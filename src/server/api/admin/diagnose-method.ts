@@ -1,7 +1,7 @@
 /** Diagnose: this node asks the others for their reports, as a client would, and concludes the findings. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
-import { metadataPartition } from '../../cluster/common/replicas.js';
+import { metadataPartition } from '../../cluster/index.js';
 import type {
   DescribeMembershipResponse,
   DiagnoseResponse,

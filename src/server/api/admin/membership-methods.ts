@@ -1,13 +1,12 @@
 /** The methods of ClusterService that change membership and placement. All but one run on the metadata leader. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { nextIdentity } from '../../../lib/base/ports/random.js';
+import { nextIdentity, type Random } from '../../../lib/base/ports/random.js';
 import { clusterSettings, crowdsZone, isNeededForQuorum, settingRules } from '../../../core/metadata/index.js';
-import { metadataPartition } from '../../cluster/common/replicas.js';
+import { metadataPartition } from '../../cluster/index.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
-import type { Random } from '../../../lib/base/ports/random.js';
 import type { ClusterState, MetadataCommand, NodeView, PartitionView } from '../../../core/metadata/index.js';
 import { decodeWait } from '../diagnosis/membership-findings.js';
-import type { MembershipAdmin } from '../../cluster/membership/membership.js';
+import type { MembershipAdmin } from '../../cluster/for-admin.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import type { Init } from '../../../lib/proto/codec.js';
 

@@ -1,8 +1,7 @@
 /** Sends a call to the node that its request names. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId } from '../../../lib/base/ids.js';
-import { metadataPartition } from '../../cluster/common/replicas.js';
-import type { RemoteNode } from '../../cluster/leadership/leaders.js';
+import { metadataPartition, type RemoteNode } from '../../cluster/index.js';
 import type { UnaryMethod } from '../common/context.js';
 import type { RemoteCalls } from '../forwarding/remote-calls.js';
 import type { ClusterNodes } from './cluster-nodes.js';

@@ -7,8 +7,8 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { forksSetting, historiesOf, presentNodes, repositoryOfNode } from '../../../core/metadata/index.js';
 import { noRepository, type RepositoryAccess } from '../../../core/partition/index.js';
-import { metadataPartition } from '../../cluster/common/replicas.js';
-import type { MembershipAdmin } from '../../cluster/membership/membership.js';
+import { metadataPartition } from '../../cluster/index.js';
+import type { MembershipAdmin } from '../../cluster/for-admin.js';
 import type { CallContext } from '../common/context.js';
 
 export interface RepositoryMethodsParts {

@@ -10,7 +10,7 @@ import { repositoryOfNode } from '../../../core/metadata/index.js';
 import type { RepositoryAccess } from '../../../core/partition/index.js';
 import { repositoryCreatedUnixMs, unlessUnusable } from '../../../core/snapshot/index.js';
 import type { Manifest, PartitionArchive } from '../../../core/snapshot/index.js';
-import { metadataPartition } from '../../cluster/common/replicas.js';
+import { metadataPartition } from '../../cluster/index.js';
 import type { CallContext } from '../common/context.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
 import type { ClusterNodes } from './cluster-nodes.js';

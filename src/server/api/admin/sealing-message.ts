@@ -2,7 +2,7 @@
 import type { SealingStatus } from '../../../core/sealing/sealing.js';
 import { isTiered, type SealedSegment } from '../../../core/streams/index.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 
 const namedMax = 10;
 

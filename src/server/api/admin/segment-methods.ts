@@ -3,7 +3,7 @@ import type { Sealing } from '../../../core/sealing/sealing.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId } from '../../../lib/base/ids.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
-import type { Partitions } from '../../cluster/common/partitions.js';
+import type { Partitions } from '../../cluster/index.js';
 import type { CallContext } from '../common/context.js';
 import { declaredLostSegmentsOf, segmentMessage } from './sealing-message.js';
 import type { OutdatedSegment } from '../../../core/sealing/reindexer.js';

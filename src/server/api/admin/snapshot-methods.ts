@@ -1,7 +1,6 @@
 /** The methods of ClusterService that have to do with snapshots and trimming. */
 import { asPartitionId, type PartitionId } from '../../../lib/base/ids.js';
-import { noRepository } from '../../../core/partition/index.js';
-import type { PartitionReplica, RepositoryAccess } from '../../../core/partition/index.js';
+import { noRepository, type PartitionReplica, type RepositoryAccess } from '../../../core/partition/index.js';
 import type { CallContext } from '../common/context.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';

@@ -8,7 +8,7 @@ import type { Clock } from '../../../lib/base/ports/clock.js';
 import { isSystemStream, isUnlisted } from '../../../lib/base/shards.js';
 import type { TopicGrowth } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import type { StreamView } from '../../../core/streams/index.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 import type { Router } from '../common/routing.js';
 import { streamMessage, type TierSizes } from '../streams/stream-message.js';
 

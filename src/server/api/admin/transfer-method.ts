@@ -1,14 +1,11 @@
 /** Implements TransferLeadership. It runs on the partition's leader, and responds once another node leads. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { asNodeId, asPartitionId } from '../../../lib/base/ids.js';
-import { otherVoters, unfitError, unfitnessOf } from '../../../core/partition/index.js';
-import { causesFor, describeCauses, handicapOf, type UnfitCause } from '../../cluster/fitness/fitness.js';
-import { nextSuccessor } from '../../cluster/leadership/transfers.js';
-import type { NodeLeadership } from '../../cluster/leadership/node-leadership.js';
-import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import { asNodeId, asPartitionId, type NodeId, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
+import { otherVoters, unfitError, unfitnessOf, type TransferOptions } from '../../../core/partition/index.js';
+import { causesFor, describeCauses, handicapOf, nextSuccessor } from '../../cluster/for-admin.js';
+import type { NodeLeadership, UnfitCause } from '../../cluster/for-admin.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { RaftStatus } from '../../../core/raft/types.js';
-import type { TransferOptions } from '../../../core/partition/index.js';
 import type { CallContext } from '../common/context.js';
 import type {
   TransferLeadershipRequest,

@@ -4,9 +4,7 @@
  */
 import type { z } from 'zod';
 import type { PartitionId } from '../../../lib/base/ids.js';
-import type { Leaders } from '../../cluster/leadership/leaders.js';
-import type { PeerCalls } from '../../cluster/peers/cluster-links.js';
-import { decodeMessage, encodeMessage } from '../../cluster/peers/json-call.js';
+import { decodeMessage, encodeMessage, type Leaders, type PeerCalls } from '../../cluster/index.js';
 
 export interface LeaderCallParts {
   readonly leaders: Leaders;

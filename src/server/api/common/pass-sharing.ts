@@ -4,7 +4,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Authenticator } from '../../auth/authenticator.js';
-import type { PeerCalls } from '../../cluster/peers/cluster-links.js';
+import type { PeerCalls } from '../../cluster/index.js';
 
 export interface PassSharingParts {
   readonly clock: Clock;

@@ -5,7 +5,7 @@ import { streamNameBytesMax } from '../../../lib/base/stream-name.js';
 import { slotOf } from '../../../core/streams/index.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
-import type { StreamsReplica, Partitions } from '../../cluster/common/partitions.js';
+import type { Partitions, StreamsReplica } from '../../cluster/index.js';
 
 const cachedSlotsMax = 16_384;
 

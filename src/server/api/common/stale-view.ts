@@ -5,7 +5,7 @@ import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import { trustedWallMs, type Clock } from '../../../lib/base/ports/clock.js';
 import type { Staleness } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import { clockToleranceMs } from '../../cluster/clocks/clock-vote.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 import type { Router } from './routing.js';
 
 export interface StaleViewParts {

@@ -1,6 +1,6 @@
 /** Reports nodes whose data directory went back in time. */
 import type { Cause, Node, Partition } from '../../../lib/proto/generated/logboom/v1/cluster.js';
-import type { RollbackStatus } from '../../cluster/rollback/rollback-repair.js';
+import type { RollbackStatus } from '../../cluster/for-admin.js';
 import { finding, type Finding } from './finding.js';
 import { leaderNodeOf } from './reports.js';
 

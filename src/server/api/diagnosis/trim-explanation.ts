@@ -3,6 +3,8 @@ import type { Cause, Partition, Replica } from '../../../lib/proto/generated/log
 import { isMetadata, isSilent, leaderNodeOf, leaderOf } from './reports.js';
 import { explainHolds, naming, onSingleNode, type HeldReason } from './trim-advice.js';
 
+export { withoutRepository, type HeldReason } from './trim-advice.js';
+
 export interface TrimExplanation {
   readonly partition: number;
   /** The node is undefined if there is no leader, and then nothing is trimmed. */

@@ -1,11 +1,10 @@
 import { encodeAppendSessionError } from '../wire/responses.js';
-import { becomingWaitMs } from '../../cluster/leadership/leaders.js';
+import { becomingWaitMs, type Leaders } from '../../cluster/index.js';
 import { streamNameOf } from '../wire/stream-name.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { AppendQueuePosition, SessionAppends, SessionAppendRequest } from '../common/session-appends.js';
-import type { Leaders } from '../../cluster/leadership/leaders.js';
 
 export interface ArrivedAppendsParts {
   readonly leaders: Pick<Leaders, 'routeOf' | 'arrived'>;

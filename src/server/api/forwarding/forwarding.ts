@@ -12,7 +12,7 @@ import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { AppendAdmission } from '../common/admission.js';
 import type { SessionAppends } from '../common/session-appends.js';
-import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
+import type { Leaders, RemoteNode } from '../../cluster/index.js';
 import type { ForwardedCall, RemoteCalls } from './remote-calls.js';
 import type { CallContext, StreamMethod, UnaryMethod } from '../common/context.js';
 import { methods, type MethodName } from '../../../lib/proto/methods.js';

@@ -6,7 +6,7 @@ import { ifInTime } from '../../../lib/async/if-in-time.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { digestOf, newToken } from '../../auth/token-table.js';
-import type { PeerCalls } from '../../cluster/peers/cluster-links.js';
+import type { PeerCalls } from '../../cluster/index.js';
 import type { RemoteCalls } from './remote-calls.js';
 
 export interface NodeProofParts {

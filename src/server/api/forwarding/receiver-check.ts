@@ -3,18 +3,16 @@
  * receiver, but a stranger of 0.4.0 or earlier ignores that, and would store an append. See safety rule "Calls name
  * their receiver".
  */
-import { connectivityState, status } from '@grpc/grpc-js';
+import { connectivityState, status, type Client, type Metadata, type ServiceError } from '@grpc/grpc-js';
 import { methods } from '../../../lib/proto/methods.js';
-import { isMisdirected, receiverMismatch } from '../../../lib/proto/receiver-headers.js';
+import { isMisdirected, receiverMismatch, type Receiver } from '../../../lib/proto/receiver-headers.js';
 import { decodeErrorInfo, statusTrailer } from '../../../lib/proto/status.js';
 import { isCertificateFailure } from '../common/certificate-failure.js';
 import { unaryCall } from './unary-call.js';
-import type { Client, Metadata, ServiceError } from '@grpc/grpc-js';
 import type { Channels } from '../../../client/common/channels.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
-import type { Receiver } from '../../../lib/proto/receiver-headers.js';
-import type { RemoteNode } from '../../cluster/leadership/leaders.js';
+import type { RemoteNode } from '../../cluster/index.js';
 
 /** This call has empty messages and needs no token. It succeeds if it has reached the receiver that it names. */
 export const pingPath = '/logboom.link.v1.Node/Ping';

@@ -3,7 +3,7 @@
  * with their details.
  */
 import type { EventEmitter } from 'node:events';
-import { Metadata, status } from '@grpc/grpc-js';
+import { Metadata, status, type Client, type ServiceError } from '@grpc/grpc-js';
 import { grpcDeadline } from '../../../lib/async/deadlines.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { neverSent } from '../../../client/common/never-sent.js';
@@ -13,12 +13,10 @@ import { isMisdirected, nameReceiver, type Receiver } from '../../../lib/proto/r
 import { noAnswerOf, ReceiverCheck, silenceAt, type NoAnswer } from './receiver-check.js';
 import { passThrough, unaryCall, type WithClient } from './unary-call.js';
 import { ForwardedError } from '../common/forwarded-error.js';
-import { lateResponseMs } from '../../cluster/leadership/leaders.js';
+import { lateResponseMs, type Leaders, type RemoteNode } from '../../cluster/index.js';
 import { limitReadAhead } from '../../../lib/async/read-ahead.js';
-import type { Client, ServiceError } from '@grpc/grpc-js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import { toSystemMs, type Clock } from '../../../lib/base/ports/clock.js';
-import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { Channels } from '../../../client/common/channels.js';
 import type { MessageSink } from '../common/context.js';
 

@@ -7,7 +7,7 @@
  * later ones go to its successor, where record numbers and conditions tell whether they fit.
  */
 import { encodeAppendSessionError } from '../wire/responses.js';
-import { isSameRoute, lateResponseMs, leaderWaitMs } from '../../cluster/leadership/leaders.js';
+import { isSameRoute, lateResponseMs, leaderWaitMs, type Leaders, type RemoteNode } from '../../cluster/index.js';
 import { streamNameOf } from '../wire/stream-name.js';
 import { UpstreamSession } from './upstream-session.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
@@ -15,7 +15,6 @@ import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Clock, Timer } from '../../../lib/base/ports/clock.js';
 import type { AppendAdmission } from '../common/admission.js';
 import type { AppendQueuePosition, SessionAppends, SessionAppendRequest } from '../common/session-appends.js';
-import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { RemoteCalls } from './remote-calls.js';
 
 export interface RoutedAppendsParts {

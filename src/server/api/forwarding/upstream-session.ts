@@ -3,7 +3,7 @@ import { encodeAppendSessionError } from '../wire/responses.js';
 import type { ClientDuplexStream, Metadata, ServiceError } from '@grpc/grpc-js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { SessionAppendRequest } from '../common/session-appends.js';
-import type { RemoteNode } from '../../cluster/leadership/leaders.js';
+import type { RemoteNode } from '../../cluster/index.js';
 import { notReached, type RemoteCalls } from './remote-calls.js';
 import { passThrough } from './unary-call.js';
 

@@ -3,7 +3,7 @@ import { readLimits } from '../../../core/streams/index.js';
 import { isPartitionRequested, streamsPageToken } from './list-streams.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
-import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
+import type { Leaders, RemoteNode } from '../../cluster/index.js';
 import type { RemoteCalls } from '../forwarding/remote-calls.js';
 import type { CallContext, UnaryMethod } from '../common/context.js';
 import type { ListStreamsRequest, ListStreamsResponse } from '../../../lib/proto/generated/logboom/v1/streams.js';

@@ -31,7 +31,7 @@ import { ProducerLimit } from './producer-limit.js';
 import { encodeAppendResponse, encodeAppendSessionError, encodeAppendSessionOk } from '../wire/responses.js';
 import type { AppendAnswer } from '../wire/responses.js';
 import type { Charge, RateLimits, RateLimitedSender } from './rate-limits.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type {
   AppendCommand,

@@ -1,10 +1,9 @@
 /** Serves ListStreams for the partitions of this node, by merging their pages by name. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { isUnlisted, systemStreams, unlistedTopics } from '../../../lib/base/shards.js';
-import { listStreams, readLimits } from '../../../core/streams/index.js';
+import { listStreams, readLimits, type StreamView } from '../../../core/streams/index.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
-import type { StreamView } from '../../../core/streams/index.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 import type { ListStreamsRequest } from '../../../lib/proto/generated/logboom/v1/streams.js';
 
 export interface ListedStreams {

@@ -1,6 +1,6 @@
 /** Checks errors that a deposed leader's stale state could cause, before a client sees them. */
 import { isLogboomError, type Reason } from '../../../lib/base/errors.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 
 /** Errors that clients do not retry, but that stale state can cause. */
 const staleStateReasons: ReadonlySet<Reason> = new Set([

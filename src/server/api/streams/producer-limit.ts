@@ -5,7 +5,7 @@
  * An append carries its limit into the log, so the leader adds the idle producers to it and all replicas decide alike.
  */
 import type { Clock } from '../../../lib/base/ports/clock.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 import { countIdleProducers, type StreamsLimits, type StreamView } from '../../../core/streams/index.js';
 
 /** Counting begins below the limit, because appends in flight are not in a stream's count yet. */

@@ -13,7 +13,7 @@ import { withTimeout } from '../common/timeout.js';
 import type { MinLsn } from '../wire/read-bound.js';
 import { mayComeFromStaleState } from './newest-state.js';
 import type { CallContext } from '../common/context.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 
 export interface ReadBoundsParts {
   readonly clock: Clock;

@@ -31,7 +31,7 @@ import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext } from '../common/context.js';
 import { orAborted } from '../../../lib/async/abort.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 
 export interface ReaderParts {
   readonly environment: Environment;

@@ -3,7 +3,7 @@ import { reportedSettings, type TopicSettingName, type TopicSettings } from '../
 import type { Sealing } from '../../../core/sealing/sealing.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/streams.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 
 export type TierSizes = Pick<Sealing, 'bytesOf'>;
 

@@ -60,7 +60,7 @@ import { streamMessage, type TierSizes } from './stream-message.js';
 import { requireUnreserved } from '../common/reserved-topics.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext } from '../common/context.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/streams.js';
 
 export interface StreamServiceParts {

@@ -6,7 +6,7 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import { ProtobufReader, ProtobufWriter } from '../../../lib/base/protobuf.js';
 import type { SystemStream } from '../../../lib/base/shards.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 import { appendCommand, encodeCommand, expectResult, historyReader, PageReader } from '../../../core/streams/index.js';
 import type { StreamsCommand, StreamsLimits, StreamsResult, StreamView } from '../../../core/streams/index.js';
 import type { Router } from '../common/routing.js';

@@ -8,7 +8,7 @@ import { SingleFlight } from '../../../lib/async/background-jobs.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { SystemStream } from '../../../lib/base/shards.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 import {
   systemChunkBytes,
   encodeRecord,

@@ -11,18 +11,17 @@
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Semaphore } from '../../../lib/async/semaphore.js';
-import { historyReader, readLimits, type HistoryReader } from '../../../core/streams/index.js';
+import { historyReader, readLimits, type HistoryReader, type Page } from '../../../core/streams/index.js';
 import { decodeTailRequest } from '../wire/requests.js';
 import { encodeTailResponse } from '../wire/responses.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Gauge, Metrics } from '../../../lib/base/ports/metrics.js';
-import type { Page } from '../../../core/streams/index.js';
 import { inItsLane, sizeOf, wantsCompact, type Pages, type PageSize } from './reads.js';
 import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext, MessageSink } from '../common/context.js';
 import { orAborted, withAnySignal } from '../../../lib/async/abort.js';
-import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import type { StreamsReplica } from '../../cluster/index.js';
 
 export interface TailsParts {
   readonly clock: Clock;

@@ -9,8 +9,7 @@ import { methods, type RequestInit } from '../../../lib/proto/methods.js';
 import { parsePageToken, type Direction } from '../../../core/streams/index.js';
 import type { CallContext } from '../common/context.js';
 import type { TailRequest } from '../wire/requests.js';
-import { recordsOf } from './shard-queue.js';
-import type { ShardPage, ShardRequest, ShardStart } from './shard-queue.js';
+import { recordsOf, type ShardPage, type ShardRequest, type ShardStart } from './shard-queue.js';
 import type { StreamCalls } from './stream-calls.js';
 import { encodeTopicToken } from './topic-token.js';
 

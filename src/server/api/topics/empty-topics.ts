@@ -20,7 +20,7 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
 import { methods } from '../../../lib/proto/methods.js';
 import { anyone } from '../../auth/authenticator.js';
-import type { Partitions } from '../../cluster/common/partitions.js';
+import type { Partitions } from '../../cluster/index.js';
 import type { Configuration } from '../../config/index.js';
 import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../common/leader-call.js';
 import type { Router } from '../common/routing.js';

@@ -11,7 +11,7 @@ import {
 } from '../../../lib/base/topic-settings.js';
 import type { StreamConfig } from '../../../core/streams/index.js';
 import type { Configuration } from '../../config/index.js';
-import { systemTopics } from './system-topics.js';
+import { systemTopics } from '../../../lib/base/system-topics.js';
 
 export class LocalLimitPolicy {
   readonly #configuration: Configuration;

@@ -6,7 +6,7 @@ import type { Configuration } from '../../config/index.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
 import type { CallContext } from '../common/context.js';
 import { configMessage } from '../streams/stream-message.js';
-import { systemTopics } from './system-topics.js';
+import { systemTopics } from '../../../lib/base/system-topics.js';
 import type { TopicCatalog } from './topic-catalog.js';
 import type { TopicChanges } from './topic-changes.js';
 

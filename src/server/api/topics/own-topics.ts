@@ -15,7 +15,7 @@ import type { AppendAdmission } from '../common/admission.js';
 import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../common/leader-call.js';
 import type { Router } from '../common/routing.js';
 import { systemChunkBytes } from '../streams/system-stream.js';
-import { systemTopics } from './system-topics.js';
+import { systemTopics } from '../../../lib/base/system-topics.js';
 
 export interface OwnTopicsParts extends LeaderCallParts {
   readonly environment: Environment;

@@ -18,9 +18,7 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Counter } from '../../../lib/base/ports/metrics.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import { anyone } from '../../auth/authenticator.js';
-import type { ClusterView } from '../../cluster/common/cluster-view.js';
-import type { PeerCalls } from '../../cluster/peers/cluster-links.js';
-import { serveJsonCall, type JsonCall } from '../../cluster/peers/json-call.js';
+import { serveJsonCall, type ClusterView, type JsonCall, type PeerCalls } from '../../cluster/index.js';
 import type { Configuration } from '../../config/index.js';
 import type { Audit, AuditEvent } from './audit.js';
 

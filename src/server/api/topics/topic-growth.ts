@@ -18,7 +18,7 @@ import type { NodeId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { shardName, topicOfStream } from '../../../lib/base/shards.js';
 import { anyone } from '../../auth/authenticator.js';
-import { serveJsonCall, type JsonCall } from '../../cluster/peers/json-call.js';
+import { serveJsonCall, type JsonCall } from '../../cluster/index.js';
 import type { Configuration } from '../../config/index.js';
 import type { CallContext } from '../common/context.js';
 import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../common/leader-call.js';

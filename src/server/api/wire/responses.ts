@@ -1,8 +1,7 @@
 /** Encodes the responses of the hot methods. Payloads are copied once, into the message that goes out. */
 import { ProtobufWriter } from '../../../lib/base/protobuf.js';
-import { errorRegistry } from '../../../lib/base/errors.js';
+import { errorRegistry, type LogboomError } from '../../../lib/base/errors.js';
 import { boundedFacts, boundedText } from '../../../lib/proto/status.js';
-import type { LogboomError } from '../../../lib/base/errors.js';
 import type { AppendedResult, ContextPage, Page, PageSlice } from '../../../core/streams/index.js';
 
 /** The fields of an AppendResponse. */

@@ -7,9 +7,8 @@
  * (`seat`).
  */
 import * as z from 'zod';
-import { asNodeId, asReplicaId } from '../../../lib/base/ids.js';
+import { asNodeId, asReplicaId, type NodeId, type ReplicaId } from '../../../lib/base/ids.js';
 import { damaged, readChecksummedJson, writeChecksummedJson } from '../../../lib/platform/checksummed-json.js';
-import type { NodeId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { metadataPartition } from './replicas.js';
 import { ownReplica } from './own-replicas.js';

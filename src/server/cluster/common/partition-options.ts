@@ -1,17 +1,16 @@
 /** Maps the node's settings to the options of the lower layers. */
-import { metadataPartitionId } from '../../../core/metadata/index.js';
+import { metadataPartitionId, type MetadataMachine, type MetadataResult } from '../../../core/metadata/index.js';
 import { defaultArchivingOptions } from '../../../core/partition/index.js';
 import { defaultStateStoreSizes } from '../../../core/state-store/index.js';
 import { defaultStreamsLimits } from '../../../core/streams/index.js';
 import { defaultWalOptions } from '../../../core/wal/index.js';
-import { entryOverheadBytes, hoursKeptOf, recoverableMsOf, trimModeOf } from '../../config/validation.js';
+import { entryOverheadBytes, hoursKeptOf, recoverableMsOf, trimModeOf } from '../../config/index.js';
+import type { Configuration } from '../../config/index.js';
 import { createMachine } from './replicas.js';
 import type { NodeId } from '../../../lib/base/ids.js';
-import type { MetadataMachine, MetadataResult } from '../../../core/metadata/index.js';
 import type { ArchivingOptions, PartitionManagerOptions } from '../../../core/partition/index.js';
 import type { SealingOptions } from '../../../core/sealing/types.js';
 import type { StreamsLimits, StreamsResult, StreamsStateMachine } from '../../../core/streams/index.js';
-import type { Configuration } from '../../config/index.js';
 
 export function streamsLimitsOf({ limits, producers }: Configuration): StreamsLimits {
   return {

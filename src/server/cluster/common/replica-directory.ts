@@ -1,8 +1,7 @@
 /** Maps replicas to nodes according to the newest table, including replicas that are leaving. */
-import { asReplicaId } from '../../../lib/base/ids.js';
+import { asReplicaId, type NodeId, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
 import { metadataPartition } from './replicas.js';
 import { confStateOf } from './own-replicas.js';
-import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { ClusterState } from '../../../core/metadata/index.js';
 import type { ReplicaPlacement } from '../../../core/partition/index.js';
 import type { FormationRecord } from './formation-record.js';

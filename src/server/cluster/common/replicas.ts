@@ -1,12 +1,9 @@
 /** The two kinds of partitions of a node: partition 0 holds metadata, all others streams. */
 import { assert } from '../../../lib/base/assert.js';
-import { asPartitionId } from '../../../lib/base/ids.js';
-import { MetadataMachine, metadataPartitionId } from '../../../core/metadata/index.js';
-import { StreamsStateMachine } from '../../../core/streams/index.js';
-import type { PartitionId } from '../../../lib/base/ids.js';
-import type { MetadataResult } from '../../../core/metadata/index.js';
+import { asPartitionId, type PartitionId } from '../../../lib/base/ids.js';
+import { MetadataMachine, metadataPartitionId, type MetadataResult } from '../../../core/metadata/index.js';
+import { StreamsStateMachine, type StreamsResult } from '../../../core/streams/index.js';
 import type { PartitionManager, Replica } from '../../../core/partition/index.js';
-import type { StreamsResult } from '../../../core/streams/index.js';
 
 type NodeResult = StreamsResult | MetadataResult;
 type NodeMachine = StreamsStateMachine | MetadataMachine;

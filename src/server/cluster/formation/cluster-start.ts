@@ -3,10 +3,9 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { encodeCommand, expectApplied, initialPlacement, initialSlotPattern } from '../../../core/metadata/index.js';
-import { metadataPartition } from '../common/replicas.js';
+import { metadataPartition, type MetadataReplica } from '../common/replicas.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { InitializeClusterCommand, NodeDescription } from '../../../core/metadata/index.js';
-import type { MetadataReplica } from '../common/replicas.js';
 import type { FormationRecord } from '../common/formation-record.js';
 import type { FormationState } from './formation-verdict.js';
 

@@ -12,14 +12,12 @@ import {
   type InitOutcome,
 } from './formation-call.js';
 import { FormationPromise } from './formation-promise.js';
-import { choiceProblem, formatNodeList } from './formation-verdict.js';
-import { joinFormation } from './formation.js';
+import { choiceProblem, formatNodeList, type FormationState } from './formation-verdict.js';
+import { joinFormation, type FormationParts } from './formation.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { ListedNode } from '../../config/index.js';
 import type { NodeLinks } from '../../../core/transport/index.js';
-import type { FormationParts } from './formation.js';
 import type { FormationRecord } from '../common/formation-record.js';
-import type { FormationState } from './formation-verdict.js';
 
 export interface FormationHostParts extends Pick<FormationParts, 'environment' | 'directory'> {
   /** This node's state while it belongs to no cluster. */

@@ -5,7 +5,7 @@
 import { noLogger } from '../../../lib/base/ports/logger.js';
 import { noMetrics } from '../../../lib/base/ports/metrics.js';
 import { supportedFeatureLevel } from '../../../core/metadata/index.js';
-import { Links } from '../../../core/transport/index.js';
+import { Links, type LinkHost } from '../../../core/transport/index.js';
 import { asNodeId } from '../../../lib/base/ids.js';
 import { nodeEnvironmentParts } from '../../../lib/platform/node-environment.js';
 import { NodeSecurity } from '../../auth/node-security.js';
@@ -18,7 +18,6 @@ import {
   nodeAddress,
   type InitOutcome,
 } from './formation-call.js';
-import type { LinkHost } from '../../../core/transport/index.js';
 import type { Configuration, ListedNode } from '../../config/index.js';
 import type { FormationResponse } from './formation-verdict.js';
 

@@ -7,10 +7,9 @@
  * all of its promises. formation.ts builds on this.
  */
 import * as z from 'zod';
-import { asNodeId } from '../../../lib/base/ids.js';
+import { asNodeId, type NodeId } from '../../../lib/base/ids.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { damaged, readChecksummedJson, writeChecksummedJson } from '../../../lib/platform/checksummed-json.js';
-import type { NodeId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { ListedNode } from '../../config/index.js';
 import type { FormationState } from './formation-verdict.js';

@@ -1,10 +1,9 @@
 /** Decides what a node without a cluster does next, given the responses of the listed nodes. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { memberOf } from '../common/formation-record.js';
+import { memberOf, type FormationRecord } from '../common/formation-record.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { NodeDescription } from '../../../core/metadata/index.js';
 import type { ListedNode } from '../../config/index.js';
-import type { FormationRecord } from '../common/formation-record.js';
 
 /** The state that a node reports to others during cluster formation. */
 export interface FormationState {

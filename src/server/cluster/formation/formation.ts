@@ -30,12 +30,10 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
-import { writeFormationRecord } from '../common/formation-record.js';
-import { judgeFormation } from './formation-verdict.js';
+import { writeFormationRecord, type FormationRecord } from '../common/formation-record.js';
+import { judgeFormation, type FormationResponse, type FormationState } from './formation-verdict.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { ListedNode } from '../../config/index.js';
-import type { FormationRecord } from '../common/formation-record.js';
-import type { FormationResponse, FormationState } from './formation-verdict.js';
 import type { FormationPromise } from './formation-promise.js';
 import type { InitRequests } from './formation-call.js';
 

@@ -1,12 +1,10 @@
 /** A node with an empty data directory asks members to admit it, until it is admitted or permanently rejected. */
-import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
-import { memberOf, writeFormationRecord } from '../common/formation-record.js';
+import { memberOf, writeFormationRecord, type FormationRecord } from '../common/formation-record.js';
 import { decodeJoinResponse, encodeJoinRequest } from './join-call.js';
-import type { Reason } from '../../../lib/base/errors.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { NodeDescription } from '../../../core/metadata/index.js';
-import type { FormationRecord } from '../common/formation-record.js';
 
 const askAgainMs = 1000;
 const waitingLogMs = 5000;

@@ -15,16 +15,14 @@ import {
   joinForwardedMethod,
   joinRequestBytesMax,
 } from './join-call.js';
-import { notMetadataLeader } from '../common/metadata-proposals.js';
+import { notMetadataLeader, type MetadataProposals } from '../common/metadata-proposals.js';
 import { metadataPartition } from '../common/replicas.js';
 import { metadataLimits, presentNodes, sizeLimitsOf } from '../../../core/metadata/index.js';
 import type { NodeId } from '../../../lib/base/ids.js';
-import { sleep } from '../../../lib/base/ports/clock.js';
-import type { Clock } from '../../../lib/base/ports/clock.js';
+import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
 import type { ClusterState, NodeDescription, NodeView, ReplicaView } from '../../../core/metadata/index.js';
 import type { CallMethod } from '../../../core/transport/index.js';
 import type { JoinResponse, JoinRequest, JoinTrust } from './join-call.js';
-import type { MetadataProposals } from '../common/metadata-proposals.js';
 import type { ClusterView } from '../common/cluster-view.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
 import type { Enrollment } from './enrollment.js';

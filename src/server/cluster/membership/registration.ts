@@ -6,12 +6,11 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { repositoryOfCluster } from '../../../core/metadata/index.js';
 import { nodeDescriptionSchema } from '../common/formation-record.js';
-import { notMetadataLeader } from '../common/metadata-proposals.js';
+import { notMetadataLeader, type MetadataProposals } from '../common/metadata-proposals.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { NodeDescription, NodeView, UpdateNodeCommand } from '../../../core/metadata/index.js';
 import type { CallMethod } from '../../../core/transport/index.js';
-import type { MetadataProposals } from '../common/metadata-proposals.js';
 import type { ClusterView } from '../common/cluster-view.js';
 
 export const registrationMethod = 'register-node';

@@ -3,12 +3,10 @@
  * no replica, it has stopped, or the group has moved to nodes that this one does not know. Each known node responds
  * with the version that it has. Every version was committed, so a response is wrong only if the metadata has lost entries.
  */
-import { isLogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
-import { decodePartitionTable, encodePartitionTable } from '../../../core/metadata/index.js';
-import type { LogboomError } from '../../../lib/base/errors.js';
+import { decodePartitionTable, encodePartitionTable, type ClusterState } from '../../../core/metadata/index.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { ClusterState } from '../../../core/metadata/index.js';
 import type { CallMethod } from '../../../core/transport/index.js';
 import type { ClusterView } from '../common/cluster-view.js';
 

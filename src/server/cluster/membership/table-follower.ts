@@ -5,13 +5,12 @@
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
-import { tableTopic } from '../../../core/metadata/index.js';
+import { tableTopic, type ClusterState } from '../../../core/metadata/index.js';
 import { appliedState, type LocalReplicas } from '../common/local-replicas.js';
 import { isMetadata } from '../common/own-replicas.js';
 import { TableExchange, tableHandler, tableMethod } from './table-exchange.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { ClusterState } from '../../../core/metadata/index.js';
 import type { ClusterView } from '../common/cluster-view.js';
 import type { MetadataReplica } from '../common/replicas.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';

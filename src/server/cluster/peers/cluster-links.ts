@@ -1,8 +1,8 @@
 /** A member's peer connections: admits peers, routes Raft messages to nodes, and checks their senders. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { linkListenAddress } from '../../config/index.js';
+import { linkListenAddress, type Configuration, type ListedNode } from '../../config/index.js';
 import { decodeFormationState, formationHandler, formationMethod, nodeAddress } from '../formation/formation-call.js';
-import { memberOf, recordedNodes } from '../common/formation-record.js';
+import { memberOf, recordedNodes, type FormationRecord } from '../common/formation-record.js';
 import { encodePeerCall, peerSnapshotHandler, peerSnapshotMethod } from './peer-call.js';
 import { PeerAddresses } from './peer-addresses.js';
 import { ReplicaDirectory } from '../common/replica-directory.js';
@@ -23,10 +23,8 @@ import type {
   NodeAddress,
   NodeLinks,
 } from '../../../core/transport/index.js';
-import type { Configuration, ListedNode } from '../../config/index.js';
 import type { NodeManager } from '../common/replicas.js';
 import type { NodeSecurity } from '../../auth/node-security.js';
-import type { FormationRecord } from '../common/formation-record.js';
 import type { FormationState } from '../formation/formation-verdict.js';
 import type { Installation } from './installation.js';
 

@@ -3,7 +3,7 @@
  * so the original cannot always refuse it. See safety rule "Calls name their receiver".
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { recordedNodes } from '../common/formation-record.js';
+import { recordedNodes, type FormationRecord } from '../common/formation-record.js';
 import {
   isAnotherInstallation,
   knownAddresses,
@@ -15,7 +15,6 @@ import type { NodeId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { NodeDescription } from '../../../core/metadata/index.js';
 import type { Configuration } from '../../config/index.js';
-import type { FormationRecord } from '../common/formation-record.js';
 import type { AddressRecord } from './address-record.js';
 
 type NodeAt = Pick<NodeDescription, 'id' | 'linkAddress'>;

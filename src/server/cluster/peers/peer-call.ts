@@ -1,8 +1,7 @@
 /** The call by which a replica asks another one of its group for a snapshot of its state. See docs/formats/links.md. */
 import { readUint32, writeUint32 } from '../../../lib/base/bytes.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { asPartitionId } from '../../../lib/base/ids.js';
-import type { PartitionId } from '../../../lib/base/ids.js';
+import { asPartitionId, type PartitionId } from '../../../lib/base/ids.js';
 import type { CallMethod } from '../../../core/transport/index.js';
 import type { NodeManager } from '../common/replicas.js';
 

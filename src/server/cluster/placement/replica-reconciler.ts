@@ -2,14 +2,13 @@
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { isDiskError } from '../../../lib/base/ports/disk.js';
-import { metadataPartition } from '../common/replicas.js';
+import { metadataPartition, type NodeManager, type NodeReplica } from '../common/replicas.js';
 import { seatIn } from '../common/formation-record.js';
 import { isMetadata, replicaWork } from '../common/own-replicas.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { ClusterState } from '../../../core/metadata/index.js';
 import type { ReplicaPlacement } from '../../../core/partition/index.js';
-import type { NodeManager, NodeReplica } from '../common/replicas.js';
 import type { Enrollment } from '../membership/enrollment.js';
 
 const tryAgainMs = 5000;

@@ -1,6 +1,6 @@
 /** The entries of `@access`. A key is `KIND/ID`. See docs/formats/system-streams.md. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import type { TableEdits } from '../../../server/api/streams/system-table.js';
+import type { TableEdits } from '../../../server/api/index.js';
 import type { Rights, TokenEntry } from '../../../server/auth/tokens-file.js';
 import type { AccessToken, Identity } from './sign-ins.js';
 

@@ -7,7 +7,7 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { Audit } from '../../../server/api/topics/audit.js';
+import type { Audit } from '../../../server/api/index.js';
 import { clusterTokenPrefix, digestOf, newToken } from '../../../server/auth/token-table.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { AccessToken, Renewal, SignIn, SignIns } from '../common/sign-ins.js';

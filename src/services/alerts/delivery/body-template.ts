@@ -2,8 +2,7 @@
  * Fills in the body of a named receiver. The body is JSON whose strings are templates, so no text can change its
  * structure. Only the operator writes them, so they run on this thread, unlike those of rules.
  */
-import { fixed } from '../../query/pipeline/templates/function.js';
-import { Budget, TemplateError, type TemplateValue } from '../../query/pipeline/templates/values.js';
+import { Budget, fixed, TemplateError, type TemplateValue } from '../../query/pipeline/templates/index.js';
 import { cutText, labelFingerprint, withClassicNames } from '../common/labels.js';
 import type { AlertNotification } from '../common/ports.js';
 import { compileWith, failureText, type TemplateGlobals } from '../rules/templates.js';

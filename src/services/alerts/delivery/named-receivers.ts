@@ -1,7 +1,6 @@
 /** The receivers of `alerts.receivers`. A node loads this only if it has some, because it needs the template engine. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import type { Configuration } from '../../../server/config/index.js';
-import { isHttpUrl } from '../../../server/config/named-receivers.js';
+import { isHttpUrl, type Configuration } from '../../../server/config/index.js';
 import type { Receiver } from '../common/ports.js';
 import { chosenReceivers } from '../common/routing.js';
 import { webhookMessage } from './bodies.js';

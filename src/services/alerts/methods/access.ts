@@ -1,12 +1,7 @@
 /** Decides who sees, changes and owns a group of rules. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { systemStreams } from '../../../lib/base/shards.js';
-import {
-  requireAsListed,
-  watchedByAll,
-  type OwnedItem,
-  type OwnedItems,
-} from '../../../server/api/common/owned-items.js';
+import { requireAsListed, watchedByAll, type OwnedItem, type OwnedItems } from '../../../server/api/index.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
 import { mayWatch, type Watched } from '../../../server/auth/watching.js';
 import { keys, type AlertTable } from '../state/entries.js';

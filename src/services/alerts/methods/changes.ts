@@ -2,7 +2,7 @@
 import { fifthFeatureLevel, fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
-import type { CallContext } from '../../../server/api/common/context.js';
+import type { CallContext } from '../../../server/api/index.js';
 import { topicsToList } from '../evaluation/log-rules.js';
 import { change, hasFourthLevel, nowMsOf, type EngineParts } from '../evaluation/parts.js';
 import { duplicateWarnings, ruleWarnings } from '../evaluation/warnings.js';

@@ -1,8 +1,7 @@
 /** The findings of `logboom status` about alerts. They never quote a rule's error, which may hold labels from the logs. */
 import { plural } from '../../../lib/base/format.js';
 import { sampleTopic } from '../../../lib/base/shards.js';
-import { finding, type Finding } from '../../../server/api/diagnosis/finding.js';
-import type { NamingFinding } from '../../../server/api/node-service.js';
+import { finding, type Finding, type NamingFinding } from '../../../server/api/index.js';
 import { routingWarnings } from '../common/routing.js';
 import type { AlertEngine } from '../evaluation/engine.js';
 import { isActive, type AlertEntries } from '../state/entries.js';

@@ -1,6 +1,6 @@
 /** Implements ListRuleGroups and ListAlerts, on the node that evaluates the rules. */
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
-import type { CallContext } from '../../../server/api/common/context.js';
+import type { CallContext } from '../../../server/api/index.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
 import { mayWatch } from '../../../server/auth/watching.js';
 import { fitting, type RuleAlert } from '../evaluation/presenter.js';

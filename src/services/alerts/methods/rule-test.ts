@@ -4,7 +4,7 @@ import { inParallel } from '../../../lib/async/in-parallel.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { plural } from '../../../lib/base/format.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
-import type { CallContext } from '../../../server/api/common/context.js';
+import type { CallContext } from '../../../server/api/index.js';
 import { bytesOfLabels, labelFingerprint, joinLabels, templateLabelNames } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
 import type { Firing, FoundSample, QueryCaller, RuleAnalysis, ReplayRequest } from '../common/queries.js';

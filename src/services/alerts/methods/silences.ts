@@ -2,7 +2,7 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { fifthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
-import type { CallContext } from '../../../server/api/common/context.js';
+import type { CallContext } from '../../../server/api/index.js';
 import { alertLimits } from '../common/limits.js';
 import { change, type EngineParts } from '../evaluation/parts.js';
 import { isActive, keys, type AlertEntries, type StoredSilence } from '../state/entries.js';

@@ -2,7 +2,7 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { validateTopicName } from '../../../lib/base/stream-name.js';
 import type { AlertRule, RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
-import type { CallContext } from '../../../server/api/common/context.js';
+import type { CallContext } from '../../../server/api/index.js';
 import { bytesOfLabels } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
 import type { RuleAnalysis, RulePlan } from '../common/queries.js';

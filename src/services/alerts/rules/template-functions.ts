@@ -1,11 +1,16 @@
 /** Implements the template functions of Prometheus. */
-import type { Context, Functions, TemplateFunction } from '../../query/pipeline/templates/function.js';
-import { fixed, variadic } from '../../query/pipeline/templates/function.js';
-import { printf } from '../../query/pipeline/templates/printf.js';
-import { commonFunctions } from '../../query/pipeline/templates/template.js';
-import type { TemplateValue } from '../../query/pipeline/templates/values.js';
-import { TemplateError, templateTextOf, Time, typeOf } from '../../query/pipeline/templates/values.js';
-import { parseNumber } from '../../query/pipeline/units.js';
+import {
+  commonFunctions,
+  fixed,
+  parseNumber,
+  printf,
+  TemplateError,
+  templateTextOf,
+  Time,
+  typeOf,
+  variadic,
+} from '../../query/pipeline/templates/index.js';
+import type { Context, Functions, TemplateFunction, TemplateValue } from '../../query/pipeline/templates/index.js';
 import { parseDurationMs } from '../../../lib/base/units.js';
 
 /** Formats a number with four significant digits. */

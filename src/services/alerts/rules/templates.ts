@@ -1,9 +1,7 @@
 /** The templates of labels and annotations. Users write them, so a node compiles and expands them only in the query pool. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { compilationOf } from '../../query/pipeline/stage.js';
-import type { Functions } from '../../query/pipeline/templates/function.js';
-import { compileInDialect, type Dialect, type Fill } from '../../query/pipeline/templates/template.js';
-import { Budget, TemplateError, type TemplateValue } from '../../query/pipeline/templates/values.js';
+import { Budget, compilationOf, compileInDialect, TemplateError } from '../../query/pipeline/templates/index.js';
+import type { Dialect, Fill, Functions, TemplateValue } from '../../query/pipeline/templates/index.js';
 import type { LabelSet, TemplateData } from '../common/ports.js';
 import { alertFunctions, refusedFunctions, urlFunctions } from './template-functions.js';
 

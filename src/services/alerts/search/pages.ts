@@ -4,9 +4,9 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
-import type { Api } from '../../../server/api/api.js';
+import type { Api } from '../../../server/api/index.js';
 import type { QueryBatch, SeqRange } from '../../query/common/records.js';
-import { acceptCodecs, sliceOf } from '../../query/follow/pages.js';
+import { acceptCodecs, sliceOf } from '../../query/for-services.js';
 import { alertLimits } from '../common/limits.js';
 import type { AlertQueries, RulePosition, RuleScan, ScannedRule, RuleScanRequest } from '../common/queries.js';
 

@@ -1,7 +1,7 @@
 /** Detects valid queries that do not behave as their author expects in a rule. */
 import { topicLabel } from '../../query/common/records.js';
-import { leavesOf, type LabelFilter, type MetricQuery, type Query, type Stage } from '../../query/common/syntax.js';
-import { errorLabel, extractedSuffix } from '../../query/pipeline/stage.js';
+import { leavesOf, type LabelFilter, type MetricQuery, type Query, type Stage } from '../../query/for-any-thread.js';
+import { errorLabel, extractedSuffix } from '../../query/for-tasks.js';
 
 const mirrored: Readonly<Record<string, string>> = { '>': '<', '>=': '<=', '==': '==' };
 

@@ -1,5 +1,5 @@
 /** The entries of `@alerts`, indexed. docs/formats/system-streams.md has their layout. */
-import type { SystemTable, TableEntries, TableState } from '../../../server/api/streams/system-table.js';
+import type { SystemTable, TableEntries, TableState } from '../../../server/api/index.js';
 import type { LabelSet } from '../common/ports.js';
 import type { RulePosition, TimeSpan } from '../common/queries.js';
 import type { StoredRulePositions, Starts } from './positions.js';

@@ -1,7 +1,7 @@
 /** The interfaces of erasure to search and to exports. The simulator has stand-ins for both. */
 import type { EraseRequest, ErasureExport, OtherRecords } from '../../../lib/proto/generated/logboom/v1/erasures.js';
 import type { Hit } from '../../../lib/proto/generated/logboom/v1/query.js';
-import type { CallContext } from '../../../server/api/common/context.js';
+import type { CallContext } from '../../../server/api/index.js';
 
 export interface ShardPositions {
   readonly stream: string;

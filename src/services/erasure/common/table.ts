@@ -4,7 +4,7 @@
  */
 import { erasureLimits } from '../../../core/streams/index.js';
 import type { ErasureExport } from '../../../lib/proto/generated/logboom/v1/erasures.js';
-import type { SystemTable } from '../../../server/api/streams/system-table.js';
+import type { SystemTable } from '../../../server/api/index.js';
 import type { ShardPositions } from './ports.js';
 
 export interface TopicCount {

@@ -10,9 +10,8 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { asLsn, asPartitionId, type Lsn, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
-import { serveLeaderCall } from '../../../server/api/common/leader-call.js';
-import type { ClusterAccess, Services } from '../../../server/api/services.js';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import { serveLeaderCall, type ClusterAccess, type Services } from '../../../server/api/index.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 import type { ShardPositions } from '../common/ports.js';
 
 export interface ErasureStepParts {

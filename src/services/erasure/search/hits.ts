@@ -7,7 +7,7 @@ import { shardName } from '../../../lib/base/shards.js';
 import type { OtherRecords } from '../../../lib/proto/generated/logboom/v1/erasures.js';
 import { Hit } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
-import { encodeTailToken, type TailPosition } from '../../query/fan-out/tail-token.js';
+import { encodeTailToken, type TailPosition } from '../../query/for-services.js';
 import { limitReached, limits } from '../common/limits.js';
 import type { ErasureMatches, ShardPositions } from '../common/ports.js';
 

@@ -9,20 +9,23 @@ import type { Init } from '../../../lib/proto/codec.js';
 import type { EraseRequest, OtherRecords } from '../../../lib/proto/generated/logboom/v1/erasures.js';
 import type { QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { methods } from '../../../lib/proto/methods.js';
-import type { CallContext } from '../../../server/api/common/context.js';
-import type { PassSharing } from '../../../server/api/common/pass-sharing.js';
-import { callLeaderOf } from '../../../server/api/topics/shard-calls.js';
+import { callLeaderOf, type CallContext, type PassSharing } from '../../../server/api/index.js';
 import { anyone, type Caller } from '../../../server/auth/authenticator.js';
-import { inErasureMode, inLokiMode, isLokiMode } from '../../query/common/modes.js';
-import { hasOlderNodes, type QueryParts } from '../../query/common/parts.js';
+import {
+  decodeTailToken,
+  fifthLevelSyntaxIn,
+  formatQuery,
+  hasOlderNodes,
+  inErasureMode,
+  inLokiMode,
+  isLokiMode,
+  parseInWorker,
+  planTask,
+  selectedTopicsOf,
+  type QueryParts,
+} from '../../query/for-services.js';
 import { topicLabel } from '../../query/common/records.js';
-import type { LogQuery } from '../../query/common/syntax.js';
-import { parseInWorker } from '../../query/fan-out/plan.js';
-import { selectedTopicsOf } from '../../query/fan-out/shard-listing.js';
-import { decodeTailToken } from '../../query/fan-out/tail-token.js';
-import { formatQuery } from '../../query/logql/format.js';
-import { fifthLevelSyntaxIn } from '../../query/language/new-syntax.js';
-import { planTask } from '../../query/shard/pool-tasks.js';
+import type { LogQuery } from '../../query/for-any-thread.js';
 import type { ErasureSearch, ShardPositions } from '../common/ports.js';
 import { Found, Others, type HitSink } from './hits.js';
 import { isMisreadByOlderNodes, textSearchOf } from './queries.js';

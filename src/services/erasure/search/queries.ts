@@ -1,6 +1,6 @@
 /** What an erasure derives from its log query. */
-import type { LabelFilter, LogQuery, Stage } from '../../query/common/syntax.js';
-import { isErrorLabel } from '../../query/pipeline/stage.js';
+import type { LabelFilter, LogQuery, Stage } from '../../query/for-any-thread.js';
+import { isErrorLabel } from '../../query/for-services.js';
 
 type LineFilter = Stage & { readonly type: 'line-filter' };
 

@@ -18,18 +18,18 @@ import {
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, asSeq } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import { shardsAtOnce, shardIndexes } from '../../../server/api/topic-reads/each-shard.js';
-import { readMergedPage } from '../../../server/api/topic-reads/merged-page.js';
 import {
+  encodeTopicToken,
+  isOfSeveralShards,
+  readMergedPage,
   recordsOf,
-  type ReadShard,
-  type ShardPosition,
-  type ShardStart,
-} from '../../../server/api/topic-reads/shard-queue.js';
-import { refuseFieldsOfOneShard } from '../../../server/api/topic-reads/topic-reads.js';
-import { shardStarts } from '../../../server/api/topic-reads/topic-start.js';
-import { encodeTopicToken, isOfSeveralShards } from '../../../server/api/topic-reads/topic-token.js';
-import type { ReadRequest } from '../../../server/api/wire/requests.js';
+  refuseFieldsOfOneShard,
+  shardIndexes,
+  shardsAtOnce,
+  shardStarts,
+} from '../../../server/api/topic-reads/index.js';
+import type { ReadShard, ShardPosition, ShardStart } from '../../../server/api/topic-reads/index.js';
+import type { ReadRequest } from '../../../server/api/index.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { shardIndexOf } from '../../../lib/base/shards.js';

@@ -5,12 +5,9 @@
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { shardIndexOf, shardName, topicOfStream, topicShardsMax } from '../../../lib/base/shards.js';
-import type { ArchiveMethods } from '../../../server/api/common/archive-methods.js';
-import type { CallContext } from '../../../server/api/common/context.js';
-import { withTimeout } from '../../../server/api/common/timeout.js';
-import { shardsAtOnce } from '../../../server/api/topic-reads/each-shard.js';
-import { queuedPagesMax } from '../../../server/api/topic-reads/merged-page.js';
-import { decodeReadArchiveRequest } from '../../../server/api/wire/requests.js';
+import { decodeReadArchiveRequest, withTimeout } from '../../../server/api/index.js';
+import type { ArchiveMethods, CallContext } from '../../../server/api/index.js';
+import { queuedPagesMax, shardsAtOnce } from '../../../server/api/topic-reads/index.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';

@@ -4,7 +4,7 @@ import type { Semaphore } from '../../../lib/async/semaphore.js';
 import { isObjectStoreError } from '../../../core/object-store/index.js';
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryBatch, SeqRange, TimeRange } from '../../query/common/records.js';
-import { unpackBatches } from '../../query/scan/packing.js';
+import { unpackBatches } from '../../query/for-any-thread.js';
 import { forkSeqOf, type StreamBounds, type StreamFork } from '../../../core/streams/index.js';
 import type { FilePiece } from '../files/index-entry.js';
 import type * as tasks from '../files/tasks.js';

@@ -1,5 +1,5 @@
 /** The interfaces of archives: to the exports that write them, and to their readers. */
-import type { CallContext } from '../../../server/api/common/context.js';
+import type { CallContext } from '../../../server/api/index.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { QueryBatch, SeqRange, TimeRange } from '../../query/common/records.js';

@@ -1,7 +1,5 @@
 /** The interfaces of exports to workers, stores and the file system. The simulator has its own implementations. */
-import type { ObjectStoreLocation } from '../../../core/object-store/location.js';
-import type { OpeningOptions } from '../../../core/object-store/open.js';
-import type { ObjectStore } from '../../../core/object-store/index.js';
+import type { ObjectStore, ObjectStoreLocation, OpeningOptions } from '../../../core/object-store/index.js';
 import type { ExportFileWriters } from '../files/types.js';
 
 export interface ExportPorts {

@@ -1,10 +1,9 @@
 /** Lets archive readers on any node look up the exports and their progress. */
 import * as z from 'zod';
-import type { CallContext } from '../../../server/api/common/context.js';
+import { serveLeaderCall, type CallContext, type LeaderCall, type LeaderCallParts } from '../../../server/api/index.js';
 import { secondFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asSeq, type PartitionId } from '../../../lib/base/ids.js';
 import { rightsToSee } from '../../groups/access.js';
-import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../../../server/api/common/leader-call.js';
 import type { GroupTable } from '../../groups/table/draft.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { ExportCatalog, ExportedTopic } from '../archive/types.js';

@@ -9,8 +9,8 @@ import { fifthFeatureLevel, requireFeatureLevel } from '../../../lib/base/featur
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import { shardName } from '../../../lib/base/shards.js';
-import type { PeerCalls } from '../../../server/cluster/peers/cluster-links.js';
-import type { ClusterNodes } from '../../../server/api/admin/cluster-nodes.js';
+import type { PeerCalls } from '../../../server/cluster/index.js';
+import type { ClusterNodes } from '../../../server/api/index.js';
 import { requireReport, type ShardProbe } from '../../groups/shards/shard-probe.js';
 import type { GroupTable } from '../../groups/table/draft.js';
 import type { GroupPosition } from '../../groups/table/group-entries.js';

@@ -5,7 +5,7 @@
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Gauge, MetricLabels, Metrics } from '../../../lib/base/ports/metrics.js';
-import type { LeaderTerm } from '../../../server/api/leader-term.js';
+import type { LeaderTerm } from '../../../server/api/index.js';
 import type { GroupsState, GroupTable } from '../../groups/table/draft.js';
 import type { Definition } from '../common/state.js';
 import { exportDefinitionsOf } from './export-table.js';

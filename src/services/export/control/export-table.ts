@@ -2,8 +2,7 @@
  * Stores exports as entries of `@groups`. Each is a consumer group that no request can name. Its positions are the
  * group's checkpoints, so retention waits for an export just as it does for a group.
  */
-import { requireAsListed, type OwnedItem, type OwnedItems } from '../../../server/api/common/owned-items.js';
-import type { TableEdits } from '../../../server/api/streams/system-table.js';
+import { requireAsListed, type OwnedItem, type OwnedItems, type TableEdits } from '../../../server/api/index.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { shardIndexOf, shardName, systemStreams } from '../../../lib/base/shards.js';
 import type { GroupsState, GroupTable } from '../../groups/table/draft.js';

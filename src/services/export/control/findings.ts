@@ -1,6 +1,5 @@
 /** The findings of `logboom status` about exports. docs/reference/api.md describes the codes. */
-import { finding, type Finding } from '../../../server/api/diagnosis/finding.js';
-import type { NamingFinding } from '../../../server/api/node-service.js';
+import { finding, type Finding, type NamingFinding } from '../../../server/api/index.js';
 import { plural } from '../../../lib/base/format.js';
 import type { DescribedExport } from './shard-poller.js';
 

@@ -1,6 +1,5 @@
 /** The methods of ExportService, on the node that leads `@groups`. An export has no rights of its own: those on its topic decide. */
-import type { CallContext } from '../../../server/api/common/context.js';
-import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
+import type { CallContext, ServiceMethods } from '../../../server/api/index.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
 import { mayWatch } from '../../../server/auth/watching.js';
 import { LogboomError } from '../../../lib/base/errors.js';

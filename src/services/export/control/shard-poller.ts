@@ -1,10 +1,9 @@
 /** Polls the leaders of an export's shards, and builds the export's description from their reports. */
 import { setMaxListeners } from 'node:events';
-import type { Router } from '../../../server/api/common/routing.js';
+import type { LeaderCall, Router } from '../../../server/api/index.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import { shardIndexOf, shardName } from '../../../lib/base/shards.js';
-import type { LeaderCall } from '../../../server/api/common/leader-call.js';
 import { seqIn } from '../../groups/shards/positions.js';
 import type { GroupsState } from '../../groups/table/draft.js';
 import type { GroupPosition } from '../../groups/table/group-entries.js';

@@ -1,11 +1,7 @@
 /** Turns stored batches into rows, through an export's filter. Runs in a worker thread. */
 import { topicLabel } from '../../query/common/records.js';
 import type { QueryBatch, PipelineEntry, Labels, SeqRange } from '../../query/common/records.js';
-import { detectedLevelLabel } from '../../query/pipeline/detected-level.js';
-import { BatchReader } from '../../query/records/batch-reader.js';
-import { queryOf } from '../../query/pipeline/query-cache.js';
-import { shownFieldsOf } from '../../query/records/hit.js';
-import { pipelineOf } from '../../query/scan/compiled.js';
+import { BatchReader, detectedLevelLabel, pipelineOf, queryOf, shownFieldsOf } from '../../query/for-tasks.js';
 import { exactPairsOf, pairsOf, StoredPairs, type Pairs } from './pairs.js';
 import type { RowToWrite } from './rows.js';
 import type { FileSpec } from './types.js';

@@ -2,7 +2,7 @@
 import { assert } from '../../../lib/base/assert.js';
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryBatch } from '../../query/common/records.js';
-import { packBatches } from '../../query/scan/packing.js';
+import { packBatches } from '../../query/for-any-thread.js';
 import { encodeIndexEntry, indexVersion } from './index-entry.js';
 import { indexName } from './names.js';
 import type * as tasks from './tasks.js';

@@ -1,7 +1,7 @@
 /** Decides whether a location is within `export.allowedLocations`. Only parsed forms are compared, and only they are opened. */
 import { isDeepStrictEqual } from 'node:util';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { parseObjectStoreLocation, urlForms, type ObjectStoreLocation } from '../../../core/object-store/location.js';
+import { parseObjectStoreLocation, urlForms, type ObjectStoreLocation } from '../../../core/object-store/index.js';
 
 export interface AllowedLocation {
   readonly location: ObjectStoreLocation;

@@ -8,13 +8,8 @@ import { orAborted } from '../../../lib/async/abort.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { Configuration } from '../../../server/config/index.js';
-import {
-  isObjectStoreError,
-  parseObjectStoreLocation,
-  type ObjectOptions,
-  type ObjectStore,
-} from '../../../core/object-store/index.js';
-import type { ObjectStoreLocation } from '../../../core/object-store/location.js';
+import { isObjectStoreError, parseObjectStoreLocation } from '../../../core/object-store/index.js';
+import type { ObjectOptions, ObjectStore, ObjectStoreLocation } from '../../../core/object-store/index.js';
 import type { ExportPorts } from '../common/ports.js';
 import { specSchema, type Definition } from '../common/state.js';
 import { ownPrefix } from '../files/names.js';

@@ -2,9 +2,9 @@
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 import { seqIn } from '../../groups/shards/positions.js';
-import { localShard } from '../../query/common/local-shard.js';
+import { localShard } from '../../query/for-services.js';
 import type { QueryBatch, SeqRange } from '../../query/common/records.js';
 import { batchHolding, batchNear, historyReader, waitsBriefly, type StreamView } from '../../../core/streams/index.js';
 import type { ShardPollRequest } from '../common/calls.js';

@@ -1,6 +1,6 @@
 /** Exports the shards that this node leads. It has no timer: the coordinator's polls start all of its work. */
 import { SingleFlight, type BackgroundJobs } from '../../../lib/async/background-jobs.js';
-import type { Router } from '../../../server/api/common/routing.js';
+import type { Router } from '../../../server/api/index.js';
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -9,8 +9,7 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Counter } from '../../../lib/base/ports/metrics.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { shardIndexOf } from '../../../lib/base/shards.js';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
-import type { Leaders } from '../../../server/cluster/leadership/leaders.js';
+import type { Leaders, StreamsReplica } from '../../../server/cluster/index.js';
 import type { PollRequest, Report, StepRequest } from '../common/calls.js';
 import type { Definition, ExportShardState } from '../common/state.js';
 import type { ExportFileWriters } from '../files/types.js';

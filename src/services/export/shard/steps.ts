@@ -9,7 +9,7 @@
  */
 import { assert } from '../../../lib/base/assert.js';
 import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 import { seqIn } from '../../groups/shards/positions.js';
 import type { GroupPosition } from '../../groups/table/group-entries.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';

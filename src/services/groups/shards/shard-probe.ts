@@ -4,14 +4,13 @@
  */
 import { setMaxListeners } from 'node:events';
 import * as z from 'zod';
-import type { Router } from '../../../server/api/common/routing.js';
+import { serveLeaderCall, type LeaderCall, type LeaderCallParts, type Router } from '../../../server/api/index.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, asSeq, type PartitionId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 import { historyReader, batchNear, waitsBriefly, seqAtTime } from '../../../core/streams/index.js';
-import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../../../server/api/common/leader-call.js';
 import { seqIn } from './positions.js';
 
 export const positionSchema = z.object({ seq: z.int(), epoch: z.int() });

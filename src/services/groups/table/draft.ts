@@ -1,5 +1,5 @@
 /** One change of one group while it is planned: its edits, its generations, and the limits of the table. */
-import type { SystemTable, TableState } from '../../../server/api/streams/system-table.js';
+import type { SystemTable, TableState } from '../../../server/api/index.js';
 import { assert } from '../../../lib/base/assert.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import { groupKeyOf, kinds, metadataBytesOf, topicsOfGroup } from './group-entries.js';

@@ -2,7 +2,7 @@
  * The entries of the system stream `@groups`, indexed by group. A key is `KIND SUBJECT GROUP`, and only the group can have
  * spaces. A group exists while it has an entry. docs/formats/system-streams.md lists the kinds.
  */
-import type { TableEntries } from '../../../server/api/streams/system-table.js';
+import type { TableEntries } from '../../../server/api/index.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 
 export interface GroupPosition {

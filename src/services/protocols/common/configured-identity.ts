@@ -4,7 +4,7 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { serverLogTopic } from '../../../lib/base/shards.js';
 import { decodeTextFile } from '../../../lib/base/text-file.js';
-import type { RequestContext } from '../../../server/api/api.js';
+import type { RequestContext } from '../../../server/api/for-protocols.js';
 import type { TokenlessListener } from '../../../server/config/index.js';
 import type { ListenerParts } from './listener.js';
 

@@ -1,6 +1,6 @@
 /** The contract between a node and its protocol listeners. */
 import type { TlsOptions } from 'node:tls';
-import type { Api } from '../../../server/api/api.js';
+import type { Api } from '../../../server/api/for-protocols.js';
 import type { Authenticator } from '../../../server/auth/authenticator.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Configuration } from '../../../server/config/index.js';

@@ -1,5 +1,5 @@
 import { refusalOfMisdirected, type Receiver } from '../../../lib/proto/receiver-headers.js';
-import { pingPath } from '../../../server/api/forwarding/receiver-check.js';
+import { pingPath } from '../../../server/api/forwarding/index.js';
 import { asBearer } from '../common/basic-authentication.js';
 import { toServiceError } from './errors.js';
 import { limitRequestBytes } from './private-parts.js';

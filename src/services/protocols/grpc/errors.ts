@@ -1,4 +1,4 @@
-import { Metadata } from '@grpc/grpc-js';
+import { Metadata, type ServiceError } from '@grpc/grpc-js';
 import { errorRegistry, type LogboomError } from '../../../lib/base/errors.js';
 import {
   boundedText,
@@ -8,8 +8,7 @@ import {
   statusBytesMax,
   statusTrailer,
 } from '../../../lib/proto/status.js';
-import { ForwardedError } from '../../../server/api/common/forwarded-error.js';
-import type { ServiceError } from '@grpc/grpc-js';
+import { ForwardedError } from '../../../server/api/for-protocols.js';
 
 export function toServiceError(error: LogboomError): ServiceError {
   const metadata = new Metadata();

@@ -6,10 +6,9 @@ import type {
   UntypedHandleCall,
   sendUnaryData,
 } from '@grpc/grpc-js';
-import { callerCancelled, deadlinePassed, type AdapterCall } from '../../../server/api/common/calls.js';
-import type { EncodedApi } from '../../../server/api/encoded-api.js';
-import { auditProofHeader, forwardedHeader, ownAppendHeader } from '../../../server/api/forwarding/remote-calls.js';
-import type { SessionChannel } from '../../../server/api/streams/append-session.js';
+import { callerCancelled, deadlinePassed } from '../../../server/api/for-protocols.js';
+import type { AdapterCall, EncodedApi, SessionChannel } from '../../../server/api/for-protocols.js';
+import { auditProofHeader, forwardedHeader, ownAppendHeader } from '../../../server/api/forwarding/index.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import { fromSystemMs, type Clock } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';

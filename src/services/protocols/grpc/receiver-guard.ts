@@ -1,9 +1,8 @@
 /** Refuses the calls that name another receiver. See safety rule "Calls name their receiver". */
-import { refusalOfMisdirected } from '../../../lib/proto/receiver-headers.js';
-import { pingPath } from '../../../server/api/forwarding/receiver-check.js';
+import { refusalOfMisdirected, type Receiver } from '../../../lib/proto/receiver-headers.js';
+import { pingPath } from '../../../server/api/forwarding/index.js';
 import { toServiceError } from './errors.js';
 import type { sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
-import type { Receiver } from '../../../lib/proto/receiver-headers.js';
 import type { GrpcHandler } from './handlers.js';
 
 type AnyCall = Pick<ServerUnaryCall<Buffer, Buffer>, 'metadata' | 'emit'>;

@@ -9,10 +9,9 @@ import {
   type TopicSettingName,
   type TopicSettings,
 } from '../../../lib/base/topic-settings.js';
-import type { Api } from '../../../server/api/api.js';
+import type { Api } from '../../../server/api/for-protocols.js';
 import { leaderOf } from '../../../server/api/diagnosis/reports.js';
-import { withoutRepository } from '../../../server/api/diagnosis/trim-advice.js';
-import { explainTrim } from '../../../server/api/diagnosis/trim-explanation.js';
+import { explainTrim, withoutRepository } from '../../../server/api/diagnosis/trim-explanation.js';
 import type { HttpRoute } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';
 import { setStalenessHeader } from './server/staleness.js';

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import type { Init } from '../../../lib/proto/codec.js';
 import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
-import type { Api } from '../../../server/api/api.js';
+import type { Api } from '../../../server/api/for-protocols.js';
 import { isSet } from './records/read-query.js';
 import type { HttpRoute } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';

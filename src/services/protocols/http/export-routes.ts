@@ -1,6 +1,6 @@
 /** `/v1/exports`: the methods of ExportService, with the field names of proto/. */
 import * as z from 'zod';
-import type { Api } from '../../../server/api/api.js';
+import type { Api } from '../../../server/api/for-protocols.js';
 import type { Exchange, HttpRoute } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';
 

@@ -1,5 +1,5 @@
 /** `/v1/groups`: consumer groups with their lag, with the field names of proto/. */
-import type { Api } from '../../../server/api/api.js';
+import type { Api } from '../../../server/api/for-protocols.js';
 import { GroupProtocol, type GroupSummary } from '../../../lib/proto/generated/logboom/v1/groups.js';
 import { isSet } from './records/read-query.js';
 import type { HttpRoute } from './server/exchange.js';

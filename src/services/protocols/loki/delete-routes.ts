@@ -1,7 +1,7 @@
 /** Loki's requests to delete lines, as erasures. Loki waits a day before it begins; an erasure does not, so none can be cancelled. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Erasure, OtherRecords } from '../../../lib/proto/generated/logboom/v1/erasures.js';
-import { inLokiMode } from '../../query/common/modes.js';
+import { inLokiMode } from '../../query/for-services.js';
 import type { ListenerParts } from '../common/listener.js';
 import { asField } from '../http/search/time-range.js';
 import type { Exchange, HttpRoute } from '../http/server/exchange.js';

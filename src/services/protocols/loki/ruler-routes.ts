@@ -6,7 +6,7 @@ import { ruleNameOf } from '../../alerts/rules/names.js';
 import type * as tasks from '../../alerts/rules/tasks.js';
 import { tenantSuffix } from '../../alerts/rules/tenants.js';
 import { writtenGroups } from '../../alerts/rules/written.js';
-import { exponential, templateTextOf } from '../../query/pipeline/templates/values.js';
+import { exponential, templateTextOf } from '../../query/for-services.js';
 import type { ListenerParts } from '../common/listener.js';
 import type { Exchange, HttpRoute } from '../http/server/exchange.js';
 import { badParameter } from '../http/server/query.js';

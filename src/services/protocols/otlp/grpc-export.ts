@@ -1,8 +1,7 @@
 /** OTLP over gRPC: `LogsService/Export`, on the node's gRPC port. */
 import type { ServerHttp2Stream } from 'node:http2';
 import { Metadata, type sendUnaryData, type ServerReadableStream } from '@grpc/grpc-js';
-import { callerCancelled } from '../../../server/api/common/calls.js';
-import { ErrorReporter } from '../../../server/api/common/error-reporter.js';
+import { callerCancelled, ErrorReporter } from '../../../server/api/for-protocols.js';
 import { GrpcStatus, LogboomError } from '../../../lib/base/errors.js';
 import { bodyTooLarge, isTransient } from '../../ingest/errors.js';
 import { boundedText, encodeStatus, reasonTrailer, statusTrailer } from '../../../lib/proto/status.js';

@@ -2,7 +2,7 @@
 import { randomInt } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { shuttingDown } from '../../../server/api/common/admission.js';
+import { shuttingDown } from '../../../server/api/for-protocols.js';
 import { linkAbort } from '../../../lib/async/abort.js';
 import { listenerAddress } from '../../../server/config/index.js';
 import { formatAddress } from '../../../lib/platform/listen.js';

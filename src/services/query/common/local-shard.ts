@@ -1,4 +1,4 @@
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 import { historyReader, indexAbove, readBatches, requireStreamById } from '../../../core/streams/index.js';
 import type { ArchivedFile, LocalShard } from './shard-search.js';
 import { overlap, overlaps } from './spans.js';

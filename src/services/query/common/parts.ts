@@ -1,7 +1,7 @@
 /** The dependencies that a node provides to search. */
 import { fifthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
-import type { NodeServiceParts } from '../../../server/api/node-service.js';
+import type { NodeServiceParts } from '../../../server/api/index.js';
 
 export interface QueryParts extends NodeServiceParts {
   /** The query pool: src/node/query-worker.ts. */

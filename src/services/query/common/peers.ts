@@ -3,8 +3,8 @@ import { fifthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Counter } from '../../../lib/base/ports/metrics.js';
-import type { NodeServiceParts } from '../../../server/api/node-service.js';
-import type { RemoteNode } from '../../../server/cluster/leadership/leaders.js';
+import type { NodeServiceParts } from '../../../server/api/index.js';
+import type { RemoteNode } from '../../../server/cluster/index.js';
 
 export interface SharingRule {
   /** A shard with fewer sealed blocks is never shared. */

@@ -4,7 +4,7 @@ import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryStats } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Direction, StreamView } from '../../../core/streams/index.js';
 import type { QueryBatch, EncodedHit, SeqRange, TimeRange } from './records.js';
-import type { RemoteNode } from '../../../server/cluster/leadership/leaders.js';
+import type { RemoteNode } from '../../../server/cluster/index.js';
 import type { JointSeqs } from './joint-seqs.js';
 import type { Peers } from './peers.js';
 import type { JointRange } from './segments.js';

@@ -5,7 +5,7 @@
 import { linkAbort, orAborted } from '../../../lib/async/abort.js';
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
-import type { RemoteNode } from '../../../server/cluster/leadership/leaders.js';
+import type { RemoteNode } from '../../../server/cluster/index.js';
 import type { Peers, ShareOutcome } from './peers.js';
 
 /** How fast a scan has been so far. */

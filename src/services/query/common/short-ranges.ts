@@ -1,6 +1,6 @@
 /** Loads the few unindexed batches of many shards together. */
 import { readShortRanges, type LoadedBatch, type ShortRange } from '../../../core/streams/index.js';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 import type { SeqRange } from './records.js';
 import { recordsIn } from './spans.js';
 

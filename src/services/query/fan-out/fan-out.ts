@@ -1,6 +1,5 @@
 /** Implements Query, ListSources and SearchShard, with their admission, timeouts, messages and metrics. */
-import type { CallContext, MessageSink } from '../../../server/api/common/context.js';
-import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
+import type { CallContext, MessageSink, ServiceMethods } from '../../../server/api/index.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { isLogboomError } from '../../../lib/base/errors.js';

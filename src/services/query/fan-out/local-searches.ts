@@ -1,6 +1,6 @@
 /** Searches of the replicas on this node, for its own queries and for those of other nodes (SearchShard). */
 import { FairQueue } from '../../../lib/async/fair-queue.js';
-import type { CallContext, MessageSink } from '../../../server/api/common/context.js';
+import type { CallContext, MessageSink } from '../../../server/api/index.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Gauge } from '../../../lib/base/ports/metrics.js';

@@ -1,5 +1,5 @@
 /** Finds a pinned shard among the replicas on this node. */
-import { withTimeout } from '../../../server/api/common/timeout.js';
+import { withTimeout } from '../../../server/api/index.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { requireEpoch, requireStream, requireStreamById, type StreamView } from '../../../core/streams/index.js';
 import { localShard } from '../common/local-shard.js';
@@ -8,7 +8,7 @@ import { isRemoteAt, type LocalShard, type LocalShards, type ShardMember } from 
 import { invalidField } from './requests.js';
 import type { PinnedShard } from './shards.js';
 import { isSystemStream } from '../../../lib/base/shards.js';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 import { jointSeqsOf } from '../common/joint-seqs.js';
 import { loadShortRanges } from '../common/short-ranges.js';
 

@@ -1,5 +1,5 @@
 /** Parses a query, and finds the shards that it needs. */
-import type { CallContext } from '../../../server/api/common/context.js';
+import type { CallContext } from '../../../server/api/index.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { QueryParts } from '../common/parts.js';
 import { topicLabel } from '../common/records.js';

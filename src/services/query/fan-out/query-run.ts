@@ -1,7 +1,7 @@
 /** One run of a query over its shards: the searches, their stats, and the gaps in the result. */
 import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
-import type { CallContext } from '../../../server/api/common/context.js';
+import type { CallContext } from '../../../server/api/index.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';

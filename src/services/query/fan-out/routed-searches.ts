@@ -3,14 +3,12 @@
  * fails, the local replica is used if it has the range, and otherwise the next leader. The replica that searches
  * may give shares to the others (`shard/share-jobs.ts`).
  */
-import type { CallContext } from '../../../server/api/common/context.js';
-import type { StaleView } from '../../../server/api/common/stale-view.js';
-import { isUnknownMethod } from '../../../server/api/topics/released-leader.js';
+import { isUnknownMethod, type CallContext, type StaleView } from '../../../server/api/index.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { fourthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
-import { leaderWaitMs, type LeaderRoute, type RemoteNode } from '../../../server/cluster/leadership/leaders.js';
+import { leaderWaitMs, type LeaderRoute, type RemoteNode } from '../../../server/cluster/index.js';
 import type { QueryParts } from '../common/parts.js';
 import type { ShardResult, ShardSearch, SearchStats } from '../common/shard-search.js';
 import { isUnreadable } from '../../../core/streams/index.js';

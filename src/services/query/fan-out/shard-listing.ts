@@ -3,9 +3,7 @@
  * the records that this node has applied.
  */
 import { setImmediate } from 'node:timers/promises';
-import type { CallContext } from '../../../server/api/common/context.js';
-import { callLeaderOf } from '../../../server/api/topics/shard-calls.js';
-import { refuseShardName, topicNotFound } from '../../../server/api/topics/topic-catalog.js';
+import { callLeaderOf, refuseShardName, topicNotFound, type CallContext } from '../../../server/api/index.js';
 import { linkAbort, orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
@@ -13,7 +11,7 @@ import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { asksForUnlisted, isSystemStream, isUnlisted, shardName, topicOfStream } from '../../../lib/base/shards.js';
-import { leaderWaitMs } from '../../../server/cluster/leadership/leaders.js';
+import { leaderWaitMs, type StreamsReplica } from '../../../server/cluster/index.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Stream } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import { methods } from '../../../lib/proto/methods.js';
@@ -25,7 +23,6 @@ import type { QueryPermit } from './admission.js';
 import { invalidField } from './requests.js';
 import { gapOf, isUnreachable, finalErrorOf, shardOf, shardsMax, type PinnedShard } from './shards.js';
 import { compareShards } from '../common/joint-seqs.js';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 
 export type ListingParts = Pick<QueryParts, 'environment' | 'services' | 'cluster'> &
   Partial<Pick<QueryPermit, 'hold'>>;

@@ -1,6 +1,5 @@
 import { setMaxListeners } from 'node:events';
-import type { CallContext } from '../../../server/api/common/context.js';
-import { shuttingDown } from '../../../server/api/common/admission.js';
+import { shuttingDown, type CallContext } from '../../../server/api/index.js';
 import { linkAbort } from '../../../lib/async/abort.js';
 import { limitExceeded } from '../common/errors.js';
 import type { QueryParts } from '../common/parts.js';

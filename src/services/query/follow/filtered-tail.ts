@@ -5,8 +5,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
-import type { CallContext, MessageSink } from '../../../server/api/common/context.js';
-import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
+import type { CallContext, MessageSink, ServiceMethods } from '../../../server/api/index.js';
 import { linkAbort, orAborted, withAnySignal } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asSeq } from '../../../lib/base/ids.js';

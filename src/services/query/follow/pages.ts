@@ -1,6 +1,5 @@
 /** Adapts the pages of Read and Tail for filtered tails and source context. */
-import type { RequestContext } from '../../../server/api/api.js';
-import type { CallContext } from '../../../server/api/common/context.js';
+import type { CallContext, RequestContext } from '../../../server/api/index.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { BatchSliceMessage } from '../../../lib/proto/hot-messages.js';
 import type { QueryBatch, SeqRange } from '../common/records.js';

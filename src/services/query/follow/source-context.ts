@@ -1,7 +1,5 @@
 /** Implements GetSourceContext. Nearby records are searched as a group, so that their pages are read once. */
-import type { CallContext } from '../../../server/api/common/context.js';
-import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
-import { refuseShardName } from '../../../server/api/topics/topic-catalog.js';
+import { refuseShardName, type CallContext, type ServiceMethods } from '../../../server/api/index.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';

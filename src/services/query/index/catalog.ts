@@ -1,7 +1,7 @@
 /** The derived files in use and the streams that they belong to, in memory. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import type { TimeRange } from '../common/records.js';
 import type { JointRange, JointSegments } from '../common/segments.js';

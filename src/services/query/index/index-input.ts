@@ -1,6 +1,6 @@
 /** Loads the batches of one stream for a derived segment on the main thread, without decoding them. */
 import { isLogboomError } from '../../../lib/base/errors.js';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 import {
   batchHolding,
   historyReader,

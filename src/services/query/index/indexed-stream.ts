@@ -1,6 +1,6 @@
 /** What the index has of one stream. Whatever changes the stream's existing records, such as an erasure, ends this object's use. */
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import type { ShardName } from '../common/joint-seqs.js';
 import type { SeqRange } from '../common/records.js';

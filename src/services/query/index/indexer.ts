@@ -13,7 +13,7 @@ import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { DiskSpace } from '../../../core/disk-space/disk-space.js';
 import type { StreamView } from '../../../core/streams/index.js';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { SeqRange, TimeRange } from '../common/records.js';
 import type {

@@ -2,7 +2,7 @@
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 
 /**
  * A request names its replica and store, because a new replica or a reopened store may have built files from an older

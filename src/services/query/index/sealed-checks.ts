@@ -1,6 +1,6 @@
 /** Notifies a replica of a sealed file that a search could not read, so that the file is repaired. */
 import { basename, dirname } from 'node:path';
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 
 export class SealedChecks {

@@ -1,5 +1,5 @@
 /** The ranges of one stream that this replica can search by the columns of sealed segments, on its disk or in the repository. */
-import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import type { StreamsReplica } from '../../../server/cluster/index.js';
 import {
   isMarkedForErasure,
   isTiered,

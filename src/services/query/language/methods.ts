@@ -9,8 +9,7 @@ import {
   type ExplainEmptySearchResponse,
 } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { Direction } from '../../../lib/proto/generated/logboom/v1/streams.js';
-import type { CallContext } from '../../../server/api/common/context.js';
-import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
+import type { CallContext, ServiceMethods } from '../../../server/api/index.js';
 import { hasOlderNodes, type QueryParts } from '../common/parts.js';
 import type { EncodedHit } from '../common/records.js';
 import type { QueryRuns } from '../fan-out/fan-out.js';

@@ -5,7 +5,7 @@
 import { orAborted } from '../../../lib/async/abort.js';
 import type { TaskName } from '../../../lib/platform/worker-pool.js';
 import type { FindPatternsRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
-import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
+import type { ServiceMethods } from '../../../server/api/index.js';
 import { limitExceeded } from '../common/errors.js';
 import { isLokiMode } from '../common/modes.js';
 import type { QueryParts } from '../common/parts.js';

@@ -1,6 +1,6 @@
 /** The jobs of a search pass that have other replicas search sealed segments. Only seqs are sent, so a replica may have other files. */
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
-import type { RemoteNode } from '../../../server/cluster/leadership/leaders.js';
+import type { RemoteNode } from '../../../server/cluster/index.js';
 import type { SearchSharing, ShardMember, ShardResult, ShardSearch } from '../common/shard-search.js';
 import { Shares, type Pace, type Share } from '../common/shares.js';
 import { joinSeqRanges, shifted } from '../common/spans.js';

@@ -1,8 +1,6 @@
 /** Decodes the rows of a page of batches. */
 import type { QueryBatch } from '../../query/common/records.js';
-import { Candidates } from '../../query/scan/candidates.js';
-import { pipelineOf } from '../../query/scan/compiled.js';
-import type { WantedColumns } from '../../query/scan/row-columns.js';
+import { Candidates, pipelineOf, type WantedColumns } from '../../query/for-tasks.js';
 import { decodeBatches } from '../common/batches.js';
 import type { BatchesPage } from '../common/messages.js';
 import { appendTimes, attributes, hasCapacityAfter, lines, setSeq, times, type PageRows } from './chunk.js';

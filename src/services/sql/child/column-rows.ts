@@ -1,13 +1,7 @@
 /** Gives the rows of a page of columns to DuckDB. */
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
-import { recordsIn } from '../../query/common/spans.js';
-import {
-  textOf,
-  type Attributes,
-  type InputValues,
-  type Lines,
-  type RowColumns,
-} from '../../query/scan/row-columns.js';
+import { recordsIn } from '../../query/for-any-thread.js';
+import { textOf, type Attributes, type InputValues, type Lines, type RowColumns } from '../../query/for-tasks.js';
 import type { ColumnsPage } from '../common/messages.js';
 import {
   appendTimes,

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import duckdb from '@duckdb/node-bindings';
 import type { Labels } from '../../query/common/records.js';
-import { beginningOf, endAfter, nullId, type InputValues, type WantedColumns } from '../../query/scan/row-columns.js';
+import { beginningOf, endAfter, nullId, type InputValues, type WantedColumns } from '../../query/for-tasks.js';
 
 export const chunkRows = duckdb.vector_size();
 

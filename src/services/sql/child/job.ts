@@ -2,7 +2,7 @@
 import { DuckDBTypeId, quotedIdentifier, quotedString } from '@duckdb/node-api';
 import type { DuckDBPreparedStatement, DuckDBResult, DuckDBType } from '@duckdb/node-api';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import type { Reduction } from '../../query/scan/row-columns.js';
+import type { Reduction } from '../../query/for-tasks.js';
 import { oidType } from '../catalog/columns.js';
 import { tokenizeSql } from '../catalog/tokens.js';
 import { invalidStatement } from '../common/errors.js';

@@ -2,10 +2,7 @@
 import { BOOLEAN, DuckDBScalarFunction, VARCHAR, type DuckDBType } from '@duckdb/node-api';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { isBeyondAscii, labelName, topicLabel, type RecordView } from '../../query/common/records.js';
-import { SentValues } from '../../query/pipeline/sent-values.js';
-import { logQueryOf } from '../../query/pipeline/query-cache.js';
-import { pipelineOf } from '../../query/scan/compiled.js';
-import { fieldQueryOf, recordsWith } from '../../query/scan/row-columns.js';
+import { fieldQueryOf, logQueryOf, pipelineOf, recordsWith, SentValues } from '../../query/for-tasks.js';
 import { invalidStatement } from '../common/errors.js';
 
 /** Each function takes a line, its attributes, and an argument that seldom changes from row to row. */

@@ -10,7 +10,7 @@ import {
 } from '@duckdb/node-api';
 import type { DuckDBDataChunk } from '@duckdb/node-api';
 import duckdb from '@duckdb/node-bindings';
-import type { WantedColumns } from '../../query/scan/row-columns.js';
+import type { WantedColumns } from '../../query/for-tasks.js';
 import type { ScanFilter, TableScanRequest } from '../common/messages.js';
 import { inputColumn, reducedColumn, scanFunctionName, weightColumn } from '../reduction/rewrite.js';
 import { filterOf, unbounded } from '../syntax/bounds.js';

@@ -1,6 +1,6 @@
 /** Stored batches as one run of bytes: the size of their headers (32 bits, little-endian), the headers, and the payloads. */
 import type { QueryBatch } from '../../query/common/records.js';
-import { packBatches, unpackBatches } from '../../query/scan/packing.js';
+import { packBatches, unpackBatches } from '../../query/for-any-thread.js';
 
 export function encodeBatches(batches: readonly QueryBatch[]): Buffer {
   const { headers, payloads } = packBatches(batches);

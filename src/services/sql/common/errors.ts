@@ -1,5 +1,5 @@
 import { LogboomError } from '../../../lib/base/errors.js';
-import { limitExceeded } from '../../query/common/errors.js';
+import { limitExceeded } from '../../query/for-any-thread.js';
 
 export const sqlNotAllowed = (what: string): LogboomError =>
   new LogboomError('SQL_NOT_ALLOWED', `${what} SQL only reads topics: use SELECT, DESCRIBE, SUMMARIZE or SHOW TABLES.`);

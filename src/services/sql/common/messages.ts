@@ -7,7 +7,7 @@ import type { ErrorFacts, Reason } from '../../../lib/base/errors.js';
 import type { WatchOptions } from '../../../lib/platform/watched-child.js';
 import type { SqlColumn } from '../../../lib/proto/generated/logboom/v1/sql.js';
 import type { SeqRange, TimeRange } from '../../query/common/records.js';
-import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js';
+import type { RowColumns, WantedColumns } from '../../query/for-tasks.js';
 import type { StatementDescription, Execution, Statement, TableName } from './sql.js';
 
 /** The channel avoids standard output, to which a native library may print. */

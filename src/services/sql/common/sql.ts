@@ -1,5 +1,5 @@
 /** The SQL interface for code inside a node. sql.proto describes the tables and permissions. */
-import type { RequestContext } from '../../../server/api/api.js';
+import type { RequestContext } from '../../../server/api/index.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { SqlColumn, SqlProgress, SqlStats } from '../../../lib/proto/generated/logboom/v1/sql.js';
 

@@ -4,7 +4,7 @@
  */
 import * as z from 'zod';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
-import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js';
+import type { RowColumns, WantedColumns } from '../../query/for-tasks.js';
 import { cutsMax, inputsMax } from '../common/messages.js';
 
 const name = z.string().regex(/^[a-zA-Z_]\w*$/);

@@ -10,19 +10,21 @@ import type {
   SelectShardRangesRequest,
   SelectShardRangesResponse,
 } from '../../../lib/proto/generated/logboom/v1/sql.js';
-import type { QueryParts } from '../../query/common/parts.js';
-import type { Peers } from '../../query/common/peers.js';
+import {
+  isRemoteAt,
+  loadFirstBatches,
+  lostGap,
+  openShard,
+  partsInOrder,
+  pinnedShardOf,
+  readSegment,
+  selectSeqsTask,
+  timeOf,
+} from '../../query/for-services.js';
+import type { Peers, QueryParts, SearchIndex, SegmentPart } from '../../query/for-services.js';
 import type { SeqRange } from '../../query/common/records.js';
-import type { SearchIndex } from '../../query/common/segments.js';
-import { isRemoteAt, lostGap } from '../../query/common/shard-search.js';
-import { openShard } from '../../query/fan-out/open-shard.js';
-import { timeOf } from '../../query/fan-out/requests.js';
-import { pinnedShardOf } from '../../query/fan-out/shard-messages.js';
-import { joinSeqRanges, overlap, rangeOfBatches, recordsIn } from '../../query/common/spans.js';
-import type { RowColumns } from '../../query/scan/row-columns.js';
-import type { SegmentPart } from '../../query/shard/parts.js';
-import { selectSeqsTask } from '../../query/shard/pool-tasks.js';
-import { loadFirstBatches, partsInOrder, readSegment } from '../../query/shard/shard-walk.js';
+import { joinSeqRanges, overlap, rangeOfBatches, recordsIn } from '../../query/for-any-thread.js';
+import type { RowColumns } from '../../query/for-tasks.js';
 import { encodeBatches } from '../common/batches.js';
 import { encodeRows, wantedColumnsOf } from './aggregation-format.js';
 import { isTooLarge, rowBytesOf, SegmentFeed } from './segment-feed.js';

@@ -2,24 +2,28 @@
 import { FairShare } from '../../../lib/async/fair-queue.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
-import type { QueryParts } from '../../query/common/parts.js';
-import type { SeqRange } from '../../query/common/records.js';
-import type { SearchIndex } from '../../query/common/segments.js';
-import { isRemoteAt, type LocalShard } from '../../query/common/shard-search.js';
-import { recordsIn } from '../../query/common/spans.js';
-import { holdsShard, openShard } from '../../query/fan-out/open-shard.js';
-import type { PinnedShard } from '../../query/fan-out/shards.js';
-import type { RowColumns } from '../../query/scan/row-columns.js';
-import type { RowsInput, RowsOutput } from '../../query/scan/segment-rows.js';
-import { batchesPart, type SegmentPart } from '../../query/shard/parts.js';
-import { readRowsTask } from '../../query/shard/pool-tasks.js';
 import {
+  batchesPart,
+  holdsShard,
+  isRemoteAt,
+  openShard,
   partsInOrder,
+  readRowsTask,
   readSegment,
   remoteFileOf,
+  type LocalShard,
+  type PinnedShard,
   type PlannedPart,
+  type QueryParts,
+  type RowsInput,
+  type RowsOutput,
+  type SearchIndex,
+  type SegmentPart,
   type ShardWalk,
-} from '../../query/shard/shard-walk.js';
+} from '../../query/for-services.js';
+import type { SeqRange } from '../../query/common/records.js';
+import { recordsIn } from '../../query/for-any-thread.js';
+import type { RowColumns } from '../../query/for-tasks.js';
 import type { ChunkShare, FeedRequest, SharedReads, SharedScan } from './shared-reads.js';
 
 export interface FeedChunk extends SeqRange {

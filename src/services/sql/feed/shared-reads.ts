@@ -1,18 +1,13 @@
 /** Has other replicas read chunks of a large scan. The feed keeps the order: a share is one more chunk that is read ahead. */
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import { methods } from '../../../lib/proto/methods.js';
-import type { CallContext } from '../../../server/api/common/context.js';
-import type { RemoteNode } from '../../../server/cluster/leadership/leaders.js';
-import type { QueryParts } from '../../query/common/parts.js';
-import type { Peers } from '../../query/common/peers.js';
+import type { CallContext } from '../../../server/api/index.js';
+import type { RemoteNode } from '../../../server/cluster/index.js';
+import { boundsOf, pinnedShareOf, remoteFileOf, Shares, streamFieldsOf } from '../../query/for-services.js';
+import type { LocalShard, Pace, Peers, PinnedShard, PlannedPart, QueryParts, Share } from '../../query/for-services.js';
 import type { SeqRange } from '../../query/common/records.js';
-import type { LocalShard } from '../../query/common/shard-search.js';
-import { Shares, type Pace, type Share } from '../../query/common/shares.js';
-import { recordsIn } from '../../query/common/spans.js';
-import { boundsOf, streamFieldsOf } from '../../query/fan-out/shard-messages.js';
-import { pinnedShareOf, type PinnedShard } from '../../query/fan-out/shards.js';
-import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js';
-import { remoteFileOf, type PlannedPart } from '../../query/shard/shard-walk.js';
+import { recordsIn } from '../../query/for-any-thread.js';
+import type { RowColumns, WantedColumns } from '../../query/for-tasks.js';
 import type { ScanFilter } from '../common/messages.js';
 import { decodeRows } from './aggregation-format.js';
 

@@ -1,5 +1,5 @@
 /** The tables of one statement, read with the caller's permissions and pinned to their ends at the statement's start. */
-import type { CallContext } from '../../../server/api/common/context.js';
+import type { CallContext } from '../../../server/api/index.js';
 import { interleaved } from '../../../lib/async/interleaved.js';
 import { isUnreadable } from '../../../core/streams/index.js';
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
@@ -8,21 +8,27 @@ import { shardName } from '../../../lib/base/shards.js';
 import type { Archive, Archives } from '../../export/archive/types.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { LoadShardRangeResponse, SqlProgress } from '../../../lib/proto/generated/logboom/v1/sql.js';
-import type { QueryParts } from '../../query/common/parts.js';
+import {
+  boundsOf,
+  gapOf,
+  holdsShard,
+  isRemoteAt,
+  isUnreachable,
+  listShards,
+  openShard,
+  readPermission,
+  shardOf,
+  streamFieldsOf,
+} from '../../query/for-services.js';
+import type { PinnedShard, QueryParts, ShardName } from '../../query/for-services.js';
 import { allTime, type SeqRange } from '../../query/common/records.js';
-import { isRemoteAt } from '../../query/common/shard-search.js';
-import { holdsShard, openShard } from '../../query/fan-out/open-shard.js';
-import { listShards, readPermission } from '../../query/fan-out/shard-listing.js';
-import { boundsOf, streamFieldsOf } from '../../query/fan-out/shard-messages.js';
-import { gapOf, isUnreachable, shardOf, type PinnedShard } from '../../query/fan-out/shards.js';
-import { overlap, rangeOfBatches, recordsIn } from '../../query/common/spans.js';
+import { overlap, rangeOfBatches, recordsIn } from '../../query/for-any-thread.js';
 import { encodeBatches } from '../common/batches.js';
 import type { ScanFilter, ScanPage, TableScanRequest } from '../common/messages.js';
 import type { TableName } from '../common/sql.js';
 import { decodeRows } from './aggregation-format.js';
 import type { LocalShards } from './local-shards.js';
 import { rowBytesOf, countOf, groupedCountOf, type SegmentFeed, type FeedChunk } from './segment-feed.js';
-import type { ShardName } from '../../query/common/joint-seqs.js';
 
 export interface TableParts extends QueryParts {
   readonly archives: () => Archives;

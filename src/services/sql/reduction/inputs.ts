@@ -1,6 +1,6 @@
 /** Recognizes the expressions that a scan can compute from columns. */
 import { isBeyondAscii, labelName } from '../../query/common/records.js';
-import type { RowInput } from '../../query/scan/row-columns.js';
+import type { RowInput } from '../../query/for-tasks.js';
 import { extractionOf } from '../syntax/attributes.js';
 import { isValid, quoted } from '../syntax/bounds.js';
 import type { Constant } from '../syntax/constants.js';

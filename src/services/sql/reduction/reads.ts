@@ -1,5 +1,5 @@
 /** Finds what one SELECT reads of its table: inputs, periods of time, and columns as they are. */
-import type { Grouping, RowInput } from '../../query/scan/row-columns.js';
+import type { Grouping, RowInput } from '../../query/for-tasks.js';
 import { cutsMax, inputsMax } from '../common/messages.js';
 import { childrenOf, folded, nodesOf, plainCallOf, type SqlNode } from '../syntax/tree.js';
 import { inputOf, plainUsage, usageWithin, type Scope, type Usage } from './inputs.js';

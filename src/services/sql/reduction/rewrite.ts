@@ -3,7 +3,7 @@
  * `CASE WHEN reduced THEN its column ELSE the expression END`, and an aggregate takes the weights into account. A whole row has
  * the weight 1, so the scan can send any record either way.
  */
-import type { Reduction } from '../../query/scan/row-columns.js';
+import type { Reduction } from '../../query/for-tasks.js';
 import { tableColumns } from '../common/sql.js';
 import { call, cast, integer } from '../dialect/nodes.js';
 import type { Bounds } from '../syntax/bounds.js';

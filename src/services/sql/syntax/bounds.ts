@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { allTime } from '../../query/common/records.js';
-import { pipelineOf } from '../../query/scan/compiled.js';
+import { pipelineOf } from '../../query/for-tasks.js';
 import type { ScanFilter } from '../common/messages.js';
 
 /** Both ends are inclusive. */

@@ -1,8 +1,7 @@
 /** One request and its response, as a route sees them. */
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { RequestContext } from '../../../../server/api/api.js';
-import { callerCancelled } from '../../../../server/api/common/calls.js';
+import { callerCancelled, type RequestContext } from '../../../../server/api/for-protocols.js';
 import type { LogboomError } from '../../../../lib/base/errors.js';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
 import { asBearer } from '../../common/basic-authentication.js';

@@ -6,7 +6,7 @@ import { alterConfigs, describeConfigs, incrementalAlterConfigs } from './messag
 import { requireRepository } from './tier-configs.js';
 import { brokerConfigsOf, configsOf, changedSettingsOf, allSettingsOf } from './topic-configs.js';
 import { eachTopic, findTopic, requireAdmin, topicErrorOf, type KafkaClusterParts } from './topics.js';
-import type { RequestContext } from '../../../../server/api/api.js';
+import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import type { KafkaConfigChange, ConfigEntry, KafkaSettings } from './topic-configs.js';
 
 const resourceTypes = { topic: 2, broker: 4 };

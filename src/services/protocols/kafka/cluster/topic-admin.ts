@@ -4,7 +4,7 @@ import { isLogboomError } from '../../../../lib/base/errors.js';
 import { sleep, type Clock } from '../../../../lib/base/ports/clock.js';
 import { topicShardsMax } from '../../../../lib/base/shards.js';
 import { leavesRetentionOpen, localLimitNames, pickSettings } from '../../../../lib/base/topic-settings.js';
-import { defaultRetentionOf } from '../../../../server/api/topics/new-topics.js';
+import { defaultRetentionOf, type RequestContext } from '../../../../server/api/for-protocols.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler, type Handler, type KafkaCall } from '../wire/handler.js';
 import { createPartitions, createTopics, deleteTopics } from './messages.js';
@@ -21,7 +21,6 @@ import {
   topicIdOf,
   type KafkaClusterParts,
 } from './topics.js';
-import type { RequestContext } from '../../../../server/api/api.js';
 import type { KafkaRequestOf } from '../wire/schema.js';
 
 interface ChangeOptions {

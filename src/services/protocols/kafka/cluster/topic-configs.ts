@@ -10,7 +10,7 @@ import {
   type TopicSettings,
   type TopicSettingsWith,
 } from '../../../../lib/base/topic-settings.js';
-import { defaultRetentionOf } from '../../../../server/api/topics/new-topics.js';
+import { defaultRetentionOf } from '../../../../server/api/for-protocols.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { asRetention, noLimits, shownLimit, switched, switchName } from './tier-configs.js';
 import type { Configuration } from '../../../../server/config/index.js';

@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { ErrorCode, errorCodeOf, errorMessageOf } from '../wire/error-codes.js';
-import type { RequestContext } from '../../../../server/api/api.js';
+import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import type { Stream } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import type { Topic } from '../../../../lib/proto/generated/logboom/v1/topics.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';

@@ -1,5 +1,5 @@
 /** Handles DescribeGroups, ListGroups, DeleteGroups and OffsetDelete, for native groups too. */
-import type { RequestContext } from '../../../../server/api/api.js';
+import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { GroupProtocol, type GroupSummary } from '../../../../lib/proto/generated/logboom/v1/groups.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';

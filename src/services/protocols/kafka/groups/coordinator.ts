@@ -1,5 +1,5 @@
 /** Holds the classic groups that have members, on the node that coordinates groups, and authorizes access to them. */
-import type { RequestContext } from '../../../../server/api/api.js';
+import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import { GrpcStatus, isLogboomError } from '../../../../lib/base/errors.js';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
 import type { ExternalGroups, ExternalMember, ExternalMembership } from '../../../groups/external-groups.js';

@@ -1,6 +1,6 @@
 /** Serves a request that names many groups. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { RequestContext } from '../../../../server/api/api.js';
+import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import { ErrorCode } from '../wire/error-codes.js';
 import type { KafkaParts } from '../wire/handler.js';
 import { groupErrorCode } from './refusal.js';

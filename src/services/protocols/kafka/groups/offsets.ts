@@ -1,6 +1,6 @@
 /** Handles OffsetCommit and OffsetFetch. An offset is stored as the shard checkpoint that native consumers use too. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { RequestContext } from '../../../../server/api/api.js';
+import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import { isLogboomError, LogboomError, type Reason } from '../../../../lib/base/errors.js';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { topicShardsMax } from '../../../../lib/base/shards.js';

@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { codeOf } from './refusal.js';
 import { streamOf } from './shards.js';
-import type { RequestContext } from '../../../../server/api/api.js';
+import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
 
 /** This is below the 30 s after which Java's clients give up on a request. */

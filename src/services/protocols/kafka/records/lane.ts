@@ -5,7 +5,7 @@ import { asBuffer } from '../../../../lib/base/byte-buffer.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { isBefore, kafkaEpochOf, nextSequenceOf, outOfOrder, numberingPositionOf, producerIdOf } from './numbering.js';
-import type { RequestContext } from '../../../../server/api/api.js';
+import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import type { RequestInit, ResponseOf } from '../../../../lib/proto/methods.js';
 import type { KafkaParts } from '../wire/handler.js';
 import type { Sequence } from './batch-header.js';

@@ -8,7 +8,7 @@ import { handler, type Handler, type KafkaParts } from '../wire/handler.js';
 import { eachPartition } from './each-partition.js';
 import { listOffsetsApi } from './messages.js';
 import { currentState, type KafkaShardState } from './shards.js';
-import type { Api, RequestContext } from '../../../../server/api/api.js';
+import type { Api, RequestContext } from '../../../../server/api/for-protocols.js';
 
 /**
  * The special values of a request's timestamp. The last two are about tiered storage, and Kafka's clients see no tiers

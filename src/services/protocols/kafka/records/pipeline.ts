@@ -1,6 +1,6 @@
 /** The appends of one connection. They share an append session, which is open while any of them is in flight. */
 import { orAborted } from '../../../../lib/async/abort.js';
-import type { Api, AppendSession, RequestContext } from '../../../../server/api/api.js';
+import type { Api, AppendSession, RequestContext } from '../../../../server/api/for-protocols.js';
 import type { RequestInit, ResponseOf } from '../../../../lib/proto/methods.js';
 
 export interface Sent<Result> {

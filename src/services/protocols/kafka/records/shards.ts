@@ -2,7 +2,7 @@
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { shardName, topicShardsMax } from '../../../../lib/base/shards.js';
 import { leaderEpochsOf, type LeaderEpoch } from '../cluster/leader-epochs.js';
-import type { Api, RequestContext } from '../../../../server/api/api.js';
+import type { Api, RequestContext } from '../../../../server/api/for-protocols.js';
 
 /** @throws LogboomError STREAM_NAME_INVALID, STREAM_NOT_FOUND */
 export function streamOf(topic: string, partition: number): string {

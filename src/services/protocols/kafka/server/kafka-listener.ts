@@ -1,7 +1,7 @@
 /** The listener for Kafka clients. */
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import { shuttingDown } from '../../../../server/api/common/admission.js';
+import { shuttingDown } from '../../../../server/api/for-protocols.js';
 import { listenerAddress } from '../../../../server/config/index.js';
 import { formatAddress } from '../../../../lib/platform/listen.js';
 import { withPeer } from '../../common/node-receiver.js';

@@ -1,5 +1,5 @@
 /** The contract between the listener and the handler of a Kafka API. */
-import type { RequestContext } from '../../../../server/api/api.js';
+import type { RequestContext } from '../../../../server/api/for-protocols.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { FaultLog } from './fault-log.js';
 import type { AnyApi, KafkaRequestOf, ResponseInit } from './schema.js';

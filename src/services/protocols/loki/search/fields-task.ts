@@ -2,7 +2,7 @@
  * Runs in the query pool, and lists the fields of a sample of lines, under the names that `| json` and `| logfmt` give
  * them.
  */
-import { parseLogqlBytes, parseDurationSeconds } from '../../../query/pipeline/units.js';
+import { parseDurationSeconds, parseLogqlBytes } from '../../../query/for-tasks.js';
 import { renderingTask } from '../../http/search/rendering.js';
 import type { Messages } from '../../http/search/searches.js';
 import { SampledFields, type Field } from './sampled-fields.js';

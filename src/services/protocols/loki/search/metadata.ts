@@ -1,7 +1,7 @@
 /** Loki's metadata routes: labels, series, totals, fields and patterns. */
 import { ResultType, type ListSourcesResponse } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { RequestInit } from '../../../../lib/proto/methods.js';
-import { inLokiMode } from '../../../query/common/modes.js';
+import { inLokiMode } from '../../../query/for-services.js';
 import { labelName, topicLabel, type TimeRange } from '../../../query/common/records.js';
 import type { EncodedResult, Searches } from '../../http/search/searches.js';
 import { nanosOfMs } from '../../http/search/time-range.js';

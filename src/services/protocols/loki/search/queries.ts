@@ -2,9 +2,8 @@
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { ResultType, type QueryStats } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { RequestInit } from '../../../../lib/proto/methods.js';
-import { inLokiMode } from '../../../query/common/modes.js';
+import { inLokiMode, stepsMax } from '../../../query/for-services.js';
 import type { TimeRange } from '../../../query/common/records.js';
-import { stepsMax } from '../../../query/fan-out/requests.js';
 import type { Searches } from '../../http/search/searches.js';
 import { asField, nanosOfMs } from '../../http/search/time-range.js';
 import { badParameter } from '../../http/server/query.js';

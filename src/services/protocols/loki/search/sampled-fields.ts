@@ -7,13 +7,17 @@ import { asBuffer } from '../../../../lib/base/byte-buffer.js';
 import { ProtobufReader } from '../../../../lib/base/protobuf.js';
 import { JsonError, JsonScanner } from '../../../../lib/parsers/common/json-scanner.js';
 import { labelName } from '../../../query/common/records.js';
-import { detectedLevelLabel } from '../../../query/pipeline/detected-level.js';
-import { jsonParser } from '../../../query/pipeline/json.js';
-import { logfmtPairsParser } from '../../../query/pipeline/logfmt.js';
-import { hasBytes } from '../../../query/pipeline/needle.js';
-import { nameOfKey, textStart, type MutableLine } from '../../../query/pipeline/parser.js';
-import { extractedSuffix } from '../../../query/pipeline/stage.js';
-import { Dictionary } from '../../../query/segment/dictionary.js';
+import {
+  detectedLevelLabel,
+  extractedSuffix,
+  hasBytes,
+  jsonParser,
+  logfmtPairsParser,
+  nameOfKey,
+  textStart,
+  type MutableLine,
+} from '../../../query/for-tasks.js';
+import { Dictionary } from '../../../query/for-any-thread.js';
 
 type ParserName = 'json' | 'logfmt';
 

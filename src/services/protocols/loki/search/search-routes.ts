@@ -1,6 +1,6 @@
 /** The routes of Loki that Grafana and logcli read with. `buildinfo` is 404. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
-import { serviceSources } from '../../../query/common/service-name.js';
+import { serviceSources } from '../../../query/for-any-thread.js';
 import type { ListenerParts } from '../../common/listener.js';
 import { Searches } from '../../http/search/searches.js';
 import type { HttpRoute } from '../../http/server/exchange.js';

@@ -1,7 +1,6 @@
 /** Renders the responses of ListSources as Loki's lists. Labels stay bytes, because a list may have thousands of sources. */
 import { ByteBuffer } from '../../../../lib/base/byte-buffer.js';
-import { LabelCursor, readSources, type EncodedSource } from '../../../query/common/source-messages.js';
-import { Dictionary } from '../../../query/segment/dictionary.js';
+import { Dictionary, LabelCursor, readSources, type EncodedSource } from '../../../query/for-any-thread.js';
 import type { Messages } from '../../http/search/searches.js';
 
 export interface SourcesJob extends Messages {

@@ -1,7 +1,7 @@
 /** Implements `tail`, which sends the newest lines and then exactly those that follow them, over a WebSocket. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import type { Gap } from '../../../../lib/proto/generated/logboom/v1/query.js';
-import { inLokiMode } from '../../../query/common/modes.js';
+import { inLokiMode } from '../../../query/for-services.js';
 import type { Searches } from '../../http/search/searches.js';
 import { asField } from '../../http/search/time-range.js';
 import { forEachMessage } from '../../http/server/following.js';

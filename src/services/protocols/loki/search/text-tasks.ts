@@ -1,11 +1,7 @@
 /** The query pool's tasks that parse the text of a query for Loki's routes. */
 import { topicLabel } from '../../../query/common/records.js';
-import { formatQuery } from '../../../query/logql/format.js';
-import { leavesOf, type LogQuery, type Stage } from '../../../query/common/syntax.js';
-import { parseQuery } from '../../../query/logql/parse.js';
-import { tokenize } from '../../../query/logql/tokens.js';
-import { labelNamesIn } from '../../../query/pipeline/implied.js';
-import { extractedSuffix } from '../../../query/pipeline/stage.js';
+import { extractedSuffix, formatQuery, labelNamesIn, parseQuery, tokenize } from '../../../query/for-tasks.js';
+import { leavesOf, type LogQuery, type Stage } from '../../../query/for-any-thread.js';
 
 export const lokiFormatTask = {
   name: 'loki-format',

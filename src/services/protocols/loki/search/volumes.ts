@@ -1,11 +1,9 @@
 /** Implements Loki's `index/volume` and `index/volume_range`. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import type { Gap } from '../../../../lib/proto/generated/logboom/v1/query.js';
-import { invalidQuery } from '../../../query/common/errors.js';
-import { inLokiMode } from '../../../query/common/modes.js';
+import { invalidQuery, readSources } from '../../../query/for-any-thread.js';
+import { inLokiMode, parseInWorker } from '../../../query/for-services.js';
 import { labelName, topicLabel } from '../../../query/common/records.js';
-import { readSources } from '../../../query/common/source-messages.js';
-import { parseInWorker } from '../../../query/fan-out/plan.js';
 import type { Searches } from '../../http/search/searches.js';
 import { nanosOfMs } from '../../http/search/time-range.js';
 import { badParameter } from '../../http/server/query.js';

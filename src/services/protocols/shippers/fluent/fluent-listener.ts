@@ -6,7 +6,7 @@ import { setMaxListeners } from 'node:events';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { isLogboomError, type LogboomError } from '../../../../lib/base/errors.js';
 import { formatAddress } from '../../../../lib/platform/listen.js';
-import { shuttingDown } from '../../../../server/api/common/admission.js';
+import { shuttingDown } from '../../../../server/api/for-protocols.js';
 import { GrowingMemory } from '../../common/growing-memory.js';
 import { persist } from '../../common/persist.js';
 import { StallWatch } from '../../common/stall-watch.js';

@@ -7,7 +7,7 @@ import {
   readAuditTopic,
   sampleTopic,
   serverLogTopic,
-} from '../../../lib/base/shards.js';
+} from './shards.js';
 
 /** Losses are investigated long after the logs were written, and a flood of parse failures must not fill the disk. */
 const ledger = { shards: 1, retentionAgeMs: 90 * 86_400_000, retentionBytes: 2 ** 30 };
