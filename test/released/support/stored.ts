@@ -7,6 +7,7 @@ import type { ClusterHosts } from '../../integration/support/cluster-hosts.js';
 import { hasReleased } from '../../integration/support/sealed-history.js';
 import type { ServerHost } from '../../integration/support/server-process.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
+import { eventually } from '../../support/patience.js';
 import { extractArchive } from './archive.js';
 import { jsonLines, today } from './build.js';
 import { lineOf, readContents, recordsOf, streamPartitions, type Recorded } from './contents.js';
@@ -74,7 +75,9 @@ export async function expectOpenedWhole(
       expect((await recordsOf(own, info.name, { minLsn: appliedLsn })).map(lineOf)).toEqual(records);
     }
     for (const partition of [0, ...streamPartitions]) {
-      expect((await client.cluster.verifyPartition(partition, { node: index + 1 })).damaged).toEqual([]);
+      // A node may be ready before the others know its address.
+      const { damaged } = await eventually(() => client.cluster.verifyPartition(partition, { node: index + 1 }));
+      expect(damaged).toEqual([]);
     }
     // A replica that gave up its files and fetched a snapshot would serve the same records.
     expect((await node.metrics()).sum('logboom_bootstraps_total')).toBe(0);
