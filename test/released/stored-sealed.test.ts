@@ -12,7 +12,7 @@ import type { Webhook } from '../services/alerts/delivery/webhook.js';
 import { eventually } from '../support/patience.js';
 import { jsonLines, today } from './support/build.js';
 import { fixtureSettings, recordsOf, streamPartitions } from './support/contents.js';
-import { hasSealing, releases } from './support/releases.js';
+import { hasSealing, releases, type Release } from './support/releases.js';
 import {
   batchCount,
   batchRecords,
@@ -31,41 +31,69 @@ import { extract, recordedIn, setClocks, verifyAndRestore } from './support/stor
 const seqs = Array.from({ length: batchCount * batchRecords }, (_, seq) => seq);
 const keptSeqs = seqs.filter((seq) => secretAt(seq) === undefined);
 
-describe.each(releases.filter(hasSealing))('the sealed history of $version', (release) => {
-  const recorded = recordedIn<RecordedSealed>(release, 'sealed');
+/** Opens a release's fixture, and returns the rest of the test. */
+type Opening = (release: Release, recorded: RecordedSealed) => Promise<() => Promise<void>>;
 
-  test('opens whole on three nodes, which finish its open erasure and go on', async () => {
-    const [repository, webhook] = [extract(release, 'sealed-repository'), await startWebhook()];
-    const settings = sealedSettings(repository, webhook.url);
-    const cluster = await ClusterHosts.make(settings);
-    const places = [
-      repository,
-      ...[1, 2, 3].map((id) => extract(release, `sealed-node-${id}`, cluster.node(id).dataDirectory)),
-    ];
-    for (const place of places)
-      expect(await filesWith(secrets.open, [place])).toContainEqual(expect.stringContaining('segments/'));
+/**
+ * An erasure spends most of its time waiting, up to 45 s for an objection of the cluster that these nodes may be a clone of.
+ * So the fixtures of all releases are opened first, and wait together.
+ */
+async function withEveryRelease(open: Opening): Promise<void> {
+  const opened = new Map<Release, () => Promise<void>>();
+  for (const release of releases.filter(hasSealing))
+    opened.set(release, await open(release, recordedIn(release, 'sealed')).catch(failureOf(release)));
+  for (const [release, finish] of opened) await finish().catch(failureOf(release));
+}
 
-    setClocks(cluster.hosts, recorded.writtenUnixMs ?? Date.now());
-    await cluster.start();
-    const client = cluster.client(patient);
-    await expectErasureToFinish(client, recorded, places);
-    await expectToGoOn(cluster, client, webhook);
-  });
+const failureOf =
+  ({ version }: Release) =>
+  (cause: unknown): never => {
+    throw new Error(`The fixture of ${version} has failed.`, { cause });
+  };
 
-  test('is restored from its repository to a node, which finishes its open erasure and goes on', async () => {
-    const [repository, webhook] = [extract(release, 'sealed-repository'), await startWebhook()];
-    const cluster = await ClusterHosts.alone(sealedSettings(repository, webhook.url));
-    await verifyAndRestore(cluster.node(1));
+describe('the sealed history of every release', () => {
+  test('opens whole on three nodes, which finish its open erasure and go on', () =>
+    withEveryRelease(async (release, recorded) => {
+      const [repository, webhook] = [extract(release, 'sealed-repository'), await startWebhook()];
+      const settings = sealedSettings(repository, webhook.url);
+      const cluster = await ClusterHosts.make(settings);
+      const places = [
+        repository,
+        ...[1, 2, 3].map((id) => extract(release, `sealed-node-${id}`, cluster.node(id).dataDirectory)),
+      ];
+      for (const place of places)
+        expect(await filesWith(secrets.open, [place])).toContainEqual(expect.stringContaining('segments/'));
 
-    setClocks(cluster.hosts, recorded.writtenUnixMs ?? Date.now());
-    await cluster.start();
-    const client = cluster.client(patient);
-    // An erasure leaves the objects of the original cluster alone.
-    const ownObjects = path.join(repository, (await client.cluster.describe()).clusterId);
-    await expectErasureToFinish(client, recorded, [ownObjects, cluster.node(1).dataDirectory]);
-    expect(await filesWith('grüße', [ownObjects])).not.toEqual([]);
-    await expectToGoOn(cluster, client, webhook);
-  });
+      setClocks(cluster.hosts, recorded.writtenUnixMs ?? Date.now());
+      await cluster.start();
+      const client = cluster.client(patient);
+      await expectOpenedWhole(client, recorded);
+      return async () => {
+        await expectErasureToFinish(client, recorded, places);
+        await expectToGoOn(cluster, client, webhook);
+        await cluster.killAll();
+      };
+    }));
+
+  test('is restored from its repository to a node, which finishes its open erasure and goes on', () =>
+    withEveryRelease(async (release, recorded) => {
+      const [repository, webhook] = [extract(release, 'sealed-repository'), await startWebhook()];
+      const cluster = await ClusterHosts.alone(sealedSettings(repository, webhook.url));
+      await verifyAndRestore(cluster.node(1));
+
+      setClocks(cluster.hosts, recorded.writtenUnixMs ?? Date.now());
+      await cluster.start();
+      const client = cluster.client(patient);
+      await expectOpenedWhole(client, recorded);
+      return async () => {
+        // An erasure leaves the objects of the original cluster alone.
+        const ownObjects = path.join(repository, (await client.cluster.describe()).clusterId);
+        await expectErasureToFinish(client, recorded, [ownObjects, cluster.node(1).dataDirectory]);
+        expect(await filesWith('grüße', [ownObjects])).not.toEqual([]);
+        await expectToGoOn(cluster, client, webhook);
+        await cluster.killAll();
+      };
+    }));
 });
 
 test.each(releases.filter(hasSealing))('a token of $version keeps its limits and permissions', async (release) => {
@@ -87,7 +115,6 @@ test.each(releases.filter(hasSealing))('a token of $version keeps its limits and
 });
 
 async function expectErasureToFinish(client: LogboomClient, recorded: RecordedSealed, places: string[]): Promise<void> {
-  await expectOpenedWhole(client, recorded);
   const { id, askedUnixMs, topics } = recorded.open;
   await expect
     .poll(() => client.erasures.list({ id }))
