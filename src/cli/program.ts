@@ -11,8 +11,7 @@ import {
   UsageError,
 } from './common/failure.js';
 import { expandHomeInOptions } from './common/home-paths.js';
-import { watchOutput } from './common/io.js';
-import type { CommandIo } from './common/io.js';
+import { watchOutput, type CommandIo } from './common/io.js';
 import { helpHint, usageErrorOf } from './common/usage.js';
 
 const examples = `

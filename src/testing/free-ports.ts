@@ -3,8 +3,7 @@
  * process owns whole blocks of ports: it listens on the first port of a block for as long as it lives, and hands out each of the
  * others once.
  */
-import { createServer } from 'node:net';
-import type { Server } from 'node:net';
+import { createServer, type Server } from 'node:net';
 
 /** Below the range of outgoing connections: a client that tries a port of that range can end up connected to itself. */
 const firstPort = 12_000;

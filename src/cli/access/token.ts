@@ -1,7 +1,6 @@
 /** `logboom token`: the cluster's tokens, and those of a tokens file, for which no server is needed. */
 import { chmod, readFile, rename, stat, writeFile } from 'node:fs/promises';
-import { Option } from 'commander';
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import type * as tokenTable from '../../server/auth/token-table.js';
 import type * as tokensFile from '../../server/auth/tokens-file.js';
 import type { TokenEntry } from '../../server/auth/tokens-file.js';

@@ -12,14 +12,12 @@ import type { PrintedRecord } from '../../collect/agent/delivery/dry-run.js';
 import { dryRun, overSamples } from '../../collect/agent/dry-run.js';
 import { EventTimeFinder } from '../../lib/parsers/event-time/finder.js';
 import type { PipelineSpec } from '../../server/pipelines/pipeline.js';
-import { asData, makeContext, toJsonLine } from '../common/context.js';
-import type { CommandContext } from '../common/context.js';
+import { asData, makeContext, toJsonLine, type CommandContext } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import { escapeControls, escapeQuotedControls, formatBytes, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { fieldText } from '../output/record-output.js';
-import { configurationOf, pathKindOf, withAgentHint } from './flags.js';
-import type { AgentFlags } from './flags.js';
+import { configurationOf, pathKindOf, withAgentHint, type AgentFlags } from './flags.js';
 
 const hintedRecordsMax = 1000;
 

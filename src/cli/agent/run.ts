@@ -11,8 +11,7 @@ import { withClient } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
 import { escapeQuotedControls } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
-import { configurationOf, connectionOf, pathKindOf, withAgentHint } from './flags.js';
-import type { AgentFlags } from './flags.js';
+import { configurationOf, connectionOf, pathKindOf, withAgentHint, type AgentFlags } from './flags.js';
 
 export async function runAgentCommand(io: CommandIo, globs: readonly string[], command: Command): Promise<void> {
   const flags = command.opts<AgentFlags>();

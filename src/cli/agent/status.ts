@@ -1,9 +1,7 @@
 import type { Command } from 'commander';
 import { askStatus } from '../../collect/agent/status/status-socket.js';
-import { problemsOf } from '../../collect/agent/status/status.js';
-import type { StatusReport } from '../../collect/agent/status/status.js';
-import { asData, makeContext, toJsonLine } from '../common/context.js';
-import type { CommandContext } from '../common/context.js';
+import { problemsOf, type StatusReport } from '../../collect/agent/status/status.js';
+import { asData, makeContext, toJsonLine, type CommandContext } from '../common/context.js';
 import { CommandError } from '../common/failure.js';
 import {
   escapeControls,
@@ -14,8 +12,7 @@ import {
   formatTable,
 } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
-import { configurationOf, withAgentHint } from './flags.js';
-import type { AgentFlags } from './flags.js';
+import { configurationOf, withAgentHint, type AgentFlags } from './flags.js';
 
 const sourcesShown = 50;
 const problemsShown = 20;

@@ -1,11 +1,8 @@
 /** Shell completion. The scripts ask the command itself at each Tab, so they hold no list that could become outdated. */
-import { Argument } from 'commander';
-import type { Command, Option } from 'commander';
-import { makeContext, withClient } from '../common/context.js';
-import type { CommonOptions } from '../common/context.js';
+import { Argument, type Command, type Option } from 'commander';
+import { makeContext, withClient, type CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
-import { NameArgument, NameOption } from '../common/name-arguments.js';
-import type { NameKind } from '../common/name-arguments.js';
+import { NameArgument, NameOption, type NameKind } from '../common/name-arguments.js';
 import { someExportNames, someGroupNames, someStreamNames, someTopicNames } from '../common/stream-names.js';
 
 const scripts = {

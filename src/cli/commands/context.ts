@@ -1,7 +1,5 @@
-import { Option } from 'commander';
-import type { Command } from 'commander';
-import { countArgument, makeContext, toJsonLine, withCommonOptions } from '../common/context.js';
-import type { CommonOptions } from '../common/context.js';
+import { Option, type Command } from 'commander';
+import { countArgument, makeContext, toJsonLine, withCommonOptions, type CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import {
   needsOneShard,
@@ -12,8 +10,7 @@ import {
 } from '../common/read-source.js';
 import { NameArgument } from '../common/name-arguments.js';
 import { attributesOption, RecordPrinter, type PrintOptions } from '../output/record-output.js';
-import { addBoundOptions } from './read.js';
-import type { BoundOptions } from './read.js';
+import { addBoundOptions, type BoundOptions } from './read.js';
 
 interface ContextCommandOptions extends CommonOptions, BoundOptions, PrintOptions, ShardOptions {
   readonly before: number;

@@ -1,7 +1,6 @@
 /** Implements `tail` and `read --follow`. */
 import type { TailPage } from '../../client/index.js';
-import { makeContext } from '../common/context.js';
-import type { CommonOptions } from '../common/context.js';
+import { makeContext, type CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { inTermsOfFlags, readSourceOf, withReadingClient, type ShardOptions } from '../common/read-source.js';
 import { noRecordsText, RecordPrinter, type PrintOptions } from '../output/record-output.js';

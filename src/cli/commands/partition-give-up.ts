@@ -1,6 +1,5 @@
 /** `partition give-up`: the way out when no copy of a segment is left. */
-import { Option } from 'commander';
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import type { GivenUpSegments } from '../../client/index.js';
 import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';

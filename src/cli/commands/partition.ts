@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Option } from 'commander';
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import { timerMsMax } from '../../lib/async/deadlines.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import type { LogboomClient, PartitionInfo, Verification } from '../../client/index.js';

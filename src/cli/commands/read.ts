@@ -1,5 +1,4 @@
-import { Option } from 'commander';
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import type { LogRecord, Page, ReadOptions } from '../../client/index.js';
 import {
   countArgument,

@@ -1,7 +1,6 @@
 /** `reindex`: gives old segments the newest search index, also those that only the repository has. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Option } from 'commander';
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import type { LogboomClient, OutdatedSegments } from '../../client/index.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { ask, canAsk } from '../common/ask.js';

@@ -1,6 +1,5 @@
 /** Defines `search`, `query` and `patterns`. Each implementation is loaded only when it runs. */
-import { InvalidArgumentError, Option } from 'commander';
-import type { Command } from 'commander';
+import { InvalidArgumentError, Option, type Command } from 'commander';
 import {
   countArgument,
   describeDefaultDeadline,

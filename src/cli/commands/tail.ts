@@ -1,11 +1,9 @@
-import { Option } from 'commander';
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import { countArgument, positiveArgument, withCommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { NameArgument } from '../common/name-arguments.js';
 import { attributesOption } from '../output/record-output.js';
-import { followStream } from './follow-stream.js';
-import type { FollowOptions } from './follow-stream.js';
+import { followStream, type FollowOptions } from './follow-stream.js';
 import { addBoundOptions, addStartOptions } from './read.js';
 
 interface TailCommandOptions extends FollowOptions {

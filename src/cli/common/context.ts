@@ -1,18 +1,14 @@
 import { existsSync } from 'node:fs';
-import { InvalidArgumentError, Option } from 'commander';
-import type { Command } from 'commander';
-import { parseBytes, parseDurationMs, parseRate } from '../../lib/base/units.js';
-import type { Quantity } from '../../lib/base/units.js';
+import { InvalidArgumentError, Option, type Command } from 'commander';
+import { parseBytes, parseDurationMs, parseRate, type Quantity } from '../../lib/base/units.js';
 import type { ClientPorts } from '../../client/common/ports.js';
 import type { ClientOptions, CredentialOptions, LogboomClient } from '../../client/index.js';
 import { parseRequestTime } from '../../lib/parsers/time/request-time.js';
 import { completeAddresses, defaultAddress } from './address.js';
-import { makePalette } from './format.js';
-import type { Palette } from './format.js';
+import { makePalette, type Palette } from './format.js';
 import { hasOwnHint, setHint, UsageError } from './failure.js';
 import { stateHome } from './home-paths.js';
-import { Output } from './io.js';
-import type { CommandIo } from './io.js';
+import { Output, type CommandIo } from './io.js';
 import { suggestName } from './stream-names.js';
 
 export type OutputFormat = 'text' | 'json' | 'raw' | 'csv';

@@ -1,6 +1,5 @@
 // This import bypasses the client's index, so that the help does not load gRPC.
-import { isLogboomError } from '../../lib/base/errors.js';
-import type { LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import { isClientError } from '../../client/common/errors.js';
 import { escapeControls } from './format.js';
 

@@ -1,6 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { InvalidArgumentError, Option } from 'commander';
-import type { Command } from 'commander';
+import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { LogboomClient, TopicAppender } from '../../client/index.js';
 import {
   durationArgument,

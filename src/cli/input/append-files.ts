@@ -14,11 +14,9 @@ import { CommandError, describeFileProblem } from '../common/failure.js';
 import { formatBytes } from '../common/format.js';
 import { stateHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
-import { mismatchFailure } from './append-lines.js';
-import type { AppendLinesOptions } from './append-lines.js';
+import { mismatchFailure, type AppendLinesOptions } from './append-lines.js';
 import { admitLine, contentFailure, countMark } from './content.js';
-import { listedMax } from './totals.js';
-import type { AppendCommandTotals } from './totals.js';
+import { listedMax, type AppendCommandTotals } from './totals.js';
 
 export interface AppendFilesOptions extends AppendLinesOptions, StateOptions {
   readonly follow: boolean;

@@ -11,18 +11,15 @@ import { LineReader } from '../../lib/content/line-reader.js';
 import { describeNotText, notTextHeadBytes } from '../../lib/content/not-text.js';
 import { MismatchError } from '../../collect/tailer/common/events.js';
 import { encodingMarkOf } from '../../collect/tailer/encoding-mark.js';
-import { markOf, markReserveBytes } from '../../collect/tailer/line-times.js';
-import type { LineTimes } from '../../collect/tailer/line-times.js';
+import { markOf, markReserveBytes, type LineTimes } from '../../collect/tailer/line-times.js';
 import { StoredLines } from '../../collect/tailer/stored-lines.js';
 import { lastValuesOf, lineBytesMaxOf } from '../../collect/tailer/stream-sink.js';
 import { CommandError } from '../common/failure.js';
-import { admitLine, contentFailure, countMark } from './content.js';
-import type { LongLinePolicy } from './content.js';
+import { admitLine, contentFailure, countMark, type LongLinePolicy } from './content.js';
 import { EventReader } from './event-reader.js';
 import type { InputSource } from './sources.js';
 import type { LineObserver } from './times.js';
-import { storedBy, usedShards } from './totals.js';
-import type { AppendCommandTotals } from './totals.js';
+import { storedBy, usedShards, type AppendCommandTotals } from './totals.js';
 
 export interface AppendLinesOptions {
   readonly producerId: string | undefined;

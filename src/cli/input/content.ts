@@ -5,8 +5,7 @@ import type { LineReader, LineWarning } from '../../lib/content/line-reader.js';
 import type { LineBytes } from '../../collect/tailer/line-times.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import { encodingNamed } from '../../lib/content/encoding.js';
-import { listedMax } from './totals.js';
-import type { AppendCommandTotals } from './totals.js';
+import { listedMax, type AppendCommandTotals } from './totals.js';
 
 export const longLinePolicies = ['fail', 'skip', 'cut'] as const;
 export type LongLinePolicy = (typeof longLinePolicies)[number];

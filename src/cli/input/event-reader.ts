@@ -1,6 +1,5 @@
 import { messageOf } from '../../lib/base/problem.js';
-import { LineReader } from '../../lib/content/line-reader.js';
-import type { LineReaderOptions, LineWarning } from '../../lib/content/line-reader.js';
+import { LineReader, type LineReaderOptions, type LineWarning } from '../../lib/content/line-reader.js';
 import { JsonEvents } from '../../lib/parsers/json-events.js';
 import { JsonScanner, skippedNestingMax } from '../../lib/parsers/common/json-scanner.js';
 

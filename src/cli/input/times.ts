@@ -1,10 +1,8 @@
 /** Resolves the settings of `append --time`, and reports on the times of lines. */
 import { EventTimeFinder, timeModes } from '../../lib/parsers/event-time/finder.js';
-import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
-import type { TimeZone } from '../../lib/parsers/time/time-zone.js';
+import { findTimeZone, type TimeZone } from '../../lib/parsers/time/time-zone.js';
 import type { StreamInfo } from '../../client/index.js';
-import { LineTimes } from '../../collect/tailer/line-times.js';
-import type { LineBytes } from '../../collect/tailer/line-times.js';
+import { LineTimes, type LineBytes } from '../../collect/tailer/line-times.js';
 import { UsageError } from '../common/failure.js';
 import type { AppendCommandTotals } from './totals.js';
 

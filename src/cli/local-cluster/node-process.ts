@@ -1,7 +1,6 @@
 /** Starts, finds and signals the process of one node of a local cluster. */
-import { spawn } from 'node:child_process';
+import { spawn, type ChildProcess } from 'node:child_process';
 import { trialListenerFlags } from '../common/trial-listeners.js';
-import type { ChildProcess } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
@@ -11,8 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { CommandError } from '../common/failure.js';
 import { packageFile } from '../../lib/platform/package-files.js';
 import type { NodeEntry, ProcessEntry } from './node-list.js';
-import { findProcess } from './process-identity.js';
-import type { ProcessState } from './process-identity.js';
+import { findProcess, type ProcessState } from './process-identity.js';
 import { cutFileOf } from './run-node.js';
 
 const pollMs = 50;

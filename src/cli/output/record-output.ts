@@ -1,8 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { Option } from 'commander';
 import type { LogRecord } from '../../client/index.js';
-import { asData, toJsonLine } from '../common/context.js';
-import type { CommandContext, OutputFormat } from '../common/context.js';
+import { asData, toJsonLine, type CommandContext, type OutputFormat } from '../common/context.js';
 import { escapeControls, formatTime } from '../common/format.js';
 
 const lineFeed = Buffer.from('\n');

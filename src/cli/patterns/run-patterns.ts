@@ -10,10 +10,8 @@ import type { CommandIo } from '../common/io.js';
 import { jsonLine } from '../search/hit-output.js';
 import { isGlob, labelChoices, logQueryOf, topicNames } from '../search/logql.js';
 import { widestScopeOf } from '../search/patterns.js';
-import { withQueryRun } from '../search/query-run.js';
-import type { QueryCommandRun } from '../search/query-run.js';
-import { expandGlobs, patternsOf } from '../search/run-search.js';
-import type { SearchOptions } from '../search/run-search.js';
+import { withQueryRun, type QueryCommandRun } from '../search/query-run.js';
+import { expandGlobs, patternsOf, type SearchOptions } from '../search/run-search.js';
 import { printPatterns } from './pattern-output.js';
 
 export interface PatternsOptions extends SearchOptions {

@@ -4,8 +4,7 @@ import type { Hit, HitPage, QueryTailPage } from '../../client/index.js';
 import { formatCount } from '../common/format.js';
 import type { ContextGroups } from './context-groups.js';
 import { MatchHistogram } from './histogram.js';
-import { HitPrinter, jsonLine, timeMsOf } from './hit-output.js';
-import type { HitStyle } from './hit-output.js';
+import { HitPrinter, jsonLine, timeMsOf, type HitStyle } from './hit-output.js';
 import type { QueryCommandRun } from './query-run.js';
 
 export interface PrintedLogQuery {

@@ -1,10 +1,8 @@
 /** Handles progress, gaps, `--explain` and error hints for `search`, `query` and `patterns`. */
 import { gapText } from '../../lib/base/shards.js';
-import { isLogboomError } from '../../lib/base/errors.js';
-import type { LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import type { EmptySearchCause, Gap, LogboomClient, QueryOptions, QueryStats, Searched } from '../../client/index.js';
-import { makeContext } from '../common/context.js';
-import type { CommandContext } from '../common/context.js';
+import { makeContext, type CommandContext } from '../common/context.js';
 import { CommandError, hasOwnHint, isTokenRefusal, setHint, UsageError } from '../common/failure.js';
 import {
   displayWidthOf,

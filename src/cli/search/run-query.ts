@@ -11,8 +11,7 @@ import { printLogQuery } from './log-query.js';
 import { loadMatcher } from './matcher.js';
 import { evaluateMetrics } from './metric-query.js';
 import { meaningsToName, meaningText } from './other-meanings.js';
-import { pointAt, withQueryRun } from './query-run.js';
-import type { QueryCommandOptions, QueryCommandRun } from './query-run.js';
+import { pointAt, withQueryRun, type QueryCommandOptions, type QueryCommandRun } from './query-run.js';
 
 export interface LogqlOptions extends QueryCommandOptions {
   readonly step?: number;

@@ -8,13 +8,10 @@ import { jsonLine } from './hit-output.js';
 import { printLogQuery } from './log-query.js';
 import { countQueryOf, isGlob, labelChoices, logQueryOf, regexpOfGlob, topicNames } from './logql.js';
 import type { LabelChoices } from './logql.js';
-import { loadMatcher } from './matcher.js';
-import type { PatternMatcher } from './matcher.js';
+import { loadMatcher, type PatternMatcher } from './matcher.js';
 import { evaluateMetrics } from './metric-query.js';
-import { widestScopeOf } from './patterns.js';
-import type { Patterns } from './patterns.js';
-import { withQueryRun } from './query-run.js';
-import type { QueryCommandOptions, QueryCommandRun } from './query-run.js';
+import { widestScopeOf, type Patterns } from './patterns.js';
+import { withQueryRun, type QueryCommandOptions, type QueryCommandRun } from './query-run.js';
 
 export interface SearchOptions extends QueryCommandOptions {
   readonly regexp?: readonly string[];

@@ -1,6 +1,5 @@
 /** `cluster setup` writes the files of a secured cluster. It contacts no node. */
-import { Option } from 'commander';
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import { durationArgument, makeContext, positiveArgument, repeatedArgument } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
 import type { CommandIo } from '../common/io.js';

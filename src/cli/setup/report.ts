@@ -1,15 +1,11 @@
 /** Tells the user what was written, and which steps remain. */
 import path from 'node:path';
-import { toJsonLine } from '../common/context.js';
-import type { CommandContext } from '../common/context.js';
+import { toJsonLine, type CommandContext } from '../common/context.js';
 import { plural } from '../common/format.js';
 import { isBucket } from './checks.js';
-import { agentGroup, consoleUrls, shellWord } from './contents.js';
-import type { Plan } from './contents.js';
-import { folderOf } from './directory.js';
-import type { SetupDirectory } from './directory.js';
-import { addressOf, portOffsets } from './hosts.js';
-import type { Machine } from './hosts.js';
+import { agentGroup, consoleUrls, shellWord, type Plan } from './contents.js';
+import { folderOf, type SetupDirectory } from './directory.js';
+import { addressOf, portOffsets, type Machine } from './hosts.js';
 import type { Sizing } from './options.js';
 
 export interface Step {

@@ -1,10 +1,8 @@
 /** Runs one statement and prints its result. */
-import { isLogboomError } from '../../lib/base/errors.js';
-import type { LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import { gapText } from '../../lib/base/shards.js';
 import type { Gap, LogboomClient, SqlOptions, SqlProgress, SqlStats } from '../../client/index.js';
-import { toJsonLine } from '../common/context.js';
-import type { CommandContext } from '../common/context.js';
+import { toJsonLine, type CommandContext } from '../common/context.js';
 import { setHint } from '../common/failure.js';
 import {
   escapeControls,

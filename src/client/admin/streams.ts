@@ -12,8 +12,7 @@ import {
 } from '../../lib/base/topic-settings.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError } from '../common/errors.js';
-import { boundMessage, leaderNeeded } from '../wire/read-bound.js';
-import type { ReadBound } from '../wire/read-bound.js';
+import { boundMessage, leaderNeeded, type ReadBound } from '../wire/read-bound.js';
 import { methods } from '../../lib/proto/methods.js';
 import type { Stream } from '../../lib/proto/generated/logboom/v1/streams.js';
 import { reportListStaleness, type StaleOptions } from '../wire/staleness.js';

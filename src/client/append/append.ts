@@ -1,17 +1,13 @@
 import { isLogboomError } from '../../lib/base/errors.js';
-import { Codec } from '../../lib/base/ports/compressor.js';
-import type { Compressor } from '../../lib/base/ports/compressor.js';
-import { BatchBuffer, fieldsOf } from './batch-buffer.js';
-import type { RecordInput } from './batch-buffer.js';
+import { Codec, type Compressor } from '../../lib/base/ports/compressor.js';
+import { BatchBuffer, fieldsOf, type RecordInput } from './batch-buffer.js';
 import type { IgnoredFields } from './ignored-fields.js';
-import { copyOfLabels, SharedLabels } from './labels.js';
-import type { Labelling, Labels } from './labels.js';
+import { copyOfLabels, SharedLabels, type Labelling, type Labels } from './labels.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError, isClientError, decodeResponse } from '../common/errors.js';
 import { bytesOrTextOf, listOf, pairsOf, positionOf } from '../wire/input.js';
 import { HeaderWriter } from '../wire/request-header.js';
-import { changeMessage } from '../wire/checkpoint-change.js';
-import type { CheckpointChange, CheckpointChangeMessage } from '../wire/checkpoint-change.js';
+import { changeMessage, type CheckpointChange, type CheckpointChangeMessage } from '../wire/checkpoint-change.js';
 import { appendRequest } from '../../lib/proto/hot-messages.js';
 import { methods } from '../../lib/proto/methods.js';
 

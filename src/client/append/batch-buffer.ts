@@ -2,8 +2,7 @@ import { types } from 'node:util';
 import { ByteBuffer, fieldBytes } from '../../lib/base/byte-buffer.js';
 import { RecordSetWriter, writeAttributes, writeTimestamp } from '../../lib/records/writer.js';
 import { bytesOrTextOf, pairsOf, textOrBytes, wrongType } from '../wire/input.js';
-import { SharedLabels } from './labels.js';
-import type { Labelling, Labels, LabelSet } from './labels.js';
+import { SharedLabels, type Labelling, type Labels, type LabelSet } from './labels.js';
 
 /** A record with more than a value. */
 export interface RecordFields {

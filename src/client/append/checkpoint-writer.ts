@@ -1,16 +1,13 @@
 import { Codec } from '../../lib/base/ports/compressor.js';
 import { storedZstdFrame } from '../../lib/zstd/frame.js';
-import { sessionAppend } from '../../lib/proto/hot-messages.js';
-import type { RecordBatchMessage } from '../../lib/proto/hot-messages.js';
+import { sessionAppend, type RecordBatchMessage } from '../../lib/proto/hot-messages.js';
 import type { Limits } from '../admin/cluster.js';
 import { ClientError } from '../common/errors.js';
 import type { ClientCompressor } from '../common/ports.js';
 import { abortError } from '../common/retry.js';
 import { checkEncoded } from '../wire/input.js';
-import { changeMessage } from '../wire/checkpoint-change.js';
-import type { CheckpointEdit } from '../wire/checkpoint-change.js';
-import { AppendSession } from './append-session.js';
-import type { OutgoingBatch } from './append-session.js';
+import { changeMessage, type CheckpointEdit } from '../wire/checkpoint-change.js';
+import { AppendSession, type OutgoingBatch } from './append-session.js';
 import type { SessionCalls } from './session-calls.js';
 
 /** A producer's position, and the entries of its checkpoint. */

@@ -12,8 +12,7 @@ import { ClientError } from '../common/errors.js';
 import type { ClientCompressor } from '../common/ports.js';
 import { abortError, expectListeners } from '../common/retry.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { changeMessage } from '../wire/checkpoint-change.js';
-import type { CheckpointChange } from '../wire/checkpoint-change.js';
+import { changeMessage, type CheckpointChange } from '../wire/checkpoint-change.js';
 import type { Cluster, Limits } from '../admin/cluster.js';
 import { bounds } from '../admin/streams.js';
 

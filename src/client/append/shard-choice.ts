@@ -2,8 +2,7 @@
 import { shardName, shardOfKey } from '../../lib/base/shards.js';
 import type { CallOptions } from '../routing/connection.js';
 import { keyOf } from '../wire/input.js';
-import { encodeLabels } from './labels.js';
-import type { Labels } from './labels.js';
+import { encodeLabels, type Labels } from './labels.js';
 
 /** The identity of a source. The first field that is given decides the shard. */
 export interface RecordSource {

@@ -5,10 +5,8 @@ import { ClientError } from '../common/errors.js';
 import type { ClientPorts } from '../common/ports.js';
 import type { Appender, AppendResult } from './appender.js';
 import { keyOf } from '../wire/input.js';
-import { fieldsOf } from './batch-buffer.js';
-import type { RecordFields } from './batch-buffer.js';
-import { SharedLabels } from './labels.js';
-import type { Labels } from './labels.js';
+import { fieldsOf, type RecordFields } from './batch-buffer.js';
+import { SharedLabels, type Labels } from './labels.js';
 
 export interface TopicRecordFields extends RecordFields {
   /** Records with one key go to one shard. The key is not stored. */

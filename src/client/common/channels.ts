@@ -1,7 +1,6 @@
 /** gRPC connections by address: opened on first use, and replaced after a permanent failure. */
 import type { EventEmitter } from 'node:events';
-import { Client, connectivityState } from '@grpc/grpc-js';
-import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
+import { Client, connectivityState, type ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js';
 import { limitLinger } from '../../lib/async/session-linger.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
 import { pingAfterGoaway, pingAfterShutdown, watchTransports } from './pings.js';

@@ -1,7 +1,6 @@
 /** The client's credentials: TLS, and the token that each call carries. */
 import { readFileSync } from 'node:fs';
-import { credentials, Metadata } from '@grpc/grpc-js';
-import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
+import { credentials, Metadata, type ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { isLoopback } from '../../lib/base/address.js';
 import { decodeTextFile } from '../../lib/base/text-file.js';

@@ -1,7 +1,6 @@
 import { ProtobufError } from '../../lib/base/protobuf.js';
-import { errorRegistry, GrpcStatus, isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import { errorRegistry, GrpcStatus, isLogboomError, LogboomError, type Reason } from '../../lib/base/errors.js';
 import { neverSent } from './never-sent.js';
-import type { Reason } from '../../lib/base/errors.js';
 
 /**
  * The failures between the caller and a server, as opposed to a server's own errors (a {@link LogboomError}).

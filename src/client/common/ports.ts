@@ -3,8 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { timerMsMax } from '../../lib/async/deadlines.js';
 import type { Clock, Timer } from '../../lib/base/ports/clock.js';
 import type { Compressor } from '../../lib/base/ports/compressor.js';
-import { makeGrpcClient } from './channels.js';
-import type { MakeGrpcClient } from './channels.js';
+import { makeGrpcClient, type MakeGrpcClient } from './channels.js';
 import { ClientZstd } from '../../lib/zstd/client-zstd.js';
 
 export interface ClientClock extends Clock {

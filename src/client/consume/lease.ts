@@ -3,8 +3,7 @@ import type { AssignedShard } from '../../lib/proto/generated/logboom/v1/groups.
 import type { BatchSliceMessage } from '../../lib/proto/hot-messages.js';
 import { ClientError } from '../common/errors.js';
 import { expectListeners } from '../common/retry.js';
-import { unpackBatches } from '../wire/records.js';
-import type { BatchRecords, LogRecord } from '../wire/records.js';
+import { unpackBatches, type BatchRecords, type LogRecord } from '../wire/records.js';
 import type { OwnedShard, RecordLoss } from './options.js';
 import { Wakeup } from './wakeup.js';
 

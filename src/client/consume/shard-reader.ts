@@ -1,8 +1,7 @@
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { isTransient } from '../common/errors.js';
 import { pause, retryDelayMs } from '../common/retry.js';
-import { fetchPage, pageRecordsMax } from '../read/reader.js';
-import type { ReaderSetup } from '../read/reader.js';
+import { fetchPage, pageRecordsMax, type ReaderSetup } from '../read/reader.js';
 import { resuming } from '../read/resuming.js';
 import { tailResponses } from '../read/tail.js';
 import type { BatchSliceMessage } from '../../lib/proto/hot-messages.js';

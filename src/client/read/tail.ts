@@ -1,14 +1,10 @@
 import type { ClientReadableStream } from '@grpc/grpc-js';
 import { ClientError, isClientError, isUnknownMethod, decodeResponse } from '../common/errors.js';
 import type { Connection } from '../routing/connection.js';
-import { boundMessage, leaderNeeded } from '../wire/read-bound.js';
-import type { ReadBound } from '../wire/read-bound.js';
-import { unpackBatches } from '../wire/records.js';
-import type { BatchRecords, LogRecord } from '../wire/records.js';
-import { checkStart } from './reader.js';
-import type { ReaderSetup, ReadStart, ReadTarget } from './reader.js';
-import { resuming, tailSilenceMs } from './resuming.js';
-import type { ResumeOptions } from './resuming.js';
+import { boundMessage, leaderNeeded, type ReadBound } from '../wire/read-bound.js';
+import { unpackBatches, type BatchRecords, type LogRecord } from '../wire/records.js';
+import { checkStart, type ReaderSetup, type ReadStart, type ReadTarget } from './reader.js';
+import { resuming, tailSilenceMs, type ResumeOptions } from './resuming.js';
 import { abortError, expectListeners } from '../common/retry.js';
 import type { Route } from '../routing/routes.js';
 import { SilenceWatch } from '../routing/silence-watch.js';

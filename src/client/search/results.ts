@@ -1,11 +1,9 @@
 /** The results of searches. */
-import { inspect } from 'node:util';
-import type { InspectOptions } from 'node:util';
+import { inspect, type InspectOptions } from 'node:util';
 import type * as wire from '../../lib/proto/generated/logboom/v1/query.js';
 import type { Attribute } from '../../lib/proto/generated/logboom/v1/streams.js';
 import { ClientError, errorOfReason } from '../common/errors.js';
-import { printedValue } from '../wire/printing.js';
-import type { PrintedValue } from '../wire/printing.js';
+import { printedValue, type PrintedValue } from '../wire/printing.js';
 
 /** The keys are LogQL's names, so `service.name` is `service_name`. */
 type Fields = Readonly<Record<string, string>>;

@@ -2,15 +2,12 @@
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { methods } from '../../lib/proto/methods.js';
-import { infoOf } from '../admin/streams.js';
-import type { StreamInfo } from '../admin/streams.js';
+import { infoOf, type StreamInfo } from '../admin/streams.js';
 import { readPages } from '../read/reader.js';
 import type { CallOptions } from '../routing/connection.js';
 import type { LogRecord } from '../wire/records.js';
-import { checkedState } from './options.js';
-import type { ReplicatedStateOptions } from './options.js';
-import { requireNoRetention } from './snapshot-store.js';
-import type { Position, SnapshotStore, StateParts } from './snapshot-store.js';
+import { checkedState, type ReplicatedStateOptions } from './options.js';
+import { requireNoRetention, type Position, type SnapshotStore, type StateParts } from './snapshot-store.js';
 
 interface Described extends StreamInfo {
   /** The stream's epochs before restores, and its present one, each with the end of what is left of it. */

@@ -2,16 +2,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { linkAbort } from '../../lib/async/abort.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { GrpcStatus, isLogboomError } from '../../lib/base/errors.js';
-import { bounds } from '../admin/streams.js';
-import type { StreamInfo } from '../admin/streams.js';
+import { bounds, type StreamInfo } from '../admin/streams.js';
 import type { RecordInput } from '../append/batch-buffer.js';
 import { ClientError, isClientError, isTransient } from '../common/errors.js';
 import { expectListeners, pause, retryDelayMs } from '../common/retry.js';
 import { tailPages } from '../read/tail.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { LocalCopy } from './local-copy.js';
-import { checkedState, checkOptions } from './options.js';
-import type { ReplicatedStateOptions } from './options.js';
+import { checkedState, checkOptions, type ReplicatedStateOptions } from './options.js';
 import { requireNoRetention, SnapshotStore, snapshotStreamOf } from './snapshot-store.js';
 import type { Snapshot, StateParts } from './snapshot-store.js';
 

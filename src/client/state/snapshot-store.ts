@@ -12,8 +12,7 @@ import type { StreamInfo, Streams } from '../admin/streams.js';
 import type { Cluster } from '../admin/cluster.js';
 import type { AppendBatchOptions, AppendBatchResult } from '../append/append.js';
 import type { RecordInput } from '../append/batch-buffer.js';
-import { readPage, readPages } from '../read/reader.js';
-import type { ReaderSetup } from '../read/reader.js';
+import { readPage, readPages, type ReaderSetup } from '../read/reader.js';
 import type { CallOptions } from '../routing/connection.js';
 import type { LogRecord } from '../wire/records.js';
 

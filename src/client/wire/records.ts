@@ -1,13 +1,10 @@
-import { inspect } from 'node:util';
-import type { InspectOptions } from 'node:util';
-import { Codec, isCodec } from '../../lib/base/ports/compressor.js';
-import type { Compressor } from '../../lib/base/ports/compressor.js';
+import { inspect, type InspectOptions } from 'node:util';
+import { Codec, isCodec, type Compressor } from '../../lib/base/ports/compressor.js';
 import { isErasedRecord } from '../../lib/records/erased.js';
 import { readAttributes, RecordReader, soleValueStart } from '../../lib/records/reader.js';
 import { ClientError } from '../common/errors.js';
 import type { BatchSliceMessage } from '../../lib/proto/hot-messages.js';
-import { printedValue } from './printing.js';
-import type { PrintedValue } from './printing.js';
+import { printedValue, type PrintedValue } from './printing.js';
 
 export interface RecordAttribute {
   readonly key: string;

@@ -10,8 +10,7 @@ import { levelAndTimeOf, type TopicStore } from '../../lib/own-logs/log-topic.js
 import type { OwnLog } from '../../lib/own-logs/own-log.js';
 import { CentralPipelines } from './central/central-pipelines.js';
 import { Collectors } from './collectors.js';
-import { needingRestart } from './config/settings.js';
-import type { AgentSettings } from './config/settings.js';
+import { needingRestart, type AgentSettings } from './config/settings.js';
 import type { AgentConfiguration } from './config/configuration.js';
 import { AgentDelivery } from './delivery/delivery.js';
 import { serverOf } from './delivery/server.js';
@@ -20,8 +19,7 @@ import { keepIdentity, loadIdentity } from './identity.js';
 import { stateFilesIn } from './common/state-files.js';
 import { RunningPipelines } from './running-pipelines.js';
 import { StatusSocket } from './status/status-socket.js';
-import { progressOf } from './status/status.js';
-import type { AgentStatus, StatusReport } from './status/status.js';
+import { progressOf, type AgentStatus, type StatusReport } from './status/status.js';
 
 export interface AgentOptions {
   readonly configuration: AgentConfiguration;

@@ -5,8 +5,7 @@ import type { PipelineSpec } from '../../server/pipelines/pipeline.js';
 import { escapeGlob } from '../../server/pipelines/values.js';
 import { Collectors } from './collectors.js';
 import type { AgentSettings } from './config/settings.js';
-import { printingRegistry } from './delivery/dry-run.js';
-import type { Printer } from './delivery/dry-run.js';
+import { printingRegistry, type Printer } from './delivery/dry-run.js';
 import { redactionWarnings } from '../../server/pipelines/redaction-warnings.js';
 import { RunningPipelines } from './running-pipelines.js';
 

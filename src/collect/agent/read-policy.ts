@@ -4,8 +4,7 @@
  */
 import { realpath } from 'node:fs/promises';
 import path from 'node:path';
-import { systemJournalDirectories } from '../../server/pipelines/pipeline.js';
-import type { PipelineSpec } from '../../server/pipelines/pipeline.js';
+import { systemJournalDirectories, type PipelineSpec } from '../../server/pipelines/pipeline.js';
 import { escapeGlob } from '../../server/pipelines/values.js';
 import type { AgentSettings } from './config/settings.js';
 import { globMatcher, Globs, isWithin } from './files/globs.js';

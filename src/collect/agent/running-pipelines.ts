@@ -13,8 +13,7 @@ import type { AgentSettings } from './config/settings.js';
 import { loadProcessor, redactorOf } from './processing/load-processor.js';
 import { redactionWarnings } from '../../server/pipelines/redaction-warnings.js';
 import { createStateKey, newStateKey, readStateKey } from './processing/state-cipher.js';
-import { centralPolicy, localPolicy } from './read-policy.js';
-import type { ReadPolicy } from './read-policy.js';
+import { centralPolicy, localPolicy, type ReadPolicy } from './read-policy.js';
 import type { PipelineStatus } from './status/status.js';
 
 type Origin = PipelineStatus['origin'];

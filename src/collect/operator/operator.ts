@@ -10,10 +10,8 @@ import { sleep } from '../../lib/base/ports/clock.js';
 import type { AgentInfo } from '../../client/index.js';
 import { nodeClock } from '../../lib/platform/node-clock.js';
 import { PromMetrics } from '../../lib/platform/prom-metrics.js';
-import { resourceKeyOf, Resources } from './resources.js';
-import type { Resource, Status } from './resources.js';
-import { Reconciliation } from './reconciliation.js';
-import type { ReconciliationOptions } from './reconciliation.js';
+import { resourceKeyOf, Resources, type Resource, type Status } from './resources.js';
+import { Reconciliation, type ReconciliationOptions } from './reconciliation.js';
 import { reasons, resourceStatusOf, unknownStatus } from './status.js';
 
 export interface OperatorOptions extends ReconciliationOptions {

@@ -9,8 +9,7 @@ import { isLogboomError } from '../../lib/base/errors.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
 import { topicSettings } from '../../lib/base/topic-settings.js';
 import type { LogboomClient, PipelineInfo, TopicInfo } from '../../client/index.js';
-import { resourceKeyOf } from './resources.js';
-import type { Resource } from './resources.js';
+import { resourceKeyOf, type Resource } from './resources.js';
 import type { SpecFailure, SpecOutcome } from './status.js';
 import {
   isOperatorPipeline,

@@ -1,8 +1,6 @@
 /** The LogPipeline resources of all namespaces, from the Kubernetes API server: a list, then a watch. */
-import { kubernetesApi } from '../../lib/kubernetes/api-server.js';
-import type { ApiAccess } from '../../lib/kubernetes/api-server.js';
-import { HttpStatusError, keepConnected } from '../../lib/kubernetes/json-api.js';
-import type { JsonApi } from '../../lib/kubernetes/json-api.js';
+import { kubernetesApi, type ApiAccess } from '../../lib/kubernetes/api-server.js';
+import { HttpStatusError, keepConnected, type JsonApi } from '../../lib/kubernetes/json-api.js';
 import { Problem } from '../../lib/base/problem.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import type { Logger } from '../../lib/base/ports/logger.js';

@@ -8,8 +8,7 @@ import { mapSettings, topicSettingNames, topicSettings } from '../../lib/base/to
 import type { TopicSettings, TopicSettingsWith } from '../../lib/base/topic-settings.js';
 import type { PipelineDefinition, PipelineInfo } from '../../client/index.js';
 import { ConfigField } from '../../server/pipelines/field.js';
-import { resourceKeyOf, specBytesMax } from './resources.js';
-import type { Resource } from './resources.js';
+import { resourceKeyOf, specBytesMax, type Resource } from './resources.js';
 
 type SpecSettingName = TopicSettingsWith<{ operatorKey: string }>;
 

@@ -4,8 +4,7 @@ import type { RecordSetWriter } from '../../lib/records/writer.js';
 import type { ClientClock } from '../../client/common/ports.js';
 import type { CheckpointEdit, EncodedRecords } from '../../client/index.js';
 import { BatchThrottle } from './batch-throttle.js';
-import { bytesOfEdits } from './checkpoint-entries.js';
-import type { CheckpointEdits } from './checkpoint-entries.js';
+import { bytesOfEdits, type CheckpointEdits } from './checkpoint-entries.js';
 import type { BufferPool } from './buffer-pool.js';
 
 export interface BatchWriter {

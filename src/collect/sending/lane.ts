@@ -1,7 +1,6 @@
 import { assert } from '../../lib/base/assert.js';
 import type { RecordSetWriter } from '../../lib/records/writer.js';
-import { Batcher } from './batcher.js';
-import type { BatcherOptions, BatchWriter } from './batcher.js';
+import { Batcher, type BatcherOptions, type BatchWriter } from './batcher.js';
 import { bytesOfEdits, decodeEntries, SourceEntries } from './checkpoint-entries.js';
 import type { CheckpointEdits, StoredSource } from './checkpoint-entries.js';
 

@@ -1,7 +1,6 @@
 /** Samples files and archives for the years of dates that have none. */
 import { ContentError } from '../../lib/content/content-error.js';
-import { sampleBytes, sampleStepBytes, YearSamples } from '../../lib/parsers/event-time/years.js';
-import type { LogYears } from '../../lib/parsers/event-time/years.js';
+import { sampleBytes, sampleStepBytes, YearSamples, type LogYears } from '../../lib/parsers/event-time/years.js';
 import type { TailedFile } from './common/tailed-file.js';
 
 type ReadAt = (offset: number, length: number) => Promise<Buffer>;

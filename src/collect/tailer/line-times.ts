@@ -1,5 +1,4 @@
-import { EventTimeFinder } from '../../lib/parsers/event-time/finder.js';
-import type { EventTimeMemory, EventTimeOptions } from '../../lib/parsers/event-time/finder.js';
+import { EventTimeFinder, type EventTimeMemory, type EventTimeOptions } from '../../lib/parsers/event-time/finder.js';
 import type { LogYears } from '../../lib/parsers/event-time/years.js';
 
 export interface LineBytes {

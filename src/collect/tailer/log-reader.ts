@@ -3,8 +3,7 @@ import { describeNotText, notTextHeadBytes } from '../../lib/content/not-text.js
 import type { TailerLoss } from './common/events.js';
 import type { FileGeneration } from './tracking/generation.js';
 import type { TailedFile } from './common/tailed-file.js';
-import { GenerationReader } from './reader.js';
-import type { LineConsumer, ReaderOptions, ReadOutcome } from './reader.js';
+import { GenerationReader, type LineConsumer, type ReaderOptions, type ReadOutcome } from './reader.js';
 import type { FileTracker } from './tracking/tracker.js';
 
 export interface LogReaderOptions extends ReaderOptions {

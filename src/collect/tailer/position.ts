@@ -6,8 +6,7 @@
  *     next    the record number that follows the position
  */
 import type { EventTimeMemory } from '../../lib/parsers/event-time/finder.js';
-import { decodeEntries } from '../sending/checkpoint-entries.js';
-import type { StoredSource } from '../sending/checkpoint-entries.js';
+import { decodeEntries, type StoredSource } from '../sending/checkpoint-entries.js';
 import type { GenerationRecord } from './tracking/generation.js';
 import type { LineSink, SinkWriter } from './sink.js';
 import type { TrackedFiles } from './tracking/tracker.js';

@@ -1,9 +1,7 @@
 import { assert } from '../../lib/base/assert.js';
-import { LineReader } from '../../lib/content/line-reader.js';
-import type { LineReaderOptions } from '../../lib/content/line-reader.js';
+import { LineReader, type LineReaderOptions } from '../../lib/content/line-reader.js';
 import { trailAt } from './tracking/edits.js';
-import { extended, fingerprintOfEdges, fits, noEdges } from './common/fingerprint.js';
-import type { Edges } from './common/fingerprint.js';
+import { extended, fingerprintOfEdges, fits, noEdges, type Edges } from './common/fingerprint.js';
 import type { GenerationRecord } from './tracking/generation.js';
 import type { TailedFile } from './common/tailed-file.js';
 

@@ -1,8 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffMs } from '../../lib/async/backoff.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
-import { encodeLabels } from '../../client/append/labels.js';
-import type { LabelSet } from '../../client/append/labels.js';
+import { encodeLabels, type LabelSet } from '../../client/append/labels.js';
 import { isRetryable } from '../../client/common/errors.js';
 import type { ProducerWriter, Labels, Limits, LogboomClient, ProducerState } from '../../client/index.js';
 import { TakenOverError } from './common/events.js';

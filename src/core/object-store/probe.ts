@@ -1,6 +1,5 @@
 /** Verifies that a store provides the put-if-absent on which its callers rely. */
-import type { Random } from '../../lib/base/ports/random.js';
-import { nextIdentity } from '../../lib/base/ports/random.js';
+import { nextIdentity, type Random } from '../../lib/base/ports/random.js';
 import { ObjectStoreError, type ObjectOptions, type ObjectStore } from './types.js';
 
 const racers = 4;

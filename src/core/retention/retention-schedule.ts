@@ -3,8 +3,7 @@
  * hundred streams.
  */
 import { PeriodicTask } from '../../lib/async/periodic-task.js';
-import { sleep } from '../../lib/base/ports/clock.js';
-import type { Clock } from '../../lib/base/ports/clock.js';
+import { sleep, type Clock } from '../../lib/base/ports/clock.js';
 import { streamsPerSlice, type RetentionTask } from './retention-task.js';
 
 export class RetentionSchedule {

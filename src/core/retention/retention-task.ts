@@ -18,27 +18,25 @@ import {
   firstSeqHeld,
   historyReader,
   isTiered,
-  waitsBriefly,
-  type RemoteGate,
   nextPhysicalDeletion,
   retentionCommand,
+  waitsBriefly,
+  type HistoryReader,
+  type Hold,
+  type OldestBatches,
+  type RemoteGate,
+  type SealedSegment,
+  type StreamsCommand,
+  type StreamsLimits,
+  type StreamsResult,
+  type StreamsStateMachine,
+  type StreamView,
 } from '../streams/index.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Counter } from '../../lib/base/ports/metrics.js';
 import type { StateReader } from '../../lib/base/state-machine.js';
 import type { StateStore } from '../state-store/index.js';
-import type {
-  HistoryReader,
-  Hold,
-  OldestBatches,
-  SealedSegment,
-  StreamView,
-  StreamsCommand,
-  StreamsLimits,
-  StreamsResult,
-  StreamsStateMachine,
-} from '../streams/index.js';
 import type { Applied, ProposalOptions, ReadableSegments } from '../partition/index.js';
 import { firstSeqAtCutoff } from './cutoff.js';
 

@@ -3,10 +3,8 @@ import { LogboomError } from '../../lib/base/errors.js';
 import type { Crc32 } from '../../lib/base/ports/environment.js';
 import { ProtobufError } from '../../lib/base/protobuf.js';
 import type { VerifiedCheckpointChange } from './commands/commands.js';
-import { checkpointLimitsOf } from './common/limits.js';
-import type { StreamsLimits } from './common/limits.js';
-import { parseCheckpointChange } from './format/checkpoint-change.js';
-import type { ParsedChange } from './format/checkpoint-change.js';
+import { checkpointLimitsOf, type StreamsLimits } from './common/limits.js';
+import { parseCheckpointChange, type ParsedChange } from './format/checkpoint-change.js';
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 

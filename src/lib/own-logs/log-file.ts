@@ -2,19 +2,17 @@
  * Passes lines to the process that writes the log file (writer.ts). No thread of this process touches the volume: one that hung
  * there would be missing from libuv's pool, which syncs the WAL, and would keep the process from exiting.
  */
-import { spawn } from 'node:child_process';
+import { spawn, type ChildProcess } from 'node:child_process';
 import { readSync, writeSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { backoffMs } from '../async/backoff.js';
 import { programFile } from '../platform/package-files.js';
 import { arrangeFatalReport } from './fatal-report.js';
-import { answerFd, farewell } from './writer-protocol.js';
+import { answerFd, farewell, type OwnLogFileOptions, type WriterResponse } from './writer-protocol.js';
 import { isRuntimeTuned } from '../platform/runtime-tuning.js';
-import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
 import type { Logger } from '../base/ports/logger.js';
 import type { LineQueue } from './line-queue.js';
-import type { OwnLogFileOptions, WriterResponse } from './writer-protocol.js';
 
 const writerModule = fileURLToPath(programFile('log-writer'));
 const restartLimits = { minMs: 1000, maxMs: 60_000 };

@@ -1,12 +1,11 @@
 /** The log of a node or an agent: standard error, and optionally a file and a topic (docs/operate/own-logs.md). */
 import path from 'node:path';
-import { makeLogger } from '../platform/pino-logger.js';
+import { makeLogger, type LoggerOptions } from '../platform/pino-logger.js';
 import { lineBytesMax, logFileLimits } from './limits.js';
 import { LineQueue } from './line-queue.js';
 import { OwnLogFile } from './log-file.js';
 import { LogTopic } from './log-topic.js';
 import type { Logger } from '../base/ports/logger.js';
-import type { LoggerOptions } from '../platform/pino-logger.js';
 
 export interface OwnLogSettings extends Pick<LoggerOptions, 'level' | 'format'> {
   /** An empty path disables the log file. */

@@ -1,10 +1,9 @@
 /** A log file that rotates. Any call may hang with its volume, so only the writer process uses it. */
 import { once } from 'node:events';
 import { open, stat, truncate } from 'node:fs/promises';
-import { createStream } from 'rotating-file-stream';
+import { createStream, type RotatingFileStream } from 'rotating-file-stream';
 import { lineBytesMax, rotationInterval } from './limits.js';
 import { deleteOldest, fileMode, rotatedName, tidyRotated } from './rotated-files.js';
-import type { RotatingFileStream } from 'rotating-file-stream';
 import type { OwnLogFileOptions } from './writer-protocol.js';
 
 export class RotatingFile {

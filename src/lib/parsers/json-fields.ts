@@ -1,6 +1,5 @@
 /** The fields of a JSON object as ranges of bytes, nested objects flattened with dots. */
-import { KnownKeys } from './common/fields.js';
-import type { FieldParser } from './common/fields.js';
+import { KnownKeys, type FieldParser } from './common/fields.js';
 import { copyBytes, JsonError, JsonScanner } from './common/json-scanner.js';
 
 /** These limits bound the memory of one object, and are far above what a record can hold. */

@@ -9,8 +9,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { RE2JS } from 're2js';
 import { isUtf8 } from '../base/protobuf.js';
-import { fieldKey, FormatError, notUtf8 } from './common/fields.js';
-import type { FieldParser } from './common/fields.js';
+import { fieldKey, FormatError, notUtf8, type FieldParser } from './common/fields.js';
 import { Dfa } from './regexp-dfa.js';
 import { programOf, type Program } from './regexp-program.js';
 import { parseRegexp } from './regexp-tree.js';

@@ -1,6 +1,5 @@
 /** Puts shapes into groups: those with the same words, once the words that turn out to be values are left out. */
-import type { WordSpan } from './slots.js';
-import { eachSpan, mayBeValue, valuesAmong } from './slots.js';
+import { eachSpan, mayBeValue, valuesAmong, type WordSpan } from './slots.js';
 import type { Wording } from './words.js';
 
 /** Wordings with the same words. The first represents the group, and its `varies` covers all of them. */

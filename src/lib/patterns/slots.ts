@@ -1,6 +1,5 @@
 /** Decides whether the words in which otherwise equal lines differ are values, or make them different kinds of lines. */
-import type { Word, Wording } from './words.js';
-import { isMessageKey } from './words.js';
+import { isMessageKey, type Word, type Wording } from './words.js';
 
 /** The words of a wording from `from` up to, but without, `to`. Without a word it is a variable between two words. */
 export interface WordSpan {

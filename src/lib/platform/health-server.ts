@@ -1,7 +1,6 @@
 /** The HTTP server of node, agent and operator for /metrics (Prometheus), /healthz (liveness) and /readyz (readiness). */
 import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { IncomingMessage, Server } from 'node:http';
+import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { listenHost } from '../base/address.js';
 import { LogboomError } from '../base/errors.js';

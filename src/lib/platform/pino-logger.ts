@@ -1,8 +1,7 @@
 /** Implements the Logger port with pino. */
 import { writeSync } from 'node:fs';
 import { Writable } from 'node:stream';
-import { pino } from 'pino';
-import type { DestinationStream, Logger as Pino } from 'pino';
+import { pino, type DestinationStream, type Logger as Pino } from 'pino';
 import type { LogFields, Logger } from '../base/ports/logger.js';
 
 export interface LoggerOptions {

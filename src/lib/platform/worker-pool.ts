@@ -1,7 +1,6 @@
 /** Workers decode records, so that the thread that runs consensus does not have to. */
 import { orAborted } from '../async/abort.js';
-import { LogboomError } from '../base/errors.js';
-import type { ErrorFacts, Reason } from '../base/errors.js';
+import { LogboomError, type ErrorFacts, type Reason } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
 import { FairQueue, type FairShare, type Release } from '../async/fair-queue.js';
 import { collectInPauses } from './heap-sizing.js';

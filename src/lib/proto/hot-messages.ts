@@ -2,8 +2,7 @@
  * The messages of the methods that carry records. Unlike the generated codecs, these leave records encoded and hand out
  * views of the bytes. Comments are in proto/logboom/v1/streams.proto.
  */
-import { field, message } from './schema.js';
-import type { MessageValue } from './schema.js';
+import { field, message, type MessageValue } from './schema.js';
 
 export const producerPosition = message({
   id: field.string(1),

@@ -1,7 +1,6 @@
 /** The client's compressor. It may run in any thread of any program, so it never uses the process's native context. */
 import { asBuffer } from '../base/byte-buffer.js';
-import { Codec } from '../base/ports/compressor.js';
-import type { Compressor } from '../base/ports/compressor.js';
+import { Codec, type Compressor } from '../base/ports/compressor.js';
 import { checked, hasNative, level, loadNative, loadWasm } from './bindings.js';
 import type { Native, NativeStream, Wasm, ZstdBuild } from './bindings.js';
 import {

@@ -1,7 +1,6 @@
 /** The server's compressor. It decompresses untrusted input, so it uses only decoders that cannot leave their buffer. */
 import { asBuffer } from '../base/byte-buffer.js';
-import { Codec, CompressionError } from '../base/ports/compressor.js';
-import type { Compressor } from '../base/ports/compressor.js';
+import { Codec, CompressionError, type Compressor } from '../base/ports/compressor.js';
 import { Semaphore } from '../async/semaphore.js';
 import { checked, level, loadNative } from './bindings.js';
 import { contentOfStoredFrame, requireContentBytes, storedZstdFrame, zstdContentBytes } from './frame.js';

@@ -4,8 +4,7 @@
  */
 import { Worker } from 'node:worker_threads';
 import { CompressionError } from '../base/ports/compressor.js';
-import { level, loaderSource } from './bindings.js';
-import type { ZstdBuild } from './bindings.js';
+import { level, loaderSource, type ZstdBuild } from './bindings.js';
 import { gateSource, ThreadGate } from './thread-gate.js';
 
 /** The operations of each build that are safe in a thread. */

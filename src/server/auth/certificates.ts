@@ -1,8 +1,6 @@
 /** Parses and validates PEM certificates and keys before the node uses them. */
-import { createPrivateKey, X509Certificate } from 'node:crypto';
-import type { KeyObject } from 'node:crypto';
-import { createSecureContext } from 'node:tls';
-import type { SecureContextOptions } from 'node:tls';
+import { createPrivateKey, X509Certificate, type KeyObject } from 'node:crypto';
+import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { LogboomError } from '../../lib/base/errors.js';
 import type { NamedFile } from './watched-files.js';
 

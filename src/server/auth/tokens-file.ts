@@ -22,9 +22,8 @@ import { parseCalendarTime } from '../../lib/base/calendar-time.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { nearestName } from '../../lib/base/suggest.js';
 import { formatRate, parseRate } from '../../lib/base/units.js';
-import { clusterPermissions, streamPermissions } from './permissions.js';
+import { clusterPermissions, streamPermissions, type ClusterPermission, type StreamPermission } from './permissions.js';
 import { patternFault } from './stream-pattern.js';
-import type { ClusterPermission, StreamPermission } from './permissions.js';
 
 export interface StreamGrant {
   /** Patterns of stream names; see stream-pattern.ts. */

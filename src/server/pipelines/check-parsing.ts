@@ -4,22 +4,17 @@
  */
 import { accessLogFields } from '../../lib/parsers/access-log.js';
 import { readApacheFormat } from '../../lib/parsers/apache-format.js';
-import { FormatError } from '../../lib/parsers/common/fields.js';
-import type { FieldParser } from '../../lib/parsers/common/fields.js';
+import { FormatError, type FieldParser } from '../../lib/parsers/common/fields.js';
 import { namesUtc } from '../../lib/parsers/common/log-clock.js';
 import { jsonFields } from '../../lib/parsers/json-fields.js';
 import { logfmtFields } from '../../lib/parsers/common/logfmt.js';
 import { readNginxFormat } from '../../lib/parsers/nginx-format.js';
 import { UserRegexp, patternFields } from '../../lib/parsers/pattern.js';
 import { syslogFields } from '../../lib/parsers/syslog/fields.js';
-import { timeReader } from '../../lib/parsers/time/time-layout.js';
-import type { TimeReader } from '../../lib/parsers/time/time-layout.js';
-import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
-import type { TimeZone } from '../../lib/parsers/time/time-zone.js';
-import { begins, continues, traceRule } from '../../lib/parsers/traces.js';
-import type { LineRule } from '../../lib/parsers/traces.js';
-import { FieldError } from './field.js';
-import type { FieldPath } from './field.js';
+import { timeReader, type TimeReader } from '../../lib/parsers/time/time-layout.js';
+import { findTimeZone, type TimeZone } from '../../lib/parsers/time/time-zone.js';
+import { begins, continues, traceRule, type LineRule } from '../../lib/parsers/traces.js';
+import { FieldError, type FieldPath } from './field.js';
 import type { EventTime, MultilineSpec, ParserSpec, PipelineSpec } from './pipeline.js';
 
 export type Parsing = Pick<PipelineSpec, 'multiline' | 'parser' | 'time' | 'drop' | 'mask'>;

@@ -5,8 +5,7 @@ import { checkParsing } from './check-parsing.js';
 import { ConfigField, FieldError } from './field.js';
 import type { EventTime, Mask, MultilineSpec, ParserSpec, PipelineSpec } from './pipeline.js';
 import { readContainersSource, readFilesSource, readJournaldSource, readListenerSource } from './sources.js';
-import { readConfiguredLabels, readName, readPath, readTopic } from './values.js';
-import type { LocalPlace } from './values.js';
+import { readConfiguredLabels, readName, readPath, readTopic, type LocalPlace } from './values.js';
 
 const sourceKeys = ['files', 'containers', 'syslog', 'lumberjack', 'journald'] as const;
 const pipelineKeys = ['name', 'topic', 'labels', ...sourceKeys, 'multiline', 'parser', 'time', 'drop', 'mask'] as const;

@@ -1,10 +1,8 @@
 /** Reads YAML or JSON files, with errors that name the line. */
-import { isMap, isScalar, isSeq, LineCounter, parseAllDocuments, visit } from 'yaml';
-import type { Document, YAMLError } from 'yaml';
+import { isMap, isScalar, isSeq, LineCounter, parseAllDocuments, visit, type Document, type YAMLError } from 'yaml';
 import { LogboomError } from '../../lib/base/errors.js';
 import { decodeTextFile } from '../../lib/base/text-file.js';
-import { ConfigField, FieldError } from './field.js';
-import type { FieldPath } from './field.js';
+import { ConfigField, FieldError, type FieldPath } from './field.js';
 
 /** Reads a file of pipelines. @throws LogboomError CONFIGURATION_INVALID, also for a `FieldError` of `read` */
 export function readYaml<Result>(file: string, bytes: Uint8Array, read: (root: ConfigField) => Result): Result {

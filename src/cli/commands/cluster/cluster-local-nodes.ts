@@ -1,14 +1,11 @@
 /** These commands act on single nodes of a local cluster that runs in another terminal. */
-import { Option } from 'commander';
-import type { Command } from 'commander';
-import { makeContext, toJsonLine } from '../../common/context.js';
-import type { CommandContext, OutputFormat } from '../../common/context.js';
+import { Option, type Command } from 'commander';
+import { makeContext, toJsonLine, type CommandContext, type OutputFormat } from '../../common/context.js';
 import { CommandError, UsageError } from '../../common/failure.js';
 import { formatTable } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import type * as nodeProcess from '../../local-cluster/node-process.js';
-import { NodeListFile } from '../../local-cluster/node-list.js';
-import type { NodeEntry, NodeList } from '../../local-cluster/node-list.js';
+import { NodeListFile, type NodeEntry, type NodeList } from '../../local-cluster/node-list.js';
 
 export const defaultDirectory = 'data-cluster';
 const startMs = 60_000;

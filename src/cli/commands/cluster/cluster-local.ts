@@ -1,8 +1,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { isatty } from 'node:tty';
-import { Option } from 'commander';
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import { countArgument, makeContext, positiveArgument, toJsonLine } from '../../common/context.js';
 import type { CommandContext, OutputFormat } from '../../common/context.js';
 import { CommandError, UsageError } from '../../common/failure.js';
@@ -10,8 +9,7 @@ import { formatDuration, formatTable, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { programName } from '../../common/program-name.js';
 import { curlToTry } from '../../common/trial-listeners.js';
-import { NodeListFile } from '../../local-cluster/node-list.js';
-import type { NodeEntry } from '../../local-cluster/node-list.js';
+import { NodeListFile, type NodeEntry } from '../../local-cluster/node-list.js';
 import { addNodeActions, defaultDirectory, withLocalOptions } from './cluster-local-nodes.js';
 
 const nodesMax = 9;

@@ -1,6 +1,5 @@
 import { fstatSync } from 'node:fs';
-import { Option } from 'commander';
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import { orAborted } from '../../../lib/async/abort.js';
 import type { Consumer, LogboomClient, RecordLoss } from '../../../client/index.js';
 import {
@@ -13,8 +12,7 @@ import {
 import type { CommandContext, CommonOptions } from '../../common/context.js';
 import { UsageError } from '../../common/failure.js';
 import { plural } from '../../common/format.js';
-import { written } from '../../common/io.js';
-import type { CommandIo } from '../../common/io.js';
+import { written, type CommandIo } from '../../common/io.js';
 import { NameArgument, NameOption } from '../../common/name-arguments.js';
 import { attributesOption, RecordPrinter, type PrintOptions } from '../../output/record-output.js';
 import { withGroupClient } from './hints.js';

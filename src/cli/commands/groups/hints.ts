@@ -1,8 +1,6 @@
-import { isLogboomError } from '../../../lib/base/errors.js';
-import type { LogboomError, Reason } from '../../../lib/base/errors.js';
+import { isLogboomError, type LogboomError, type Reason } from '../../../lib/base/errors.js';
 import type { LogboomClient } from '../../../client/index.js';
-import { withClient } from '../../common/context.js';
-import type { CommonOptions } from '../../common/context.js';
+import { withClient, type CommonOptions } from '../../common/context.js';
 import { setHint } from '../../common/failure.js';
 import { suggestGroupName, suggestName } from '../../common/stream-names.js';
 

@@ -1,7 +1,6 @@
 /** Sends single requests to the Kubernetes API server, and adds advice to their errors. */
 import { findApiServer, isHttpUrl, kubernetesApi } from '../../../lib/kubernetes/api-server.js';
-import { HttpStatusError } from '../../../lib/kubernetes/json-api.js';
-import type { JsonApi } from '../../../lib/kubernetes/json-api.js';
+import { HttpStatusError, type JsonApi } from '../../../lib/kubernetes/json-api.js';
 import { CommandError, UsageError } from '../../common/failure.js';
 import type { CommandIo } from '../../common/io.js';
 

@@ -1,6 +1,5 @@
 /** `logboom kubernetes` has the steps that the Helm chart runs in its pods. */
-import { Option } from 'commander';
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import { durationArgument, positiveArgument, withCommonOptions } from '../../common/context.js';
 import type { CommandIo } from '../../common/io.js';
 

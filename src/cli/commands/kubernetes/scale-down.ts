@@ -8,8 +8,7 @@ import { CommandError } from '../../common/failure.js';
 import { plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { withMetadata } from '../../common/metadata-client.js';
-import { askApiServer } from './api.js';
-import type { ApiOptions } from './api.js';
+import { askApiServer, type ApiOptions } from './api.js';
 
 interface ScaleDownOptions extends CommonOptions, ApiOptions {
   readonly namespace: string;

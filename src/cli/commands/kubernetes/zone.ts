@@ -4,8 +4,7 @@ import { parseDocument } from 'yaml';
 import { decodeTextFile } from '../../../lib/base/text-file.js';
 import { CommandError } from '../../common/failure.js';
 import type { CommandIo } from '../../common/io.js';
-import { askApiServer } from './api.js';
-import type { ApiOptions } from './api.js';
+import { askApiServer, type ApiOptions } from './api.js';
 
 interface ZoneOptions extends ApiOptions {
   readonly node: string;

@@ -1,6 +1,5 @@
 /** `logboom operator` runs the controller of LogPipeline resources in Kubernetes. */
-import { Option } from 'commander';
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import { durationArgument, positiveArgument } from '../../common/context.js';
 import type { CommandIo } from '../../common/io.js';
 import { withJsonOption } from '../pipeline.js';

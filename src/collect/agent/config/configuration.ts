@@ -4,10 +4,8 @@ import path from 'node:path';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { ConfigField } from '../../../server/pipelines/field.js';
 import { readSmallFile } from '../../../server/pipelines/small-file.js';
-import { readPath } from '../../../server/pipelines/values.js';
-import type { LocalPlace } from '../../../server/pipelines/values.js';
-import { mergeSettings, readSettings } from './settings.js';
-import type { AgentSettings, GivenSettings } from './settings.js';
+import { readPath, type LocalPlace } from '../../../server/pipelines/values.js';
+import { mergeSettings, readSettings, type AgentSettings, type GivenSettings } from './settings.js';
 
 /** The defaults that come from the environment. */
 export interface Defaults {

@@ -8,12 +8,10 @@ import type { ContainerParts } from './container-output.js';
 import type { Container, ContainerEvents, ContainerFacts, Runtime } from './container.js';
 import { describeActor, Docker, dockerKeyPrefix } from './docker.js';
 import { Downtime } from './downtime.js';
-import { InnerFiles } from './inner-files.js';
-import type { ContainersPipeline } from './inner-files.js';
+import { InnerFiles, type ContainersPipeline } from './inner-files.js';
 import { Kubelet } from './kubelet.js';
 import { Leftovers } from './leftovers.js';
-import { findRuntimes } from './runtimes.js';
-import type { ContainerOptions } from './runtimes.js';
+import { findRuntimes, type ContainerOptions } from './runtimes.js';
 import { selects } from './selection.js';
 
 const defaultTimings = {

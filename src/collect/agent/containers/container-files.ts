@@ -5,10 +5,8 @@
  * resolved here, with the container's root as `/`. The result is then opened one directory at a time with O_NOFOLLOW, so a link that
  * appears in between makes the call fail.
  */
-import { constants } from 'node:fs';
-import type { BigIntStats } from 'node:fs';
-import { lstat, open, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
-import type { FileHandle } from 'node:fs/promises';
+import { constants, type BigIntStats } from 'node:fs';
+import { lstat, open, readdir, readFile, readlink, realpath, stat, type FileHandle } from 'node:fs/promises';
 import path from 'node:path';
 import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import type { FileSystem } from '../../tailer/common/file-system.js';

@@ -14,14 +14,12 @@ import type {
   SliceOutcome,
 } from '../common/source.js';
 import { filesOf } from '../files/checkpoint.js';
-import { FileSource } from '../files/file-source.js';
-import type { FileSourceOptions } from '../files/file-source.js';
+import { FileSource, type FileSourceOptions } from '../files/file-source.js';
 import type { FileResources } from '../files/resources.js';
 import type { WatchHandle } from '../files/watcher.js';
 import type { Container } from './container.js';
 import { danglingLinkProblem, followHostLinks, isMissing } from './host-links.js';
-import { encodeOrigin, noFiles, checkpointOriginOf, withOrigin } from './origin.js';
-import type { Origin } from './origin.js';
+import { checkpointOriginOf, encodeOrigin, noFiles, withOrigin, type Origin } from './origin.js';
 
 export interface ContainerParts extends CollectorParts {
   readonly resources: FileResources;

@@ -7,8 +7,7 @@ import { isAbsence } from '../../tailer/common/paths.js';
 import type { DirectoryWatcher, WatchHandle } from '../files/watcher.js';
 import type { Container, ContainerEvents, Runtime } from './container.js';
 import { danglingLinkProblem, followHostLinks, isMissing, withAdviceOnDenial } from './host-links.js';
-import { podIdOf, Pods } from './pods.js';
-import type { ApiServer, Pod } from './pods.js';
+import { podIdOf, Pods, type ApiServer, type Pod } from './pods.js';
 
 export const podKeyPrefix = 'pod:';
 

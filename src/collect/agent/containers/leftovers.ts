@@ -1,9 +1,7 @@
 import type { SourceCheckpoint, SourceHandle } from '../common/source.js';
 import { FileSource } from '../files/file-source.js';
-import { outputIdOf } from './container-output.js';
-import type { ContainerParts } from './container-output.js';
-import { isGoneFromHost, mountedFilePrefix, ownFilePrefix } from './inner-files.js';
-import type { ContainersPipeline } from './inner-files.js';
+import { outputIdOf, type ContainerParts } from './container-output.js';
+import { isGoneFromHost, mountedFilePrefix, ownFilePrefix, type ContainersPipeline } from './inner-files.js';
 import { noFiles, checkpointOriginOf } from './origin.js';
 
 /**

@@ -2,11 +2,9 @@
 import path from 'node:path';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { nodeClock } from '../../../lib/platform/node-clock.js';
-import { kubernetesApi } from '../../../lib/kubernetes/api-server.js';
-import type { ApiAccess } from '../../../lib/kubernetes/api-server.js';
+import { kubernetesApi, type ApiAccess } from '../../../lib/kubernetes/api-server.js';
 import type { Mount } from './container.js';
-import { HttpStatusError, keepConnected } from '../../../lib/kubernetes/json-api.js';
-import type { JsonApi } from '../../../lib/kubernetes/json-api.js';
+import { HttpStatusError, keepConnected, type JsonApi } from '../../../lib/kubernetes/json-api.js';
 
 export interface ApiServer extends ApiAccess {
   readonly nodeName: string;

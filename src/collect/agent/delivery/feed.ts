@@ -5,16 +5,13 @@ import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { ClientClock } from '../../../client/common/ports.js';
 import { messageOf, Problem } from '../../../lib/base/problem.js';
 import type { SourceCheckpoint, AgentSource, SourceHandle, SliceOutcome } from '../common/source.js';
-import { isMarkedOnRecord, withLosses } from '../ledger/ledger.js';
-import type { CountedLoss, Ledger, LossTotals } from '../ledger/ledger.js';
+import { isMarkedOnRecord, withLosses, type CountedLoss, type Ledger, type LossTotals } from '../ledger/ledger.js';
 import type { TopicLane } from './topic-lane.js';
 import { defaultLimits, recordLimitsOf } from './limits.js';
-import { noCheckpoint } from './positions.js';
-import type { SourcePosition, Positions } from './positions.js';
+import { noCheckpoint, type Positions, type SourcePosition } from './positions.js';
 import type { BufferPool } from '../../sending/buffer-pool.js';
 import type { Scheduler, Schedulable } from './scheduler.js';
-import { StoredCount } from './status.js';
-import type { DeliveredSourceStatus } from './status.js';
+import { StoredCount, type DeliveredSourceStatus } from './status.js';
 import { SliceOutput } from './slice-output.js';
 
 export interface FeedParts {

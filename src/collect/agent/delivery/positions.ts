@@ -8,8 +8,7 @@ import type { Clock, Timer } from '../../../lib/base/ports/clock.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import { messageOf, Problem } from '../../../lib/base/problem.js';
 import type { SourceCheckpoint } from '../common/source.js';
-import { groupCommit } from '../common/state-files.js';
-import type { StateFiles } from '../common/state-files.js';
+import { groupCommit, type StateFiles } from '../common/state-files.js';
 import type { StoredSource } from '../../sending/checkpoint-entries.js';
 import type { TopicIncarnation } from './server.js';
 

@@ -1,13 +1,9 @@
 import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
-import { writeBytesAttribute } from '../../../lib/records/writer.js';
-import type { RecordSetWriter } from '../../../lib/records/writer.js';
-import { encodeLabels } from '../../../client/append/labels.js';
-import type { LabelSet } from '../../../client/append/labels.js';
+import { writeBytesAttribute, type RecordSetWriter } from '../../../lib/records/writer.js';
+import { encodeLabels, type LabelSet } from '../../../client/append/labels.js';
 import type { Labels, Loss, RecordOutput, TopicTime } from '../common/source.js';
-import { isMarkedOnRecord } from '../ledger/ledger.js';
-import type { CountedLoss } from '../ledger/ledger.js';
-import { recordFramingBytes } from './limits.js';
-import type { ServerLimits } from './limits.js';
+import { isMarkedOnRecord, type CountedLoss } from '../ledger/ledger.js';
+import { recordFramingBytes, type ServerLimits } from './limits.js';
 import type { BufferPool } from '../../sending/buffer-pool.js';
 import { lastingCopy } from '../../sending/lasting-copy.js';
 

@@ -7,15 +7,12 @@ import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { ClientClock } from '../../../client/common/ports.js';
 import { messageOf, Problem } from '../../../lib/base/problem.js';
 import type { StoredSource } from '../../sending/checkpoint-entries.js';
-import { ProducerLane } from '../../sending/lane.js';
-import type { SourceSlice } from '../../sending/lane.js';
+import { ProducerLane, type SourceSlice } from '../../sending/lane.js';
 import type { ServerLimits } from './limits.js';
 import type { Positions } from './positions.js';
 import type { BufferPool } from '../../sending/buffer-pool.js';
-import { ProducerTakenError } from './server.js';
-import type { Server, ShardWriter } from './server.js';
-import { StoredCount } from './status.js';
-import type { LaneStatus } from './status.js';
+import { ProducerTakenError, type Server, type ShardWriter } from './server.js';
+import { StoredCount, type LaneStatus } from './status.js';
 
 export interface LaneParts {
   readonly server: Server;

@@ -1,9 +1,7 @@
 import { readlinkSync } from 'node:fs';
 import { decodePath } from '../../tailer/common/file-names.js';
-import { hostFiles, isLocalDevice } from '../../tailer/common/file-system.js';
-import type { FileSystem } from '../../tailer/common/file-system.js';
-import { TailedFile } from '../../tailer/common/tailed-file.js';
-import type { TailedFileOptions } from '../../tailer/common/tailed-file.js';
+import { hostFiles, isLocalDevice, type FileSystem } from '../../tailer/common/file-system.js';
+import { TailedFile, type TailedFileOptions } from '../../tailer/common/tailed-file.js';
 
 export const notAllowedMessage = 'the configuration of this agent does not allow the pipeline to read it';
 

@@ -12,8 +12,7 @@ import type {
   SourceRegistry,
   SourceStatus,
 } from '../common/source.js';
-import { FileSet } from './file-set.js';
-import type { FileRule } from './file-set.js';
+import { FileSet, type FileRule } from './file-set.js';
 import { Globs } from './globs.js';
 import type { FileResources } from './resources.js';
 

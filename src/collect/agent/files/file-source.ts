@@ -1,8 +1,7 @@
 import { assert } from '../../../lib/base/assert.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import { trailAt } from '../../tailer/tracking/edits.js';
-import { hostFiles } from '../../tailer/common/file-system.js';
-import type { FileSystem } from '../../tailer/common/file-system.js';
+import { hostFiles, type FileSystem } from '../../tailer/common/file-system.js';
 import type { Fingerprint } from '../../tailer/common/fingerprint.js';
 import type { FileGeneration, GenerationRecord } from '../../tailer/tracking/generation.js';
 import type { TailedFile } from '../../tailer/common/tailed-file.js';
@@ -23,11 +22,9 @@ import type {
   SliceOutcome,
 } from '../common/source.js';
 import { FileCheckpointEncoder, filesOf, processorStateOf, rotatedOffsetsOf } from './checkpoint.js';
-import { Follower } from './follower.js';
-import type { FollowerUser } from './follower.js';
+import { Follower, type FollowerUser } from './follower.js';
 import type { Owners } from './owners.js';
-import { ProcessorFeed } from './processor-feed.js';
-import type { Processing } from './processor-feed.js';
+import { ProcessorFeed, type Processing } from './processor-feed.js';
 import type { FileResources } from './resources.js';
 import { searchedBytesMax, linesAbove } from './start.js';
 

@@ -1,11 +1,9 @@
 import path from 'node:path';
 import { Semaphore } from '../../../lib/async/semaphore.js';
-import { hostFiles } from '../../tailer/common/file-system.js';
-import type { FileSystem } from '../../tailer/common/file-system.js';
+import { hostFiles, type FileSystem } from '../../tailer/common/file-system.js';
 import { isAbsence } from '../../tailer/common/paths.js';
 import type { DirectoryListing } from './directories.js';
-import { isWithin } from './globs.js';
-import type { Globs } from './globs.js';
+import { isWithin, type Globs } from './globs.js';
 import type { FileResources } from './resources.js';
 import type { WatchHandle } from './watcher.js';
 

@@ -9,8 +9,7 @@ import type { FileGeneration, GenerationRecord, NewRecord } from '../../tailer/t
 import type { TailedFile } from '../../tailer/common/tailed-file.js';
 import type { FileEntry } from '../../tailer/common/paths.js';
 import { beside } from './naming.js';
-import { resumePointOf, unclaimedId } from './owners.js';
-import type { Owners } from './owners.js';
+import { resumePointOf, unclaimedId, type Owners } from './owners.js';
 import type { FileTimings } from './resources.js';
 
 /** The parent has not decided about a file yet. The scan must be repeated later. */

@@ -1,8 +1,7 @@
 import type { LineReader } from '../../../lib/content/line-reader.js';
 import { yearsOfFile } from '../../tailer/file-years.js';
 import type { LogYears } from '../../../lib/parsers/event-time/years.js';
-import { mayBeRepeat, repeatMark } from '../../tailer/tracking/generation.js';
-import type { GenerationRecord } from '../../tailer/tracking/generation.js';
+import { mayBeRepeat, repeatMark, type GenerationRecord } from '../../tailer/tracking/generation.js';
 import type { TailedFile } from '../../tailer/common/tailed-file.js';
 import type { LineConsumer } from '../../tailer/reader.js';
 import type { LineCut, LineProcessor } from '../common/line-processor.js';

@@ -1,6 +1,5 @@
 import type fs from 'node:fs';
-import { noLogger } from '../../../lib/base/ports/logger.js';
-import type { Logger } from '../../../lib/base/ports/logger.js';
+import { noLogger, type Logger } from '../../../lib/base/ports/logger.js';
 import type { FileSystem } from '../../tailer/common/file-system.js';
 import { defaultOpenFilesMax, Descriptors } from './descriptors.js';
 import { Directories } from './directories.js';

@@ -12,8 +12,7 @@ import type { LineProcessor, SourceLine } from '../common/line-processor.js';
 import type { PreparedPipeline } from '../common/parts.js';
 import type { Redactor } from '../../../server/pipelines/redactor.js';
 import type { Labels, Loss, SourceRecordLimits, RecordOutput, TopicTime } from '../common/source.js';
-import { fieldTextOf } from './export-format.js';
-import type { JournalEntry, JournalField } from './export-format.js';
+import { fieldTextOf, type JournalEntry, type JournalField } from './export-format.js';
 import { priorityOf, subjectOf } from './selection.js';
 
 const cutKey = 'cut_bytes';

@@ -2,8 +2,7 @@
 import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
 import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
 import type { SourceCollector, SourceHandle } from '../common/source.js';
-import { JournalSource } from './journal-source.js';
-import type { JournalOptions } from './journal-source.js';
+import { JournalSource, type JournalOptions } from './journal-source.js';
 
 type JournalPipeline = PreparedPipeline<JournaldSource>;
 

@@ -17,8 +17,7 @@ import type {
 } from '../common/source.js';
 import { EntryWriter } from './entry-writer.js';
 import type { JournalEntry } from './export-format.js';
-import { JournalFiles } from './journal-files.js';
-import type { JournalFile, JournalListing } from './journal-files.js';
+import { JournalFiles, type JournalFile, type JournalListing } from './journal-files.js';
 import { cursorOf, Journalctl } from './journalctl.js';
 import { planReading, positionsAtEnd, rollBack, unfinishedFile } from './positions.js';
 import type { JournalCursor, JournalPosition, JournalRange } from './positions.js';

@@ -2,11 +2,9 @@
  * Runs journalctl once. `--follow` is avoided because many versions then show only the last boot. `--after-cursor` is
  * avoided because they skip an entry if the cursor's own entry is gone.
  */
-import { spawn } from 'node:child_process';
-import type { ChildProcessByStdio } from 'node:child_process';
+import { spawn, type ChildProcessByStdio } from 'node:child_process';
 import type { Readable } from 'node:stream';
-import { ExportReader, fieldTextOf } from './export-format.js';
-import type { JournalEntry } from './export-format.js';
+import { ExportReader, fieldTextOf, type JournalEntry } from './export-format.js';
 import type { JournalCursor } from './positions.js';
 
 const waitMs = 500;

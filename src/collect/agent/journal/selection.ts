@@ -4,8 +4,7 @@
  */
 import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
 import { matchesWildcard } from '../containers/selection.js';
-import { fieldTextOf } from './export-format.js';
-import type { JournalEntry } from './export-format.js';
+import { fieldTextOf, type JournalEntry } from './export-format.js';
 
 export function entrySelector({ units, priority, matches }: JournaldSource): (entry: JournalEntry) => boolean {
   const conditions = Object.entries(matches);

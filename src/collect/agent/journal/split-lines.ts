@@ -8,10 +8,8 @@ import { createHash } from 'node:crypto';
 import type { LineProcessor } from '../common/line-processor.js';
 import type { RecordOutput } from '../common/source.js';
 import { decryptState, encryptState } from '../processing/state-cipher.js';
-import { messageLineOf } from './entry-writer.js';
-import type { EntryOrigin, EntryWriter } from './entry-writer.js';
-import { fieldTextOf } from './export-format.js';
-import type { JournalEntry } from './export-format.js';
+import { messageLineOf, type EntryOrigin, type EntryWriter } from './entry-writer.js';
+import { fieldTextOf, type JournalEntry } from './export-format.js';
 
 interface Piece {
   /** The pieces of a line have the same key. */

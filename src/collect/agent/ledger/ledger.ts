@@ -11,8 +11,7 @@ import type {
   SliceOutcome,
 } from '../common/source.js';
 import type { StateFiles } from '../common/state-files.js';
-import { Spool } from './spool.js';
-import type { SpooledEntry } from './spool.js';
+import { Spool, type SpooledEntry } from './spool.js';
 
 /** The totals for each cause of loss. */
 export type LossTotals = Readonly<Record<string, { readonly count: number; readonly bytes: number }>>;

@@ -5,8 +5,7 @@
  */
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import { messageOf, Problem } from '../../../lib/base/problem.js';
-import { groupCommit } from '../common/state-files.js';
-import type { StateFiles } from '../common/state-files.js';
+import { groupCommit, type StateFiles } from '../common/state-files.js';
 
 export interface SpooledEntry {
   readonly id: string;

@@ -4,8 +4,7 @@
  */
 import { parseSyslog } from '../../../lib/parsers/syslog/parser.js';
 import { LogClock } from '../../../lib/parsers/common/log-clock.js';
-import { findTimeZone } from '../../../lib/parsers/time/time-zone.js';
-import type { TimeZone } from '../../../lib/parsers/time/time-zone.js';
+import { findTimeZone, type TimeZone } from '../../../lib/parsers/time/time-zone.js';
 import type { SyslogEntry } from '../../../services/protocols/syslog/format.js';
 import type { Redactor } from '../../../server/pipelines/redactor.js';
 

@@ -1,10 +1,9 @@
 /** Receives the output of a listener. Bodies go to the listener's source, and drops are reported to the ledger. */
-import { isLogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, type LogboomError, type Reason } from '../../../lib/base/errors.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { nodeClock } from '../../../lib/platform/node-clock.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { MessageSource } from './message-source.js';
-import type { LogboomError, Reason } from '../../../lib/base/errors.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import type { Format } from '../../../services/ingest/format.js';
 import type { MessageOutput } from '../../../services/protocols/common/fitting.js';

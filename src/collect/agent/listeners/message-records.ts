@@ -1,6 +1,5 @@
 /** Collects the records that the server's formats make of a body, so that delivery can take them in several slices. */
-import { LabelSets } from '../../../services/ingest/label-sets.js';
-import type { LabelPair, EncodedLabelSet } from '../../../services/ingest/label-sets.js';
+import { LabelSets, type EncodedLabelSet, type LabelPair } from '../../../services/ingest/label-sets.js';
 import type { MessageOutput } from '../../../services/protocols/common/fitting.js';
 import { garbledDetail, type Redactor } from '../../../server/pipelines/redactor.js';
 import type { Labels, SourceRecordLimits, RecordOutput } from '../common/source.js';

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { assert } from '../../../lib/base/assert.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { MessageRecords, redacted, writeRecord } from './message-records.js';
+import { MessageRecords, redacted, writeRecord, type MessageRecord } from './message-records.js';
 import type { MessageOutput } from '../../../services/protocols/common/fitting.js';
 import type { Redactor } from '../../../server/pipelines/redactor.js';
 import type {
@@ -17,7 +17,6 @@ import type {
   SourceStatus,
   SliceOutcome,
 } from '../common/source.js';
-import type { MessageRecord } from './message-records.js';
 
 export interface MessageSourceOptions {
   readonly id: string;

@@ -1,7 +1,6 @@
 /** Nothing in CSV marks a header, so these functions weigh the evidence for and against one. */
 import { splitCsv } from '../../../lib/parsers/common/csv.js';
-import { fieldKey, ParsedFields } from '../../../lib/parsers/common/fields.js';
-import type { FieldKey } from '../../../lib/parsers/common/fields.js';
+import { fieldKey, ParsedFields, type FieldKey } from '../../../lib/parsers/common/fields.js';
 import type { TextEntry } from './entry.js';
 
 export interface Cells {

@@ -2,8 +2,7 @@
  * Tells the headers, titles and rows of a CSV file apart. A line that may be a header waits for the next one, and is
  * stored unless the two show that it is.
  */
-import { skipBlanks } from '../../../lib/parsers/common/fields.js';
-import type { FieldKey } from '../../../lib/parsers/common/fields.js';
+import { skipBlanks, type FieldKey } from '../../../lib/parsers/common/fields.js';
 import { textProblemOf } from '../../../lib/parsers/common/valid-text.js';
 import type { RecordOutput } from '../common/source.js';
 import {
@@ -37,8 +36,7 @@ import {
 import type { Cells } from './csv-header.js';
 import { awaitsHeader, hasSeparator, isConfirmed, isDoubted, isGuess, lacksHeader, mayBeTitle } from './csv-table.js';
 import type { CsvTable } from './csv-table.js';
-import { HeldEntry } from './entry.js';
-import type { TextEntry } from './entry.js';
+import { HeldEntry, type TextEntry } from './entry.js';
 import type { RecordEmitter } from './record-emitter.js';
 
 /** A `renamed` line may be a header whose names the given columns replace. It is stored, because it may be a row. */

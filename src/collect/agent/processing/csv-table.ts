@@ -1,8 +1,7 @@
 /** Holds what is known of a CSV table: its delimiter, its header, and how sure that header is. It parses the rows. */
 import { plural } from '../../../lib/base/format.js';
 import { csvDelimiters, splitCsv, splitUnquoted } from '../../../lib/parsers/common/csv.js';
-import { indexOfByte } from '../../../lib/parsers/common/fields.js';
-import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.js';
+import { indexOfByte, type FieldKey, type FieldParser } from '../../../lib/parsers/common/fields.js';
 import type { Redactor } from '../../../server/pipelines/redactor.js';
 import {
   areUsualNames,

@@ -1,8 +1,7 @@
 /** Finds the event times of one output's records, in the field that the pipeline names or by detection. */
 import { absurdTime, EventTimeFinder, timeKeys, timeModes } from '../../../lib/parsers/event-time/finder.js';
 import type { EventTimeMemory } from '../../../lib/parsers/event-time/finder.js';
-import { indexOfByte } from '../../../lib/parsers/common/fields.js';
-import type { FieldKey, ParsedFields } from '../../../lib/parsers/common/fields.js';
+import { indexOfByte, type FieldKey, type ParsedFields } from '../../../lib/parsers/common/fields.js';
 import { LogClock, namesUtc } from '../../../lib/parsers/common/log-clock.js';
 import type { CompiledParsing, CompiledTime } from '../../../server/pipelines/check-parsing.js';
 import type { EventTime } from '../../../server/pipelines/pipeline.js';

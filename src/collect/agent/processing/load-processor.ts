@@ -5,16 +5,14 @@ import { compileParsing, compileRedaction, jsonNestingMax } from '../../../serve
 import type { Parsing } from '../../../server/pipelines/check-parsing.js';
 import type { PipelineSpec } from '../../../server/pipelines/pipeline.js';
 import type { LineProcessorFactory } from '../common/line-processor.js';
-import { Redactor } from '../../../server/pipelines/redactor.js';
-import type { RedactionCounts } from '../../../server/pipelines/redactor.js';
+import { Redactor, type RedactionCounts } from '../../../server/pipelines/redactor.js';
 import { CsvRows } from './csv-rows.js';
 import type { TimePlan } from './event-times.js';
 import { SingleLines } from './joiner.js';
 import { JsonJoiner } from './json-joiner.js';
 import { loadModuleParser } from './module-parser.js';
 import { MultilineJoiner } from './multiline.js';
-import { SourceProcessor } from './processor.js';
-import type { ProcessingPlan } from './processor.js';
+import { SourceProcessor, type ProcessingPlan } from './processor.js';
 import { newStateKey } from './state-cipher.js';
 
 /** Fragments are small, because the part that a full slice leaves unprocessed goes into the checkpoint. */

@@ -1,7 +1,6 @@
 /** Joins lines by a rule: a start pattern, or one for stack traces. */
 import type { FieldParser } from '../../../lib/parsers/common/fields.js';
-import { begins, continues, follows, mayContinue, verdictMask } from '../../../lib/parsers/traces.js';
-import type { LineRule } from '../../../lib/parsers/traces.js';
+import { begins, continues, follows, mayContinue, verdictMask, type LineRule } from '../../../lib/parsers/traces.js';
 import type { RecordOutput } from '../common/source.js';
 import { headless, TextEntry, HeldEntry } from './entry.js';
 import type { Joiner, JoinerState } from './joiner.js';

@@ -3,8 +3,7 @@ import type { Labels, RecordOutput } from '../common/source.js';
 import { headless, HeldEntry, TextEntry } from './entry.js';
 import type { Joiner } from './joiner.js';
 import type { RecordEmitter } from './record-emitter.js';
-import { noPieces } from './record-pieces.js';
-import type { Pause } from './record-pieces.js';
+import { noPieces, type Pause } from './record-pieces.js';
 import type { OutputState } from './state.js';
 
 /**

@@ -14,8 +14,7 @@ import type {
 import type { Redactor } from '../../../server/pipelines/redactor.js';
 import type { RecordOutput } from '../common/source.js';
 import { headless, TextEntry } from './entry.js';
-import { EventTimes } from './event-times.js';
-import type { TimePlan } from './event-times.js';
+import { EventTimes, type TimePlan } from './event-times.js';
 import type { Joiner } from './joiner.js';
 import { OutputStream } from './output-stream.js';
 import { nowhere, RecordEmitter } from './record-emitter.js';

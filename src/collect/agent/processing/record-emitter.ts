@@ -6,12 +6,9 @@ import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.j
 import { textProblemOf } from '../../../lib/parsers/common/valid-text.js';
 import type { Redactor } from '../../../server/pipelines/redactor.js';
 import type { Labels, SourceRecordLimits, RecordOutput } from '../common/source.js';
-import { headless } from './entry.js';
-import type { TextEntry } from './entry.js';
-import { foundNanosOf, timeProblemOf } from './event-times.js';
-import type { EventTimes } from './event-times.js';
-import { RecordPieces } from './record-pieces.js';
-import type { Joint, Pause } from './record-pieces.js';
+import { headless, type TextEntry } from './entry.js';
+import { foundNanosOf, timeProblemOf, type EventTimes } from './event-times.js';
+import { RecordPieces, type Joint, type Pause } from './record-pieces.js';
 
 const cutKey = 'cut_bytes';
 /** The tags and lengths around an attribute. */

@@ -16,8 +16,7 @@
 import { readVarint, varintBytes, writeVarint } from '../../../lib/base/varint.js';
 import { headless, TextEntry } from './entry.js';
 import type { JoinerState } from './joiner.js';
-import { noPieces } from './record-pieces.js';
-import type { PiecesState } from './record-pieces.js';
+import { noPieces, type PiecesState } from './record-pieces.js';
 import { outlineIn } from './state-cipher.js';
 
 const versions = [1, 2, 4];

@@ -6,8 +6,7 @@ import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { Metrics } from '../../../lib/base/ports/metrics.js';
 import { HealthServer, listeningAt, type ProbeResult } from '../../../lib/platform/health-server.js';
 import { PromMetrics } from '../../../lib/platform/prom-metrics.js';
-import { problemsOf } from './status.js';
-import type { AgentStatus } from './status.js';
+import { problemsOf, type AgentStatus } from './status.js';
 
 export interface MetricsListener {
   readonly address: string;

@@ -1,7 +1,5 @@
-import { constants, readlinkSync, realpathSync, statSync } from 'node:fs';
-import type { BigIntStats } from 'node:fs';
-import { open, readdir, readlink, realpath, stat, statfs } from 'node:fs/promises';
-import type { FileHandle } from 'node:fs/promises';
+import { constants, readlinkSync, realpathSync, statSync, type BigIntStats } from 'node:fs';
+import { open, readdir, readlink, realpath, stat, statfs, type FileHandle } from 'node:fs/promises';
 import { decodePath, encodePath } from './file-names.js';
 
 /** The calls by which files are found and read. They behave and fail like those of `node:fs/promises`. */

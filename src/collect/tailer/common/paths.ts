@@ -1,8 +1,7 @@
 /** Lists the files that belong to the given paths: the live files and their rotated files. */
 import type { BigIntStats } from 'node:fs';
 import path from 'node:path';
-import { hostFiles } from './file-system.js';
-import type { FileSystem } from './file-system.js';
+import { hostFiles, type FileSystem } from './file-system.js';
 
 /** A file's metadata from `stat`. */
 export interface FileFacts {

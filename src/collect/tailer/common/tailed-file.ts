@@ -6,8 +6,7 @@ import { ContentError } from '../../../lib/content/content-error.js';
 import { isUtf16le } from '../../../lib/content/encoding.js';
 import { edgeBytes, extended, fingerprintOfEdges, fits, hashOf, noEdges } from './fingerprint.js';
 import type { Edges, Fingerprint } from './fingerprint.js';
-import { factsOf } from './paths.js';
-import type { FileFacts } from './paths.js';
+import { factsOf, type FileFacts } from './paths.js';
 
 const chunkBytes = 512 * 1024;
 /** A write that finds the disk full at the end of a block sets the time of its file, and adds nothing. */

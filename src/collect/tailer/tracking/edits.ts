@@ -1,7 +1,6 @@
 /** Locates the already-read lines in an edited version of a file, where offsets and fingerprints no longer match. */
 import { ContentError } from '../../../lib/content/content-error.js';
-import { edgeBytes, hashOf } from '../common/fingerprint.js';
-import type { Fingerprint } from '../common/fingerprint.js';
+import { edgeBytes, hashOf, type Fingerprint } from '../common/fingerprint.js';
 import type { TailedFile } from '../common/tailed-file.js';
 
 /** The last lines before a position. */

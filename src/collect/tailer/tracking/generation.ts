@@ -1,6 +1,5 @@
 import type { Trail } from './edits.js';
-import { fingerprintOfEdges, noEdges } from '../common/fingerprint.js';
-import type { Fingerprint } from '../common/fingerprint.js';
+import { fingerprintOfEdges, noEdges, type Fingerprint } from '../common/fingerprint.js';
 import type { TailedFile } from '../common/tailed-file.js';
 import type { FileEntry } from '../common/paths.js';
 

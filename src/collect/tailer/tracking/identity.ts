@@ -1,6 +1,5 @@
 /** Matches generations to files by content. Inodes and names only break ties between files whose content matches. */
-import { edgeBytes } from '../common/fingerprint.js';
-import type { Fingerprint } from '../common/fingerprint.js';
+import { edgeBytes, type Fingerprint } from '../common/fingerprint.js';
 import type { FileGeneration, GenerationRecord } from './generation.js';
 import type { TailedFile } from '../common/tailed-file.js';
 import type { FileEntry, FileFacts } from '../common/paths.js';

@@ -1,11 +1,9 @@
 /** The first step of a scan: list and open the files of some sources, and check that no rotation happened meanwhile. */
 import type { FileGeneration } from './generation.js';
-import { copiedPart } from './identity.js';
-import type { CandidateFile } from './identity.js';
+import { copiedPart, type CandidateFile } from './identity.js';
 import type { TailedFile } from '../common/tailed-file.js';
 import type { OpenFiles } from './open-files.js';
-import { isAbsence } from '../common/paths.js';
-import type { FileEntry, FileListing, UnreadablePath } from '../common/paths.js';
+import { isAbsence, type FileEntry, type FileListing, type UnreadablePath } from '../common/paths.js';
 
 /** A consistent view of the files. */
 export interface Observation {

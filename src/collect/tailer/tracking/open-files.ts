@@ -3,8 +3,7 @@ import type { TailerLoss } from '../common/events.js';
 import { hostFiles } from '../common/file-system.js';
 import type { FileGeneration } from './generation.js';
 import { TailedFile } from '../common/tailed-file.js';
-import { findByInode, listFiles } from '../common/paths.js';
-import type { FileEntry, FileListing } from '../common/paths.js';
+import { findByInode, listFiles, type FileEntry, type FileListing } from '../common/paths.js';
 import { DeletedFile } from '../common/writers.js';
 
 /** The file system operations that a tracker needs. */

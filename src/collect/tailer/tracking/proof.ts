@@ -6,11 +6,9 @@
 import { statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isRepetitive } from './edits.js';
-import { edgeBytes } from '../common/fingerprint.js';
-import type { Fingerprint } from '../common/fingerprint.js';
+import { edgeBytes, type Fingerprint } from '../common/fingerprint.js';
 import type { FileGeneration, GenerationRecord } from './generation.js';
-import { diskBlockBytes } from '../common/tailed-file.js';
-import type { TailedFile } from '../common/tailed-file.js';
+import { diskBlockBytes, type TailedFile } from '../common/tailed-file.js';
 import type { FileFacts } from '../common/paths.js';
 
 /** Two generations may share this much content by coincidence, such as a header or a line without a timestamp. */

@@ -1,11 +1,9 @@
 /** Detects whether a file that matches no generation is an edited version, or an unreadable archive, of a known one. */
-import { findTrail, hasOnlyLinesOf, trailAt } from './edits.js';
-import type { TrailMatch } from './edits.js';
+import { findTrail, hasOnlyLinesOf, trailAt, type TrailMatch } from './edits.js';
 import type { EditEvent } from '../common/events.js';
 import { edgeBytes, fingerprintOfEdges, hashOf } from '../common/fingerprint.js';
 import type { FileGeneration, GenerationRecord, NewRecord } from './generation.js';
-import { copiedPart, hasReplaced } from './identity.js';
-import type { CandidateFile } from './identity.js';
+import { copiedPart, hasReplaced, type CandidateFile } from './identity.js';
 import type { TailedFile } from '../common/tailed-file.js';
 import type { FileEntry } from '../common/paths.js';
 import { distinctiveBytes, isSameFile, wasMadeBeside, withSum } from './proof.js';

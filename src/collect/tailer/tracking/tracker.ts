@@ -7,23 +7,20 @@
  * 4. If the files did not change meanwhile, update the generations (transitions.ts) and close unneeded files (open-files.ts).
  */
 import { assert } from '../../../lib/base/assert.js';
-import { MismatchError } from '../common/events.js';
-import type { TailerLoss, TailerEvent } from '../common/events.js';
+import { MismatchError, type TailerEvent, type TailerLoss } from '../common/events.js';
 import type { Fingerprint } from '../common/fingerprint.js';
 import { fromStart, isReadHere, lastWriteOf } from './generation.js';
 import type { FileGeneration, GenerationRecord, NewRecord } from './generation.js';
 import { placeGenerations } from './identity.js';
 import type { TailedFile } from '../common/tailed-file.js';
 import { observeFiles } from './observation.js';
-import { OpenFiles } from './open-files.js';
-import type { FileAccess } from './open-files.js';
+import { OpenFiles, type FileAccess } from './open-files.js';
 import { sourcesOf } from '../common/paths.js';
 import type { FileEntry, HistoryFilter, FileListing, UnreadablePath } from '../common/paths.js';
 import { hasReadBytes, mayBeNoCopy, withSum } from './proof.js';
 import { findSuccessions } from './succession.js';
 import { markMissing, moveGeneration } from './transitions.js';
-import { classifyUnknown, unreadableHistory } from './unknown-files.js';
-import type { ScanContext } from './unknown-files.js';
+import { classifyUnknown, unreadableHistory, type ScanContext } from './unknown-files.js';
 
 /** The part of a tracker's state that is saved in a checkpoint. */
 export interface TrackedFiles {

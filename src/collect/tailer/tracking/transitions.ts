@@ -1,7 +1,6 @@
 /** Updates one generation with the result of a scan, and reports its rotation, edit or loss. */
 import type { TailerLoss, TailerEvent } from '../common/events.js';
-import { fromStart, isReadHere, lastWriteOf } from './generation.js';
-import type { FileGeneration, GenerationRecord } from './generation.js';
+import { fromStart, isReadHere, lastWriteOf, type FileGeneration, type GenerationRecord } from './generation.js';
 import type { Placement } from './identity.js';
 import type { TailedFile } from '../common/tailed-file.js';
 

@@ -1,8 +1,7 @@
 /** Decides where reading begins in the files that hold no known generation. */
 import { fromStart, isReadHere, lastWriteOf } from './generation.js';
 import type { FileGeneration, GenerationRecord, NewRecord } from './generation.js';
-import { copiedPart, isLongerCopy } from './identity.js';
-import type { CandidateFile } from './identity.js';
+import { copiedPart, isLongerCopy, type CandidateFile } from './identity.js';
 import type { TailedFile } from '../common/tailed-file.js';
 import type { FileEntry, HistoryFilter } from '../common/paths.js';
 import type { Successions } from './succession.js';

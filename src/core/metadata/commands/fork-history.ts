@@ -1,7 +1,6 @@
 import { fourthFeatureLevel } from '../../../lib/base/feature-level.js';
 import { forksSetting } from '../common/settings.js';
-import { accepted, versionRefusal } from './apply-context.js';
-import type { CommandDefinition } from './apply-context.js';
+import { accepted, versionRefusal, type CommandDefinition } from './apply-context.js';
 import type { ForkHistoryCommand } from './commands.js';
 import { invalidField } from './node-description.js';
 

@@ -4,8 +4,7 @@ import { metadataLimits, metadataPartitionId, sizeLimitsOf, slotCount } from '..
 import { settingProblem } from '../common/settings.js';
 import { slotsOfPattern } from '../common/slots.js';
 import type { RefusedResult } from '../common/types.js';
-import { accepted, refused } from './apply-context.js';
-import type { ApplyContext, CommandDefinition, CommandVerdict } from './apply-context.js';
+import { accepted, refused, type ApplyContext, type CommandDefinition, type CommandVerdict } from './apply-context.js';
 import type { InitialPartition, InitializeClusterCommand } from './commands.js';
 import {
   decodeDescription,

@@ -4,8 +4,7 @@ import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.
 import { asNodeId } from '../../../lib/base/ids.js';
 import { metadataLimits } from '../common/limits.js';
 import type { ClusterRecord, NodeDescription, NodeView, RefusedResult } from '../common/types.js';
-import { refused } from './apply-context.js';
-import type { ApplyContext } from './apply-context.js';
+import { refused, type ApplyContext } from './apply-context.js';
 
 export function encodeDescription(node: NodeDescription): readonly HeaderField[] {
   return [

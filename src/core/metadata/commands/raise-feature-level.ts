@@ -1,5 +1,4 @@
-import { accepted, refused } from './apply-context.js';
-import type { CommandDefinition } from './apply-context.js';
+import { accepted, refused, type CommandDefinition } from './apply-context.js';
 import type { RaiseFeatureLevelCommand } from './commands.js';
 
 export const raiseFeatureLevel: CommandDefinition<RaiseFeatureLevelCommand> = {

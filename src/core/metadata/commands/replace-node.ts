@@ -1,6 +1,5 @@
 import type { PartitionView, RefusedResult } from '../common/types.js';
-import { acceptedNode, nodeNotFound, refused } from './apply-context.js';
-import type { CommandDefinition } from './apply-context.js';
+import { acceptedNode, nodeNotFound, refused, type CommandDefinition } from './apply-context.js';
 import type { ReplaceNodeCommand } from './commands.js';
 import {
   decodeDescription,

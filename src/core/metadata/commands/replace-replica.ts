@@ -1,5 +1,4 @@
-import { acceptedPartition, nodeNotFound, partitionNotFound } from './apply-context.js';
-import type { CommandDefinition } from './apply-context.js';
+import { acceptedPartition, nodeNotFound, partitionNotFound, type CommandDefinition } from './apply-context.js';
 import type { ReplaceReplicaCommand } from './commands.js';
 import { countRefusal, findReplica, withRebuiltReplica, quorumRefusal, replicaNotFound } from './replica-edits.js';
 

@@ -1,5 +1,4 @@
-import { acceptedPartition, partitionNotFound } from './apply-context.js';
-import type { CommandDefinition } from './apply-context.js';
+import { acceptedPartition, partitionNotFound, type CommandDefinition } from './apply-context.js';
 import type { ReplicaJoinedCommand } from './commands.js';
 import { findReplica, replicaNotFound, withState } from './replica-edits.js';
 

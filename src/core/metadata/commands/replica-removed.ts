@@ -1,5 +1,4 @@
-import { acceptedPartition, partitionNotFound, refused } from './apply-context.js';
-import type { CommandDefinition } from './apply-context.js';
+import { acceptedPartition, partitionNotFound, refused, type CommandDefinition } from './apply-context.js';
 import type { ReplicaRemovedCommand } from './commands.js';
 import { findReplica, isDesired, replicaNotFound } from './replica-edits.js';
 

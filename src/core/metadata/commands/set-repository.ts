@@ -1,5 +1,4 @@
-import { accepted, refused } from './apply-context.js';
-import type { CommandDefinition } from './apply-context.js';
+import { accepted, refused, type CommandDefinition } from './apply-context.js';
 import type { SetRepositoryCommand } from './commands.js';
 import { textRefusal } from './node-description.js';
 

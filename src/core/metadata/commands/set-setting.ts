@@ -1,7 +1,6 @@
 import { clusterSettings, forksSetting, settingProblem } from '../common/settings.js';
 import type { RefusedResult } from '../common/types.js';
-import { accepted, refused, versionRefusal } from './apply-context.js';
-import type { ApplyContext, CommandDefinition } from './apply-context.js';
+import { accepted, refused, versionRefusal, type ApplyContext, type CommandDefinition } from './apply-context.js';
 import type { SetSettingCommand } from './commands.js';
 import { activeNodes } from './node-description.js';
 

@@ -1,5 +1,4 @@
-import { acceptedNode, nodeNotFound, versionRefusal } from './apply-context.js';
-import type { CommandDefinition } from './apply-context.js';
+import { acceptedNode, nodeNotFound, versionRefusal, type CommandDefinition } from './apply-context.js';
 import type { UpdateNodeCommand } from './commands.js';
 import { descriptionRefusal } from './node-description.js';
 

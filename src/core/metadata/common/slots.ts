@@ -1,6 +1,5 @@
 /** The mapping of hash slots to partitions. */
-import { asPartitionId } from '../../../lib/base/ids.js';
-import type { PartitionId } from '../../../lib/base/ids.js';
+import { asPartitionId, type PartitionId } from '../../../lib/base/ids.js';
 import { slotCount } from './limits.js';
 
 /** Slot s belongs to `pattern[s % pattern.length]`. */

@@ -1,10 +1,8 @@
 /** Pure functions that decide which leaderships should move. */
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
-import { clusterSettings } from '../common/settings.js';
-import type { ClusterSettings } from '../common/settings.js';
+import { clusterSettings, type ClusterSettings } from '../common/settings.js';
 import type { ClusterState, PartitionView, ReplicaView } from '../common/types.js';
-import { isEligible, isSteady } from './liveness.js';
-import type { Liveness } from './liveness.js';
+import { isEligible, isSteady, type Liveness } from './liveness.js';
 
 export interface LeaderTransfer {
   /**

@@ -7,11 +7,9 @@
 import type { NodeId } from '../../../lib/base/ids.js';
 import { isDesired, isNeededForQuorum, isVoter } from '../commands/replica-edits.js';
 import { metadataPartitionId, sizeLimitsOf } from '../common/limits.js';
-import { clusterSettings } from '../common/settings.js';
-import type { ClusterSettings } from '../common/settings.js';
+import { clusterSettings, type ClusterSettings } from '../common/settings.js';
 import type { ClusterState, NodeView, PartitionView, ReplicaView } from '../common/types.js';
-import { isAlive, isDead, isEligible } from './liveness.js';
-import type { Liveness } from './liveness.js';
+import { isAlive, isDead, isEligible, type Liveness } from './liveness.js';
 import type { Move, MoveReason } from './move.js';
 import { crowdsZone, zonePenalty } from './zones.js';
 

@@ -4,13 +4,11 @@
  */
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import { isDesired, isVoter } from '../commands/replica-edits.js';
-import { clusterSettings } from '../common/settings.js';
-import type { ClusterSettings } from '../common/settings.js';
+import { clusterSettings, type ClusterSettings } from '../common/settings.js';
 import type { ClusterState, NodeView, PartitionView, ReplicaView } from '../common/types.js';
 import { nextLeaderSwap } from './leader-balance.js';
 import { metadataPartitionId } from '../common/limits.js';
-import { takesReplicas, isAlive, isDead, isEligible } from './liveness.js';
-import type { Liveness } from './liveness.js';
+import { isAlive, isDead, isEligible, takesReplicas, type Liveness } from './liveness.js';
 import { nextMetadataMove } from './metadata-group.js';
 import { preferredLeaderMove, type Move, type MoveReason } from './move.js';
 import { crowdsZone, zonePenalty } from './zones.js';

@@ -1,15 +1,12 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { producerLimitReached, refused, streamGone, unmetCondition } from './apply-context.js';
+import { producerLimitReached, refused, streamGone, unmetCondition, type ApplyContext } from './apply-context.js';
 import { changeCheckpoint, decodeCheckpointChange, encodeCheckpointChange } from './change-checkpoint.js';
-import type { ApplyContext } from './apply-context.js';
 import type { AppendCommand, SealedRepeat } from './commands.js';
-import { judgeProducer } from './judge-producer.js';
-import type { ProducerVerdict } from './judge-producer.js';
+import { judgeProducer, type ProducerVerdict } from './judge-producer.js';
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { isCodec, type Codec } from '../../../lib/base/ports/compressor.js';
-import { encodeBatchValue, encodeProducerBatchValue } from '../format/index-values.js';
-import type { CheckpointHead } from '../format/index-values.js';
+import { encodeBatchValue, encodeProducerBatchValue, type CheckpointHead } from '../format/index-values.js';
 import { batchKey, producerBatchKey } from '../format/keys.js';
 import type { StreamState } from '../state/stream-table.js';
 import { encodeStoredHead } from '../format/stored-records.js';

@@ -6,8 +6,7 @@ import type { StateTransaction } from '../../../lib/base/state-machine.js';
 import type { ClearingWork } from '../state/clearing-work.js';
 import type { ProducerTable } from '../state/producer-table.js';
 import type { SegmentTable } from '../state/segment-table.js';
-import { otherEpoch, viewOf } from '../state/stream-table.js';
-import type { StreamState, StreamTable } from '../state/stream-table.js';
+import { otherEpoch, viewOf, type StreamState, type StreamTable } from '../state/stream-table.js';
 import type { AppendCommand } from './commands.js';
 import type { RefusedResult } from '../common/types.js';
 

@@ -4,8 +4,7 @@ import type { RefusedResult } from '../common/types.js';
 import { parseCheckpointChange } from '../format/checkpoint-change.js';
 import type { CheckpointHead, ProducerValue } from '../format/index-values.js';
 import { storedValueBytes, writeCheckpointEntry, writtenBytes } from '../state/checkpoint-entries.js';
-import { refused } from './apply-context.js';
-import type { ApplyContext } from './apply-context.js';
+import { refused, type ApplyContext } from './apply-context.js';
 import type { VerifiedCheckpointChange } from './commands.js';
 
 /**

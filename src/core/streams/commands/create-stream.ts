@@ -1,11 +1,9 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { refused } from './apply-context.js';
-import type { ApplyContext } from './apply-context.js';
+import { refused, type ApplyContext } from './apply-context.js';
 import type { CreateStreamCommand } from './commands.js';
 import { refusedByKeepAll } from './keep-all.js';
 import { isSameConfig } from './stream-config.js';
-import { viewOf } from '../state/stream-table.js';
-import type { StreamState } from '../state/stream-table.js';
+import { viewOf, type StreamState } from '../state/stream-table.js';
 import { noErasures } from '../common/erasures.js';
 import type { Sharding, StreamsResult } from '../common/types.js';
 

@@ -1,6 +1,5 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { epochMismatch, isShard, streamGone } from './apply-context.js';
-import type { ApplyContext } from './apply-context.js';
+import { epochMismatch, isShard, streamGone, type ApplyContext } from './apply-context.js';
 import type { DeleteStreamCommand } from './commands.js';
 import { removeErasures } from './erasure-commands.js';
 import { topicProtected } from './protection.js';

@@ -1,9 +1,7 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { streamGone } from './apply-context.js';
-import type { ApplyContext } from './apply-context.js';
+import { streamGone, type ApplyContext } from './apply-context.js';
 import type { DropProducersCommand } from './commands.js';
-import type { ProducerValue } from '../format/index-values.js';
-import { encodeNumberValue } from '../format/index-values.js';
+import { encodeNumberValue, type ProducerValue } from '../format/index-values.js';
 import { droppedCheckpointKey } from '../format/keys.js';
 import { appendTimeOf, type StreamWithResets } from '../common/time-reset.js';
 import type { StreamsResult } from '../common/types.js';

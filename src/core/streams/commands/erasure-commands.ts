@@ -1,8 +1,7 @@
 /** The commands of erasure. They change no batch: readers and the sealer go by the marks. */
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { isSystemStream } from '../../../lib/base/shards.js';
-import { refused, streamGone } from './apply-context.js';
-import type { ApplyContext } from './apply-context.js';
+import { refused, streamGone, type ApplyContext } from './apply-context.js';
 import type { EraseRecordsCommand, ForgetErasedCommand } from './commands.js';
 import { erasureLimits } from '../common/erasures.js';
 import type { RefusedResult, StreamsResult } from '../common/types.js';

@@ -1,14 +1,12 @@
 /** Classifies an append by its record numbers and the stored state of its producer. */
 import { assert } from '../../../lib/base/assert.js';
 import { asLsn, asSeq } from '../../../lib/base/ids.js';
-import { decodeBatchValue, decodeProducerBatchValue } from '../format/index-values.js';
-import type { ProducerValue } from '../format/index-values.js';
+import { decodeBatchValue, decodeProducerBatchValue, type ProducerValue } from '../format/index-values.js';
 import { batchKey, producerBatchKey } from '../format/keys.js';
 import type { StreamState } from '../state/stream-table.js';
 import type { ProducerPosition, RefusedResult, StreamsResult } from '../common/types.js';
-import { refused } from './apply-context.js';
+import { refused, type ApplyContext } from './apply-context.js';
 import { appendTimeOf } from '../common/time-reset.js';
-import type { ApplyContext } from './apply-context.js';
 import { checkpointMismatch, isRepeatedChange } from './change-checkpoint.js';
 import type { AppendCommand, RepeatedBatch } from './commands.js';
 

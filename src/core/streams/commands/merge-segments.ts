@@ -1,7 +1,6 @@
 /** Replaces neighbouring segments of a stream with one that holds the same batches. */
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { refused, streamGone } from './apply-context.js';
-import type { ApplyContext } from './apply-context.js';
+import { refused, streamGone, type ApplyContext } from './apply-context.js';
 import type { MergeSegmentsCommand } from './commands.js';
 import type { StreamsResult } from '../common/types.js';
 import { encodeSegmentValue } from '../format/segment-values.js';

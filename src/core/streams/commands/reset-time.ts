@@ -1,6 +1,5 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { streamGone } from './apply-context.js';
-import type { ApplyContext } from './apply-context.js';
+import { streamGone, type ApplyContext } from './apply-context.js';
 import type { ResetTimeCommand } from './commands.js';
 import { encodeTimeResetsValue } from '../format/time-values.js';
 import { timeResetsKey } from '../format/keys.js';

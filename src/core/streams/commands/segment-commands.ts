@@ -1,8 +1,7 @@
 /** The commands of sealing. They touch no file: the state has only the names and the descriptors of segments. */
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { refused, streamGone } from './apply-context.js';
-import type { ApplyContext } from './apply-context.js';
+import { refused, streamGone, type ApplyContext } from './apply-context.js';
 import type { AbortSegmentsCommand, BeginSegmentCommand, LoseSegmentCommand, SealSegmentCommand } from './commands.js';
 import { someId } from '../common/segment-summary.js';
 import type { SealedSegment, StreamsResult } from '../common/types.js';

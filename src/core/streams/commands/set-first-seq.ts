@@ -1,6 +1,5 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { refused, streamGone } from './apply-context.js';
-import type { ApplyContext } from './apply-context.js';
+import { refused, streamGone, type ApplyContext } from './apply-context.js';
 import type { SetFirstSeqCommand } from './commands.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { decodeBatchValue } from '../format/index-values.js';

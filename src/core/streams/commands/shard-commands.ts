@@ -4,8 +4,7 @@
  */
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { hasAnySetting } from '../../../lib/base/topic-settings.js';
-import { refused, streamGone } from './apply-context.js';
-import type { ApplyContext } from './apply-context.js';
+import { refused, streamGone, type ApplyContext } from './apply-context.js';
 import type { CreateShardCommand, DeleteShardCommand, GrowTopicCommand, UpdateShardCommand } from './commands.js';
 import { addStream, decodeCreateStream, encodeCreateStream, keepExisting } from './create-stream.js';
 import { removeStream } from './delete-stream.js';

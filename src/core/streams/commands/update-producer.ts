@@ -1,7 +1,6 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import type { StreamsResult } from '../common/types.js';
-import { producerLimitReached, streamGone, unmetCondition } from './apply-context.js';
-import type { ApplyContext } from './apply-context.js';
+import { producerLimitReached, streamGone, unmetCondition, type ApplyContext } from './apply-context.js';
 import {
   changeCheckpoint,
   decodeCheckpointChange,

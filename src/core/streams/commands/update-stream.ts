@@ -1,7 +1,6 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { hasAnySetting } from '../../../lib/base/topic-settings.js';
-import { fencingMismatch, isShard, shardClosed, streamGone } from './apply-context.js';
-import type { ApplyContext } from './apply-context.js';
+import { fencingMismatch, isShard, shardClosed, streamGone, type ApplyContext } from './apply-context.js';
 import type { UpdateStreamCommand } from './commands.js';
 import { refusedByKeepAll } from './keep-all.js';
 import { refusedByProtection } from './protection.js';

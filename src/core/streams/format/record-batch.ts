@@ -1,7 +1,6 @@
 /** A batch as the producer sent it: read in place, checked, and never turned into records. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { Codec, CompressionError, isCodec } from '../../../lib/base/ports/compressor.js';
-import type { Compressor } from '../../../lib/base/ports/compressor.js';
+import { Codec, CompressionError, isCodec, type Compressor } from '../../../lib/base/ports/compressor.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import { ProtobufError, ProtobufReader } from '../../../lib/base/protobuf.js';
 import { declareContentBytes, limitWindow } from '../../../lib/zstd/frame.js';

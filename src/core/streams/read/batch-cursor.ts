@@ -2,8 +2,7 @@
  * Iterates over the stored batches of a stream or of one producer, in either direction. Each scan reads many index
  * entries, and their number adapts to the average batch size seen so far.
  */
-import type { Lsn } from '../../../lib/base/ids.js';
-import { asLsn } from '../../../lib/base/ids.js';
+import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { HistoryReader } from './history.js';
 import { scanBatches, scanBatchesBackward } from './batch-source.js';
 import type { BatchEntry } from '../state/batch-index.js';

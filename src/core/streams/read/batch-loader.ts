@@ -2,8 +2,7 @@
 import { asSeq } from '../../../lib/base/ids.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { HistoryReader } from './history.js';
-import { BackwardCursor, ForwardCursor, RecordsGone } from './batch-cursor.js';
-import type { BatchRef } from './batch-cursor.js';
+import { BackwardCursor, ForwardCursor, RecordsGone, type BatchRef } from './batch-cursor.js';
 import type { LoadedBatch } from './slice-cutter.js';
 import { beyondEnd, trimmed } from './page-token.js';
 import { getBatches } from './batch-source.js';

@@ -1,13 +1,10 @@
 /** Reads pages of records, forward and backward, by seq, time, count or token. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { asSeq } from '../../../lib/base/ids.js';
-import type { Seq } from '../../../lib/base/ids.js';
-import type { Compressor } from '../../../lib/base/ports/compressor.js';
-import { Codec } from '../../../lib/base/ports/compressor.js';
+import { asSeq, type Seq } from '../../../lib/base/ids.js';
+import { Codec, type Compressor } from '../../../lib/base/ports/compressor.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import type { HistoryReader } from './history.js';
-import { BackwardCursor, ForwardCursor, RecordsGone } from './batch-cursor.js';
-import type { BatchCursor } from './batch-cursor.js';
+import { BackwardCursor, ForwardCursor, RecordsGone, type BatchCursor } from './batch-cursor.js';
 import { goneError, loadBatches } from './batch-loader.js';
 import { unreadableSegmentOf } from './batch-source.js';
 import { readContext } from './context.js';
@@ -17,8 +14,7 @@ import { RemoteNeeded } from './remote-gates.js';
 import { resolveReadStart } from './read-start.js';
 import { sliceBytes, SliceCutter } from './slice-cutter.js';
 import { seqAtTime } from './batch-search.js';
-import { requireEpoch, requireStream, requireStreamById } from '../state/stream-table.js';
-import type { StreamLookup } from '../state/stream-table.js';
+import { requireEpoch, requireStream, requireStreamById, type StreamLookup } from '../state/stream-table.js';
 import type {
   ContextPage,
   ContextRequest,

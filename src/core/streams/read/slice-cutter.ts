@@ -1,8 +1,6 @@
 /** Cuts windows out of stored batches under a budget of bytes, in the codec that the client accepts. */
-import { asSeq } from '../../../lib/base/ids.js';
-import type { Lsn } from '../../../lib/base/ids.js';
-import { Codec } from '../../../lib/base/ports/compressor.js';
-import type { Compressor } from '../../../lib/base/ports/compressor.js';
+import { asSeq, type Lsn } from '../../../lib/base/ids.js';
+import { Codec, type Compressor } from '../../../lib/base/ports/compressor.js';
 import { encodeUtf8 } from '../../../lib/base/bytes.js';
 import { limitWindow, zstdBytesMax } from '../../../lib/zstd/frame.js';
 import { LabelledRecords, recordOffsets, sliceRecords } from '../../../lib/records/windows.js';

@@ -14,11 +14,9 @@
  * together with the deletions. So the loop simply resumes after an interruption, or after a crash that undid its last
  * steps.
  */
-import type { Lsn } from '../../../lib/base/ids.js';
-import { asLsn } from '../../../lib/base/ids.js';
+import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { IndexWrite, PhysicalDeletion, StateReader } from '../../../lib/base/state-machine.js';
-import { scanStoredBatches } from '../state/batch-index.js';
-import type { BatchEntry } from '../state/batch-index.js';
+import { scanStoredBatches, type BatchEntry } from '../state/batch-index.js';
 import type { ClearingTask, ClearingWork } from '../state/clearing-work.js';
 import type { SegmentList } from '../state/segment-list.js';
 import type { PublishedSegments } from '../state/segment-table.js';

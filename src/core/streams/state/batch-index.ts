@@ -1,7 +1,6 @@
 /** Scans of the batch index, which lacks the batches that were sealed and released. Readers use read/batch-source.ts. */
 import type { IndexEntry, StateReader } from '../../../lib/base/state-machine.js';
-import { decodeBatchValue } from '../format/index-values.js';
-import type { BatchValue } from '../format/index-values.js';
+import { decodeBatchValue, type BatchValue } from '../format/index-values.js';
 import { batchKey, batchRange, keyFirstSeq } from '../format/keys.js';
 
 export interface BatchEntry extends BatchValue {

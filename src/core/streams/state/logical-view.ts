@@ -1,6 +1,5 @@
 /** Separates a partition's logical state from stored entries that await deletion or are local to a replica. */
-import type { Lsn } from '../../../lib/base/ids.js';
-import { asLsn } from '../../../lib/base/ids.js';
+import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { DescriptorKeys, LogicalView, SealedSummary, StateScan } from '../../../lib/base/state-machine.js';
 import { isTiered } from '../../../lib/base/topic-settings.js';
 import { decodeBatchValue, decodeProducerBatchValue, decodeStreamValue } from '../format/index-values.js';

@@ -6,8 +6,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import type { StateTransaction } from '../../../lib/base/state-machine.js';
 import { forkSeqOf } from '../common/fork.js';
-import { encodeStreamValue } from '../format/index-values.js';
-import type { StreamValue } from '../format/index-values.js';
+import { encodeStreamValue, type StreamValue } from '../format/index-values.js';
 import { streamKey } from '../format/keys.js';
 import type { StreamBounds, StreamView } from '../common/types.js';
 

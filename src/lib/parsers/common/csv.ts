@@ -1,6 +1,5 @@
 /** Splits a row of CSV (RFC 4180). Spaces may stand around a quoted cell, and a quote inside a bare one is text. */
-import { fieldKey } from './fields.js';
-import type { FieldKey, ParsedFields } from './fields.js';
+import { fieldKey, type FieldKey, type ParsedFields } from './fields.js';
 
 const quote = 0x22;
 const space = 0x20;

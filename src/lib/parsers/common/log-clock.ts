@@ -2,8 +2,7 @@
  * Completes times that lack their offset or their year. Every parser asks the clock of its log, so that all of them
  * follow the same rules (docs/send/time.md).
  */
-import { rareZoneOffsetsMs, zoneOffsetsMs } from '../../base/calendar-time.js';
-import type { TimeZone } from '../../base/calendar-time.js';
+import { rareZoneOffsetsMs, zoneOffsetsMs, type TimeZone } from '../../base/calendar-time.js';
 
 const minuteMs = 60_000;
 const quarterMs = 15 * minuteMs;

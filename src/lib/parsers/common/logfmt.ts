@@ -1,6 +1,5 @@
 /** Parses logfmt: `key=value key="quoted value" key`. */
-import { indexOfByte, KnownKeys } from './fields.js';
-import type { FieldParser } from './fields.js';
+import { indexOfByte, KnownKeys, type FieldParser } from './fields.js';
 
 const quote = 0x22;
 const equals = 0x3d;

@@ -1,8 +1,7 @@
 /** Finds the host and the time of messages that have the header of neither RFC. */
 import { TextCursor, headerFieldOf } from './cursor.js';
-import { readSyslogTime } from './time.js';
+import { readSyslogTime, type SyslogContext } from './time.js';
 import { TimeParser } from '../time/time.js';
-import type { SyslogContext } from './time.js';
 
 interface Origin {
   /** `none` means that a part is missing, or the message may name it in a way that is not known here. */

@@ -1,9 +1,8 @@
 /** Parses the lines of the files that syslog daemons write. */
-import { fieldKey } from '../common/fields.js';
+import { fieldKey, type FieldParser } from '../common/fields.js';
 import { LogClock } from '../common/log-clock.js';
 import { syslogAttributesOf, parseSyslog } from './parser.js';
 import { absurdity } from './time.js';
-import type { FieldParser } from '../common/fields.js';
 
 // The label `host` names the machine that has the file, which may collect for others.
 const timeKey = fieldKey('time');

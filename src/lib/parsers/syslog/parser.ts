@@ -2,8 +2,7 @@
 import { zoneOffsetsMs } from '../../base/calendar-time.js';
 import { TextCursor, decoded, headerFieldOf } from './cursor.js';
 import { findOrigin } from './devices.js';
-import { readSyslogTime } from './time.js';
-import type { SyslogContext } from './time.js';
+import { readSyslogTime, type SyslogContext } from './time.js';
 
 /** A field that the message lacks, or gives as `-`, is undefined. */
 export interface SyslogMessage {

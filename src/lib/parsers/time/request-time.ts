@@ -1,8 +1,6 @@
 /** Parses points in time as people give them to commands and in URLs (docs/reference/values.md). */
-import { parseCalendarTime, parseTimeOfDay } from '../../base/calendar-time.js';
-import type { LocalZone } from '../../base/calendar-time.js';
-import { parseDurationMs } from '../../base/units.js';
-import type { Quantity } from '../../base/units.js';
+import { parseCalendarTime, parseTimeOfDay, type LocalZone } from '../../base/calendar-time.js';
+import { parseDurationMs, type Quantity } from '../../base/units.js';
 import { utc } from './time.js';
 
 /** The zone of a time of day that names none. With `required`, such a time is refused. */

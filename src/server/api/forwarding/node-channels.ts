@@ -1,7 +1,6 @@
 /** gRPC connections to other nodes of the cluster. */
 import type { ChannelCredentials } from '@grpc/grpc-js';
-import { Channels, connectionWindowOption } from '../../../client/common/channels.js';
-import type { ChannelPorts } from '../../../client/common/channels.js';
+import { Channels, connectionWindowOption, type ChannelPorts } from '../../../client/common/channels.js';
 
 const channelOptions = {
   // A page may have up to 64 MiB, and its last batch may exceed that.

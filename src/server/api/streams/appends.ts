@@ -10,9 +10,9 @@ import type { Sealing } from '../../../core/sealing/sealing.js';
 import {
   acceptOwnBatch,
   appendCommand,
+  asSent,
   encodeCommand,
   expectResult,
-  asSent,
   findProducerBatch,
   findSealedRepeat,
   getProducer,
@@ -23,6 +23,15 @@ import {
   updateProducerCommand,
   verifyBatch,
   verifyCheckpointChange,
+  type AppendCommand,
+  type AppendedResult,
+  type RecordBatch,
+  type StreamsLimits,
+  type StreamsResult,
+  type StreamView,
+  type UpdateProducerCommand,
+  type VerifiedBatch,
+  type VerifyInWorker,
 } from '../../../core/streams/index.js';
 import { decodeAppendRequest, type AppendRequest } from '../wire/requests.js';
 import { directWayOf, type BatchContent, type DirectRules, type DirectWay } from './direct-appends.js';
@@ -33,17 +42,6 @@ import type { AppendAnswer } from '../wire/responses.js';
 import type { Charge, RateLimits, RateLimitedSender } from './rate-limits.js';
 import type { StreamsReplica } from '../../cluster/index.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type {
-  AppendCommand,
-  AppendedResult,
-  RecordBatch,
-  StreamsLimits,
-  StreamsResult,
-  StreamView,
-  UpdateProducerCommand,
-  VerifiedBatch,
-  VerifyInWorker,
-} from '../../../core/streams/index.js';
 import type { AppendAdmission } from '../common/admission.js';
 import type { CallContext, OwnBatch } from '../common/context.js';
 import type { AppendQueuePosition, SessionAppends, SessionAppendRequest } from '../common/session-appends.js';

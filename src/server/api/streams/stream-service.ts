@@ -33,6 +33,12 @@ import {
   resetTimeCommand,
   restoreTimeMs,
   updateStreamCommand,
+  type Sharding,
+  type StreamConfig,
+  type StreamsCommand,
+  type StreamsLimits,
+  type StreamsResult,
+  type StreamView,
 } from '../../../core/streams/index.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import {
@@ -43,14 +49,6 @@ import {
   streamSettingNames,
   topicSettings,
 } from '../../../lib/base/topic-settings.js';
-import type {
-  Sharding,
-  StreamConfig,
-  StreamView,
-  StreamsCommand,
-  StreamsLimits,
-  StreamsResult,
-} from '../../../core/streams/index.js';
 import type { AppendAdmission } from '../common/admission.js';
 import { isPartitionRequested, listAllStreams, userStreamCount } from './list-streams.js';
 import { streamPermissions } from '../../auth/permissions.js';

@@ -21,13 +21,11 @@
  * data without node.json, and such a directory is refused.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { asNodeId } from '../../../lib/base/ids.js';
+import { asNodeId, type NodeId } from '../../../lib/base/ids.js';
 import { encodeJson, parseObject } from '../../../lib/base/json-file.js';
-import { isDiskError, replaceFile } from '../../../lib/base/ports/disk.js';
+import { isDiskError, replaceFile, type Disk, type DiskLock } from '../../../lib/base/ports/disk.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import { damaged, readChecksummedJson, writeChecksummedJson } from '../../../lib/platform/checksummed-json.js';
-import type { NodeId } from '../../../lib/base/ids.js';
-import type { Disk, DiskLock } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 
 /**

@@ -1,8 +1,7 @@
 /** Tracks whether each local replica has caught up with everything acknowledged before this node started. */
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { sleep } from '../../../lib/base/ports/clock.js';
+import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
-import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { NodeReplica } from '../common/replicas.js';
 
 const tryAgainMs = 200;

@@ -1,7 +1,6 @@
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { sleep } from '../../../lib/base/ports/clock.js';
+import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
-import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { LeadingReplica } from './leaders.js';
 import type { ClockComparison } from '../clocks/clock-comparison.js';
 import type { NodeReplica } from '../common/replicas.js';

@@ -10,18 +10,16 @@ import {
   preferredLeaderMove,
   presentNodes,
   verdictOn,
+  type ClusterState,
+  type Liveness,
+  type LoadedPartition,
+  type LoadSample,
+  type Move,
+  type PartitionView,
 } from '../../../core/metadata/index.js';
 import { handicapOf } from '../fitness/fitness.js';
 import { loadSamplesMax } from '../leadership/append-load.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
-import type {
-  ClusterState,
-  Liveness,
-  LoadedPartition,
-  LoadSample,
-  Move,
-  PartitionView,
-} from '../../../core/metadata/index.js';
 import type { Leaders } from '../leadership/leaders.js';
 import type { NodeLeadership } from '../leadership/node-leadership.js';
 import type { TransferPauses } from '../leadership/transfer-pauses.js';
