@@ -5,9 +5,9 @@
  * sawtooth. So a window is cut into four parts, and the disk is filling only if the lowest point of each is below that of the one
  * before. A step lowers one of them, and the low points of a sawtooth stay level.
  */
+import { minuteMs } from '../lib/base/units.js';
 import type { DiskForecast } from '../server/api/for-node.js';
 
-const minuteMs = 60_000;
 const pointMs = 5000;
 /** The longest window must come first. */
 const windowsMs = [128 * minuteMs, 32 * minuteMs, 8 * minuteMs, 2 * minuteMs] as const;

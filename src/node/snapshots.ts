@@ -4,6 +4,7 @@ import { openObjectStore, parseObjectStoreLocation, type ObjectStore } from '../
 import { RepositoryConnection, type RepositoryAccess } from '../core/partition/index.js';
 import { folderLevels, onObjectStore, SnapshotRepository } from '../core/snapshot/index.js';
 import type { Environment } from '../lib/base/ports/environment.js';
+import { secondMs } from '../lib/base/units.js';
 import type { Configuration } from '../server/config/index.js';
 import type { NodeFacts } from '../server/api/for-node.js';
 import type { ClusterRepository } from '../server/cluster/index.js';
@@ -11,7 +12,6 @@ import type { Clock } from '../lib/base/ports/clock.js';
 import type { RepositoryProbe } from '../server/cluster/for-node.js';
 import { WriteCheck } from './repository-write-check.js';
 
-const secondMs = 1000;
 const checkEveryMs = 60 * secondMs;
 const retryMs = { min: secondMs, max: 60 * secondMs };
 /** A node that has just started is not degraded while it connects. */

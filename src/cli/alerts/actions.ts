@@ -1,6 +1,7 @@
 /** Implements the subcommands of `logboom alert`. */
 import type { Alert, LogboomClient, RuleGroupList } from '../../client/index.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import { dayMs } from '../../lib/base/units.js';
 import { ruleNameOf } from '../../services/alerts/rules/names.js';
 import { byNamespace, ruleFileText, writtenGroups, type WrittenGroup } from '../../services/alerts/rules/written.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
@@ -39,8 +40,6 @@ export type Action = (
   args: readonly string[],
   options: AlertOptions,
 ) => Promise<void>;
-
-const dayMs = 86_400_000;
 
 export const apply: Action = async ({ alerts }, context, files, { namespace, prune: replace, dryRun = false }) => {
   const { signal } = context;

@@ -1,4 +1,5 @@
 /** Generates the logs of a made-up web shop. Addresses are from the ranges for documentation. */
+import { minuteMs } from '../../lib/base/units.js';
 
 export const demoTopics = { web: 'demo_web', shop: 'demo_shop', db: 'demo_db' } as const;
 
@@ -28,8 +29,6 @@ const stackTrace = [
   '\tat com.example.inventory.ReservationController.post(ReservationController.java:27)',
   '\tat java.base/java.lang.Thread.run(Thread.java:1583)',
 ].join('\n');
-
-const minuteMs = 60_000;
 
 /** The payment provider is down for 3 minutes of every 25, so that there is something to find. */
 const isOutage = (timeMs: number): boolean => timeMs % (25 * minuteMs) < 3 * minuteMs;

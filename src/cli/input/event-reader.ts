@@ -1,4 +1,4 @@
-import { messageOf } from '../../lib/base/problem.js';
+import { messageOf } from '../../lib/base/errors.js';
 import { LineReader, type LineReaderOptions, type LineWarning } from '../../lib/content/line-reader.js';
 import { JsonEvents } from '../../lib/parsers/json-events.js';
 import { JsonScanner, skippedNestingMax } from '../../lib/parsers/common/json-scanner.js';

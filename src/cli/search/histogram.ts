@@ -1,10 +1,6 @@
 /** Draws the matches over time as one line of bars. */
+import { secondMs, minuteMs, hourMs, dayMs } from '../../lib/base/units.js';
 import { formatCount, formatTime } from '../common/format.js';
-
-const secondMs = 1000;
-const minuteMs = 60 * secondMs;
-const hourMs = 60 * minuteMs;
-const dayMs = 24 * hourMs;
 
 /** Each width divides the next, so that bars can be merged without their times. Beyond the last they double. */
 const widthsMs = [

@@ -4,7 +4,7 @@ import 'reflect-metadata';
 import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, subtle } from 'node:crypto';
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
-import { dayMs } from '../../server/config/index.js';
+import { dayMs } from '../../lib/base/units.js';
 
 export interface Authority {
   readonly key: string;

@@ -1,4 +1,5 @@
 import { types } from 'node:util';
+import { asError } from '../../lib/base/errors.js';
 import { Codec } from '../../lib/base/ports/compressor.js';
 import { storedZstdFrame, zstdBytesMax } from '../../lib/zstd/frame.js';
 import { AppendSession } from './append-session.js';
@@ -620,5 +621,3 @@ function checkRange(source: Buffer, start: number, end: number): void {
     `start and end must lie within the ${source.length} bytes of source, not at ${start} and ${end}`,
   );
 }
-
-const asError = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)));

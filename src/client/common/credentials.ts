@@ -1,7 +1,7 @@
 /** The client's credentials: TLS, and the token that each call carries. */
 import { readFileSync } from 'node:fs';
 import { credentials, Metadata, type ChannelCredentials, type ChannelOptions } from '@grpc/grpc-js';
-import { LogboomError } from '../../lib/base/errors.js';
+import { LogboomError, messageOf } from '../../lib/base/errors.js';
 import { isLoopback } from '../../lib/base/address.js';
 import { decodeTextFile } from '../../lib/base/text-file.js';
 import { ClientError } from './errors.js';
@@ -130,7 +130,7 @@ export class Credentials {
       return tlsCredentials(ca, key, certificate);
     } catch (error) {
       const files = [caFile, certFile, keyFile].filter((file) => file !== undefined).join(', ');
-      throw invalid(`tls: ${files} cannot be used: ${error instanceof Error ? error.message : String(error)}`, error);
+      throw invalid(`tls: ${files} cannot be used: ${messageOf(error)}`, error);
     }
   }
 }
@@ -145,7 +145,7 @@ function readBytes(file: string): Buffer {
   try {
     return Buffer.from(decodeTextFile(readFileSync(file)));
   } catch (error) {
-    throw invalid(`${file} cannot be read: ${error instanceof Error ? error.message : String(error)}`, error);
+    throw invalid(`${file} cannot be read: ${messageOf(error)}`, error);
   }
 }
 

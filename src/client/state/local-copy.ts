@@ -1,6 +1,6 @@
 /** One instance's copy of a replicated state. It is always the result of all records below some position of one stream. */
 import { Semaphore } from '../../lib/async/semaphore.js';
-import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, LogboomError, messageOf } from '../../lib/base/errors.js';
 import { methods } from '../../lib/proto/methods.js';
 import { infoOf, type StreamInfo } from '../admin/streams.js';
 import { readPages } from '../read/reader.js';
@@ -117,7 +117,7 @@ export class LocalCopy<State> {
       this.#state = checkedState(this.#options.apply(this.#state, record), 'apply');
     } catch (cause) {
       // The state may be half changed, so it must be neither shown nor stored.
-      const problem = cause instanceof Error ? cause.message : String(cause);
+      const problem = messageOf(cause);
       const message = `apply failed at record ${record.seq} of ${this.#stream.name}, and this instance has stopped: ${problem}`;
       throw (this.#failure = new Error(message, { cause }));
     }

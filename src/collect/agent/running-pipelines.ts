@@ -1,5 +1,5 @@
 /** Runs the local and the central pipelines as one list, and restarts only those that change. */
-import { LogboomError } from '../../lib/base/errors.js';
+import { asError, LogboomError } from '../../lib/base/errors.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import type { PipelineSpec } from '../../server/pipelines/pipeline.js';
@@ -168,7 +168,7 @@ export class RunningPipelines {
         this.#logger.warn('a mask or drop may be mistaken', { pipeline: pipeline.name, problem });
       return { origin, pipeline, key, outcome };
     } catch (error) {
-      return { origin, pipeline, key, outcome: error instanceof Error ? error : new Error(String(error)) };
+      return { origin, pipeline, key, outcome: asError(error) };
     }
   }
 

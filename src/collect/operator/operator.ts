@@ -3,7 +3,8 @@
  * reports.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf, Problem } from '../../lib/base/problem.js';
+import { messageOf } from '../../lib/base/errors.js';
+import { Problem } from '../../lib/base/problem.js';
 import type { ApiAccess } from '../../lib/kubernetes/api-server.js';
 import { withAnySignal } from '../../lib/async/abort.js';
 import { sleep } from '../../lib/base/ports/clock.js';

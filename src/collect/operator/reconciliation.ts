@@ -4,8 +4,7 @@
  * the operator was away.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf } from '../../lib/base/problem.js';
-import { isLogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, messageOf } from '../../lib/base/errors.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
 import { topicSettings } from '../../lib/base/topic-settings.js';
 import type { LogboomClient, PipelineInfo, TopicInfo } from '../../client/index.js';

@@ -9,6 +9,7 @@ import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { totalBytes } from '../../lib/base/bytes.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
+import { dayMs } from '../../lib/base/units.js';
 import { azureRefusal, pageOf, type BlobItem } from './azure-answers.js';
 import { azureAccess } from './azure-credentials.js';
 import { HttpBucket, Refusal, type HttpStoreOptions } from './http-bucket.js';
@@ -29,7 +30,6 @@ import {
 
 const namesPerPage = 1000;
 const hashSliceBytes = 1024 * 1024;
-const dayMs = 86_400_000;
 
 export class AzureObjectStore implements ObjectStore {
   readonly description: string;

@@ -1,7 +1,6 @@
 /** A token bucket that begins with one hour's tokens, and gains as many in each hour. */
 import type { Clock } from '../../lib/base/ports/clock.js';
-
-const hourMs = 3_600_000;
+import { hourMs } from '../../lib/base/units.js';
 
 export class HourlyBudget {
   readonly #clock: Clock;

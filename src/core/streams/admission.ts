@@ -3,7 +3,7 @@
  * entry can change: a malformed request stays malformed, and an old epoch never returns. Seqs, fencing tokens and
  * record numbers are checked by apply, because in-flight entries may change them.
  */
-import { LogboomError } from '../../lib/base/errors.js';
+import { invalidField, LogboomError } from '../../lib/base/errors.js';
 import type {
   AppendCommand,
   VerifiedCheckpointChange,
@@ -136,9 +136,7 @@ export function updateProducerCommand(
   if (producer === undefined) throw needsProducer();
   requireProducer(producer, 0, limits);
   if (conditions.expectedNextSeq !== undefined) {
-    throw new LogboomError('INVALID_ARGUMENT', 'expected_next_seq needs an append with records.', {
-      facts: { field: 'expected_next_seq' },
-    });
+    throw invalidField('expected_next_seq', 'expected_next_seq needs an append with records.');
   }
   if (fencingToken !== undefined) requireTextBytes('fencing_token', fencingToken, 0, limits.fencingTokenBytesMax);
   requireEpoch(stream, expectedEpoch);
@@ -155,9 +153,7 @@ export function updateProducerCommand(
 }
 
 const needsProducer = (): LogboomError =>
-  new LogboomError('INVALID_ARGUMENT', 'A checkpoint belongs to a producer; set a producer id.', {
-    facts: { field: 'producer' },
-  });
+  invalidField('producer', 'A checkpoint belongs to a producer; set a producer id.');
 
 function requireProducer(producer: ProducerPosition, recordCount: number, limits: StreamsLimits): void {
   requireTextBytes('producer.id', producer.id, 1, limits.producerIdBytesMax);
@@ -170,7 +166,7 @@ const requireUnsigned = (field: string, value: number): number => inRange(field,
 function requireTextBytes(field: string, text: string, min: number, max: number): void {
   // Some decoders drop a byte order mark, so replicas could read different text.
   if (text.startsWith('\ufeff')) {
-    throw new LogboomError('INVALID_ARGUMENT', `${field} begins with a byte order mark.`, { facts: { field } });
+    throw invalidField(field, `${field} begins with a byte order mark.`);
   }
   const bytes = encodeUtf8(text).length;
   if (bytes >= min && bytes <= max) return;

@@ -1,5 +1,5 @@
 /** The leader's checks of a checkpoint change. Apply checks its version and the checkpoint's total size. */
-import { LogboomError } from '../../lib/base/errors.js';
+import { invalidField, LogboomError } from '../../lib/base/errors.js';
 import type { Crc32 } from '../../lib/base/ports/environment.js';
 import { ProtobufError } from '../../lib/base/protobuf.js';
 import type { VerifiedCheckpointChange } from './commands/commands.js';
@@ -67,9 +67,7 @@ function keyText(key: Uint8Array): string {
 }
 
 const invalid = (problem: string): LogboomError =>
-  new LogboomError('INVALID_ARGUMENT', `The change of the checkpoint is not valid: ${problem}.`, {
-    facts: { field: 'checkpoint' },
-  });
+  invalidField('checkpoint', `The change of the checkpoint is not valid: ${problem}.`);
 
 const tooLarge = (what: string, limit: string, max: number): LogboomError =>
   new LogboomError('CHECKPOINT_TOO_LARGE', `${what}, the limit is ${max}; split it.`, { facts: { limit, max } });

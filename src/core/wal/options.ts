@@ -1,4 +1,5 @@
 import { LogboomError } from '../../lib/base/errors.js';
+import { mib } from '../../lib/base/units.js';
 import { headerBlockBytes } from './segment-format.js';
 
 export interface WalOptions {
@@ -43,19 +44,17 @@ export interface WalOptions {
   readonly openFilesMax: number;
 }
 
-const mebibyte = 1024 * 1024;
-
 export const defaultWalOptions: WalOptions = {
-  segmentBytes: 64 * mebibyte,
-  maxGroupBytes: 4 * mebibyte,
-  maxPendingBytes: 32 * mebibyte,
-  recentEntriesCacheBytes: 16 * mebibyte,
-  loadedEntriesCacheBytes: 32 * mebibyte,
-  positionBytesMax: 32 * mebibyte,
+  segmentBytes: 64 * mib,
+  maxGroupBytes: 4 * mib,
+  maxPendingBytes: 32 * mib,
+  recentEntriesCacheBytes: 16 * mib,
+  loadedEntriesCacheBytes: 32 * mib,
+  positionBytesMax: 32 * mib,
   spareSegments: 2,
   spaceRetryMs: 1000,
   lazySyncDelayMs: 50,
-  zeroFillBytesPerSecond: 16 * mebibyte,
+  zeroFillBytesPerSecond: 16 * mib,
   zeroedGroupBytes: 256 * 1024,
   openFilesMax: 64,
 };

@@ -1,6 +1,6 @@
 /** Assembles a node's write-ahead log from its components. */
 import { assert } from '../../lib/base/assert.js';
-import { LogboomError } from '../../lib/base/errors.js';
+import { asError, LogboomError } from '../../lib/base/errors.js';
 import type { Lsn, PartitionId, ReplicaId } from '../../lib/base/ids.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
@@ -452,7 +452,7 @@ export class Wal implements WriteAheadLog {
 
   private fail(error: unknown): void {
     if (this.failure !== undefined) return;
-    const cause = error instanceof Error ? error : new Error(String(error));
+    const cause = asError(error);
     this.failure = stoppedError(cause);
     this.environment.logger.error('the write-ahead log has failed', { error: cause });
     this.groupCommit.abort();

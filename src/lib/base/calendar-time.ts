@@ -1,9 +1,6 @@
 /** Parses dates with or without a time of day, as standards and common programs write them (docs/reference/values.md). */
-import type { Quantity } from './units.js';
+import { dayMs, hourMs, minuteMs, type Quantity } from './units.js';
 
-const minuteMs = 60_000;
-const hourMs = 3_600_000;
-const dayMs = 86_400_000;
 export const monthNames: readonly string[] =
   'january february march april may june july august september october november december'.split(' ');
 const weekdays = 'sunday monday tuesday wednesday thursday friday saturday'.split(' ');

@@ -63,3 +63,12 @@ export function outcomeUnknown({ reason, message, facts, retryAfterMs, cause }: 
     cause,
   });
 }
+
+/** Rejects a request for the value of one field. */
+export const invalidField = (field: string, message: string): LogboomError =>
+  new LogboomError('INVALID_ARGUMENT', message, { facts: { field } });
+
+/** Any value can be thrown. These two functions turn it into an error, or into that error's message. */
+export const asError = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)));
+
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -1,7 +1,5 @@
 import type { LogFields, Logger } from './ports/logger.js';
 
-export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
-
 /** An ongoing failure, which is logged when it begins and when it ends rather than at each attempt. */
 export class Problem {
   /** The cause and its remedy, or undefined while there is no problem. */

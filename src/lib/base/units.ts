@@ -1,7 +1,16 @@
 /**
- * Parses sizes, durations and booleans as people write them, the same in flags, variables and files
- * (docs/reference/values.md).
+ * Units of size and time. This file also parses sizes, durations and booleans as people write them, the same in flags,
+ * variables and files (docs/reference/values.md).
  */
+
+export const kib = 2 ** 10;
+export const mib = 2 ** 20;
+export const gib = 2 ** 30;
+export const tib = 2 ** 40;
+export const secondMs = 1000;
+export const minuteMs = 60 * secondMs;
+export const hourMs = 60 * minuteMs;
+export const dayMs = 24 * hourMs;
 
 /** A parsed number, or a problem that is phrased to follow the input text, such as "is not a size". */
 export type Quantity = number | { readonly problem: string };
@@ -13,23 +22,21 @@ function unitTable(rows: readonly (readonly [number, string])[]): ReadonlyMap<st
 // A letter alone is a power of 1024, as for Docker, systemd and the JVM.
 const byteUnits = unitTable([
   [1, 'b byte bytes'],
-  [2 ** 10, 'k ki kib'],
-  [2 ** 20, 'm mi mib'],
-  [2 ** 30, 'g gi gib'],
-  [2 ** 40, 't ti tib'],
+  [kib, 'k ki kib'],
+  [mib, 'm mi mib'],
+  [gib, 'g gi gib'],
+  [tib, 't ti tib'],
   [1e3, 'kb'],
   [1e6, 'mb'],
   [1e9, 'gb'],
   [1e12, 'tb'],
 ]);
 
-const minuteMs = 60_000;
-const dayMs = 86_400_000;
 const durationUnits = unitTable([
   [1, 'ms msec msecs millis millisecond milliseconds'],
-  [1000, 's sec secs second seconds'],
+  [secondMs, 's sec secs second seconds'],
   [minuteMs, 'm min mins minute minutes'],
-  [60 * minuteMs, 'h hr hrs hour hours'],
+  [hourMs, 'h hr hrs hour hours'],
   [dayMs, 'd day days'],
   [7 * dayMs, 'w wk wks week weeks'],
   [365 * dayMs, 'y yr yrs year years'],

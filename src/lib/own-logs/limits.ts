@@ -1,8 +1,5 @@
 /** The limits of a log file, the same for a node and an agent. */
-
-const kib = 2 ** 10;
-const mib = 2 ** 20;
-const dayMs = 86_400_000;
+import { kib, mib, dayMs } from '../base/units.js';
 
 export const logFileLimits = {
   fileBytes: { default: 16 * mib, min: 128 * kib, max: 2 ** 30 },

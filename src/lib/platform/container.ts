@@ -2,8 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
 import path from 'node:path';
-
-const mib = 2 ** 20;
+import { mib } from '../base/units.js';
 
 export interface Machine {
   /** The cores that the process may use, within its container's quota. */

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { formatAddress, isEverywhere } from '../base/address.js';
-import { LogboomError } from '../base/errors.js';
+import { LogboomError, messageOf } from '../base/errors.js';
 
 export { formatAddress };
 
@@ -15,7 +15,7 @@ export function listenError(
   address: string,
   setting: 'port' | 'httpPort' | `${string}.port`,
 ): LogboomError {
-  const detail = error instanceof Error ? error.message : String(error);
+  const detail = messageOf(error);
   const code = error instanceof Error && 'code' in error ? String(error.code) : '';
   const facts = { address, setting };
   if (code === 'EADDRINUSE' || detail.includes('EADDRINUSE')) {

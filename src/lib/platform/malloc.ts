@@ -3,6 +3,7 @@
  * Its environment variables are read before a program can set them, so this module calls it directly.
  */
 import { createRequire } from 'node:module';
+import { mib } from '../base/units.js';
 import { isRuntimeTuned } from './runtime-tuning.js';
 
 type Native = (...numbers: number[]) => number;
@@ -11,7 +12,6 @@ interface Koffi {
 }
 
 const require = createRequire(import.meta.url);
-const mib = 2 ** 20;
 const trimIntervalMs = 3000;
 
 /** The parameters of mallopt(3), by the variable with which an operator can set each instead. */

@@ -2,6 +2,7 @@
 import { ClassicLevel } from 'classic-level';
 import * as fs from 'node:fs';
 import * as fsPromises from 'node:fs/promises';
+import { totalBytes } from '../base/bytes.js';
 import {
   DiskError,
   type Disk,
@@ -186,7 +187,7 @@ class NodeDiskFile implements DiskFile {
    * the cache.
    */
   private async writeUncached(buffers: readonly Uint8Array[], position: number): Promise<void> {
-    const length = totalLength(buffers);
+    const length = totalBytes(buffers);
     const { from, to } = wholeBlocks(position, length);
     const descriptor = from === to ? undefined : await this.second(this.uncached);
     if (descriptor === undefined) return this.writeCached(buffers, position);
@@ -230,7 +231,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   private writeTo(descriptor: number, buffers: readonly Uint8Array[], position: number): Promise<void> {
-    const length = totalLength(buffers);
+    const length = totalBytes(buffers);
     if (length === 0) return Promise.resolve();
     return new Promise((resolve, reject) => {
       if (this.closed) return reject(this.closedError('write'));
@@ -307,12 +308,6 @@ class NodeDiskFile implements DiskFile {
       });
     });
   }
-}
-
-function totalLength(buffers: readonly Uint8Array[]): number {
-  let total = 0;
-  for (const buffer of buffers) total += buffer.length;
-  return total;
 }
 
 /** Returns the bytes [from, to) of the concatenated buffers. */

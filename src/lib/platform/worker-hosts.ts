@@ -4,6 +4,7 @@ import { Socket, type OnReadOpts, type SocketConstructorOpts } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { parentPort, Worker } from 'node:worker_threads';
+import { mib } from '../base/units.js';
 import { limitingGroup } from './container.js';
 import { freeBytes, isTransferable } from './free-bytes.js';
 import { withSteadyHeap } from './heap-sizing.js';
@@ -41,7 +42,6 @@ interface PoolPort {
   send(message: (cpuMs: number | undefined) => unknown, moved: readonly ArrayBuffer[]): void;
 }
 
-const mib = 2 ** 20;
 /** V8's default is 48 MiB per thread. A task's allocations for one record are garbage long before this is full. */
 const youngGenerationMib = 12;
 /** The channel avoids standard output, to which a native library may print. */

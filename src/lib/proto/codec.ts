@@ -1,5 +1,6 @@
 /** One interface over the generated messages and the tables of hot-messages.ts. */
 import { asBuffer } from '../base/byte-buffer.js';
+import { messageOf } from '../base/errors.js';
 import { ProtobufError } from '../base/protobuf.js';
 
 /** A message to encode: any field may be left out, at any depth. */
@@ -66,6 +67,6 @@ function checked<Result>(work: () => Result): Result {
   try {
     return work();
   } catch (error) {
-    throw new ProtobufError(error instanceof Error ? error.message : String(error), { cause: error });
+    throw new ProtobufError(messageOf(error), { cause: error });
   }
 }

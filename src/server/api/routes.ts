@@ -1,5 +1,6 @@
 /** A route decides which node executes a unary method. */
 import { withAnySignal } from '../../lib/async/abort.js';
+import { invalidField, type LogboomError } from '../../lib/base/errors.js';
 import {
   fifthFeatureLevel,
   fourthFeatureLevel,
@@ -17,7 +18,6 @@ import type { ForwardedMethod } from './forwarding/forwarding.js';
 import type { Services } from './services.js';
 import { isUnknownMethod } from './topics/released-leader.js';
 import { encodeColdResponse } from './wire/cold-responses.js';
-import { LogboomError } from '../../lib/base/errors.js';
 import { timeModes } from '../../lib/parsers/event-time/finder.js';
 import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
 
@@ -187,5 +187,5 @@ function requireTimeSetting(change: ConfigChange | undefined, featureLevel: numb
 
 function invalidTimeSetting(field: string, value: string, advice: string): LogboomError {
   const message = `A topic's ${field} cannot be ${JSON.stringify(value.slice(0, 80))}: ${advice}.`;
-  return new LogboomError('INVALID_ARGUMENT', message, { facts: { field } });
+  return invalidField(field, message);
 }

@@ -1,7 +1,7 @@
 /** Parses and validates PEM certificates and keys before the node uses them. */
 import { createPrivateKey, X509Certificate, type KeyObject } from 'node:crypto';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
-import { LogboomError } from '../../lib/base/errors.js';
+import { LogboomError, messageOf } from '../../lib/base/errors.js';
 import type { NamedFile } from './watched-files.js';
 
 /** A node's certificate chain (leaf first, then intermediates) and its private key. */
@@ -113,7 +113,7 @@ export function requireUsable(file: NamedFile, options: SecureContextOptions): v
   try {
     createSecureContext(options);
   } catch (error) {
-    throw invalid(file, `cannot be used: ${error instanceof Error ? error.message : String(error)}`, error);
+    throw invalid(file, `cannot be used: ${messageOf(error)}`, error);
   }
 }
 
@@ -128,11 +128,7 @@ function readCertificates(file: NamedFile, bytes: Buffer): X509Certificate[] {
     try {
       return new X509Certificate(block);
     } catch (error) {
-      throw invalid(
-        file,
-        `holds a damaged certificate: ${error instanceof Error ? error.message : String(error)}`,
-        error,
-      );
+      throw invalid(file, `holds a damaged certificate: ${messageOf(error)}`, error);
     }
   });
 }

@@ -19,7 +19,7 @@
 import { parseDocument, stringify } from 'yaml';
 import * as z from 'zod';
 import { parseCalendarTime } from '../../lib/base/calendar-time.js';
-import { LogboomError } from '../../lib/base/errors.js';
+import { LogboomError, messageOf } from '../../lib/base/errors.js';
 import { nearestName } from '../../lib/base/suggest.js';
 import { formatRate, parseRate } from '../../lib/base/units.js';
 import { clusterPermissions, streamPermissions, type ClusterPermission, type StreamPermission } from './permissions.js';
@@ -144,7 +144,7 @@ function readYaml(path: string, text: string): unknown {
   try {
     return document.toJS({ maxAliasCount: 100 });
   } catch (failure) {
-    return refuse(path, [failure instanceof Error ? failure.message : String(failure)]);
+    return refuse(path, [messageOf(failure)]);
   }
 }
 

@@ -1,5 +1,5 @@
 /** Files that may be replaced while the node runs. */
-import { LogboomError } from '../../lib/base/errors.js';
+import { LogboomError, messageOf } from '../../lib/base/errors.js';
 import { decodeTextFile } from '../../lib/base/text-file.js';
 import { isDiskError } from '../../lib/base/ports/disk.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
@@ -80,7 +80,7 @@ export class WatchedFiles<Content> {
       this.#environment.logger.info('security files reloaded', { what, files: files.map(({ path }) => path) });
       return content;
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
+      const message = messageOf(error);
       const isKnown = this.#refused?.message === message && isSame(bytes, this.#refused.bytes);
       if (isKnown) this.#reportRefusal();
       else this.#refused = { bytes, message, isReported: false };

@@ -1,6 +1,6 @@
 /** The settings of cluster membership, peer connections and elections. */
+import { minuteMs, secondMs } from '../../lib/base/units.js';
 import { addresses, durationMs, file, flag, listedNodes, optionalInteger, text } from './setting-kinds.js';
-import { minuteMs, secondMs } from './setting-units.js';
 
 export const clusterSettings = {
   cluster: {

@@ -1,6 +1,6 @@
 /** The settings of history: sealing, reading what only the snapshot repository has, and deleting what has expired. */
+import { dayMs, kib, mib, minuteMs, secondMs } from '../../lib/base/units.js';
 import { bytes, durationMs, flag, integer } from './setting-kinds.js';
-import { dayMs, kib, mib, minuteMs, secondMs } from './setting-units.js';
 
 export const historySettings = {
   sealing: {

@@ -20,4 +20,3 @@ export type { Configuration } from './settings.js';
 export type { ListedNode } from './setting-kinds.js';
 export { memoryBytesMin } from './sizing.js';
 export { isHttpUrl } from './named-receivers.js';
-export { dayMs } from './setting-units.js';

@@ -1,7 +1,7 @@
 /** The settings of the protocol listeners, and of the ingest path and the worker threads that they share. */
+import { gib, kib, mib, minuteMs, secondMs } from '../../lib/base/units.js';
 import { bytes, durationMs, file, flag, flagOrAuto, integer, optionalInteger, text } from './setting-kinds.js';
 import type { Setting } from './setting-kinds.js';
-import { gib, kib, mib, minuteMs, secondMs } from './setting-units.js';
 
 /** The default port of each listener, as an offset from the gRPC port. */
 export const listenerPortOffsets = { api: 3, kafka: 4, postgres: 5, syslog: 6, lumberjack: 7, fluent: 8 } as const;

@@ -1,7 +1,7 @@
 /** The defaults for topics that are created without settings of their own. */
 import { topicShardsMax } from '../../lib/base/shards.js';
+import { dayMs } from '../../lib/base/units.js';
 import { bytes, durationMs, flag, integer, oneOf } from './setting-kinds.js';
-import { dayMs } from './setting-units.js';
 
 export const newTopicSettings = {
   newTopics: {

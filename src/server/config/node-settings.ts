@@ -1,4 +1,5 @@
 /** The settings of the node itself: its identity, addresses, resources, gRPC connections, shutdown and own log. */
+import { dayMs, mib, minuteMs, secondMs, tib } from '../../lib/base/units.js';
 import { memoryBytesMin } from './sizing.js';
 import {
   addresses,
@@ -12,7 +13,6 @@ import {
   optionalInteger,
   text,
 } from './setting-kinds.js';
-import { dayMs, mib, minuteMs, secondMs, tib } from './setting-units.js';
 import { logFileLimits, rotationInterval, rotationIntervalRule } from '../../lib/own-logs/limits.js';
 
 export const nodeSettings = {

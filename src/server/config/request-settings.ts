@@ -1,6 +1,6 @@
 /** The settings that limit the size of requests, and the appends and reads in flight. */
+import { gib, kib, mib, minuteMs, secondMs } from '../../lib/base/units.js';
 import { bytes, durationMs, integer } from './setting-kinds.js';
-import { gib, kib, mib, minuteMs, secondMs } from './setting-units.js';
 
 /** A log entry travels between nodes in one frame of at most 64 MiB, which includes the overhead around the batch. */
 const largestBatchBytes = 63 * mib;

@@ -1,6 +1,6 @@
 /** The settings of search, SQL, exports and alerts. */
+import { gib, kib, mib, minuteMs } from '../../lib/base/units.js';
 import { bytes, durationMs, file, httpHeaders, integer, labelPairs, locations, text } from './setting-kinds.js';
-import { gib, kib, mib, minuteMs } from './setting-units.js';
 import { namedReceivers } from './named-receivers.js';
 
 const secretFile = (urls: string): ReturnType<typeof file> =>

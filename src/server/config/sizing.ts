@@ -1,6 +1,6 @@
 /** Fits defaults to the machine: workers grow with its cores, and budgets shrink with a limit on its memory. */
+import { gib, mib } from '../../lib/base/units.js';
 import type { Machine } from '../../lib/platform/container.js';
-import { gib, mib } from './setting-units.js';
 
 /** With less memory, the node and a process each for search and SQL would leave nothing to work with. */
 export const memoryBytesMin = 480 * mib;

@@ -1,6 +1,6 @@
 /** The settings of snapshots, and of trimming the Raft log. */
+import { dayMs, kib, mib, minuteMs, secondMs, tib } from '../../lib/base/units.js';
 import { bytes, durationMs, flag, integer, oneOf, optionalDurationMs, optionalInteger, text } from './setting-kinds.js';
-import { dayMs, kib, mib, minuteMs, secondMs, tib } from './setting-units.js';
 
 export const snapshotSettings = {
   trim: {

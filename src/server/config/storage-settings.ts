@@ -1,8 +1,8 @@
 /** The settings of the write-ahead log and the state stores. */
 import { defaultWalTargetBytes } from '../../core/partition/manager/partition-manager-options.js';
 import { defaultFlushSchedulerOptions } from '../../core/state-store/flush/flush-decision.js';
+import { dayMs, gib, kib, mib, minuteMs, secondMs } from '../../lib/base/units.js';
 import { bytes, durationMs, integer } from './setting-kinds.js';
-import { dayMs, gib, kib, mib, minuteMs, secondMs } from './setting-units.js';
 
 export const storageSettings = {
   wal: {

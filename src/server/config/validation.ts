@@ -1,13 +1,13 @@
 /** Finds settings that are valid individually, but contradict each other. */
 import path from 'node:path';
 import { formatAddress, isEverywhere, isLoopback, withoutBrackets } from '../../lib/base/address.js';
-import { formatExactBytes } from '../../lib/base/units.js';
+import { messageOf } from '../../lib/base/errors.js';
+import { dayMs, formatExactBytes } from '../../lib/base/units.js';
 import { localLimitNames } from '../../lib/base/topic-settings.js';
 import { metadataLimits } from '../../core/metadata/index.js';
 import { parseObjectStoreLocation } from '../../core/object-store/index.js';
 import { filesInTotalMin } from '../../lib/own-logs/limits.js';
 import { listenerViolations, type Violation } from './listener-validation.js';
-import { dayMs } from './setting-units.js';
 import { settings, type Configuration } from './settings.js';
 
 /**
@@ -271,7 +271,7 @@ function snapshotViolations({ trim, cluster, snapshots }: Configuration): Violat
   try {
     parseObjectStoreLocation('snapshots.repository', snapshots.repository, '/');
   } catch (error) {
-    found.push({ keys: ['snapshots.repository'], message: error instanceof Error ? error.message : String(error) });
+    found.push({ keys: ['snapshots.repository'], message: messageOf(error) });
   }
   return found;
 }
@@ -283,7 +283,7 @@ function exportViolations(configuration: Configuration): Violation[] {
       if (parseObjectStoreLocation(key, text, '/').kind !== 'file' || /^(\/|file:\/\/)/.test(text)) return [];
       return [{ keys: [key], message: `${key}: ${JSON.stringify(text)} is a relative path. Give an absolute one` }];
     } catch (error) {
-      return [{ keys: [key], message: error instanceof Error ? error.message : String(error) }];
+      return [{ keys: [key], message: messageOf(error) }];
     }
   });
 }

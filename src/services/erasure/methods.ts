@@ -1,5 +1,5 @@
 /** Implements Erase and ListErasures, and checks which records and counts the caller may erase or see. */
-import { LogboomError } from '../../lib/base/errors.js';
+import { invalidField, LogboomError } from '../../lib/base/errors.js';
 import { nextIdentity } from '../../lib/base/ports/random.js';
 import { auditTopics, isSystemStream, topicOfStream } from '../../lib/base/shards.js';
 import type { Init } from '../../lib/proto/codec.js';
@@ -21,9 +21,6 @@ export interface MethodParts extends Pick<ErasureCoordinatorParts, 'environment'
 
 const eraseRight = { on: 'stream', anyOf: ['erase'] } as const;
 
-const invalid = (field: string, message: string): LogboomError =>
-  new LogboomError('INVALID_ARGUMENT', message, { facts: { field } });
-
 export async function erase(
   parts: MethodParts,
   request: messages.EraseRequest,
@@ -33,7 +30,7 @@ export async function erase(
   const { caller, signal } = context;
   if (search === undefined) throw new LogboomError('UNIMPLEMENTED', 'this node cannot search');
   if (request.purgeOnly && (request.query !== '' || request.topics.length === 0))
-    throw invalid('purge_only', 'A purge takes topics, and no query.');
+    throw invalidField('purge_only', 'A purge takes topics, and no query.');
   const named = await search.topicsNamed(request, signal);
   for (const topic of named) requireErasable(caller, topic);
   const found = await search.find(request, context);
@@ -99,9 +96,9 @@ export async function listErasures(
 }
 
 function requireErasable(caller: Caller, topic: string): void {
-  if (isSystemStream(topic)) throw invalid('topics', 'Records of a system stream cannot be erased.');
+  if (isSystemStream(topic)) throw invalidField('topics', 'Records of a system stream cannot be erased.');
   if (auditTopics.includes(topicOfStream(topic)))
-    throw invalid('topics', `Records of ${topicOfStream(topic)} cannot be erased.`);
+    throw invalidField('topics', `Records of ${topicOfStream(topic)} cannot be erased.`);
   caller.require(eraseRight, topic);
 }
 

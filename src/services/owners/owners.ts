@@ -1,6 +1,6 @@
 /** Finds the rules, exports and dashboards whose owners have left, and gives them to others. See docs/operate/audit.md. */
 import * as z from 'zod';
-import { LogboomError } from '../../lib/base/errors.js';
+import { invalidField, LogboomError } from '../../lib/base/errors.js';
 import { fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
 import type { ChangeOwnerRequest, Owned } from '../../lib/proto/generated/logboom/v1/owners.js';
 import { finding, serveLeaderCall, serveLeaderFindings } from '../../server/api/index.js';
@@ -43,9 +43,6 @@ const consequences = [
   { kind: 'export', severity: 'note', what: 'exports go on, although their owner has left' },
 ] as const;
 const namedMax = 3;
-
-const invalid = (field: string, message: string): LogboomError =>
-  new LogboomError('INVALID_ARGUMENT', message, { facts: { field } });
 
 const watchedBy = ({ topics, patterns, isOpen, owner }: OwnedItem): Watched => ({
   topics,
@@ -132,14 +129,17 @@ export class OwnerService implements NodeService<'OwnerService'> {
     { caller, signal }: CallContext,
   ): Promise<Owned[]> {
     if (caller.name === undefined)
-      throw invalid('new_owner', 'there are no owners without tokens; set security.tokensFile');
-    if (kind !== '' && !kinds.includes(kind)) throw invalid('kind', `the kind must be one of ${kinds.join(', ')}`);
+      throw invalidField('new_owner', 'there are no owners without tokens; set security.tokensFile');
+    if (kind !== '' && !kinds.includes(kind)) throw invalidField('kind', `the kind must be one of ${kinds.join(', ')}`);
     const named = newOwner || caller.name;
     // The console and `whoami` show a person's name without the prefix.
     const to = this.#authenticator.readRightsOf?.(named) === undefined ? `user=${named}` : named;
     const mayRead = this.#authenticator.readRightsOf?.(to);
     if (mayRead === undefined)
-      throw invalid('new_owner', 'the new owner is unknown; name a valid token, or a person of `logboom user list`');
+      throw invalidField(
+        'new_owner',
+        'the new owner is unknown; name a valid token, or a person of `logboom user list`',
+      );
     const chosen = (await this.#list(signal)).filter(
       ({ item }) => item.owner === owner && item.kind === (kind || item.kind) && item.name === (name || item.name),
     );
@@ -158,7 +158,7 @@ function requireGivable(item: OwnedItem, caller: Caller, to: string, mayRead: (t
     // A view reads for its viewer, so its owner needs no right.
     const isView = item.kind === 'dashboard' || item.kind === 'search';
     if (!isView && !mayRead(topic))
-      throw invalid('new_owner', `${to} cannot own the ${what} without the read right on ${topic}`);
+      throw invalidField('new_owner', `${to} cannot own the ${what} without the read right on ${topic}`);
   }
   // Only a pattern that matches every topic matches `*`.
   if (caller.mayOn('*', ['read']) || (mayWatch(caller, watchedBy(item)) && (!item.isOpen || to === caller.name)))

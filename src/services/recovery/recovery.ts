@@ -2,8 +2,8 @@
 import { noRepository, type RepositoryAccess } from '../../core/partition/index.js';
 import { validateTopicName } from '../../core/streams/index.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
+import { invalidField, LogboomError } from '../../lib/base/errors.js';
 import { LruCache } from '../../lib/base/lru-cache.js';
-import { LogboomError } from '../../lib/base/errors.js';
 import { fifthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import { sleep, type Timer } from '../../lib/base/ports/clock.js';
@@ -79,7 +79,7 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
   ): Promise<messages.PlanRecoveryResponse> {
     const { api, copyLock, environment, configuration } = this.#parts;
     if (request.beforeUnixMs <= 0 || Number.isNaN(new Date(request.beforeUnixMs).getTime()))
-      throw invalid('before_unix_ms', 'a recovery needs a time after 1970');
+      throw invalidField('before_unix_ms', 'a recovery needs a time after 1970');
     const parts = {
       api,
       erasures: await copyLock.copying(signal, (erasures) => erasures),
@@ -98,7 +98,7 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
     const { api, copyLock, environment, configuration } = this.#parts;
     const { topic, into, expectedEpoch } = request;
     const { authorization, signal } = context;
-    if (range.shard >= topicShardsMax) throw invalid('range', 'give a range of a plan');
+    if (range.shard >= topicShardsMax) throw invalidField('range', 'give a range of a plan');
     const erasures = await copyLock.copying(signal, (all) => requireAccepted(all, request));
     const source = await this.#openShard(shardName(topic, range.shard), range.manifest, erasures);
     const stream = shardName(into, range.shard);
@@ -189,9 +189,6 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
     this.#open = undefined;
   }
 }
-
-const invalid = (field: string, message: string): LogboomError =>
-  new LogboomError('INVALID_ARGUMENT', message, { facts: { field } });
 
 function requireAccepted(
   erasures: readonly StoredErasure[],

@@ -1,5 +1,5 @@
 /** Forecasts how many records a retention will delete. */
-import { messageOf } from '../../../lib/base/problem.js';
+import { messageOf } from '../../../lib/base/errors.js';
 import type { TopicSettings } from '../../../lib/base/topic-settings.js';
 import { countExpiring, sumOfExpiring, type ExpiringRecords } from '../../../core/retention/forecast.js';
 import type { LogboomClient, StreamInfo, TopicInfo } from '../../../client/index.js';

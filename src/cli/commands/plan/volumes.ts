@@ -1,5 +1,6 @@
 /** Calculates how large the volumes of a cluster must be. docs/operate/plan.md explains the main terms. */
 import { floorsOf } from '../../../core/disk-space/rule.js';
+import { mib, gib, minuteMs } from '../../../lib/base/units.js';
 import { hoursKeptOf, recoverableMsOf, type Configuration } from '../../../server/config/index.js';
 import { segmentWeightOf } from '../../../services/query/common/segments.js';
 
@@ -42,9 +43,6 @@ export interface Volumes {
   readonly isTiered: boolean;
 }
 
-const mib = 2 ** 20;
-const gib = 2 ** 30;
-const minuteMs = 60_000;
 /** Segments have the records once more, with columns and filters. Plain text takes about 1.3, and lines of many fields 1.6. */
 const searchIndexShare = 1.6;
 /** Sealed segments replace the records in the state store. Records that are kept no longer than this are not sealed. */

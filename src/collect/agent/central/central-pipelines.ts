@@ -1,13 +1,14 @@
 /** The agent's side of central configuration: sends heartbeats, and runs the last good version of each pipeline of its group. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { backoffMs, withJitter } from '../../../lib/async/backoff.js';
+import { messageOf } from '../../../lib/base/errors.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { HeartbeatAnswer, LogboomClient } from '../../../client/index.js';
 import type { PipelineSpec } from '../../../server/pipelines/pipeline.js';
 import { redactionOf } from '../../../server/pipelines/redaction.js';
 import { parsePipeline } from '../../../server/pipelines/schema.js';
-import { messageOf, Problem } from '../../../lib/base/problem.js';
+import { Problem } from '../../../lib/base/problem.js';
 import { SavedPipelines, type Version } from './saved-pipelines.js';
 
 export interface CentralParts {

@@ -1,6 +1,6 @@
 /** The last good central pipelines in the state directory, for a start without a server. */
+import { messageOf } from '../../../lib/base/errors.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
-import { messageOf } from '../../../lib/base/problem.js';
 import { stateFilesIn, type StateFiles } from '../common/state-files.js';
 
 export interface Version {

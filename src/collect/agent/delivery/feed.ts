@@ -1,9 +1,10 @@
 import { assert, InvariantViolation } from '../../../lib/base/assert.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
+import { messageOf } from '../../../lib/base/errors.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { ClientClock } from '../../../client/common/ports.js';
-import { messageOf, Problem } from '../../../lib/base/problem.js';
+import { Problem } from '../../../lib/base/problem.js';
 import type { SourceCheckpoint, AgentSource, SourceHandle, SliceOutcome } from '../common/source.js';
 import { isMarkedOnRecord, withLosses, type CountedLoss, type Ledger, type LossTotals } from '../ledger/ledger.js';
 import type { TopicLane } from './topic-lane.js';

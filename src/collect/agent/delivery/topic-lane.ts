@@ -1,11 +1,11 @@
 import { isRetryable } from '../../../client/common/errors.js';
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import { backoffMs, withJitter } from '../../../lib/async/backoff.js';
-import { GrpcStatus, isLogboomError, type Reason } from '../../../lib/base/errors.js';
+import { GrpcStatus, isLogboomError, messageOf, type Reason } from '../../../lib/base/errors.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { ClientClock } from '../../../client/common/ports.js';
-import { messageOf, Problem } from '../../../lib/base/problem.js';
+import { Problem } from '../../../lib/base/problem.js';
 import type { StoredSource } from '../../sending/checkpoint-entries.js';
 import { ProducerLane, type SourceSlice } from '../../sending/lane.js';
 import type { ServerLimits } from './limits.js';

@@ -3,7 +3,8 @@
  * has grown.
  */
 import { assert, InvariantViolation } from '../../../lib/base/assert.js';
-import { messageOf, Problem } from '../../../lib/base/problem.js';
+import { messageOf } from '../../../lib/base/errors.js';
+import { Problem } from '../../../lib/base/problem.js';
 import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
 import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
 import type {

@@ -3,8 +3,9 @@
  * is an entry, or `{"overflow":[...]}`, of which the last one counts. Lines are appended; the file is replaced when
  * most of it has been sent.
  */
+import { messageOf } from '../../../lib/base/errors.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
-import { messageOf, Problem } from '../../../lib/base/problem.js';
+import { Problem } from '../../../lib/base/problem.js';
 import { groupCommit, type StateFiles } from '../common/state-files.js';
 
 export interface SpooledEntry {

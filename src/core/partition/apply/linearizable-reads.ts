@@ -1,6 +1,6 @@
 /** Linearizable reads of one replica (ReadIndex). Reads of the same event loop turn share one confirmation. */
 import { orAborted } from '../../../lib/async/abort.js';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { asError, LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn } from '../../../lib/base/ids.js';
 import type { Random } from '../../../lib/base/ports/random.js';
 import type { ConfirmedRead, RaftRefusal, RequestResult } from '../../raft/types.js';
@@ -144,7 +144,7 @@ export class LinearizableReads {
       const result = this.#parts.request(batch.context);
       if (!result.ok) this.#take(batch.context)?.reject(this.#parts.refused(result));
     } catch (error) {
-      this.#take(batch.context)?.reject(error instanceof Error ? error : new Error(String(error)));
+      this.#take(batch.context)?.reject(asError(error));
     }
   }
 

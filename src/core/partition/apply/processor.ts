@@ -1,7 +1,7 @@
 /** Applies committed entries, in order and in groups, to the state machine and the state store. */
 import { assert } from '../../../lib/base/assert.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
-import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { asError, isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -272,7 +272,7 @@ export class ApplyProcessor<Result> {
       if (!this.#stopping) await work();
     } catch (error) {
       this.halt();
-      this.#events.onFault(error instanceof Error ? error : new Error(String(error)));
+      this.#events.onFault(asError(error));
     }
     if (this.#works !== number) return;
     this.#running = undefined;

@@ -13,7 +13,7 @@
  */
 import { linkAbort } from '../../../lib/async/abort.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
-import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError, messageOf } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { SealedSummary } from '../../../lib/base/state-machine.js';
 import type { ArchiveState } from '../common/archive-state.js';
@@ -175,7 +175,7 @@ export class Archiver {
     const { environment, options, metrics, jitter } = this.#parts;
     const count = (this.#failure?.count ?? 0) + 1;
     const delayMs = backoffMs({ minMs: options.retryMsMin, maxMs: options.retryMsMax }, count);
-    const message = error instanceof Error ? error.message : String(error);
+    const message = messageOf(error);
     this.#failure = { message, count, retryAtMs: environment.clock.monotonicMs() + delayMs * jitter };
     metrics.snapshotFailed();
     environment.logger.warn('snapshot failed; the Raft log is not trimmed', {

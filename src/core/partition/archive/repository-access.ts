@@ -4,7 +4,7 @@
  */
 import { BackgroundJobs, SingleFlight } from '../../../lib/async/background-jobs.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { LogboomError, messageOf } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -94,7 +94,7 @@ const notReachedYet = 'the snapshot repository has not been reached yet';
 
 /** The error's text without the random names of temporary objects, so that a cause reads the same on every attempt. */
 export function repositoryProblemOf(error: unknown): string {
-  const message = error instanceof Error ? error.message : String(error);
+  const message = messageOf(error);
   return message.replaceAll(/(\.staging|logboom-probe)\/[\w-]+/g, '$1');
 }
 

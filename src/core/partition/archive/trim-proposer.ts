@@ -4,6 +4,7 @@
  * snapshot back once more before it proposes.
  */
 import { SingleFlight } from '../../../lib/async/background-jobs.js';
+import { messageOf } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn, type ReplicaId } from '../../../lib/base/ids.js';
 import { holdsText, trimHolds, type TrimHold } from '../common/trim-holds.js';
 import type { Archiver } from './archiver.js';
@@ -146,7 +147,7 @@ export class TrimProposer {
       this.#trimHeld = [];
     } catch (error) {
       if (this.#parts.signal.aborted) return;
-      this.#trimHeld = [failed(error instanceof Error ? error.message : String(error))];
+      this.#trimHeld = [failed(messageOf(error))];
       const reason = holdsText(this.#trimHeld);
       // Log each reason once, because the trim is retried about every second.
       if (reason !== holdsText(heldBefore)) environment.logger.warn('Raft log trimming failed', { reason });

@@ -4,8 +4,8 @@
  * as checkpoints, do not count as commands.
  */
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
-import { EntryKind, type RaftEntry } from '../../raft/types.js';
-import { isPartitionCommand } from '../common/partition-command.js';
+import type { RaftEntry } from '../../raft/types.js';
+import { isMachineCommand } from '../common/partition-command.js';
 import type { ArchivingContext } from './archiving-context.js';
 
 /** A command, and the monotonic time at which it was proposed. */
@@ -120,6 +120,3 @@ export class UnarchivedAge {
     return undefined;
   }
 }
-
-const isMachineCommand = ({ kind, data }: RaftEntry): boolean =>
-  kind === EntryKind.normal && data.length > 0 && !isPartitionCommand(data);

@@ -1,5 +1,4 @@
-const secondMs = 1000;
-const minuteMs = 60 * secondMs;
+import { secondMs, minuteMs } from '../../../lib/base/units.js';
 
 export interface ArchivingOptions {
   /** Whether snapshots are taken automatically, and not only on request. */

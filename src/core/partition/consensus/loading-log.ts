@@ -1,4 +1,5 @@
 /** The Raft core's view of the log. Requested entries that are not in memory are loaded in the background. */
+import { asError } from '../../../lib/base/errors.js';
 import type { Lsn, Term } from '../../../lib/base/ids.js';
 import type { RaftEntry, LogReader } from '../../raft/types.js';
 import type { PartitionLog } from '../../wal/index.js';
@@ -63,7 +64,7 @@ export class LoadingLog implements LogReader {
         const isGone = wanted.from < this.#log.firstLsn || wanted.from > this.#log.lastLsn;
         if (!isGone) {
           this.#isLoading = false;
-          return this.#onFailed(error instanceof Error ? error : new Error(String(error)));
+          return this.#onFailed(asError(error));
         }
       }
       this.#onLoaded();

@@ -6,7 +6,7 @@
  */
 import type { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
-import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError, messageOf, type Reason } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -402,8 +402,6 @@ const idle = ({ lsn }: LogStart): Status => ({
   isPreparing: false,
   isWaiting: false,
 });
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 /** This snapshot is unusable, but another one may be intact. */
 const unusableReasons: readonly Reason[] = ['SNAPSHOT_CORRUPT', 'SNAPSHOT_NOT_FOUND', 'SNAPSHOT_VERSION_UNSUPPORTED'];

@@ -7,7 +7,7 @@
  * requests. The receiver pulls every part, so a receiver that dies leaves nothing here but the pinned state, until that
  * period ends.
  */
-import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { asError, isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn, type NodeId } from '../../../lib/base/ids.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { PinnedSnapshot, type SnapshotProgress, type SnapshotSizes } from '../../snapshot/index.js';
@@ -142,7 +142,7 @@ export class SnapshotSender {
     };
     const prepared = this.#pinAndMeasure(preparing)
       .catch((error: unknown) => {
-        if (!preparing.abort.signal.aborted) this.#failure = error instanceof Error ? error : new Error(String(error));
+        if (!preparing.abort.signal.aborted) this.#failure = asError(error);
       })
       .finally(() => (this.#preparing = undefined));
     void jobs.track(prepared);

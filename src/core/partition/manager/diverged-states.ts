@@ -4,7 +4,7 @@
  */
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { assert } from '../../../lib/base/assert.js';
-import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { invalidField, isLogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
 import { isDiskError, replaceFile } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -119,7 +119,7 @@ export class DivergedStates {
       await this.#list();
       if (!this.#names.includes(name)) {
         const message = `this node keeps no diverged state ${JSON.stringify(name)}`;
-        throw new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'name' } });
+        throw invalidField('name', message);
       }
       const directory = `${this.#folder}/${name}`;
       const files = await SegmentFiles.open(this.#environment, segmentsDirectory(directory));

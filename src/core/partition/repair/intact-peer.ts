@@ -9,7 +9,7 @@
  * The request shares a call with those of install/peer-messages.ts. Its answer is empty. An older release refuses it.
  */
 import { backoffMs } from '../../../lib/async/backoff.js';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { LogboomError, messageOf } from '../../../lib/base/errors.js';
 import { LayoutReader, LayoutWriter } from '../../../lib/base/fixed-layout.js';
 import { asLsn, type Lsn, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -89,7 +89,7 @@ export class IntactPeer {
       this.#retryAtMs = clock.monotonicMs() + backoffMs(retry, this.#failures);
       logger.warn('a corrupt replica is kept, because another replica has not shown that its own data is intact', {
         other: replicaId,
-        problem: error instanceof Error ? error.message : String(error),
+        problem: messageOf(error),
       });
     } finally {
       this.#asking = undefined;

@@ -13,7 +13,7 @@
 import { setMaxListeners } from 'node:events';
 import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import { assert } from '../../../lib/base/assert.js';
-import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
+import { asError, isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { PurgeProgress, VersionsProgress } from '../../../lib/base/ports/purge.js';
 import { nextInteger } from '../../../lib/base/ports/random.js';
@@ -503,7 +503,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   fail(error: unknown): void {
     const { environment, host } = this.#parts;
     if (this.#fault !== undefined) return;
-    const fault = (this.#fault = error instanceof Error ? error : new Error(String(error)));
+    const fault = (this.#fault = asError(error));
     this.#halt(partitionStopped(this.partitionId, fault));
     this.#observer?.onFault(fault);
     environment.logger.error('partition stopped after a fault', { error: fault.message, stack: fault.stack });

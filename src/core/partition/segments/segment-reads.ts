@@ -14,11 +14,11 @@ import {
   type SegmentPayloadsWanted,
   type SegmentSource,
 } from '../../../lib/base/ports/segment-codec.js';
+import { mib } from '../../../lib/base/units.js';
 import { ColdBatches } from './cold/cold-batches.js';
 import type { ColdReads } from './cold/cold-reads.js';
 import type { SegmentFiles } from './segment-files.js';
 
-const mib = 2 ** 20;
 /** The table of a whole segment of small batches has under 3 MiB, or 6 MiB after a merge. */
 const cacheBytes = { tables: 24 * mib, spans: 8 * mib };
 const tableBytes = { batch: 53, producer: 200 };

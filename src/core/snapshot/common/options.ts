@@ -3,18 +3,17 @@ import type { Compressor } from '../../../lib/base/ports/compressor.js';
 import type { Crc32, Sha256 } from '../../../lib/base/ports/environment.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { Random } from '../../../lib/base/ports/random.js';
+import { mib } from '../../../lib/base/units.js';
 import type { ObjectStore } from '../../object-store/types.js';
 import type { SnapshotSizes } from './types.js';
 
-const mebibyte = 1 << 20;
-
 export const defaultSnapshotSizes: SnapshotSizes = {
-  recordsChunkBytes: 8 * mebibyte,
-  indexChunkBytes: mebibyte,
+  recordsChunkBytes: 8 * mib,
+  indexChunkBytes: mib,
   pageSegments: 500,
   chunksInFlightMax: 4,
-  bytesInFlightMax: 64 * mebibyte,
-  checkpointBytes: 256 * mebibyte,
+  bytesInFlightMax: 64 * mib,
+  checkpointBytes: 256 * mib,
 };
 
 export const defaultGraceMs = 6 * 60 * 60 * 1000;

@@ -1,4 +1,5 @@
 /** Pure functions that decide which of a partition's snapshots are kept. */
+import { hourMs } from '../../../lib/base/units.js';
 import type { ManifestEntry } from '../common/types.js';
 
 /**
@@ -56,8 +57,6 @@ export function recoverable(manifests: readonly FoundManifest[], sinceUnixMs: nu
   }
   return names;
 }
-
-const hourMs = 3_600_000;
 
 /** The first of an hour is chosen, and not the last, because later snapshots do not change that choice. */
 function firstOfHours(newestFirst: readonly FoundManifest[], hours: number): Set<FoundManifest> {

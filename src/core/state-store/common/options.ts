@@ -3,6 +3,7 @@ import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { MetricLabels, Metrics } from '../../../lib/base/ports/metrics.js';
+import { mib } from '../../../lib/base/units.js';
 import type { Reservations } from '../../disk-space/disk-space.js';
 import type { OrderedStoreOptions, OrderedStoreProvider } from './ordered-store.js';
 
@@ -35,13 +36,12 @@ export interface StateStoreSizes {
   readonly sweepDeletionsMin?: number;
 }
 
-const mebibyte = 1 << 20;
-export const defaultBlobSizes: BlobSizes = { valueBytesMin: 16 * 1024, fileBytes: 64 * mebibyte, blockBytes: 4096 };
+export const defaultBlobSizes: BlobSizes = { valueBytesMin: 16 * 1024, fileBytes: 64 * mib, blockBytes: 4096 };
 export const defaultStateStoreSizes: StateStoreSizes = {
-  records: { writeBufferBytes: 64 * mebibyte, tableBytes: 64 * mebibyte, blockCacheBytes: mebibyte / 4 },
-  index: { writeBufferBytes: 32 * mebibyte, tableBytes: 8 * mebibyte, blockCacheBytes: mebibyte / 4 },
-  indexMemtableBytesMax: 24 * mebibyte,
-  heldBytesMax: 16 * mebibyte,
+  records: { writeBufferBytes: 64 * mib, tableBytes: 64 * mib, blockCacheBytes: mib / 4 },
+  index: { writeBufferBytes: 32 * mib, tableBytes: 8 * mib, blockCacheBytes: mib / 4 },
+  indexMemtableBytesMax: 24 * mib,
+  heldBytesMax: 16 * mib,
 };
 
 export interface StateStoreOptions {

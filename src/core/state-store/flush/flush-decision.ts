@@ -4,6 +4,7 @@
  */
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Random } from '../../../lib/base/ports/random.js';
+import { mib } from '../../../lib/base/units.js';
 
 export interface FlushSchedulerOptions {
   /** The unflushed bytes of all stores together, above which the fullest one is flushed. */
@@ -27,13 +28,12 @@ export interface FlushSchedulerOptions {
   readonly hardLimitBytes: number;
 }
 
-const mebibyte = 1 << 20;
 export const defaultFlushSchedulerOptions: FlushSchedulerOptions = {
-  budgetBytes: 96 * mebibyte,
-  storeBytes: 8 * mebibyte,
+  budgetBytes: 96 * mib,
+  storeBytes: 8 * mib,
   ageMs: 10_000,
   concurrentMax: 2,
-  hardLimitBytes: 192 * mebibyte,
+  hardLimitBytes: 192 * mib,
 };
 
 export interface FlushCandidate {

@@ -1,5 +1,6 @@
 import { assert } from '../../../lib/base/assert.js';
 import { totalBytes } from '../../../lib/base/bytes.js';
+import { asError } from '../../../lib/base/errors.js';
 import type { Lsn } from '../../../lib/base/ids.js';
 import type { Clock, Timer } from '../../../lib/base/ports/clock.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
@@ -186,7 +187,7 @@ export class WriteBehind {
         try {
           resolve(capture());
         } catch (error) {
-          reject(errorOf(error));
+          reject(asError(error));
         }
       };
       this.#viewers.push({ after, capture: captureNow, reject });
@@ -358,7 +359,7 @@ export class WriteBehind {
 
   #fail(error: unknown): Error {
     if (this.#failure !== undefined) return this.#failure;
-    const failure = errorOf(error);
+    const failure = asError(error);
     this.stop(failure);
     this.#events.onFailure(failure);
     return failure;
@@ -406,7 +407,5 @@ function* operationsOf(crc32: Crc32, { index, requests, mark }: IndexGeneration)
   }
   yield { type: 'put', key: markKey, value: seal(crc32, markKey, encodeMark(mark)) };
 }
-
-const errorOf = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)));
 
 const nothing = new Uint8Array(0);

@@ -1,5 +1,5 @@
 /** Converts failures of peer connections to LogboomErrors. */
-import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError, messageOf, type Reason } from '../../../lib/base/errors.js';
 import { LinkFormatError } from './frame.js';
 
 /** `not-sent` means that the request was certainly not executed. */
@@ -25,7 +25,7 @@ export function linkFailure(error: unknown, outcome: CallOutcome): LogboomError 
   if (error instanceof LinkFormatError) {
     return new LogboomError('LINK_CORRUPT', error.message, { facts: { fault: error.fault, outcome }, cause: error });
   }
-  return nodeUnreachable(error instanceof Error ? error.message : String(error), outcome, error);
+  return nodeUnreachable(messageOf(error), outcome, error);
 }
 
 /** Transient failures, such as a broken connection or a peer that is shutting down. */

@@ -1,4 +1,5 @@
 import { LogboomError } from '../../../lib/base/errors.js';
+import { mib } from '../../../lib/base/units.js';
 
 /** Limits and timeouts of peer connections, in bytes and milliseconds. */
 export interface LinkOptions {
@@ -45,17 +46,15 @@ export interface LinkOptions {
   readonly refusalLogIntervalMs: number;
 }
 
-const mebibyte = 1024 * 1024;
-
 export const defaultLinkOptions: LinkOptions = {
   queueMessagesMax: 65_536,
-  queueBytesMax: 32 * mebibyte,
-  frameBytesTarget: mebibyte,
-  frameBytesMax: 64 * mebibyte,
-  writeAheadBytes: 4 * mebibyte,
+  queueBytesMax: 32 * mib,
+  frameBytesTarget: mib,
+  frameBytesMax: 64 * mib,
+  writeAheadBytes: 4 * mib,
   commitDelayMs: 1,
-  streamWindowBytes: 8 * mebibyte,
-  sessionWindowBytes: 16 * mebibyte,
+  streamWindowBytes: 8 * mib,
+  sessionWindowBytes: 16 * mib,
   connectTimeoutMs: 3000,
   pingIntervalMs: 1000,
   pingTimeoutMs: 5000,
@@ -66,9 +65,9 @@ export const defaultLinkOptions: LinkOptions = {
   handshakeTimeoutMs: 10_000,
   sessionsMax: 1024,
   callsMax: 4096,
-  callBytesMax: 64 * mebibyte,
+  callBytesMax: 64 * mib,
   callDeadlineMs: 10_000,
-  callResponseBytesMax: 40 * mebibyte,
+  callResponseBytesMax: 40 * mib,
   refusalLogIntervalMs: 30_000,
 };
 

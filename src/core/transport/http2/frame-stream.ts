@@ -1,4 +1,5 @@
 import type { Http2Stream } from 'node:http2';
+import { asError } from '../../../lib/base/errors.js';
 import { LinkFormatError, type EncodedFrame, type LinkFrame, type FrameAssembler } from '../common/frame.js';
 
 /**
@@ -49,7 +50,7 @@ export function readFirstFrame(stream: Http2Stream, assembler: FrameAssembler): 
         const [frame] = assembler.push(chunk);
         if (frame !== undefined) finish(() => resolve(frame));
       } catch (error) {
-        finish(() => reject(error instanceof Error ? error : new Error(String(error))));
+        finish(() => reject(asError(error)));
       }
     };
     const onEnd = (): void => reject(new LinkFormatError('truncated', 'the stream ended without a whole frame'));
@@ -110,7 +111,7 @@ export class LinkFrameReader {
     try {
       this.#frames.push(...assembler.push(chunk));
     } catch (error) {
-      this.fail(error instanceof Error ? error : new Error(String(error)));
+      this.fail(asError(error));
     }
     if (this.#frames.length === 0) return;
     this.#stream.pause();

@@ -3,10 +3,9 @@
  * follow the same rules (docs/send/time.md).
  */
 import { rareZoneOffsetsMs, zoneOffsetsMs, type TimeZone } from '../../base/calendar-time.js';
+import { minuteMs, hourMs } from '../../base/units.js';
 
-const minuteMs = 60_000;
 const quarterMs = 15 * minuteMs;
-const hourMs = 60 * minuteMs;
 /** Unset clocks, zero values and numbers in the wrong unit all give times before this one. */
 export const earliestMs = Date.UTC(1980, 0, 2);
 /** A writer's clock, or its zone, may be ahead of ours. */

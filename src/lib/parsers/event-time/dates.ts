@@ -1,5 +1,6 @@
 /** The days that a written date can mean. */
 import { monthNames } from '../../base/calendar-time.js';
+import { dayMs } from '../../base/units.js';
 import { daysIn, daysSinceEpoch } from '../time/time.js';
 
 export const dateOrders = ['dmy', 'mdy', 'ymd'] as const;
@@ -12,8 +13,6 @@ export interface DateReading {
   readonly order: DateOrder | undefined;
   readonly lacksYear: boolean;
 }
-
-const dayMs = 86_400_000;
 
 /**
  * Returns every reading that is a day of the calendar.

@@ -1,4 +1,5 @@
 /** Tells the first line of a log's entry from a further line of its message that happens to have a date. */
+import { dayMs } from '../../base/units.js';
 import { closeMs } from '../common/log-clock.js';
 import type { TimestampMatch } from './stamps.js';
 
@@ -12,7 +13,6 @@ export const Likeness = {
   header: 2,
 } as const;
 
-const dayMs = 86_400_000;
 const level = /\b(?:TRACE|DEBUG|FINE|INFO|NOTICE|WARN|WARNING|ERROR|SEVERE|FATAL|CRITICAL)\b|\[(?:info|warn|error)\]/;
 /** Matches the beginnings of syslog, access logs, Ruby's logger, Rails and Redis. */
 const knownPrefix = /^<\d+>|^\S+ \S+ .* \[$|^[DIWEF], \[$|^Started [A-Z]+ "|^\d+:[A-Z] $/;

@@ -1,5 +1,6 @@
 /** Finds when a line's event happened. Every ingest path uses this class; docs/send/time.md has its rules. */
 import { zoneOffsetsMs } from '../../base/calendar-time.js';
+import { dayMs } from '../../base/units.js';
 import { skipBlanks } from '../common/fields.js';
 import { aheadMsMax, closeMs, earliestMs, LogClock, namesUtc, type ClockMemory } from '../common/log-clock.js';
 import { offsetSeconds, TimeParser } from '../time/time.js';
@@ -49,8 +50,6 @@ export interface EventTimeMemory {
   readonly orders: readonly (readonly [form: string, orders: readonly DateOrder[]])[];
 }
 
-const hourMs = 3_600_000;
-const dayMs = 24 * hourMs;
 /** A line's own time is part of its header. */
 const headBytes = 256;
 const valueBytesMax = 100;

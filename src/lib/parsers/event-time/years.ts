@@ -2,6 +2,7 @@
  * Finds the years of a log whose dates have none. The time of its last write dates only its last year, so the years
  * before that are counted back through samples of its lines.
  */
+import { dayMs } from '../../base/units.js';
 import { aheadMsMax, halfYearMs } from '../common/log-clock.js';
 import { readDate } from './dates.js';
 import { findStamp, isMention } from './stamps.js';
@@ -20,7 +21,6 @@ interface Point extends DatedLine {
 
 export const sampleBytes = 2048;
 const samplesMax = 64;
-const dayMs = 86_400_000;
 /** A log that steps back further has a wrong clock or is not in order, so its dates say nothing about each other. */
 const disorderMsMax = 31 * dayMs;
 

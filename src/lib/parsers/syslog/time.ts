@@ -3,6 +3,7 @@
  * host.
  */
 import { zoneOffsetsMs } from '../../base/calendar-time.js';
+import { dayMs } from '../../base/units.js';
 import { readDate } from '../event-time/dates.js';
 import { absurdTime } from '../event-time/finder.js';
 import { inHalfOfDay, stampAt } from '../event-time/stamps.js';
@@ -30,8 +31,6 @@ export interface SyslogTime {
 
 /** Selects which word after the time is its zone: none, a known abbreviation, or also any word before a colon. */
 type ZoneNames = 'none' | 'known' | 'any';
-
-const dayMs = 86_400_000;
 
 const halfPattern = / ([AP])M(?=[ :]|$)/y;
 const offsetPattern = /(?:[Zz]|(?: ?(?:GMT|UTC)| (?=.\d\d))?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?)(?=[ :]|$)/y;

@@ -1,9 +1,9 @@
 /** Time zones, for timestamps that name none. */
 import type { TimeZone } from '../../base/calendar-time.js';
+import { dayMs } from '../../base/units.js';
 
 export type { TimeZone };
 
-const dayMs = 86_400_000;
 /** Clocks are changed at whole quarters of an hour. */
 const quarterMs = 900_000;
 const rememberedOffsetsMax = 4096;

@@ -1,5 +1,5 @@
 /** The methods of ClusterService that change membership and placement. All but one run on the metadata leader. */
-import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { invalidField, isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { nextIdentity, type Random } from '../../../lib/base/ports/random.js';
 import { clusterSettings, crowdsZone, isNeededForQuorum, settingRules } from '../../../core/metadata/index.js';
 import { metadataPartition } from '../../cluster/index.js';
@@ -77,14 +77,14 @@ export class MembershipMethods {
     const hasLeft = !current.some(({ nodeId }) => nodeId === fromNode);
     if (isMoving && hasLeft) return this.#placementMessage(partition);
     if (hasLeft) {
-      throw invalid('from_node', `node ${fromNode} has no replica of partition ${partitionId} that could move`);
+      throw invalidField('from_node', `node ${fromNode} has no replica of partition ${partitionId} that could move`);
     }
     if (current.some(({ nodeId }) => nodeId === toNode)) {
-      throw invalid('to_node', `node ${toNode} has a replica of partition ${partitionId} already`);
+      throw invalidField('to_node', `node ${toNode} has a replica of partition ${partitionId} already`);
     }
     const desired = current.map(({ nodeId, role }) => ({ nodeId: nodeId === fromNode ? toNode : nodeId, role }));
     if (this.#membership.hasStrictZones() && crowdsZone(this.#nodesOf(current), this.#nodesOf(desired))) {
-      throw invalid(
+      throw invalidField(
         'to_node',
         `the zone of node ${toNode} would have the majority of partition ${partitionId}, which cluster.strictZones forbids; choose a node in another zone`,
       );
@@ -126,7 +126,8 @@ export class MembershipMethods {
   }
 
   #partition(id: number): PartitionView {
-    if (id === metadataPartition) throw invalid('partition', 'partition 0 is the metadata, which is on every node');
+    if (id === metadataPartition)
+      throw invalidField('partition', 'partition 0 is the metadata, which is on every node');
     const partition = this.#membership.state().partitions.get(id as PartitionId);
     if (partition !== undefined) return partition;
     throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${id}`, { facts: { partition: id } });
@@ -180,8 +181,4 @@ function settingMessage({ settings }: ClusterState, name: string): messages.Clus
   const field = settingRules.find((rule) => rule.name === name)?.field;
   const value = field === undefined ? '' : String(clusterSettings(settings)[field]);
   return { name, value, isDefault: !settings.has(name) };
-}
-
-function invalid(field: string, problem: string): LogboomError {
-  return new LogboomError('INVALID_ARGUMENT', problem, { facts: { field } });
 }

@@ -2,7 +2,7 @@
  * The last heartbeat of each agent. This is soft state: a new leader begins without any, and agents report to it within
  * seconds.
  */
-import { LogboomError } from '../../../lib/base/errors.js';
+import { invalidField } from '../../../lib/base/errors.js';
 import { plural } from '../../../lib/base/format.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/agents.js';
@@ -150,5 +150,5 @@ function checkedBytes(request: messages.HeartbeatRequest): number {
 }
 
 function refuse(field: string, problem: string): never {
-  throw new LogboomError('INVALID_ARGUMENT', `${field} ${problem}`, { facts: { field } });
+  throw invalidField(field, `${field} ${problem}`);
 }

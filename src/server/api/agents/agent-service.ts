@@ -1,6 +1,6 @@
 /** Implements AgentService, on the node that leads `@pipelines`. */
 import { withAnySignal } from '../../../lib/async/abort.js';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { invalidField } from '../../../lib/base/errors.js';
 import { requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
@@ -178,7 +178,7 @@ export class AgentMethods {
 
 function requireSizes(pipelines: readonly NewPipeline[]): void {
   const refuse = (field: string, problem: string): never => {
-    throw new LogboomError('INVALID_ARGUMENT', `${field}: ${problem}`, { facts: { field } });
+    throw invalidField(field, `${field}: ${problem}`);
   };
   if (pipelines.length < 1 || pipelines.length > pipelinesPerApplyMax)
     refuse('pipelines', `apply 1 to ${pipelinesPerApplyMax} at a time, not ${pipelines.length}`);

@@ -1,5 +1,5 @@
 /** Brings one further shard into line with the plan in its topic's first shard. Runs where the further shard is led. */
-import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { invalidField, isLogboomError } from '../../../lib/base/errors.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import {
@@ -103,9 +103,7 @@ export class ShardSync {
     fetchPlan: (shard: StreamView | undefined) => Promise<GetShardPlanResponse>,
   ): Promise<void> {
     if (shardIndexOf(name) === 0) {
-      throw new LogboomError('INVALID_ARGUMENT', `${JSON.stringify(name)} is not the name of a further shard.`, {
-        facts: { field: 'name' },
-      });
+      throw invalidField('name', `${JSON.stringify(name)} is not the name of a further shard.`);
     }
     for (;;) {
       const shard = await this.#streams.newest(name, signal);

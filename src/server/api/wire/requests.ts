@@ -6,7 +6,7 @@
  * message field that occurs twice is refused instead of merged: no encoder writes it, and a merged batch would not be the
  * producer's bytes.
  */
-import { LogboomError } from '../../../lib/base/errors.js';
+import { invalidField, LogboomError } from '../../../lib/base/errors.js';
 import { ProtobufError, ProtobufReader, skipVarint, WireType } from '../../../lib/base/protobuf.js';
 import { decodeReadBound, readBoundField, type MinLsn } from './read-bound.js';
 import type { Direction, ProducerPosition, ReadStart } from '../../../core/streams/index.js';
@@ -312,7 +312,7 @@ export function decodeReadArchiveRequest(bytes: Uint8Array): ReadRequest & { arc
     return fields;
   });
   if (own.archive === '') {
-    throw new LogboomError('INVALID_ARGUMENT', 'archive is empty; name an export', { facts: { field: 'archive' } });
+    throw invalidField('archive', 'archive is empty; name an export');
   }
   return { ...decodeReadRequest(bytes), minLsn: undefined, ...own };
 }

@@ -1,8 +1,8 @@
 /** Keeps a node from leading for a while after a cause has gone, and for longer each time that the cause returns. */
 import { formatDuration } from '../../../lib/base/format.js';
+import { minuteMs } from '../../../lib/base/units.js';
 import type { UnfitCause, UnfitCode } from './fitness.js';
 
-const minuteMs = 60_000;
 /** A fault that an operator has mended costs no wait at first. */
 const afterFaultMs = [0, minuteMs / 2, 2 * minuteMs, 10 * minuteMs];
 /** A slow disk or link may look sound only because it no longer has a leader's load. */

@@ -2,6 +2,7 @@
  * The operator's client for cluster formation. With one node's configuration, it polls the listed nodes and asks for a
  * cluster to be formed from some of them.
  */
+import { messageOf } from '../../../lib/base/errors.js';
 import { noLogger } from '../../../lib/base/ports/logger.js';
 import { noMetrics } from '../../../lib/base/ports/metrics.js';
 import { supportedFeatureLevel } from '../../../core/metadata/index.js';
@@ -69,7 +70,7 @@ export class FormationOperator {
           const response = await this.#links.callAt(address, formationMethod, new Uint8Array(0), options);
           return { node, state: decodeFormationState(response) };
         } catch (error) {
-          return { node, failure: error instanceof Error ? error.message : String(error) };
+          return { node, failure: messageOf(error) };
         }
       }),
     );

@@ -27,7 +27,7 @@
  *   incarnation. Nothing is acknowledged until all members have reported the record. A member that is empty after that
  *   was wiped, and learns so from the other members' copies.
  */
-import { LogboomError } from '../../../lib/base/errors.js';
+import { LogboomError, messageOf } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import { writeFormationRecord, type FormationRecord } from '../common/formation-record.js';
@@ -118,8 +118,6 @@ async function promiseProblem(
     ? undefined
     : `node ${self} is waiting for node ${promise.promisedTo} to form the cluster`;
 }
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 function askAll({ own, ask }: FormationParts): Promise<FormationResponse[]> {
   const others = own.listed.filter(({ id }) => id !== own.self.id);

@@ -5,6 +5,7 @@
  * replicas are back.
  */
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
+import { messageOf } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { NodeReplica } from '../common/replicas.js';
@@ -69,7 +70,7 @@ export class Rebuilder {
       this.#problems.delete(partitionId);
       logger.warn('rebuilding a corrupt or diverged replica under a new id', facts);
     } catch (error) {
-      const problem = error instanceof Error ? error.message : String(error);
+      const problem = messageOf(error);
       if (this.#problems.get(partitionId) !== problem)
         logger.warn('a corrupt or diverged replica cannot be rebuilt yet', { ...facts, error: problem });
       this.#problems.set(partitionId, problem);

@@ -1,7 +1,7 @@
 /** The errors of rules. They are stored and sent, so they say where a record is, and never what it holds. */
+import { messageOf } from '../../../lib/base/errors.js';
 
-export const problemOf = (error: unknown): string =>
-  withoutLogText(error instanceof Error ? error.message : String(error)).slice(0, 1000);
+export const problemOf = (error: unknown): string => withoutLogText(messageOf(error)).slice(0, 1000);
 
 /**
  * Removes the line and the labels that the error of a query quotes. It works on the text, because release 0.3.0 has

@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import { STATUS_CODES } from 'node:http';
 import { unescape } from 'node:querystring';
-import { messageOf } from '../../../lib/base/problem.js';
+import { messageOf } from '../../../lib/base/errors.js';
 import { decodeTextFile } from '../../../lib/base/text-file.js';
 import { formatDurationMs } from '../../../lib/base/units.js';
 import { ProxyError, proxyNote, throughProxy } from '../../../lib/platform/outgoing/proxy-rule.js';

@@ -1,4 +1,5 @@
 /** Finds sample records for an alert, and builds the console link to its records. */
+import { minuteMs } from '../../../lib/base/units.js';
 import { templateLabelNames, onlyLabels } from '../common/labels.js';
 import type { LabelSet } from '../common/ports.js';
 import type { AlertQueries, FoundSample, RuleLeaf, QueryCaller, TimeSpan } from '../common/queries.js';
@@ -7,7 +8,6 @@ import type { Rule } from '../state/rule.js';
 
 /** With `or`, a series may come from any of the expression's log queries. At most this many are tried. */
 const leavesMax = 3;
-const minuteMs = 60_000;
 
 /** Returns the labels that tell the alert's records from others. Release 0.3.0 has stored more for a log query. */
 export const seriesLabels = ({ plan, labels }: Rule, source: LabelSet): LabelSet =>

@@ -4,8 +4,8 @@
  * this node's leadership, so a recovery looks for erasures once more at its end.
  */
 import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
+import { invalidField, LogboomError } from '../../../lib/base/errors.js';
 import { LruCache } from '../../../lib/base/lru-cache.js';
-import { LogboomError } from '../../../lib/base/errors.js';
 import { erasuresOf, isOpen, type ErasureTable, type StoredErasure } from './table.js';
 
 export class CopyLock {
@@ -41,7 +41,7 @@ export class CopyLock {
       await this.#copies.settled();
       if ((this.#previews.get(scopeToken) ?? Infinity) < this.#finishedRecoveries) {
         const message = 'Nothing was erased, because a topic was recovered since the matches were counted. Ask again.';
-        throw new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'scope_token' } });
+        throw invalidField('scope_token', message);
       }
       return await work();
     } finally {

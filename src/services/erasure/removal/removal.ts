@@ -5,7 +5,7 @@
 import { assert } from '../../../lib/base/assert.js';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
-import { isLogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, messageOf } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { PartitionLsns, ErasureStepParts, ErasureSteps } from './steps.js';
 
@@ -14,8 +14,7 @@ const callsAtOnce = 16;
 const stepTimeoutMs = 10_000;
 const namedMax = 3;
 
-export const problemOf = (error: unknown): string =>
-  (error instanceof Error ? error.message : String(error)).slice(0, 500);
+export const problemOf = (error: unknown): string => messageOf(error).slice(0, 500);
 
 /** Runs `call` with a timeout. Returns the reason for its failure, or undefined on success. */
 export async function tryStep(

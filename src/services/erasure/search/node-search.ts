@@ -1,7 +1,7 @@
 /** Finds the positions of an erasure with the pages of an ordinary log query, and then the other records that have its text. */
 import { setImmediate } from 'node:timers/promises';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
-import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
+import { invalidField, isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import { fifthFeatureLevel, fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { auditTopics, topicOfStream } from '../../../lib/base/shards.js';
@@ -108,7 +108,7 @@ async function refuseUnfinishedDeletion({ services }: QueryParts, name: string, 
     if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
     if (!('deleting_epoch' in error.facts)) return;
     const message = `Nothing was purged, because the deletion of topic ${JSON.stringify(name)} is not finished. Check that with \`logboom topic list\`, and finish it with \`logboom topic delete ${name}\`.`;
-    throw new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'topics' } });
+    throw invalidField('topics', message);
   }
 }
 

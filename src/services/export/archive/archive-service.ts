@@ -5,6 +5,7 @@
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { shardIndexOf, shardName, topicOfStream, topicShardsMax } from '../../../lib/base/shards.js';
+import { mib } from '../../../lib/base/units.js';
 import { decodeReadArchiveRequest, withTimeout } from '../../../server/api/index.js';
 import type { ArchiveMethods, CallContext } from '../../../server/api/index.js';
 import { queuedPagesMax, shardsAtOnce } from '../../../server/api/topic-reads/index.js';
@@ -42,7 +43,6 @@ export interface ArchiveServiceParts {
   readonly readBudget: Semaphore;
 }
 
-const mib = 1024 * 1024;
 /** The number of pieces that are fetched and decoded at a time. */
 const loadsMax = 4;
 

@@ -1,4 +1,5 @@
 /** Checks the definition of a request, and fills in its defaults. */
+import { mib } from '../../../lib/base/units.js';
 import { invalid, requireTopicName, requireWithin } from '../../groups/table/limits.js';
 import type { ExportDefinition } from '../../../lib/proto/generated/logboom/v1/exports.js';
 import type { Definition } from '../common/state.js';
@@ -6,7 +7,6 @@ import { compressionsOf } from '../files/types.js';
 
 export type RequestedExport = Omit<Definition, 'id' | 'markerId' | 'createdUnixMs' | 'tableEpoch'>;
 
-const mib = 2 ** 20;
 const defaults = { fileBytes: 64 * mib, fileAgeMs: 5 * 60_000, holdBytes: 1024 * mib };
 /** The definition is sent to the shards' leaders every second. */
 const textBytesMax = 8 * 1024;

@@ -1,4 +1,5 @@
 /** Names of an export's objects, relative to its location. Nothing in them comes from a record. */
+import { hourMs } from '../../../lib/base/units.js';
 import type { SeqRange } from '../../query/common/records.js';
 import type { FileShard, FileSpec } from './types.js';
 
@@ -8,7 +9,6 @@ import type { FileShard, FileSpec } from './types.js';
  */
 export const ownPrefix = '_logboom/';
 
-const hourMs = 3_600_000;
 const extensions = { parquet: '.parquet', csv: '.csv', json: '.jsonl' } as const;
 const suffixes = { none: '', snappy: '', gzip: '.gz', zstd: '.zst' } as const;
 

@@ -1,6 +1,6 @@
 /** The worker tasks of exports. No task keeps state in its thread. */
 import { crc32 } from 'node:zlib';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { invalidField } from '../../../lib/base/errors.js';
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
@@ -25,27 +25,28 @@ async function formatOf({ format }: FileSpec): Promise<RowFormat> {
 }
 
 function checkSpec({ format, compression, filter, fields }: FileSpec): string | undefined {
-  const invalid = (field: string, message: string): LogboomError =>
-    new LogboomError('INVALID_ARGUMENT', message, { facts: { field } });
   if (!compressionsOf[format].includes(compression)) {
     const known = compressionsOf[format].join(', ');
-    throw invalid('compression', `The format ${format} has no compression ${compression}. Use one of ${known}.`);
+    throw invalidField('compression', `The format ${format} has no compression ${compression}. Use one of ${known}.`);
   }
   if (fields.length > fieldsMax)
-    throw invalid('fields', `An export may have ${fieldsMax} fields, not ${fields.length}.`);
+    throw invalidField('fields', `An export may have ${fieldsMax} fields, not ${fields.length}.`);
   const taken = new Set<string>(takenNames);
   for (const name of fields) {
     const shown = JSON.stringify(name.slice(0, fieldNameLengthMax));
     if (name.length > fieldNameLengthMax) {
-      throw invalid('fields', `The field ${shown}... has more than ${fieldNameLengthMax} characters.`);
+      throw invalidField('fields', `The field ${shown}... has more than ${fieldNameLengthMax} characters.`);
     }
     if (name !== labelName(name)) {
-      throw invalid('fields', `The field ${shown} is not a valid LogQL name. Write ${labelName(name)}, as in a query.`);
+      throw invalidField(
+        'fields',
+        `The field ${shown} is not a valid LogQL name. Write ${labelName(name)}, as in a query.`,
+      );
     }
     // Spark and DuckDB ignore the case of names.
     if (taken.has(name.toLowerCase())) {
       const advice = `Give it another name in the filter: | label_format other=${name}`;
-      throw invalid('fields', `The files have a column ${shown} already. ${advice}`);
+      throw invalidField('fields', `The files have a column ${shown} already. ${advice}`);
     }
     taken.add(name.toLowerCase());
   }

@@ -1,6 +1,6 @@
 /** Decides whether a location is within `export.allowedLocations`. Only parsed forms are compared, and only they are opened. */
 import { isDeepStrictEqual } from 'node:util';
-import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { invalidField, isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { parseObjectStoreLocation, urlForms, type ObjectStoreLocation } from '../../../core/object-store/index.js';
 
 export interface AllowedLocation {
@@ -38,8 +38,7 @@ export const locationsOverlap = (one: ObjectStoreLocation, other: ObjectStoreLoc
 
 /** @throws LogboomError INVALID_ARGUMENT */
 export function parseLocation(text: string): ObjectStoreLocation {
-  const invalid = (message: string): LogboomError =>
-    new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'location' } });
+  const invalid = (message: string): LogboomError => invalidField('location', message);
   if (text.length > locationCharactersMax || !/^(\/|[a-z0-9]+:\/\/)/i.test(text)) {
     throw invalid(`location must be an absolute path, ${urlForms}, of at most ${locationCharactersMax} characters`);
   }

@@ -1,9 +1,9 @@
 /** Exports the shards that this node leads. It has no timer: the coordinator's polls start all of its work. */
 import { SingleFlight, type BackgroundJobs } from '../../../lib/async/background-jobs.js';
+import { isLogboomError, messageOf } from '../../../lib/base/errors.js';
 import type { Router } from '../../../server/api/index.js';
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
-import { isLogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Counter } from '../../../lib/base/ports/metrics.js';
@@ -206,7 +206,7 @@ export class Exporter {
   #fail(job: Job, error: unknown): void {
     const { clock, random, logger } = this.#parts.environment;
     const { definition, stream } = job.task;
-    const message = (error instanceof Error ? error.message : String(error)).slice(0, failureCharactersMax);
+    const message = messageOf(error).slice(0, failureCharactersMax);
     const count = (job.failure?.count ?? 0) + 1;
     if (count === 1)
       logger.warn('export failed; retrying', {

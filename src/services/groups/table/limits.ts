@@ -1,5 +1,5 @@
 /** The limits of consumer groups, and the checks of what a request names. docs/read/groups.md lists them. */
-import { LogboomError } from '../../../lib/base/errors.js';
+import { invalidField, LogboomError } from '../../../lib/base/errors.js';
 import { validateTopicName } from '../../../core/streams/index.js';
 
 export const groupLimits = {
@@ -70,8 +70,7 @@ export function requireWithin(field: string, value: number, min: number, max: nu
   if (!(value >= min && value <= max)) throw invalid(field, `must be ${min} to ${max}, and is ${value}`);
 }
 
-export const invalid = (field: string, problem: string): LogboomError =>
-  new LogboomError('INVALID_ARGUMENT', `${field} ${problem}`, { facts: { field } });
+export const invalid = (field: string, problem: string): LogboomError => invalidField(field, `${field} ${problem}`);
 
 export const groupNotFound = (group: string): LogboomError =>
   new LogboomError('GROUP_NOT_FOUND', `there is no group ${JSON.stringify(group)}`, {

@@ -2,6 +2,7 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { LogboomError } from '../../../lib/base/errors.js';
+import { mib } from '../../../lib/base/units.js';
 import { formatAddress, listenError } from '../../../lib/platform/listen.js';
 import { emptyKernelQueue, peerName, TcpServer, type TcpConnection } from '../common/tcp-server.js';
 import { entryOverheadBytesMax, syslogFormat, type SyslogEntry } from './format.js';
@@ -29,7 +30,6 @@ export interface ConnectionFilter {
   end(wasCut: boolean): void;
 }
 
-const mib = 2 ** 20;
 /** During a drain, a sender that has been silent for this long is assumed to have nothing more in flight. */
 const quietMs = 100;
 

@@ -1,6 +1,7 @@
 /** A metric query: each shard sums up each range aggregation, and a worker here evaluates the rest. */
 import type { Semaphore } from '../../../lib/async/semaphore.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
+import { mib } from '../../../lib/base/units.js';
 import { ResultType, type QueryRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { limitExceeded } from '../common/errors.js';
 import type { QueryParts } from '../common/parts.js';
@@ -15,7 +16,6 @@ import type { QueryOutput, QueryRun, JointJob } from './query-run.js';
 import { invalidField, stepsOf } from './requests.js';
 import type { PinnedShard } from './shards.js';
 
-const mib = 2 ** 20;
 /** A pass that was too large is tried again with this fraction of its steps. */
 const narrowing = 1 / 4;
 /** Passes grow again by this factor, so that one dense minute does not leave all later passes short. */

@@ -1,5 +1,5 @@
 /** Tracks the requested and completed purges of each partition's derived files. This state is lost on restart. */
-import { isLogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, messageOf } from '../../../lib/base/errors.js';
 import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
 import type { StreamsReplica } from '../../../server/cluster/index.js';
@@ -40,7 +40,7 @@ export class Purges {
       this.#problem = '';
       for (const [partition, request] of requests) this.#done.set(partition, request);
     } catch (error) {
-      this.#problem = error instanceof Error ? error.message : String(error);
+      this.#problem = messageOf(error);
     }
     for (const [partition, request] of requests)
       if (this.#asked.get(partition) === request) this.#asked.delete(partition);

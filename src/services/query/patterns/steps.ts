@@ -1,15 +1,12 @@
 /** The steps of trends, and of the slices of time from which a sample is taken. */
+import { secondMs, minuteMs, hourMs, dayMs } from '../../../lib/base/units.js';
 import type { TimeRange } from '../common/records.js';
 
-const secondMs = 1000;
-const minuteMs = 60_000;
-const hourMs = 3_600_000;
 const roundStepsMs = [
   ...[1, 2, 5, 10, 15, 30].map((count) => count * secondMs),
   ...[1, 2, 5, 10, 15, 30].map((count) => count * minuteMs),
   ...[1, 2, 3, 6, 12].map((count) => count * hourMs),
 ];
-const dayMs = 24 * hourMs;
 const usualSteps = 60;
 
 export const msToNanos = (ms: number): bigint => BigInt(ms) * 1_000_000n;

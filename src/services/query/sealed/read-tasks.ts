@@ -1,4 +1,5 @@
 /** Reads sealed files in a worker thread. */
+import { mib } from '../../../lib/base/units.js';
 import { cacheWithinLimit } from '../../../lib/platform/container.js';
 import type { BatchTable, PayloadsWanted, SegmentSource } from '../../../lib/base/ports/segment-codec.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
@@ -9,7 +10,6 @@ import { FileCache } from './file-cache.js';
 import { indexesOf, payloadsOf, type PackedPayloads, type BatchWindow } from './payloads.js';
 import { spansOf, batchTableOf } from './sealed-file.js';
 
-const mib = 2 ** 20;
 /** A whole segment of usual lines has 4 MiB of columns, and 24 MiB of text. */
 const cacheBytes = cacheWithinLimit(64 * mib);
 const cache = new FileCache({ columnBytes: cacheBytes, textBytes: cacheBytes, idleMs: 1000, forgetMs: 60_000 });

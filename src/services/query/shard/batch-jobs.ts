@@ -2,6 +2,7 @@
 import { isUnreadable } from '../../../core/streams/index.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { orAborted } from '../../../lib/async/abort.js';
+import { mib } from '../../../lib/base/units.js';
 import type { QueryBatch, SeqRange } from '../common/records.js';
 import type { ShardMember } from '../common/shard-search.js';
 import { overlap, overlaps, rangeOfBatches, recordsIn, shifted } from '../common/spans.js';
@@ -15,7 +16,6 @@ import { taskMs, type PassContext } from './pass-context.js';
 import type { PendingParts } from './pending-parts.js';
 import type { ResultBuilder } from './result-builder.js';
 
-const mib = 2 ** 20;
 /** The uncompressed bytes per task. Within these bounds a task is sized to take `taskMs`. */
 const taskBytes = { min: mib / 16, first: 2 * mib, max: 16 * mib };
 

@@ -2,6 +2,7 @@
 import { FairShare } from '../../../lib/async/fair-queue.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
+import { mib } from '../../../lib/base/units.js';
 import {
   batchesPart,
   holdsShard,
@@ -38,7 +39,6 @@ interface PartsRead {
   readonly isOfSegments: boolean;
 }
 
-const mib = 2 ** 20;
 /** Tasks are short, because other queries wait behind them. */
 const taskMs = 30;
 /** Each task finds and sends its groups anew, so such tasks are longer. */

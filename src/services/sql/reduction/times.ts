@@ -1,13 +1,9 @@
 /** Recognizes the expressions of the column `time` that stay the same over periods. */
+import { secondMs, minuteMs, hourMs, dayMs } from '../../../lib/base/units.js';
 import { macroPrefix } from '../dialect/nodes.js';
 import { timeTypes } from '../syntax/pushdown.js';
 import { folded, plainCallOf, type SqlNode } from '../syntax/tree.js';
 import { castTypeOf, constantTextOf, type Scope } from './inputs.js';
-
-const secondMs = 1000;
-const minuteMs = 60 * secondMs;
-const hourMs = 60 * minuteMs;
-const dayMs = 24 * hourMs;
 
 /** Returns the widest grain that tells apart all times which either does. That is their greatest common divisor. */
 export const commonGrain = (a: number, b: number): number => (b === 0 ? Math.abs(a) : commonGrain(b, a % b));

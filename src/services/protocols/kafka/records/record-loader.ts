@@ -5,6 +5,7 @@ import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { Lanes } from '../../../../lib/async/lanes.js';
 import { nextInteger } from '../../../../lib/base/ports/random.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
+import { mib } from '../../../../lib/base/units.js';
 import { freeBytes } from '../../../../lib/platform/free-bytes.js';
 import { currentEpoch } from '../cluster/leader-epochs.js';
 import { fail, storedBytesFrom, updateShardEnds, type PartitionFetch } from './long-poll.js';
@@ -17,7 +18,6 @@ import type { PrefetchCache } from './prefetch-cache.js';
 import type { KafkaShardState } from './shards.js';
 import type { FetchedBatch, FetchedPartition, FetchJob, KafkaBatches } from './to-kafka.js';
 
-const mib = 2 ** 20;
 /** Clients allow 50 MiB. A smaller response costs them another round trip, but occupies a worker for less time. */
 const responseBytesMax = 8 * mib;
 /** A socket's buffers accept this much at once. */

@@ -1,11 +1,11 @@
 /** Go's time layouts, which show how `Mon Jan 2 15:04:05 MST 2006` is written. */
+import { dayMs } from '../../../../lib/base/units.js';
 import type { TimeZone } from '../../../../lib/parsers/time/time-zone.js';
 
 const months = 'January February March April May June July August September October November December'.split(' ');
 const weekdays = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ');
 const elements =
   /(January|Jan(?![a-z])|Monday|Mon(?![a-z])|MST|2006|002|__2|_2(?!006)|0[1-6]|15|[1-5]|PM|pm|[-Z]07(?::00:00|0000|:00|00)?|[.,](?:0+|9+)(?!\d))/;
-const dayMs = 86_400_000;
 
 /** The time is formatted in UTC. */
 export function formatGoTime(layout: string, nanos: bigint): string {
