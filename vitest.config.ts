@@ -2,8 +2,12 @@
 import { availableParallelism } from 'node:os';
 import path from 'node:path';
 import { defineConfig, type Plugin } from 'vitest/config';
-import { testFiles } from './test/suites.js';
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { shortRunFlags } from './scripts/short-run-flags.mjs';
+import { durations, testFiles } from './test/suites.js';
+import { DurationReporter, longestFirst } from './test/support/durations.js';
 import { patienceMs } from './test/support/patience.js';
+import { isSoak } from './test/support/rounds.js';
 
 // Workers inherit it, as a real node gets it from bin/logboom.cjs.
 process.env['UV_THREADPOOL_SIZE'] ??= '16';
@@ -28,12 +32,24 @@ const builtSource: Plugin = {
   },
 };
 
+class LongestFirst extends BaseSequencer {
+  override sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    return Promise.resolve(longestFirst(files, durations));
+  }
+}
+
+/** A plugin adds the reporter to those that Vitest chooses, which the option `reporters` would replace. */
+const reportDurations: Plugin = {
+  name: 'report-durations',
+  configureVitest: ({ vitest }) => void vitest.config.reporters.push(new DurationReporter()),
+};
+
 // Not inherited from the root, whose number of workers would then win over `--maxWorkers`.
 const common = {
   // Processes, not threads: native modules, and process-wide state such as signal handlers, stay apart.
   pool: 'forks',
   server: { deps: { external: [/\/dist\//] } },
-  setupFiles: ['test/support/seed-fast-check.ts', 'test/support/state-home.ts'],
+  setupFiles: ['test/support/choose-disk.ts', 'test/support/seed-fast-check.ts', 'test/support/state-home.ts'],
   // Node.js 20 parses all certificate authorities at its start if this is set, which triples the start of every child process.
   env: { NODE_EXTRA_CA_CERTS: '' },
   testTimeout,
@@ -45,11 +61,22 @@ const common = {
  * Files share their process and its modules: importing the sources takes longer than most files' tests. So a test must undo what it
  * changes in the process.
  */
-const shared = { isolate: false, restoreMocks: true, unstubEnvs: true, unstubGlobals: true };
+const shared = { isolate: false, restoreMocks: true, unstubEnvs: true, unstubGlobals: true, execArgv: shortRunFlags };
+
+/** For the tests of real processes. */
+const withProcesses = {
+  // In the soak their files take minutes, beside which the import does not count.
+  ...(isSoak ? {} : shared),
+  // Their waits take seconds, and each poll is a call that costs both sides.
+  expect: { poll: { timeout: patienceMs, interval: 150 } },
+};
 
 const options: Readonly<Record<string, object>> = {
   unit: shared,
   component: shared,
+  integration: withProcesses,
+  long: withProcesses,
+  'third-party': withProcesses,
   sealed: {
     ...shared,
     env: { ...common.env, LOGBOOM_TEST_SEALED: '1' },
@@ -63,10 +90,13 @@ export default defineConfig(({ mode }) => {
     mode === 'test' ? project !== 'sealed' : suites.some((suite) => suite === mode),
   );
   return {
+    // Only whole suites are timed, because a file that runs alone is much faster.
+    plugins: ['quick', 'rest'].includes(mode) ? [reportDurations] : [],
     test: {
-      globalSetup: ['test/tooling/build-first.ts'],
-      // More than there are cores: many tests wait for a disk, a timer or an election.
-      maxWorkers: availableParallelism() + 1,
+      globalSetup: ['test/tooling/build-first.ts', 'test/support/memory-disk.ts'],
+      sequence: { sequencer: LongestFirst },
+      // More than there are cores: many tests wait for a timer or an election, and the slow ones most of the time.
+      maxWorkers: availableParallelism() + (mode === 'rest' ? 2 : 1),
       projects: [...new Set(testFiles.map(({ project }) => project))].map((name) => ({
         // Only modules that Vitest has compiled can be mocked.
         plugins: name === 'mocked' ? [] : [builtSource],

@@ -81,7 +81,7 @@ export const parts = {
   rounds: {
     about: 'the tests without server processes, all rounds, with a new seed',
     lane: 'rest',
-    commands: [`${fullRounds} --project unit --project component --project mocked --maxWorkers 2`],
+    commands: [`${fullRounds} --project unit --project component --project mocked --project isolated --maxWorkers 2`],
   },
   sealed: {
     about: 'the tests of paging, producers, retention, Kafka, groups, exports and SQL again, on tiny sealed segments',

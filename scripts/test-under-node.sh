@@ -15,4 +15,4 @@ PATH=$(dirname "$(node scripts/ci-services.mjs --where "$1")"):$PATH
 echo "Node $(node --version)"
 
 exec node node_modules/vitest/vitest.mjs run --maxWorkers 2 \
-  --project unit --project component --project mocked --project integration "${tests[@]}"
+  --project unit --project component --project mocked --project isolated --project integration "${tests[@]}"

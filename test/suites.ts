@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import picomatch from 'picomatch';
+import { nameOfTestFile, readDurations, recordFile, slowFiles } from './support/durations.js';
 
 /** `quick` is `npm test` and `rest` is `npm run test:all`. CI runs both. `sealed` is the soak's part of that name. */
 export type Suite = 'quick' | 'rest' | 'soak' | 'sealed';
@@ -26,7 +27,7 @@ export const projects = {
   component: '**',
 };
 
-/** These do not fit into the 45 minutes of CI: most third-party clients, and slow cases of real clusters. */
+/** These do not fit into the 40 minutes of CI: most third-party clients, and slow cases of real clusters. */
 export const onlyInSoak = [
   projects.collector,
   projects.kafka,
@@ -66,59 +67,27 @@ export const inBothSuites = [
   '{cli/launcher,lib/own-logs/log-file}',
 ];
 
-/** `npm test` leaves these to `npm run test:all`, to stay short. Add a file that takes over three seconds. */
-export const slow = [
-  'cli/{agent,alerts/alert,append-and-read,commands-and-processes,demo,erase/erase,export,groups,search/commands,search/patterns,sql/sql}',
-  'cli/{append-topics,input/append-content}',
-  'client/{consume/consumer,package,routing/routing,state/replicated-state}',
-  'testing/*',
-  'cluster-sim/{exit-status,report,shrink,simulation}',
-  'collect/agent/{central/central-pipelines,delivery/real-server,delivery/restore}',
-  'collect/{agent/files,tailer}/model',
-  'contracts/{disks,object-stores}',
-  'core/object-store/{file,gcs}',
-  'core/partition/{archive/{recovery-point,snapshot-failures,snapshots},repository/{history-guard,purge}}',
-  'core/partition/{consensus/storage-faults,install/fetched-snapshots,install/import-permits,install/peer-snapshots}',
-  'core/partition/{apply/store-failures,install/segments,replica/crashes}',
-  'core/snapshot/{faults,tiering/descriptor-memory}',
-  'core/state-store/{leveldb/leveldb-power-loss,store-purge}',
-  'core/transport/{faults,tls}',
-  'core/wal/{damage,purge}',
-  'kernels/{twins,without-simd}',
-  '{server/api/topics/read-audit,server/auth/route-permissions,services/owners/owners}',
-  'lib/platform/worker-pool',
-  'lib/zstd/{client,server}-zstd',
-  'node/{corrupt-tail,evicted-history,lost-files,many-partitions,merging,node-lifecycle,node-limits,repository-findings}',
-  'server/api/{admin/diagnose-without-node-ca,admin/growth,agents/simulated-cluster}',
-  'server/api/streams/{rate-limits,remote-reads,sealed-appends,sealed-reads}',
-  'server/api/{local-api,streams/checkpoints,topics/{audit,default-retention,local-limits,topics},wire/wire}',
-  'server/auth/{certificate-usage,permissions,tls,withdrawal}',
-  'server/restore/{after-restore,histories,lost-segments,sealed-history,tiered-history,verify-and-restore}',
-  'server/restore/{copied-repository,largest-cluster,survivors}',
-  'services/access/{cluster,node}',
-  'services/alerts/{access,cluster,erased,node}',
-  'services/dashboards/{cluster,node}',
-  '{cli/search/{cookbook,language,mcp},server/api/topics/empty-topics,services/sql/logql-functions}',
-  'services/erasure/{access,invariants,node}',
-  'services/ingest-rules/{all-writers,cluster,node}',
-  'services/recovery/node',
-  'services/export/{archive/earlier-records,archive/formats,archive/pagination,archive/trimmed,exporter,methods}',
-  'services/groups/{expiry,lag-metrics,members,node,table}',
-  'services/ingest/{groups,rate-limits,sink}',
-  'services/protocols/kafka/{access,administration,groups/membership,groups/offsets,leader-epochs}',
-  'services/{ingest/repeats,protocols/shippers/{docker-parts,ways-in}}',
-  'services/protocols/kafka/records/{client-settings,fetch,produce}',
-  'services/protocols/postgres/{connections,dialect,queries}',
-  'services/protocols/{http/stalled-reader,http/streamed-append,loki/grafana,loki/from-loki,loki/ruler,otlp/server}',
-  'services/query/{fan-out/fan-out,fan-out/large-queries,fan-out/stale,shard/searcher}',
-  'services/query/{follow/filtered-tail,follow/source-context,index/in-a-node,index/indexer,index/sealed}',
-  'services/query/{erasure/readers,in-repository,index/remote,many-topics}',
-  'services/query/{columns/against-rows,scan/anywhere,segment/round-trip,segment/segment-file}',
-  'services/query/{columns/all-stages,columns/line-filters,columns/many-values,filter/index,filter/index-mutants}',
-  'services/sql/{against-duckdb,aggregation,archive,container-memory,garbage-collection,guard,limits,segments,tables}',
-  'services/access/sign-in/*',
-  'tooling/{build,layers,lint}',
+/** `npm test` leaves these to `npm run test:all`, however fast they are. */
+export const notInQuick = [
+  // They need real processes, or programs that `npm test` does not install.
   '{console,integration,kubernetes,released}/**',
+  'cli/search/cookbook',
+  // They test workarounds, which CI must do on the image's version of Node.js.
+  '{lib/zstd/{client,server}-zstd,node/node-limits,server/auth/permissions,services/protocols/otlp/server}',
+];
+
+/** Of the other files, `npm test` has the fastest: as many as take this share of their recorded time. The rest are slow. */
+const quickShare = 0.25;
+
+/** These keep their files on the real disk, because they are about syncs, reserved space, uncached writes, and inode numbers that come again. */
+export const onRealDisk = [
+  'contracts/**',
+  'lib/{own-logs,platform}/**',
+  'core/{object-store/file,state-store/leveldb/**,wal/**}',
+  'collect/{agent/files,tailer}/**',
+  'integration/agent/**',
+  'integration/node/{failed-fsync,kill-under-load}',
+  'integration/snapshots/append-to-bootstrap',
 ];
 
 /** These run a second time in the project `sealed`, where every read finds its records in segment files. CI runs the core. */
@@ -148,12 +117,13 @@ export const againSealed = {
 /** Their only tests that read records choose what their snapshots hold, and the soak's part `tiered` takes more snapshots. */
 const notAgainTiered = ['server/restore/after-restore', 'services/groups/node'];
 
+/** Such files need a process of their own, and the source compiled by Vitest, which takes seconds. */
+const mocksModules = /\bvi\.(mock|doMock|resetModules)\(/;
 /**
- * Such files need a process of their own: they replace modules, or look at state of the process that earlier files change.
- * Fake timers are such state, because they also catch the timers of whatever an earlier file has left running.
+ * Such files need a process of their own, because they look at state of the process that earlier files change. Fake timers are
+ * such state: they also catch the timers of whatever an earlier file has left running.
  */
-const needsOwnProcess =
-  /\bvi\.(mock|doMock|resetModules)\(|\bvi\.useFakeTimers\((\)|.*'set)|'node:v8'|process\.(memoryUsage|getActiveResourcesInfo)\(/;
+const needsOwnProcess = /\bvi\.useFakeTimers\((\)|.*'set)|'node:v8'|process\.(memoryUsage|getActiveResourcesInfo)\(/;
 /** A file without rounds, a seed or a program of the soak would do in the soak just what it does in CI. */
 const variesInSoak = /\/rounds\.js'|'fast-check'|\b(testSeed|soakProgram)\(/;
 
@@ -161,26 +131,37 @@ const matchers = Object.entries(projects).map(([project, pattern]) => ({ project
 const isOnlyInSoak = picomatch(onlyInSoak);
 const isQuickExample = picomatch(quickExamples);
 const isInBothSuites = picomatch(inBothSuites);
-const isSlow = picomatch(slow);
+const isNotInQuick = picomatch(notInQuick);
 const isAgainSealed = picomatch(Object.values(againSealed).flat(), {
   ignore: process.env['LOGBOOM_TEST_TIERED'] === '1' ? notAgainTiered : [],
 });
+const isOnRealDisk = picomatch(onRealDisk);
 const isSealedCore = picomatch(againSealed.core);
+
+const names = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' })
+  .filter((file) => file.endsWith('.test.ts'))
+  .map((file) => nameOfTestFile(path.join(import.meta.dirname, file)));
+
+export const durations = readDurations(recordFile);
+const undecided = names.filter((name) => !isOnlyInSoak(name) && !isInBothSuites(name) && !isNotInQuick(name));
+const slow = slowFiles(undecided, durations, quickShare);
+const isQuick = (name: string): boolean => isQuickExample(name) || !(isNotInQuick(name) || slow.has(name));
 
 function classify(name: string) {
   const text = readFileSync(path.join(import.meta.dirname, `${name}.test.ts`), 'utf8');
   let { project } = matchers.find(({ matches }) => matches(name))!;
-  if (['unit', 'component'].includes(project) && needsOwnProcess.test(text)) project = 'mocked';
+  if (['unit', 'component'].includes(project)) {
+    if (mocksModules.test(text)) project = 'mocked';
+    else if (needsOwnProcess.test(text)) project = 'isolated';
+  }
   const suites: Suite[] = [];
   if (isInBothSuites(name)) suites.push('quick', 'rest');
-  else if (!isOnlyInSoak(name)) suites.push(isSlow(name) && !isQuickExample(name) ? 'rest' : 'quick');
+  else if (!isOnlyInSoak(name)) suites.push(isQuick(name) ? 'quick' : 'rest');
   if (isOnlyInSoak(name) || variesInSoak.test(text) || project === 'upgrade') suites.push('soak');
-  const run = { name, file: `test/${name}.test.ts`, project, suites };
+  const run = { name, file: `test/${name}.test.ts`, project, suites, isOnRealDisk: isOnRealDisk(name) };
   if (!isAgainSealed(name)) return [run];
   const sealedSuites: Suite[] = isSealedCore(name) ? ['rest', 'sealed'] : ['sealed'];
   return [run, { ...run, project: 'sealed', suites: sealedSuites }];
 }
 
-export const testFiles = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' })
-  .filter((file) => file.endsWith('.test.ts'))
-  .flatMap((file) => classify(file.slice(0, -'.test.ts'.length).replaceAll(path.sep, '/')));
+export const testFiles = names.flatMap(classify);

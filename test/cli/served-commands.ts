@@ -41,6 +41,8 @@ export class ServedCommands {
       `--port=${this.#port}`,
       '--http-port=0',
       '--disk-low-water-mark-bytes=0',
+      // This is the smallest that the default limit of a batch allows.
+      '--wal-segment-bytes=17MiB',
       ...sealedRunFlags,
       ...tieredRunFlags(path.join(this.#directory, 'data')),
       ...this.#flags,

@@ -1,13 +1,15 @@
 /** Short runs; CI runs the short stored seeds, and the soak the others and wide ranges. */
 import { describe, expect, test } from 'vitest';
 import { inMacrotask } from '../../cluster-sim/cli/run-range.js';
-import { describeOutcome, kindOf, mutantOptions, runPlan, type SeedReport } from '../../cluster-sim/cli/run-seed.js';
+import { describeOutcome, kindOf, mutantOptions, type SeedReport } from '../../cluster-sim/cli/run-seed.js';
 import { shrinkPlan } from '../../cluster-sim/cli/shrink.js';
 import { makePlan } from '../../cluster-sim/faults/make-plan.js';
 import type { Plan, Profile } from '../../cluster-sim/plan.js';
 import { timeLinePage } from '../../cluster-sim/report/time-line-page.js';
-import { mutatedRunPlan } from '../support/mutated.js';
+import { bundledSimulator, mutatedRunPlan } from '../support/mutated.js';
 import { rounds } from '../support/rounds.js';
+
+const { runPlan, runSeed } = await bundledSimulator();
 
 const run = (plan: Plan, mutant?: string): Promise<SeedReport> =>
   inMacrotask(() => runPlan(plan, mutantOptions(mutant)).report);
@@ -45,7 +47,7 @@ test('a few seeds of `tiering` evict files, read their records from the reposito
   let wanted = ['files evicted under faults', 'pages read that no disk has', 'evicted files brought back'];
   // Any change of the server gives a seed another course, so further ones run until all is reached.
   for (let seed = 1; seed <= 2 || (seed <= 20 && wanted.length > 0); seed += 1) {
-    const { outcome, counts } = await run(makePlan(seed, 'tiering', 40_000));
+    const { outcome, counts } = await inMacrotask(() => runSeed(seed, { profile: 'tiering', durationMs: 40_000 }));
     expect(describeOutcome(outcome)).toBe('passed');
     wanted = wanted.filter((name) => (counts[name] ?? 0) === 0);
   }

@@ -1,6 +1,6 @@
 import { pathToFileURL } from 'node:url';
 import { bundle, bundlePatched } from '../../cluster-sim/cli/bundle.js';
-import type { runPlan } from '../../cluster-sim/cli/run-seed.js';
+import type { runPlan, runSeed } from '../../cluster-sim/cli/run-seed.js';
 import type { Patch } from '../../cluster-sim/mutants/patches.js';
 import type { SourceMutant } from '../../cluster-sim/mutants/source-mutants.js';
 
@@ -20,4 +20,9 @@ export async function importPatched<Module>(entry: string, patch: Patch): Promis
 
 export async function mutatedRunPlan(mutant: SourceMutant): Promise<typeof runPlan> {
   return (await importMutated<{ runPlan: typeof runPlan }>('cluster-sim/cli/run-seed.ts', mutant)).runPlan;
+}
+
+/** Without a mutant, as `npm run sim` has it. A bundle runs much faster than the modules that Vitest has compiled. */
+export async function bundledSimulator(): Promise<{ runPlan: typeof runPlan; runSeed: typeof runSeed }> {
+  return import(pathToFileURL(await bundle('cluster-sim/cli/run-seed.ts')).href) as ReturnType<typeof bundledSimulator>;
 }

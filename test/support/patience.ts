@@ -8,13 +8,14 @@ export const patienceMs = 300_000;
 
 /** Resolves with what `check` answers, as soon as it does not throw any more. */
 export async function eventually<Answer>(check: () => Answer | Promise<Answer>): Promise<Answer> {
-  const untilMs = performance.now() + patienceMs;
+  const startedMs = performance.now();
   for (;;) {
     try {
       return await check();
     } catch (error) {
-      if (performance.now() > untilMs) throw error;
+      if (performance.now() - startedMs > patienceMs) throw error;
     }
-    await pause(20);
+    // A long wait asks less often, because the checks take processor time from what they wait for.
+    await pause(Math.min(Math.max(20, (performance.now() - startedMs) / 20), 200));
   }
 }

@@ -61,11 +61,14 @@ export function unary<Responses>(
 
 export type StreamCall = ReturnType<typeof unary<StreamResponses>>;
 
+/** A node fills two segments with zeros when it starts. The default limit of a batch allows no smaller ones. */
+export const smallWalFlag = '--wal-segment-bytes=17MiB';
+
 /** Small, quick to start, and with a test's tempo. */
 export const testFlags = [
   '--port=0',
   '--partitions=2',
-  '--wal-segment-bytes=32MiB',
+  smallWalFlag,
   '--retention-check-interval-ms=100',
   '--shutdown-drain-ms=2s',
   ...sealedRunFlags,

@@ -3,7 +3,16 @@ import path from 'node:path';
 import picomatch from 'picomatch';
 import { expect, test, vi } from 'vitest';
 import { profiles } from '../../cluster-sim/plan.js';
-import { againSealed, inBothSuites, onlyInSoak, projects, quickExamples, slow, testFiles } from '../suites.js';
+import {
+  againSealed,
+  inBothSuites,
+  notInQuick,
+  onlyInSoak,
+  onRealDisk,
+  projects,
+  quickExamples,
+  testFiles,
+} from '../suites.js';
 
 async function soakParts(seed: number) {
   vi.stubEnv('LOGBOOM_TEST_SEED', String(seed));
@@ -40,7 +49,8 @@ test('every pattern matches a file', () => {
     ...onlyInSoak,
     ...inBothSuites,
     ...quickExamples,
-    ...slow,
+    ...notInQuick,
+    ...onRealDisk,
   ].flatMap(alternatives);
   const matchesAFile = (matches: picomatch.Matcher): boolean => testFiles.some(({ name }) => matches(name));
   expect(patterns.filter((pattern) => !matchesAFile(picomatch(pattern)))).toEqual([]);
@@ -67,6 +77,11 @@ test('CI installs the programs that its tests look for, and no others', () => {
   // The tests find these two on the PATH.
   const onPath = ['chromium', `node${/^FROM node:(\d+)/m.exec(readFileSync('Dockerfile', 'utf8'))![1]}`];
   expect(new Set(readFileSync('.ci/services', 'utf8').trim().split('\n'))).toEqual(new Set([...needed, ...onPath]));
+});
+
+test('`npm test` needs no installed program', () => {
+  const quick = testFiles.filter(({ suites }) => suites.includes('quick'));
+  expect(quick.filter(({ file }) => servicesIn(withHelpers(file)).length > 0)).toEqual([]);
 });
 
 test('no file that CI leaves out has a case that the soak skips', () => {

@@ -9,7 +9,7 @@ import { temporaryDirectory } from '../../integration/support/temporary-director
 import type { CommandResult } from '../command-runner.js';
 import { ServedCommands } from '../served-commands.js';
 
-const { run } = new ServedCommands(['--partitions=1', '--wal-segment-bytes=32MiB']);
+const { run } = new ServedCommands(['--partitions=1']);
 const query = '{} |= "hunter2"';
 const left = async (): Promise<string> => (await run(['query', '{}', '-o', 'raw'])).text;
 
