@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os';
 import path from 'node:path';
 import { defineConfig, type Plugin } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { shortRunFlags } from './scripts/short-run-flags.mjs';
+import { shortRunFlags } from './scripts/short-run-flags.js';
 import { durations, testFiles } from './test/suites.js';
 import { DurationReporter, longestFirst } from './test/support/durations.js';
 import { patienceMs } from './test/support/patience.js';

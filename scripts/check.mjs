@@ -2,17 +2,28 @@
 // failed and one line each. Names as arguments run only those: `npm run check -- lint types`.
 import { spawn } from 'node:child_process';
 import path from 'node:path';
+import { shortRunFlags } from './short-run-flags.js';
 
 const root = path.dirname(import.meta.dirname);
 const concurrencyMax = 2;
 
+/** These tools make much garbage, and a large young generation leaves less of it to copy. */
+const flags = [...shortRunFlags, '--min-semi-space-size=64', '--max-semi-space-size=64', '--single-threaded-gc'];
+const tool = (script) => `node ${flags.join(' ')} node_modules/${script}`;
+
+/** Prettier skips the files whose content it has passed before. */
+const formatCache = '--cache --cache-strategy content --cache-location node_modules/.cache/format-check';
+
 /** The slowest check comes first. */
 const checks = new Map([
+  ['format', `${tool('prettier/bin/prettier.cjs')} --check ${formatCache} --log-level warn .`],
   ['lint', 'npm run --silent lint'],
   ['types', 'npm run --silent types'],
-  ['dead-code', 'knip --config .config/knip.json --no-progress'],
-  ['layers', 'depcruise --config .config/dependency-cruiser.cjs --output-type err-long .'],
-  ['format', 'prettier --check --log-level warn .'],
+  ['dead-code', `${tool('knip/bin/knip.js')} --config .config/knip.json --no-progress`],
+  [
+    'layers',
+    `${tool('dependency-cruiser/bin/dependency-cruise.mjs')} --config .config/dependency-cruiser.cjs --output-type err-long .`,
+  ],
 ]);
 
 function runCheck(name, command) {
