@@ -12,21 +12,26 @@ permissions:
   contents: read
 
 jobs:
+  # Each phase of .ci/run has a machine to itself.
   gate:
     if: github.event_name == 'push' || github.event_name == 'pull_request'
+    strategy:
+      fail-fast: false
+      matrix:
+        phase: [check, simulator, test, 'test:all']
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    # The tests use Debian 12's packages, and mount file systems.
+    timeout-minutes: 40
+    # The tests use Debian 12's packages, mount file systems, and keep most of their files in memory.
     container:
       image: node:20-bookworm
-      options: --privileged --init --volume /tmp
+      options: --privileged --init --volume /tmp --tmpfs /dev/shm:exec,size=8g
     steps:
       - uses: actions/checkout@v5
         with:
           # The upgrade tests build the releases from the history.
           fetch-depth: 0
       - uses: ./.github/actions/toolchains
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.phase }}
 
   # This also runs every night, because advisories appear without a change here.
   audit:
