@@ -46,7 +46,7 @@ async function writeCorruptBatch(node: ServerHost, client: LogboomClient): Promi
   rot(node.dataDirectory, corruptLine);
 }
 
-test('one node with reindexed, merged and given-up segments, a fork, claims and a snapshot with pages', async () => {
+test('one node with reindexed, merged and lost segments, a fork, claims and a snapshot with pages', async () => {
   const repository = temporaryDirectory();
   const settings = forkedSettings(repository);
   const node = await ServerHost.make(settings);
@@ -87,7 +87,7 @@ test('one node with reindexed, merged and given-up segments, a fork, claims and 
   await node.start();
   await expect.poll(async () => (await node.metrics()).sum('logboom_sealing_reindexed_total')).toBe(3);
   expect(segmentFiles(node).slice(-3).map(derivedVersionOf)).toEqual([3, 3, 3]);
-  const mergeAndGiveUp = async (round: number): Promise<void> => {
+  const mergeAndDeclareLost = async (round: number): Promise<void> => {
     await appendSegments(client, 'merged', mergedSegments);
     await expect.poll(async () => (await node.metrics()).sum('logboom_sealing_merges_total')).toBe(round);
     expect(derivedVersionOf(segmentFiles(node).at(-1)!)).toBe(3);
@@ -95,13 +95,13 @@ test('one node with reindexed, merged and given-up segments, a fork, claims and 
     await client.cluster.giveUpSegments(1);
     putBack();
   };
-  await mergeAndGiveUp(1);
+  await mergeAndDeclareLost(1);
   for (const partition of [0, 1]) await client.cluster.createSnapshot(partition);
   const inRepository = await readForked(client);
   await client.cluster.trim(1);
 
   // The commands of the second round stay in the WAL alone.
-  await mergeAndGiveUp(2);
+  await mergeAndDeclareLost(2);
   const inDirectory = await readForked(client);
   await node.process.kill();
 

@@ -5,7 +5,7 @@ import type { LogboomClient } from '../../../src/client/index.js';
 import { entriesOf } from './archive.js';
 
 /**
- * Deletes a segment's file in partition 1 and its objects, so that it can be given up. The log must be trimmed beyond it.
+ * Deletes a segment's file in partition 1 and its objects, so that it can be declared lost. The log must be trimmed beyond it.
  * Returns a function that puts the objects back, which mends the older snapshots.
  */
 export async function loseSegment(client: LogboomClient, file: string, repository: string): Promise<() => void> {

@@ -36,7 +36,7 @@ export const hasServices = ({ featureLevel }: Release): boolean => featureLevel 
 /** Whether the release has sealed history and the features that came with it: erasure, alerts, limits, patterns and journald. */
 export const hasSealing = ({ featureLevel }: Release): boolean => featureLevel >= 3;
 
-/** Whether the release has forks and the features that came with them: merging, reindexing, paged snapshots and giving up. */
+/** Whether the release has forks and the features that came with them: merging, reindexing, paged snapshots and declared losses. */
 export const hasForks = ({ featureLevel }: Release): boolean => featureLevel >= 4;
 
 /** Whether the release has sign-in and the features that came with it: stored tokens, dashboards, ingest and recording rules. */

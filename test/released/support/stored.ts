@@ -79,7 +79,7 @@ export async function expectOpenedWhole(
       const { damaged } = await eventually(() => client.cluster.verifyPartition(partition, { node: index + 1 }));
       expect(damaged).toEqual([]);
     }
-    // A replica that gave up its files and fetched a snapshot would serve the same records.
+    // A replica that discarded its files and fetched a snapshot would serve the same records.
     expect((await node.metrics()).sum('logboom_bootstraps_total')).toBe(0);
     expect(node.process.faults).toEqual([]);
   }
