@@ -274,6 +274,8 @@ export class NodeServer {
     const { ruleWorkers } = this.#parts;
     const ruleParts = { ...common, services: shared, nodeId, isLevelUnconfirmed: () => member.isUnconfirmed };
     this.#ingestRules = ruleWorkers && new IngestRuleService(ruleParts, ruleWorkers);
+    // The rules answer peers from now on, so they must also stop if the start fails before they run.
+    this.#stops.push(() => this.#ingestRules?.stop());
     const services = makeServices(parts, shared, this.#ingestRules?.rules.allWriters);
     this.#services = services;
     this.#stops.push(() => services.readAudit?.stop());
