@@ -41,7 +41,10 @@ class LongestFirst extends BaseSequencer {
 /** A plugin adds the reporter to those that Vitest chooses, which the option `reporters` would replace. */
 const reportDurations: Plugin = {
   name: 'report-durations',
-  configureVitest: ({ vitest }) => void vitest.config.reporters.push(new DurationReporter()),
+  configureVitest({ vitest: { config } }) {
+    // This is called for each project.
+    if (!config.reporters.some((one) => one instanceof DurationReporter)) config.reporters.push(new DurationReporter());
+  },
 };
 
 // Not inherited from the root, whose number of workers would then win over `--maxWorkers`.
@@ -82,16 +85,16 @@ const options: Readonly<Record<string, object>> = {
     env: { ...common.env, LOGBOOM_TEST_SEALED: '1' },
     setupFiles: [...common.setupFiles, 'test/support/sealing/seal-before-reads.ts'],
   },
-  upgrade: { globalSetup: ['test/released/support/build-releases.ts'] },
+  upgrade: { ...withProcesses, globalSetup: ['test/released/support/build-releases.ts'] },
 };
 
 export default defineConfig(({ mode }) => {
   const chosen = testFiles.filter(({ project, suites }) =>
     mode === 'test' ? project !== 'sealed' : suites.some((suite) => suite === mode),
   );
+  // Only the suites are timed, because a file that runs alone is much faster.
+  const timing = ['quick', 'rest'].includes(mode) ? [reportDurations] : [];
   return {
-    // Only whole suites are timed, because a file that runs alone is much faster.
-    plugins: ['quick', 'rest'].includes(mode) ? [reportDurations] : [],
     test: {
       globalSetup: ['test/tooling/build-first.ts', 'test/support/memory-disk.ts'],
       sequence: { sequencer: LongestFirst },
@@ -99,7 +102,7 @@ export default defineConfig(({ mode }) => {
       maxWorkers: availableParallelism() + (mode === 'rest' ? 2 : 1),
       projects: [...new Set(testFiles.map(({ project }) => project))].map((name) => ({
         // Only modules that Vitest has compiled can be mocked.
-        plugins: name === 'mocked' ? [] : [builtSource],
+        plugins: name === 'mocked' ? timing : [builtSource, ...timing],
         test: {
           ...common,
           ...options[name],
