@@ -5,7 +5,7 @@ import { onTestFinished } from 'vitest';
 import { LogboomClient } from '../../../src/client/index.js';
 import type { ClientOptions } from '../../../src/client/index.js';
 import { LaunchedProcess } from '../../support/processes/launcher.js';
-import { freeNodePorts } from './free-ports.js';
+import { freeDevPorts, freeNodePorts } from './free-ports.js';
 import { fetchMetrics, type MetricsPage } from './metrics.js';
 import { temporaryDirectory } from './temporary-directory.js';
 import { patienceMs } from '../../support/patience.js';
@@ -132,9 +132,13 @@ export class ServerHost {
     options: { readonly dataDirectory?: string; readonly port?: number } = {},
   ): Promise<ServerHost> {
     const directory = temporaryDirectory();
+    // A listener for senders takes a port above the three that every node has.
+    const hasListeners = Object.values(settings).some(
+      (section) => (section as { enabled?: boolean } | undefined)?.enabled,
+    );
     const host = new ServerHost(
       directory,
-      options.port ?? (await freeNodePorts()),
+      options.port ?? (await (hasListeners ? freeDevPorts() : freeNodePorts())),
       settings,
       options.dataDirectory ?? path.join(directory, 'data'),
     );
