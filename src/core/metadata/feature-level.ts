@@ -1,10 +1,10 @@
-import { fifthFeatureLevel } from '../../lib/base/feature-level.js';
+import { sixthFeatureLevel } from '../../lib/base/feature-level.js';
 import { clusterSettings } from './common/settings.js';
 import type { ClusterState } from './common/types.js';
 import { presentNodes } from './present-nodes.js';
 
 /** The highest level that this build supports; it reads all levels from 1. */
-export const supportedFeatureLevel: number = fifthFeatureLevel;
+export const supportedFeatureLevel: number = sixthFeatureLevel;
 
 /**
  * The cluster's feature level rises as soon as every node supports a higher one, up to `feature-level-max`.

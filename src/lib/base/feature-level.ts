@@ -18,8 +18,11 @@ export const thirdFeatureLevel = 3;
 /** The level of the features that release 0.4.0 added. */
 export const fourthFeatureLevel = 4;
 
-/** The level of the features that the release after 0.4.0 added. */
+/** The level of the features that release 0.5.0 added. */
 export const fifthFeatureLevel = 5;
+
+/** The level of the features that the release after 0.5.0 added. */
+export const sixthFeatureLevel = 6;
 
 /**
  * Must be called before writing `what`, which nodes can read from level `needed` on.
