@@ -11,6 +11,7 @@ const benchmarks: readonly Benchmark[] = [
   ['ingest', () => import('./ingest/main.js'), 'large requests of each protocol, beside VictoriaLogs'],
   ['spread', () => import('./spread/main.js'), 'how evenly six nodes share ingest and scans, and what shards cost'],
   ['peers', () => import('./peers/main.js'), 'appends, reads and failover, beside Kafka, JetStream and etcd'],
+  ['links', () => import('./links/main.js'), 'bulk loads and catching up on full links, and a distant appender'],
   ['kafka', () => import('./kafka/main.js'), "Produce and Fetch with Kafka's Java client, beside Kafka"],
   ['agent', () => import('./agent/main.js'), 'tailing files, beside the OpenTelemetry Collector'],
   ['ingest-rules', () => import('./ingest/rules.js'), 'the CPU time that ten ingest rules add'],

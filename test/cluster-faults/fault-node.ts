@@ -22,6 +22,8 @@ export interface FaultNodeParts {
   /** How its disk is made slow, where that can be done. */
   readonly writeLimits: WriteLimits | undefined;
   readonly settings: Readonly<Record<string, unknown>>;
+  /** The command that runs the node, if it is not a plain `logboom server` of this checkout. */
+  readonly program?: readonly string[];
 }
 
 export class FaultNode {
@@ -76,7 +78,7 @@ export class FaultNode {
   }
 
   /** @param cluster how it finds the others: `nodes` of a formation, or `join` */
-  configure(cluster: Readonly<Record<string, readonly string[]>>): void {
+  configure(cluster: Readonly<Record<string, unknown>>): void {
     const { settings, port } = this.#parts;
     const own = { nodeId: this.id, nodeName: `n${this.id}`, host: this.host, httpHost: this.host, port, cluster };
     const configuration = { ...own, dataDir: path.join(this.#mountPoint, 'data'), ...settings };
@@ -84,8 +86,8 @@ export class FaultNode {
   }
 
   start(): void {
-    const { namespace, directory } = this.#parts;
-    const node = logboomCommand(['server', '--config', this.#configurationFile]);
+    const { namespace, directory, program = logboomCommand(['server']) } = this.#parts;
+    const node = [...program, '--config', this.#configurationFile];
     // `ip netns exec` becomes the node: signals go to the right process.
     const command = namespace === undefined ? node : ['ip', 'netns', 'exec', namespace, ...node];
     this.#isEnding = false;

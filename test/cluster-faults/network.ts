@@ -12,8 +12,8 @@ const prefix = 'lbf';
 /** The clients. */
 export const clientsId = 254;
 /** Where the bridge is. */
-const switchId = 0;
-const bridge = 'bridge0';
+export const switchId = 0;
+export const bridge = 'bridge0';
 
 export class FaultNetwork {
   readonly #nodes: number;
@@ -39,21 +39,21 @@ export class FaultNetwork {
     removeLeftovers();
     const middle = this.namespaceOf(switchId);
     run('ip', 'netns', 'add', middle);
-    this.#inside(switchId, 'ip', 'link', 'add', bridge, 'type', 'bridge');
-    this.#inside(switchId, 'ip', 'link', 'set', bridge, 'up');
+    this.inside(switchId, 'ip', 'link', 'add', bridge, 'type', 'bridge');
+    this.inside(switchId, 'ip', 'link', 'set', bridge, 'up');
     const clients = `${prefix}${process.pid}c`;
     run('ip', 'link', 'add', clients, 'type', 'veth', 'peer', 'name', 'clients', 'netns', middle);
-    this.#inside(switchId, 'ip', 'link', 'set', 'clients', 'master', bridge, 'up');
+    this.inside(switchId, 'ip', 'link', 'set', 'clients', 'master', bridge, 'up');
     run('ip', 'address', 'add', `${this.addressOf(clientsId)}/24`, 'dev', clients);
     run('ip', 'link', 'set', clients, 'up');
     for (let id = 1; id <= this.#nodes; id += 1) {
       const namespace = this.namespaceOf(id);
       run('ip', 'netns', 'add', namespace);
-      this.#inside(switchId, 'ip', 'link', 'add', `n${id}`, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace);
-      this.#inside(switchId, 'ip', 'link', 'set', `n${id}`, 'master', bridge, 'up');
-      this.#inside(id, 'ip', 'link', 'set', 'lo', 'up');
-      this.#inside(id, 'ip', 'address', 'add', `${this.addressOf(id)}/24`, 'dev', 'eth0');
-      this.#inside(id, 'ip', 'link', 'set', 'eth0', 'up');
+      this.inside(switchId, 'ip', 'link', 'add', `n${id}`, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace);
+      this.inside(switchId, 'ip', 'link', 'set', `n${id}`, 'master', bridge, 'up');
+      this.inside(id, 'ip', 'link', 'set', 'lo', 'up');
+      this.inside(id, 'ip', 'address', 'add', `${this.addressOf(id)}/24`, 'dev', 'eth0');
+      this.inside(id, 'ip', 'link', 'set', 'eth0', 'up');
     }
   }
 
@@ -63,18 +63,18 @@ export class FaultNetwork {
 
   /** Packets of `from` do not reach node `to` any more; `from` may be the clients. */
   cut(from: number, to: number): void {
-    this.#inside(to, 'iptables', '-A', 'INPUT', '-s', this.addressOf(from), '-j', 'DROP');
+    this.inside(to, 'iptables', '-A', 'INPUT', '-s', this.addressOf(from), '-j', 'DROP');
   }
 
   /** What node `id` sends to the clients is lost: they have no namespace in which to drop it. */
   cutToClients(id: number): void {
-    this.#inside(id, 'iptables', '-A', 'OUTPUT', '-d', this.addressOf(clientsId), '-j', 'DROP');
+    this.inside(id, 'iptables', '-A', 'OUTPUT', '-d', this.addressOf(clientsId), '-j', 'DROP');
   }
 
   /** A part of the packets that reach node `to` is lost. */
   lose(to: number, share: number): void {
     const match = ['-m', 'statistic', '--mode', 'random', '--probability', share.toFixed(3)];
-    this.#inside(to, 'iptables', '-A', 'INPUT', ...match, '-j', 'DROP');
+    this.inside(to, 'iptables', '-A', 'INPUT', ...match, '-j', 'DROP');
   }
 
   /** All that node `from` sends is delayed, or waits for bandwidth. */
@@ -83,24 +83,25 @@ export class FaultNetwork {
       this.#slow === 'netem'
         ? ['netem', 'delay', `${delayMs}ms`, `${Math.ceil(delayMs / 4)}ms`, 'rate', `${kilobits}kbit`]
         : ['tbf', 'rate', `${kilobits}kbit`, 'burst', '16kb', 'latency', `${Math.max(50, 4 * delayMs)}ms`];
-    this.#inside(from, 'tc', 'qdisc', 'replace', 'dev', 'eth0', 'root', ...shape);
+    this.inside(from, 'tc', 'qdisc', 'replace', 'dev', 'eth0', 'root', ...shape);
   }
 
   heal(): void {
     for (let id = 1; id <= this.#nodes; id += 1) {
-      this.#inside(id, 'iptables', '-F', 'INPUT');
-      this.#inside(id, 'iptables', '-F', 'OUTPUT');
+      this.inside(id, 'iptables', '-F', 'INPUT');
+      this.inside(id, 'iptables', '-F', 'OUTPUT');
       if (this.#slow === undefined) continue;
       try {
-        this.#inside(id, 'tc', 'qdisc', 'del', 'dev', 'eth0', 'root');
+        this.inside(id, 'tc', 'qdisc', 'del', 'dev', 'eth0', 'root');
       } catch {
         // There was none.
       }
     }
   }
 
-  #inside(id: number, ...command: readonly string[]): void {
-    run('ip', 'netns', 'exec', this.namespaceOf(id), ...command);
+  /** Runs a command in a namespace, and returns its output. */
+  inside(id: number, ...command: readonly string[]): string {
+    return run('ip', 'netns', 'exec', this.namespaceOf(id), ...command);
   }
 }
 
