@@ -95,7 +95,8 @@ export class UnfitNodeChecker {
   #check(): void {
     const { verdict } = this.#cluster;
     const { id, manager } = this.#node;
-    const isUnfit = codesOf(this.#node).length > 0;
+    // Outages are no part of the defect, and the wait after them ends by itself.
+    const isUnfit = codesOf(this.#node).some((code) => code !== 'UNSTEADY');
     verdict.require(
       isUnfit || !this.#wasUnfit,
       'fitness-does-not-flap',

@@ -1,5 +1,6 @@
 /** Strikes while leaderships move for their load, and then checks that the leaders come to rest where they should. */
 import type { Cluster } from '../nodes/cluster.js';
+import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { BalancingPlan } from '../plan.js';
 
 const everyMs = 100;
@@ -9,6 +10,9 @@ const settleMs = 25_000;
 const changesPerPartitionMax = 2;
 /** At the end, no single transfer could take more than this part of a node's load away. */
 const gainShareMax = 0.25;
+
+const isSteady = ({ isUp, memberProgram }: SimulatedNode): boolean =>
+  isUp && memberProgram?.member?.leadership.fitness.causes.some(({ code }) => code === 'UNSTEADY') !== true;
 
 export class BalanceChecker {
   readonly #cluster: Cluster;
@@ -26,7 +30,7 @@ export class BalanceChecker {
 
   run(): void {
     const { world, plan, nodes } = this.#cluster;
-    if (!nodes.every(({ isUp }) => isUp)) this.#allUpSinceMs = world.nowMs;
+    if (!nodes.every(isSteady)) this.#allUpSinceMs = world.nowMs;
     const isSettled = world.nowMs >= Math.max(this.#plan.faultsUntilMs, this.#allUpSinceMs + settleMs);
     for (let partition = 1; partition <= plan.partitions; partition += 1) {
       this.#watchPreference(partition);

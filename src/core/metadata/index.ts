@@ -45,7 +45,7 @@ export type { LoadedPartition, LoadSample } from './placement/load-balance.js';
 export { verdictOn } from './placement/liveness.js';
 export type { Liveness } from './placement/liveness.js';
 export { nextMove, shortByZones } from './placement/next-move.js';
-export { crowdsZone, majorityZone } from './placement/zones.js';
+export { crowdsZone, leaderZoneNodes, majorityZone } from './placement/zones.js';
 export { preferredLeaderMove } from './placement/move.js';
 export type { Move } from './placement/move.js';
 

@@ -1,5 +1,6 @@
 export { PartitionManager } from './manager/partition-manager.js';
 export type { PartitionManagerOptions, ReplayProgress, ReplicaPlacement } from './manager/partition-manager-options.js';
+export { isSameProcess } from './manager/node-heartbeats.js';
 export { noRepository } from './archive/archiver.js';
 export { SnapshotThrottle } from './archive/snapshot-throttle.js';
 export { defaultReplicaOptions } from './replica/replica-options.js';

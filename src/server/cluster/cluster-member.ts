@@ -118,6 +118,7 @@ export class ClusterMember {
       makeLinks,
       self,
       formationState,
+      onHeartbeat: (from, epoch) => this.leadership.onHeartbeat(from, epoch),
     });
     const enrollment = new Enrollment({ environment, configuration, directory, self, links, installation, signal });
     const waitReason = (partitionId: PartitionId): string => this.#groupReconciler.waitReason(partitionId);
@@ -130,6 +131,7 @@ export class ClusterMember {
       clocks,
       waitReason,
       strictZones: configuration.cluster.strictZones,
+      electionTimeoutMs: configuration.cluster.electionTimeoutMs,
       loadScale: parts.loadScale,
       view: () => this.view,
     });

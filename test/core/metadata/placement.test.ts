@@ -28,7 +28,7 @@ interface MadeNode {
 function stateOf(
   nodes: readonly MadeNode[],
   placement: readonly (readonly number[])[],
-  settings: Readonly<Record<string, number>>,
+  settings: Readonly<Record<string, number | string>>,
 ): ClusterState {
   const views = nodes.map(({ zone, state }, at): NodeView => ({
     ...describeNode(at + 1, { zone: `zone-${zone}` }),
@@ -557,5 +557,26 @@ test('with strict zones no zone gets a majority, whichever nodes die or drain, a
       else if (lenient === undefined) expect(shortByZones(state, liveness)).toEqual([]);
     }),
     { numRuns: 200 },
+  );
+});
+
+test('every partition ends with a preferred leader in a leader zone, and is spread as well as without one', () => {
+  const zones = fc.array(fc.nat({ max: 4 }), { minLength: 3, maxLength: 8 });
+  fc.assert(
+    fc.property(zones, fc.constantFrom(1, 3), (drawn, factor) => {
+      const nodes = drawn.map((zone): MadeNode => ({ zone, state: 'active', life: 'alive' }));
+      const leading = drawn.slice(-2).map((zone) => `zone-${zone}`);
+      const settings = { 'replication-factor': factor, 'leader-zones': leading.join() };
+      let state = stateOf(nodes, Array(6).fill([1, 2, 3].slice(0, factor)), settings);
+      for (let move, moves = 0; (move = nextMove(state, livenessOf(nodes))); moves++) {
+        expect(moves).toBeLessThan(100);
+        state = after(state, move, true);
+      }
+      for (const { replicas } of state.partitions.values()) {
+        const nodeIds = replicas.map(({ nodeId }) => nodeId);
+        expect(leading).toContain(state.nodes.get(nodeIds[0]!)!.zone);
+        expect(squares(zonesOf(state, nodeIds))).toBe(bestSpread(state, [...state.nodes.keys()], factor));
+      }
+    }),
   );
 });

@@ -235,7 +235,7 @@ function settingOf(settings: readonly ClusterSetting[], name: string): ClusterSe
 async function writeSetting({ format, output }: CommandContext, setting: ClusterSetting): Promise<void> {
   const { name, value, isDefault } = setting;
   await output.write(
-    format === 'json' ? toJsonLine(setting) : `${name} is ${value}${isDefault ? ', the default' : ''}\n`,
+    format === 'json' ? toJsonLine(setting) : `${name} is ${value || 'empty'}${isDefault ? ', the default' : ''}\n`,
   );
 }
 

@@ -23,7 +23,8 @@ export const setSetting: CommandDefinition<SetSettingCommand> = {
     const { name, value } = command;
     const current = draft.settings.get(name);
     if (value !== undefined || (name === forksSetting && current !== undefined)) {
-      const problem = settingProblem(name, value ?? '', draft.cluster?.featureLevel ?? 0);
+      const zones = activeNodes(context).map(({ zone }) => zone);
+      const problem = settingProblem(name, value ?? '', draft.cluster?.featureLevel ?? 0, zones);
       if (problem !== undefined) return refused('CONFIGURATION_INVALID', problem, { setting: name });
     }
     if (current?.value === value) return accepted;

@@ -1,4 +1,5 @@
 /** Settings of the whole cluster, changed by command and in force on every node. */
+import { sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import { metadataLimits } from './limits.js';
 import type { SettingView } from './types.js';
 
@@ -17,17 +18,21 @@ export interface ClusterSettings {
   readonly leaderReturnDelayMs: number;
   /** Caps the automatic raising of the cluster's feature level, which keeps a rollback to older builds possible. */
   readonly featureLevelMax: number;
+  /** The zones whose nodes lead when they can, separated by commas. If it is empty, all nodes lead. */
+  readonly leaderZones: string;
 }
 
 /** The ids of the cluster's forks, newest first. They are stored like a setting, but only `fork-history` changes them. */
 export const forksSetting = '@forks';
 
+const zoneListLengthMax = 4096;
+
 interface SettingRule {
   readonly name: string;
   readonly field: keyof ClusterSettings;
-  readonly default: number;
-  readonly min: number;
-  readonly max: number;
+  readonly default: number | string;
+  /** Returns what the value must be, if it is not. */
+  readonly check: (value: string, zones: readonly string[]) => string | undefined;
   /** Below this feature level the name is rejected as unknown, just as older builds would reject it. */
   readonly sinceFeatureLevel: number;
 }
@@ -44,29 +49,58 @@ export const settingRules: readonly SettingRule[] = [
   rule('balance-tolerance', 'balanceTolerance', 1, 1, 1_000),
   rule('leader-return-delay-ms', 'leaderReturnDelayMs', 10_000, 0, 3_600_000),
   rule('feature-level-max', 'featureLevelMax', 0xffff, 1, 0xffff),
+  { name: 'leader-zones', field: 'leaderZones', default: '', check: checkZones, sinceFeatureLevel: sixthFeatureLevel },
 ];
 
 function rule(name: string, field: keyof ClusterSettings, standard: number, min: number, max: number): SettingRule {
-  return { name, field, default: standard, min, max, sinceFeatureLevel: 1 };
+  const check = (value: string): string | undefined => {
+    const number = /^(0|[1-9][0-9]{0,15})$/.test(value) ? Number(value) : Number.NaN;
+    return number >= min && number <= max ? undefined : `it must be an integer from ${min} to ${max}`;
+  };
+  return { name, field, default: standard, check, sinceFeatureLevel: 1 };
 }
 
-/** Returns the reason why the value cannot be set, or undefined if it can. */
-export function settingProblem(name: string, value: string, featureLevel: number): string | undefined {
+export function zonesIn(list: string): string[] {
+  return list
+    .split(',')
+    .map((zone) => zone.trim())
+    .filter((zone) => zone !== '');
+}
+
+function checkZones(list: string, zones: readonly string[]): string | undefined {
+  if (list.length > zoneListLengthMax) return `it must have at most ${zoneListLengthMax} characters`;
+  const unknown = zonesIn(list).find((zone) => !zones.includes(zone));
+  if (unknown === undefined) return undefined;
+  const known = [...new Set(zones)].filter((zone) => zone !== '').toSorted();
+  const hint = known.length > 0 ? `the zones are ${known.join(', ')}` : 'start the nodes with --zone first';
+  return `no active node is in the zone ${JSON.stringify(unknown)}; ${hint}`;
+}
+
+/**
+ * Returns the reason why the value cannot be set, or undefined if it can.
+ *
+ * @param zones the zones of the active nodes
+ */
+export function settingProblem(
+  name: string,
+  value: string,
+  featureLevel: number,
+  zones: readonly string[] = [],
+): string | undefined {
   const found = settingRules.find((one) => one.name === name && one.sinceFeatureLevel <= featureLevel);
   if (found === undefined) {
     const names = settingRules.filter((one) => one.sinceFeatureLevel <= featureLevel).map((one) => one.name);
     return `There is no cluster setting ${JSON.stringify(name)}; there are ${names.join(', ')}.`;
   }
-  const number = /^(0|[1-9][0-9]{0,15})$/.test(value) ? Number(value) : Number.NaN;
-  if (number >= found.min && number <= found.max) return undefined;
-  return `${name} is ${JSON.stringify(value)}; it must be an integer from ${found.min} to ${found.max}.`;
+  const problem = found.check(value, zones);
+  return problem && `${name} is ${JSON.stringify(value)}; ${problem}.`;
 }
 
 /** Returns the effective settings, with defaults for those that were not set. */
 export function clusterSettings(settings: ReadonlyMap<string, SettingView>): ClusterSettings {
   const values = settingRules.map(({ name, field, default: standard }) => {
-    const set = settings.get(name);
-    return [field, set === undefined ? standard : Number(set.value)];
+    const value = settings.get(name)?.value ?? standard;
+    return [field, typeof standard === 'number' ? Number(value) : value];
   });
-  return Object.fromEntries(values) as Record<keyof ClusterSettings, number>;
+  return Object.fromEntries(values) as ClusterSettings;
 }

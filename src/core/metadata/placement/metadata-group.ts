@@ -11,7 +11,7 @@ import { clusterSettings, type ClusterSettings } from '../common/settings.js';
 import type { ClusterState, NodeView, PartitionView, ReplicaView } from '../common/types.js';
 import { isAlive, isDead, isEligible, type Liveness } from './liveness.js';
 import type { Move, MoveReason } from './move.js';
-import { crowdsZone, zonePenalty } from './zones.js';
+import { crowdsZone, leaderZoneNodes, zonePenalty } from './zones.js';
 
 /**
  * Returns the desired number of metadata voters. It is odd, because an even number survives no more failures than the
@@ -44,7 +44,13 @@ class MetadataPlanner {
   }
 
   next(): Move | undefined {
-    return this.#newNode() ?? this.#moreVoters() ?? this.#dropDeadLearner() ?? this.#dropDrainingVoter();
+    return (
+      this.#newNode() ??
+      this.#moreVoters() ??
+      this.#dropDeadLearner() ??
+      this.#dropDrainingVoter() ??
+      this.#voterInLeaderZone()
+    );
   }
 
   /** Adds a learner on a node that has no metadata replica. */
@@ -84,6 +90,21 @@ class MetadataPlanner {
     const hasPair = ready.some((other) => other !== promoted && this.#keepsZones(undefined, promoted, other));
     const isGrowing = staying < metadataVoters(active) && (hasPair || !needsPair);
     return isGrowing || isMissed ? this.#move('metadata-voter', { promoted }) : undefined;
+  }
+
+  /** Only a voter can lead. The voter that makes room comes back as a learner. */
+  #voterInLeaderZone(): Move | undefined {
+    const leading = leaderZoneNodes(this.#state);
+    const ready = this.#readyLearners().filter(({ nodeId }) => leading.has(nodeId));
+    const voters = this.#partition.replicas.filter(isVoter);
+    const isSound = ({ nodeId, state }: ReplicaView): boolean =>
+      state === 'settled' && isAlive(nodeId, this.#liveness, this.#settings);
+    if (ready.length === 0 || voters.some(({ nodeId }) => leading.has(nodeId)) || !voters.every(isSound))
+      return undefined;
+    const cost = (removed: ReplicaView): number =>
+      zonePenalty(voters.filter((one) => one !== removed).flatMap((one) => this.#nodeOf(one)));
+    const [removed] = voters.toSorted((one, other) => cost(one) - cost(other) || other.nodeId - one.nodeId);
+    return removed && this.#replace('metadata-voter', removed, ready);
   }
 
   #replace(reason: MoveReason, removed: ReplicaView, ready: readonly ReplicaView[]): Move | undefined {

@@ -11,7 +11,7 @@ import { metadataPartitionId } from '../common/limits.js';
 import { isAlive, isDead, isEligible, takesReplicas, type Liveness } from './liveness.js';
 import { nextMetadataMove } from './metadata-group.js';
 import { preferredLeaderMove, type Move, type MoveReason } from './move.js';
-import { crowdsZone, zonePenalty } from './zones.js';
+import { crowdsZone, leaderZoneNodes, zonePenalty } from './zones.js';
 
 export interface PlacementRules {
   /** These partitions keep their preferred leaders, which are chosen by load. */
@@ -27,7 +27,7 @@ export interface PlacementRules {
  *
  * Termination, while the nodes do not change: each move lowers this tuple in lexicographic order: surplus voters;
  * replicas on dead or draining nodes; missing voters; the sum of zone penalties; the sum of the squared replica counts
- * per node; the imbalance of preferred leaders.
+ * per node; preferred leaders outside the leader zones; the imbalance of preferred leaders.
  *
  * Safety: a group is left alone unless a majority of its voters is on live nodes, and no move leaves it without such a
  * majority. Pure rebalancing moves touch only fully healthy groups (`#isWhole`).
@@ -49,7 +49,7 @@ export function nextMove(state: ClusterState, liveness: Liveness, rules: Placeme
       planner.balance();
     if (needed !== undefined) return needed;
   }
-  return planner.balanceLeaders(rules.pinned);
+  return planner.firstMove((partition) => planner.preferLeaderZone(partition)) ?? planner.balanceLeaders(rules.pinned);
 }
 
 /** Returns the partitions that would get a missing replica, or one for a dead or draining node's, without strict zones. */
@@ -75,6 +75,7 @@ class Planner {
   readonly #nodes: ReadonlyMap<NodeId, NodeView>;
   readonly #liveness: Liveness;
   readonly #strictZones: boolean;
+  readonly #inLeaderZones: ReadonlySet<NodeId>;
   /** Live, active nodes, ascending by id. */
   readonly #eligible: readonly NodeView[];
   /** The eligible nodes that can take new replicas. */
@@ -88,6 +89,7 @@ class Planner {
     this.#nodes = state.nodes;
     this.#liveness = liveness;
     this.#strictZones = strictZones;
+    this.#inLeaderZones = leaderZoneNodes(state);
     this.#eligible = [...state.nodes.values()].filter((node) => isEligible(node, liveness, this.settings));
     this.#targets = this.#eligible.filter(({ id }) => takesReplicas(id, liveness));
     for (const node of state.nodes.keys()) this.#loads.set(node, 0);
@@ -168,7 +170,7 @@ class Planner {
     const cost = (replica: ReplicaView): number =>
       (this.#mustLeave(replica) ? -1e12 : 0) +
       (takesReplicas(replica.nodeId, this.#liveness) ? 0 : -1e11) +
-      zonePenalty(this.#nodesOf(partition, replica)) * 1e6 -
+      this.#penalty(this.#nodesOf(partition, replica)) * 1e6 -
       this.#load(replica.nodeId) * 10 +
       (replica === partition.replicas[0] ? 1 : 0);
     const byCost = voters.toSorted((one, other) => cost(one) - cost(other));
@@ -179,12 +181,12 @@ class Planner {
     if (!this.#isWhole(partition)) return undefined;
     // A restored node has no version and no zone until it has described itself, and would look like one in another zone.
     if (this.#eligible.some(({ softwareVersion, zone }) => softwareVersion === '' && zone === '')) return undefined;
-    const before = zonePenalty(this.#nodesOf(partition));
+    const before = this.#penalty(this.#nodesOf(partition));
     let best: { readonly replica: ReplicaView; readonly to: NodeView; readonly penalty: number } | undefined;
     for (const replica of partition.replicas) {
       const to = this.#bestTarget(partition, replica);
       if (to === undefined) continue;
-      const penalty = zonePenalty([...this.#nodesOf(partition, replica), to]);
+      const penalty = this.#penalty([...this.#nodesOf(partition, replica), to]);
       if (penalty < (best?.penalty ?? before)) best = { replica, to, penalty };
     }
     return best && this.#moveIfSafe('zone-spread', partition, best.replica, best.to);
@@ -208,12 +210,19 @@ class Planner {
     return undefined;
   }
 
+  preferLeaderZone(partition: PartitionView): Move | undefined {
+    const to = partition.replicas.find((replica) => isVoter(replica) && this.#inLeaderZones.has(replica.nodeId));
+    if (to === undefined || to === partition.replicas[0] || !isAtRest(partition)) return undefined;
+    return preferredLeaderMove('preferred-leader', partition, to.nodeId);
+  }
+
   balanceLeaders(pinned: PlacementRules['pinned']): Move | undefined {
     const whole = this.partitions.filter((partition) => this.#isWhole(partition));
     const preferences = new Map(
       whole.map(({ id, replicas }) => [id, replicas.filter(isVoter).map(({ nodeId }) => nodeId)]),
     );
-    const swap = nextLeaderSwap(preferences, new Set(this.#eligible.map((node) => node.id)), pinned);
+    const candidates = this.#inLeaderZones.size > 0 ? this.#inLeaderZones : new Set(this.#eligible.map(({ id }) => id));
+    const swap = nextLeaderSwap(preferences, candidates, pinned);
     const partition = whole.find(({ id }) => id === swap?.partitionId);
     return swap && partition && preferredLeaderMove('preferred-leader', partition, swap.to);
   }
@@ -221,8 +230,8 @@ class Planner {
   #shift(partition: PartitionView, from: NodeView, to: NodeView): Move | undefined {
     const replica = partition.replicas.find(({ nodeId }) => nodeId === from.id);
     if (replica === undefined || partition.replicas.some(({ nodeId }) => nodeId === to.id)) return undefined;
-    const penalty = zonePenalty([...this.#nodesOf(partition, replica), to]);
-    if (penalty > zonePenalty(this.#nodesOf(partition))) return undefined;
+    const penalty = this.#penalty([...this.#nodesOf(partition, replica), to]);
+    if (penalty > this.#penalty(this.#nodesOf(partition))) return undefined;
     return this.#moveIfSafe('balance', partition, replica, to);
   }
 
@@ -239,7 +248,7 @@ class Planner {
   ): NodeView | undefined {
     const held = new Set([...partition.replicas.map(({ nodeId }) => nodeId), ...chosen.map(({ id }) => id)]);
     const staying = [...this.#nodesOf(partition, replaced), ...chosen];
-    const cost = (node: NodeView): number => zonePenalty([...staying, node]) * 1e6 + this.#load(node.id);
+    const cost = (node: NodeView): number => this.#penalty([...staying, node]) * 1e6 + this.#load(node.id);
     let best: NodeView | undefined;
     for (const node of this.#targets) {
       if (!held.has(node.id) && (best === undefined || cost(node) < cost(best))) best = node;
@@ -313,6 +322,12 @@ class Planner {
     return partition.replicas
       .filter((replica) => isDesired(replica) && replica !== without)
       .flatMap(({ nodeId }) => this.#nodes.get(nodeId) ?? []);
+  }
+
+  /** Of two placements that are spread equally well, the one with a replica in a leader zone is better. */
+  #penalty(nodes: readonly NodeView[]): number {
+    // The zone penalties of equally many replicas differ by even numbers, so the spread comes first.
+    return zonePenalty(nodes) + (nodes.some(({ id }) => this.#inLeaderZones.has(id)) ? 0 : 1);
   }
 
   #load(nodeId: NodeId): number {

@@ -1,4 +1,14 @@
-/** How evenly replicas are spread over failure domains. */
+/** How evenly replicas are spread over failure domains, and which of these lead. */
+import type { NodeId } from '../../../lib/base/ids.js';
+import { clusterSettings, zonesIn } from '../common/settings.js';
+import type { ClusterState } from '../common/types.js';
+
+/** Returns the active nodes in the zones that the setting `leader-zones` names. If there are none, all nodes lead alike. */
+export function leaderZoneNodes({ nodes, settings }: ClusterState): ReadonlySet<NodeId> {
+  const zones = zonesIn(clusterSettings(settings).leaderZones);
+  const inZones = [...nodes.values()].filter(({ state, zone }) => state === 'active' && zones.includes(zone));
+  return new Set(inZones.map(({ id }) => id));
+}
 
 export function zoneCounts(nodes: Iterable<{ readonly zone: string }>): Map<string, number> {
   const counts = new Map<string, number>();

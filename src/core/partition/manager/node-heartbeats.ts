@@ -18,6 +18,10 @@ interface Heard {
 /** The number of epoch changes that a process can make before it could reuse an epoch of another process of this node. */
 const epochsOfOneProcess = 2 ** 20;
 
+/** Whether two epochs of a node come from one process. */
+export const isSameProcess = (one: number, other: number): boolean =>
+  Math.floor(one / epochsOfOneProcess) === Math.floor(other / epochsOfOneProcess);
+
 export class NodeHeartbeats {
   readonly #parts: NodeHeartbeatsParts;
   readonly #heard = new Map<NodeId, Heard>();

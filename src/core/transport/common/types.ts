@@ -147,7 +147,7 @@ export interface NodeLinks {
   sendNodeHeartbeat(epoch: number): void;
   call(nodeId: NodeId, method: string, request: Uint8Array, options?: PeerCallOptions): Promise<Uint8Array>;
   callAt(address: NodeAddress, method: string, request: Uint8Array, options?: PeerCallOptions): Promise<Uint8Array>;
-  readonly status: readonly Pick<PeerStatus, 'nodeId' | 'state' | 'hello' | 'roundTripMs'>[];
+  readonly status: readonly (Pick<PeerStatus, 'nodeId' | 'state' | 'hello' | 'roundTripMs'> & Partial<PeerStatus>)[];
   stop(): Promise<void>;
 }
 

@@ -1,5 +1,6 @@
 /** The methods of ClusterService that change membership and placement. All but one run on the metadata leader. */
 import { invalidField, isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import { nextIdentity, type Random } from '../../../lib/base/ports/random.js';
 import { clusterSettings, crowdsZone, isNeededForQuorum, settingRules } from '../../../core/metadata/index.js';
 import { metadataPartition } from '../../cluster/index.js';
@@ -100,6 +101,8 @@ export class MembershipMethods {
   }
 
   async set({ name, value }: messages.SetClusterSettingRequest): Promise<messages.ClusterSetting> {
+    const needed = settingRules.find((rule) => rule.name === name)?.sinceFeatureLevel ?? 0;
+    if (value !== undefined) requireFeatureLevel(`the setting ${name}`, needed, this.#membership.state().featureLevel);
     await this.#propose({ type: 'set-setting', name, value, expectedVersion: undefined });
     return settingMessage(this.#membership.state(), name);
   }

@@ -2,7 +2,7 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asNodeId, asPartitionId, type NodeId, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
 import { otherVoters, unfitError, unfitnessOf, type TransferOptions } from '../../../core/partition/index.js';
-import { causesFor, describeCauses, handicapOf, nextSuccessor } from '../../cluster/for-admin.js';
+import { causesFor, describeCauses, handicapOf, nextSuccessor, yieldsToOperator } from '../../cluster/for-admin.js';
 import type { NodeLeadership, UnfitCause } from '../../cluster/for-admin.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { RaftStatus } from '../../../core/raft/types.js';
@@ -102,7 +102,8 @@ export class TransferMethod {
 
   /** A node that has just restarted may still be known as stopping. If it really stops, the transfer fails by itself. */
   #causesOf(partitionId: PartitionId, node: NodeId): UnfitCause[] {
-    return causesFor(this.#parts.leadership.causesOf(node), partitionId).filter(({ code }) => code !== 'STOPPING');
+    const causes = causesFor(this.#parts.leadership.causesOf(node), partitionId);
+    return causes.filter((cause) => cause.code !== 'STOPPING' && !yieldsToOperator(cause));
   }
 
   #replicaOn(partitionId: PartitionId, { raftStatus }: TransferredReplica, node: NodeId): ReplicaId {

@@ -108,19 +108,22 @@ const unfitActions: Readonly<Record<string, string>> = {
   CLOCK: 'Set its clock right, and keep it so with NTP.',
   REPOSITORY: 'Compare its snapshots.repository, mount and credentials with those of the other nodes.',
   SLOW_DISK: 'Check the disk of its data directory, and what else uses that disk.',
-  SLOW_LINK: 'Check its network.',
+  SLOW_LINK:
+    'Check its network. If it is meant to be far away, name the zones that lead with `logboom cluster set leader-zones`.',
+  UNSTEADY: 'See its log, and check its network. Then wait, or restart the node if you have mended the cause.',
   RECOVERING: 'Wait, or restart the node if you have mended the cause.',
 };
 
 /** Reports the nodes that are unfit to lead. */
 export function fitnessFindings(nodes: readonly Node[]): Finding[] {
   return nodes.flatMap(({ id, name, unfitCauses }) => {
-    const causes = unfitCauses.filter(({ code }) => code in unfitActions);
+    const mayBeFar = unfitCauses.some(({ code }) => code === 'OTHER_ZONE');
+    const causes = unfitCauses.filter(({ code }) => code in unfitActions && !(mayBeFar && code === 'SLOW_LINK'));
     if (causes.length === 0) return [];
     const codes = [...new Set(causes.map(({ code }) => code))];
     return finding({
       code: 'NODE_UNFIT',
-      severity: codes.includes('RECOVERING') ? 'note' : 'degraded',
+      severity: codes.every((code) => code === 'RECOVERING' || code === 'UNSTEADY') ? 'note' : 'degraded',
       what: `node ${id} (${name}) is unfit to lead: ${causes.map(({ message }) => message).join('; ')}`,
       action: `${codes.map((code) => unfitActions[code]).join(' ')} Meanwhile it stores and votes, and leads only where no fitter node can.`,
       nodes: [id],

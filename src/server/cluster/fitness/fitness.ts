@@ -6,10 +6,13 @@ import type { PartitionId } from '../../../lib/base/ids.js';
  * cannot circle, and it stays where it is if all nodes have the same trouble.
  */
 const handicaps = {
+  // A sound node elsewhere leads better than one in the leader zones that has any trouble.
+  OTHER_ZONE: 0.5,
   // A node that was slow is no better than one that is, because the slowness may come with a leader's load.
   RECOVERING: 1,
   SLOW_DISK: 1,
   SLOW_LINK: 1,
+  UNSTEADY: 2,
   REPOSITORY: 2,
   DAMAGE: 3,
   CLOCK: 3,
@@ -30,6 +33,10 @@ export interface UnfitCause {
 
 export const stopping: UnfitCause = { code: 'STOPPING', message: 'it is stopping' };
 export const diskFull: UnfitCause = { code: 'DISK_FULL', message: 'its disk is full' };
+export const otherZone: UnfitCause = { code: 'OTHER_ZONE', message: 'its zone is not among the leader-zones' };
+
+/** Whether the node serves well at present, so that an operator may make it lead despite this cause. */
+export const yieldsToOperator = ({ code }: UnfitCause): boolean => code === 'OTHER_ZONE' || code === 'UNSTEADY';
 
 /** Returns 0 for a node that is fit to lead the partition. Without a partition, only causes that concern all count. */
 export function handicapOf(causes: readonly UnfitCause[], partitionId?: PartitionId): number {

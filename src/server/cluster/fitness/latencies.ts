@@ -1,7 +1,7 @@
 /** Samples the sync times of this node's WAL and the round trips of its peer connections. */
 import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
 import type { NodeId } from '../../../lib/base/ids.js';
-import { slowDiskMs } from './comparison.js';
+import { slowDiskMs, slowLinkMs } from './comparison.js';
 
 /** A sync or a ping may wait for the event loop several times. */
 const loopTurnsMax = 4;
@@ -35,10 +35,32 @@ class LatencyWindow {
   }
 }
 
+/** Less traffic than this fills no link on which a cluster can work. */
+const fillingBytesPerMs = 64;
+/** The usual traffic is an average over about this many rounds. */
+const usualRounds = 150;
+
+/** Tells a full link from a slow one: its round trips have grown together with the node's own traffic. */
+class Traffic {
+  #last: { readonly bytes: number; readonly atMs: number } | undefined;
+  #usualBytesPerMs = 0;
+
+  /** Returns whether the traffic since the last call explains the round trip. */
+  explains(roundTripMs: number, bytes: number, nowMs: number): boolean {
+    const last = this.#last ?? { bytes, atMs: nowMs };
+    this.#last = { bytes, atMs: nowMs };
+    const bytesPerMs = Math.max(0, bytes - last.bytes) / Math.max(1, nowMs - last.atMs);
+    if (roundTripMs >= slowLinkMs && bytesPerMs > Math.max(fillingBytesPerMs, 2 * this.#usualBytesPerMs)) return true;
+    this.#usualBytesPerMs += (bytesPerMs - this.#usualBytesPerMs) / usualRounds;
+    return false;
+  }
+}
+
 export class Latencies {
   readonly #clock: Clock;
   readonly #disk = new LatencyWindow();
   readonly #links = new Map<NodeId, LatencyWindow>();
+  readonly #traffic = new Traffic();
   /** A node that is short of processor time sees every completion late, which says nothing of its disk or its network. */
   readonly #eventLoop = new LatencyWindow();
 
@@ -46,13 +68,19 @@ export class Latencies {
     this.#clock = clock;
   }
 
-  async sample(syncMs: number | undefined, roundTrips: ReadonlyMap<NodeId, number>): Promise<void> {
+  /** @param trafficBytes the total that this node has exchanged with its peers */
+  async sample(
+    syncMs: number | undefined,
+    roundTrips: ReadonlyMap<NodeId, number>,
+    trafficBytes: number,
+  ): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
     this.#disk.sample(syncMs, nowMs);
     for (const nodeId of this.#links.keys()) if (!roundTrips.has(nodeId)) this.#links.delete(nodeId);
+    const isFull = this.#traffic.explains(least([...roundTrips.values()]) ?? 0, trafficBytes, nowMs);
     for (const [nodeId, roundTripMs] of roundTrips) {
       const link = this.#links.get(nodeId) ?? new LatencyWindow();
-      link.sample(roundTripMs, nowMs);
+      link.sample(isFull ? undefined : roundTripMs, nowMs);
       this.#links.set(nodeId, link);
     }
     if (Math.max(syncMs ?? 0, ...roundTrips.values()) < slowDiskMs) return;

@@ -1,14 +1,20 @@
 /** Gathers the causes for which this node is unfit to lead, and logs their changes. */
+import type { NodeId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { LocalReplicas } from '../common/local-replicas.js';
-import { describeCauses, diskFull, stopping, type UnfitCause } from './fitness.js';
+import { describeCauses, diskFull, otherZone, stopping, type UnfitCause } from './fitness.js';
+import { unsteadiness } from './peer-outages.js';
 import { Probation } from './probation.js';
 
 export interface NodeFitnessParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
+  readonly nodeId: NodeId;
   readonly replicas: Pick<LocalReplicas, 'all' | 'isShortOfSpace'>;
   /** Says how this node's clock disagrees with the majority, if it does. */
   readonly clockProblem?: () => string | undefined;
+  /** Returns what each peer says of this node's outages. */
+  readonly complaints: () => readonly (string | undefined)[];
+  readonly leaderZoneNodes: () => ReadonlySet<NodeId>;
   readonly onChange: () => void;
 }
 
@@ -57,18 +63,27 @@ export class NodeFitness {
     this.#causes = causes;
     if (keyOf(causes) === keyOf(before)) return;
     if (causes.length === 0) environment.logger.info('this node is fit to lead again');
+    else if (causes.every((cause) => cause === otherZone))
+      environment.logger.info('this node is outside the leader zones');
     else if (!this.#isStopping) environment.logger.warn('this node is unfit to lead', { why: describeCauses(causes) });
     onChange();
   }
 
   #gather(): UnfitCause[] {
-    const { environment, replicas, clockProblem } = this.#parts;
+    const { environment, nodeId, replicas, clockProblem, complaints, leaderZoneNodes } = this.#parts;
     const message = clockProblem?.();
     const clock: UnfitCause[] = message === undefined ? [] : [{ code: 'CLOCK', message }];
+    const leading = leaderZoneNodes();
+    // The only node in the leader zones is meant to lead, however far away the others are.
+    const isChosen = leading.size === 1 && leading.has(nodeId);
+    const foundWithPeers = this.#foundWithPeers.filter(({ code }) => !isChosen || code !== 'SLOW_LINK');
+    const wasUnsteady = this.#causes.some(({ code }) => code === 'UNSTEADY');
     return [
       ...(this.#isStopping ? [stopping] : []),
       ...(replicas.isShortOfSpace ? [diskFull] : []),
-      ...this.#probation.apply([...clock, ...this.#foundWithPeers], environment.clock.monotonicMs()),
+      ...this.#probation.apply([...clock, ...foundWithPeers], environment.clock.monotonicMs()),
+      ...unsteadiness(complaints(), wasUnsteady),
+      ...(leading.size === 0 || leading.has(nodeId) ? [] : [otherZone]),
       ...this.#damage,
     ];
   }

@@ -39,7 +39,7 @@ export interface PeerChecksParts {
   readonly clock: Clock;
   readonly nodeId: NodeId;
   readonly view: Pick<ClusterView, 'state' | 'repository'>;
-  readonly links: Pick<ClusterLinks, 'handle' | 'call' | 'connected' | 'roundTrips'>;
+  readonly links: Pick<ClusterLinks, 'handle' | 'call' | 'connected' | 'roundTrips' | 'trafficBytes'>;
   readonly repository: RepositoryProbe;
   /** Calls a node's gRPC port, and resolves with the failure if there is one. */
   readonly ping: (node: { nodeId: NodeId; address: string }, timeoutMs: number) => Promise<string | undefined>;
@@ -90,7 +90,7 @@ export class PeerChecks {
 
   async #round(address: string, signal: AbortSignal): Promise<void> {
     const { links, repository, takeSyncMs } = this.#parts;
-    await this.#latencies.sample(takeSyncMs(), links.roundTrips);
+    await this.#latencies.sample(takeSyncMs(), links.roundTrips, links.trafficBytes);
     const { syncMs, roundTripMs } = this.#latencies.sustained;
     const hasSymptoms = Boolean(repository.problem()) || syncMs >= slowDiskMs || roundTripMs >= slowLinkMs;
     this.#roundsToWait = hasSymptoms === this.#hadSymptoms ? this.#roundsToWait - 1 : 0;

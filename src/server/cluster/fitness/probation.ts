@@ -23,14 +23,15 @@ export class Probation {
   /** Returns the present causes, or if there are none, a RECOVERING for each that has gone too recently. */
   apply(present: readonly UnfitCause[], nowMs: number): readonly UnfitCause[] {
     const isPresent = (code: UnfitCode): boolean => present.some((cause) => cause.code === code);
-    for (const cause of this.#before) if (!isPresent(cause.code)) this.#begin(cause, nowMs);
+    for (const cause of this.#before) if (!isPresent(cause.code)) this.begin(cause, nowMs);
     this.#before = present;
     if (present.length > 0) return present;
     for (const [code, { untilMs }] of this.#waits) if (nowMs > untilMs + forgetMs) this.#waits.delete(code);
     return [...this.#waits.values()].filter(({ untilMs }) => nowMs < untilMs).map(({ cause }) => cause);
   }
 
-  #begin({ code, message }: UnfitCause, nowMs: number): void {
+  /** Begins the wait after a cause that has just gone. */
+  begin({ code, message }: UnfitCause, nowMs: number): void {
     const steps = code === 'SLOW_DISK' || code === 'SLOW_LINK' ? afterSlownessMs : afterFaultMs;
     const last = this.#waits.get(code);
     // A cause that comes and goes within the wait has cost no leadership, so the same wait only begins again.

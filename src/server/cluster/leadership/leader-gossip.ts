@@ -34,6 +34,8 @@ const unfitCauses = asPartitionId(-3);
 const busyLoads = asPartitionId(-4);
 /** This sentinel means that the node has the setting cluster.strictZones. */
 const wantsStrictZones = asPartitionId(-5);
+/** This sentinel has the peers that the node finds unsteady, as JSON. */
+const unsteadyPeers = asPartitionId(-6);
 
 export interface Led {
   readonly partitionId: PartitionId;
@@ -51,6 +53,7 @@ export interface LeaderGossipParts {
   readonly led: () => readonly Led[];
   readonly causes: () => readonly UnfitCause[];
   readonly load: () => LoadSample;
+  readonly unsteady: () => ReadonlyMap<NodeId, string>;
   readonly strictZones: boolean;
   readonly isRemoved: (nodeId: NodeId) => boolean;
   /** The connected nodes, each with a value that identifies the current connection. */
@@ -64,6 +67,7 @@ interface ReceivedAnnouncement {
   readonly causes: readonly UnfitCause[];
   readonly isShortOfSpace: boolean;
   readonly load: LoadSample;
+  readonly unsteady: ReadonlyMap<NodeId, string>;
   readonly strictZones: boolean;
   readonly led: ReadonlyMap<PartitionId, Led>;
 }
@@ -127,6 +131,11 @@ export class LeaderGossip {
     return this.#received.get(nodeId)?.causes ?? [];
   }
 
+  /** Returns why the node `from` finds the node `about` unsteady, if it does. */
+  complaintOf(from: NodeId, about: NodeId): string | undefined {
+    return this.#received.get(from)?.unsteady.get(about);
+  }
+
   /** Returns false for a node that has announced nothing yet. */
   isShortOfSpace(nodeId: NodeId): boolean {
     return this.#received.get(nodeId)?.isShortOfSpace ?? false;
@@ -188,8 +197,8 @@ export class LeaderGossip {
 
   /** Sends the announcement to each peer that has not been sent it recently on its current connection. */
   #announce(): void {
-    const { environment, led, causes, load, strictZones, peers, call } = this.#parts;
-    const text = encode(led(), causes(), load(), strictZones);
+    const { environment, peers, call } = this.#parts;
+    const text = encode(this.#parts);
     const request = new TextEncoder().encode(text);
     const nowMs = environment.clock.monotonicMs();
     for (const [nodeId, connection] of peers()) {
@@ -217,13 +226,15 @@ export class LeaderGossip {
 
 type Row = [partitionId: PartitionId, term: number, waitsFor: string, isHeld?: boolean];
 
-function encode(led: readonly Led[], causes: readonly UnfitCause[], load: LoadSample, strictZones: boolean): string {
-  const rows = led.map(({ partitionId, term, waitsFor, isHeld }): Row => [partitionId, term, waitsFor, isHeld]);
+function encode(parts: LeaderGossipParts): string {
+  const [causes, load, unsteady] = [parts.causes(), parts.load(), parts.unsteady()];
+  const rows = parts.led().map(({ partitionId, term, waitsFor, isHeld }): Row => [partitionId, term, waitsFor, isHeld]);
   if (handicapOf(causes) > 0) rows.push([leadsNoMore, 0, '']);
   if (causes.some(({ code }) => code === 'DISK_FULL')) rows.push([shortOfSpace, 0, '']);
   if (causes.length > 0) rows.push([unfitCauses, 0, JSON.stringify(causes)]);
   if (load.size > 0) rows.push([busyLoads, 0, JSON.stringify([...load])]);
-  if (strictZones) rows.push([wantsStrictZones, 0, '']);
+  if (parts.strictZones) rows.push([wantsStrictZones, 0, '']);
+  if (unsteady.size > 0) rows.push([unsteadyPeers, 0, JSON.stringify([...unsteady])]);
   return JSON.stringify(rows);
 }
 
@@ -238,11 +249,14 @@ function decode(text: string): Omit<ReceivedAnnouncement, 'text'> {
   led.delete(unfitCauses);
   const load = new Map(JSON.parse(led.get(busyLoads)?.waitsFor ?? '[]') as [PartitionId, number][]);
   led.delete(busyLoads);
+  const unsteady = new Map(JSON.parse(led.get(unsteadyPeers)?.waitsFor ?? '[]') as [NodeId, string][]);
+  led.delete(unsteadyPeers);
   const strictZones = led.delete(wantsStrictZones);
   return {
     causes: stated === undefined ? implied : (JSON.parse(stated) as UnfitCause[]),
     isShortOfSpace,
     load,
+    unsteady,
     strictZones,
     led,
   };

@@ -3,6 +3,7 @@ import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { handicapOf, type UnfitCause } from '../fitness/fitness.js';
 import { NodeFitness } from '../fitness/node-fitness.js';
+import { outage, PeerOutages } from '../fitness/peer-outages.js';
 import { serveJsonCall, type JsonCall } from '../peers/json-call.js';
 import { AppendLoad, type LoadScale } from './append-load.js';
 import { CatchUp } from './catch-up.js';
@@ -13,7 +14,7 @@ import { transferLocally, transferMethod, transferAllLeaderships } from './trans
 import { UnfitHandover } from './unfit-handover.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { ReplicaView } from '../../../core/metadata/index.js';
+import { leaderZoneNodes, type ReplicaView } from '../../../core/metadata/index.js';
 import type { ClockComparison } from '../clocks/clock-comparison.js';
 import type { ClusterView } from '../common/cluster-view.js';
 import type { LocalReplicas } from '../common/local-replicas.js';
@@ -30,11 +31,12 @@ export interface NodeLeadershipParts {
   readonly nodeId: NodeId;
   readonly replicas: LocalReplicas;
   readonly clocks: Pick<ClockComparison, 'awaitCompared' | 'problem'>;
-  readonly links: Pick<ClusterLinks, 'hellos' | 'call' | 'handle'>;
+  readonly links: Pick<ClusterLinks, 'hellos' | 'peers' | 'memberCount' | 'call' | 'handle'>;
   readonly view: () => Pick<ClusterView, 'state' | 'partition'>;
   /** Returns the reason why the reconciliation of a group that this node leads is waiting, or an empty string. */
   readonly waitReason: (partitionId: PartitionId) => string;
   readonly strictZones: boolean;
+  readonly electionTimeoutMs: number;
   readonly loadScale?: LoadScale | undefined;
 }
 
@@ -46,6 +48,7 @@ export class NodeLeadership {
   readonly holds: LeaderHolds;
   readonly load: AppendLoad;
   readonly #parts: NodeLeadershipParts;
+  readonly #outages: PeerOutages;
   readonly #handover: UnfitHandover;
   readonly #reviews: PeriodicTask;
   readonly #askToTransfer: JsonCall<TransferRequest, void>;
@@ -63,6 +66,7 @@ export class NodeLeadership {
         })),
       causes: () => this.fitness.causes,
       load: () => this.load.own,
+      unsteady: () => this.#outages.unsteady,
       strictZones: parts.strictZones,
       isRemoved: (id) => parts.view().state?.nodes.get(id)?.state === 'removed',
       peers: () => links.hellos,
@@ -74,10 +78,26 @@ export class NodeLeadership {
     this.fitness = new NodeFitness({
       ...parts,
       clockProblem: () => parts.clocks.problem,
+      complaints: () => links.peers.map((peer) => this.gossip.complaintOf(peer, nodeId)),
+      leaderZoneNodes: () => {
+        const { state } = parts.view();
+        return state === undefined ? new Set() : leaderZoneNodes(state);
+      },
       onChange: () => this.#onChange(),
     });
+    this.#outages = new PeerOutages({
+      clock: environment.clock,
+      electionTimeoutMs: parts.electionTimeoutMs,
+      memberCount: () => links.memberCount,
+      onOutage: () => this.gossip.changed(),
+    });
     this.holds = new LeaderHolds(environment.clock, nodeId, links);
-    this.#handover = new UnfitHandover({ environment, replicas, handicapOf: this.handicapOf });
+    this.#handover = new UnfitHandover({
+      environment,
+      replicas,
+      handicapOf: this.handicapOf,
+      isHeld: (partitionId) => this.#holdsHere(partitionId),
+    });
     this.#reviews = new PeriodicTask(environment.clock, reviewEveryMs, () => this.#review());
     links.handle(leadersMethod, this.gossip.handler);
     this.#askToTransfer = serveJsonCall(links, {
@@ -88,6 +108,7 @@ export class NodeLeadership {
 
   run(): void {
     this.fitness.review();
+    this.gossip.watch(() => this.#onAnnouncement());
     this.gossip.run();
     this.#reviews.run('later');
   }
@@ -95,6 +116,20 @@ export class NodeLeadership {
   async stop(): Promise<void> {
     this.led.stop();
     await Promise.all([this.#reviews.stop(), this.gossip.stop(), this.catchUp.stop()]);
+  }
+
+  onHeartbeat(from: NodeId, epoch: number): void {
+    if (!this.#saysItStops(from)) this.#outages.hear(from, epoch);
+  }
+
+  #onAnnouncement(): void {
+    // A clean restart costs no election, so it is no outage. It is also how an operator ends a wait.
+    for (const peer of this.#parts.links.peers) if (this.#saysItStops(peer)) this.#outages.forget(peer);
+    this.fitness.review();
+  }
+
+  #saysItStops(nodeId: NodeId): boolean {
+    return this.gossip.causesOf(nodeId).some(({ code }) => code === 'STOPPING');
   }
 
   #onChange(): void {
@@ -131,7 +166,9 @@ export class NodeLeadership {
   readonly handicapOf: ReplicaHandicap = (partitionId, replicaId) => {
     const nodeId = this.#stayingVoters(partitionId).find((voter) => voter.replicaId === replicaId)?.nodeId;
     if (nodeId === undefined || !this.#parts.links.hellos.has(nodeId)) return Number.POSITIVE_INFINITY;
-    return handicapOf(this.causesOf(nodeId), partitionId);
+    // A node that has just returned may not have heard yet that it is unsteady.
+    const seenHere = this.#outages.unsteady.has(nodeId) ? [outage] : [];
+    return handicapOf([...this.causesOf(nodeId), ...seenHere], partitionId);
   };
 
   /** Whether an operator's transfer keeps the partition's leadership where it is. */

@@ -8,7 +8,7 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import { otherVoters } from '../../../core/partition/index.js';
 import type { LocalReplicas } from '../common/local-replicas.js';
 import type { NodeReplica } from '../common/replicas.js';
-import { handicapOf, takesReplicas, type UnfitCause } from '../fitness/fitness.js';
+import { handicapOf, takesReplicas, yieldsToOperator, type UnfitCause } from '../fitness/fitness.js';
 import { TransferPauses } from './transfer-pauses.js';
 import { nextSuccessor, type ReplicaHandicap } from './transfers.js';
 
@@ -19,6 +19,8 @@ export interface UnfitHandoverParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   readonly replicas: Pick<LocalReplicas, 'all'>;
   readonly handicapOf: ReplicaHandicap;
+  /** Whether an operator has put the partition's leadership here. */
+  readonly isHeld: (partitionId: PartitionId) => boolean;
 }
 
 export class UnfitHandover {
@@ -41,6 +43,7 @@ export class UnfitHandover {
     for (const replica of this.#parts.replicas.all) {
       const { partitionId } = replica;
       if (!replica.isLeader || this.#underWay.has(partitionId)) continue;
+      if (causes.every(yieldsToOperator) && this.#parts.isHeld(partitionId)) continue;
       this.#underWay.add(partitionId);
       void this.#handOver(replica, handicap).finally(() => this.#underWay.delete(partitionId));
     }

@@ -50,6 +50,7 @@ export interface ClusterLinksParts {
   readonly makeLinks: MakeLinks;
   /** This node's state while it belongs to no cluster. */
   readonly formationState: () => FormationState;
+  readonly onHeartbeat: (from: NodeId, epoch: number) => void;
 }
 
 export class ClusterLinks implements LinkHost, ReplicaTransport {
@@ -197,6 +198,11 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     );
   }
 
+  /** The bytes that this node has sent to its peers and received from them. */
+  get trafficBytes(): number {
+    return this.#links.status.reduce((sum, { sentBytes = 0, receivedBytes = 0 }) => sum + sentBytes + receivedBytes, 0);
+  }
+
   /** The known addresses of other nodes, which may be outdated. */
   get addresses(): readonly string[] {
     return this.#addresses.all;
@@ -320,6 +326,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
 
   onNodeHeartbeat(from: NodeId, epoch: number): void {
     this.#manager?.hear(from, epoch);
+    this.#parts.onHeartbeat(from, epoch);
   }
 
   onUnreachable(nodeId: NodeId, partitions: LossScope): void {

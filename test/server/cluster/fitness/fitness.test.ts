@@ -53,8 +53,27 @@ test.for<[string, number[], number, number]>([
   const clock = new ManualClock();
   const latencies = new Latencies(clock);
   for (const latencyMs of samples)
-    await Promise.all([latencies.sample(latencyMs, new Map([[asNodeId(2), latencyMs]])), clock.advance(loopMs)]);
+    await Promise.all([latencies.sample(latencyMs, new Map([[asNodeId(2), latencyMs]]), 0), clock.advance(loopMs)]);
   expect(latencies.sustained).toEqual({ syncMs: expectedMs, roundTripMs: expectedMs });
+});
+
+test.for<[string, number, number]>([
+  ['round trips that grow with a bulk load do not count', 20_000, 0],
+  ['round trips that grow under a steady load count', 2_000_000, 400],
+])('%s', async ([, bytesBefore, expectedMs]) => {
+  const clock = new ManualClock();
+  const latencies = new Latencies(clock);
+  let total = 0;
+  const rounds = async (count: number, roundTripMs: number, bytes: number): Promise<void> => {
+    for (let round = 0; round < count; round++) {
+      const sampled = latencies.sample(undefined, new Map([[asNodeId(2), roundTripMs]]), (total += bytes));
+      await Promise.all([sampled, clock.advance(1)]);
+      await clock.advance(1999);
+    }
+  };
+  await rounds(200, 1, bytesBefore);
+  await rounds(200, 400, 2_000_000);
+  expect(latencies.sustained.roundTripMs).toBe(expectedMs);
 });
 
 test('slowness that flickers does not lengthen the wait, and a node that waits is no fitter than a slow one', () => {

@@ -23,6 +23,7 @@ function linksOfOne(): ClusterLinks {
     self: { id: asNodeId(1), incarnation: '1'.repeat(14), featureLevel: 2, linkAddress: 'node-1:1' },
     security: { linkTls: undefined, onLinkRenewal: () => {}, followNodes: () => {} },
     makeLinks: () => noLinks,
+    onHeartbeat: () => {},
     formationState: () => {
       throw new Error('nobody asks');
     },

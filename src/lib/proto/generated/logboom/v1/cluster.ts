@@ -390,8 +390,8 @@ export interface Node {
     | Cause
     | undefined;
   /**
-   * Why the node is unfit to lead: UNREACHABLE, CLOCK, REPOSITORY, SLOW_DISK, SLOW_LINK, RECOVERING, DAMAGE, DISK_FULL or
-   * STOPPING. Empty for a fit node.
+   * Why the node is unfit to lead: UNREACHABLE, CLOCK, REPOSITORY, SLOW_DISK, SLOW_LINK, RECOVERING, DAMAGE, DISK_FULL,
+   * STOPPING, UNSTEADY or OTHER_ZONE. Empty for a fit node.
    */
   readonly unfitCauses: readonly Cause[];
   readonly divergedStates: readonly DivergedState[];
