@@ -14,15 +14,22 @@ export interface ClusterAccessParts {
   readonly member: ClusterMember;
   readonly security: Pick<NodeSecurity, 'channelCredentials' | 'onGrpcRenewal'>;
   readonly makeGrpcClient: MakeGrpcClient;
+  /** The budget for wide windows of forwarded tails. */
+  readonly windowBudgetBytes: number;
 }
 
 /** Connections are made when they are needed; `close` ends them. */
-export function openClusterAccess({ nodeId, clock, member, security, makeGrpcClient }: ClusterAccessParts): {
+export function openClusterAccess(parts: ClusterAccessParts): {
   readonly access: ClusterAccess;
   close(): void;
 } {
+  const { nodeId, clock, member, security, makeGrpcClient, windowBudgetBytes } = parts;
   const channels = makeNodeChannels(() => security.channelCredentials(), { clock, makeGrpcClient });
-  const streamChannels = makeStreamChannels(() => security.channelCredentials(), { clock, makeGrpcClient });
+  const streamChannels = makeStreamChannels(
+    () => security.channelCredentials(),
+    { clock, makeGrpcClient },
+    windowBudgetBytes,
+  );
   const all = [channels, streamChannels];
   security.onGrpcRenewal(() => all.forEach((each) => each.renew()));
   const { leaders, membership } = member;

@@ -45,6 +45,7 @@ import { RecoveryService } from '../services/recovery/recovery.js';
 import { Health, type ObservedReplica } from './health.js';
 import type { RuleSource } from '../services/ingest/rules.js';
 import { IngestRuleService, type RuleWorkers } from '../services/ingest-rules/ingest-rules.js';
+import { CallWindows } from '../lib/async/call-windows.js';
 import { formatAddress, reachableAddress } from '../lib/platform/listen.js';
 import { NodeStorage, type NodeStorageParts } from './node-storage.js';
 import { grpcHandlers, type GrpcHandler } from '../services/protocols/grpc/handlers.js';
@@ -243,7 +244,14 @@ export class NodeServer {
     const { environment, configuration, security, dataDirectory, makeGrpcClient } = this.#parts;
     const { clock } = environment;
     const { nodeId } = this.#storage.directory.identity;
-    const cluster = openClusterAccess({ nodeId, clock, member, security, makeGrpcClient });
+    const cluster = openClusterAccess({
+      windowBudgetBytes: this.#parts.configuration.read.inFlightBytes,
+      nodeId,
+      clock,
+      member,
+      security,
+      makeGrpcClient,
+    });
     this.#stops.push(() => cluster.close());
     const { space } = this.#storage;
     const common = {
@@ -395,6 +403,7 @@ export class NodeServer {
       port: configuration.port,
       messageBytesMax: encodedApi.requestBytesMax,
       ...configuration.grpc,
+      windows: new CallWindows(environment.clock, configuration.append.inFlightBytes),
       credentials: security.serverCredentials,
       authenticator: security.authenticator,
       handlers: guardReceiver(self, [...grpcHandlers(encodedApi, environment), ...otherHandlers]),

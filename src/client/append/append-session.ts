@@ -52,6 +52,12 @@ const standstillMs = 1000;
 /** A lost connection or back-pressure that ends within this time is not reported. */
 const interruptionMs = 1000;
 
+/**
+ * Batches that are stored only after this long show that streams take turns on a full link. While the client gets such
+ * responses, a stream that has none is waiting for its turn.
+ */
+const lateMs = 10_000;
+
 /** The longest wait for a rate limit, because the limit may be raised in the meantime. */
 const throttleMsMax = 5000;
 
@@ -221,6 +227,8 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     this.#sentCount -= 1;
     if (this.#failures > 0 && this.#handle) this.#connection.answered(this.#handle.route);
     this.#failures = 0;
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - this.#progressAtMs > lateMs) this.#calls.lateProgressAtMs = nowMs;
     this.#progressed();
     if (this.#queue.length === 0) this.#watchIdleness(this.#options.idleMsMax);
     if (this.#hasReportedInterruption) this.#events.resumed();
@@ -351,8 +359,9 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
       if (this.#sentCount === 0) return;
       // The process was paused, and responses that arrived meanwhile are read only after this timer.
       if (this.#clock.monotonicMs() - dueMs > standstillMs) this.#progressAtMs = this.#clock.monotonicMs();
-      const waitedMs = this.#clock.monotonicMs() - this.#progressAtMs;
-      const leftMs = this.#options.giveUpAfterMs - waitedMs;
+      const nowMs = this.#clock.monotonicMs();
+      const waitedMs = nowMs - this.#progressAtMs;
+      const leftMs = this.#options.giveUpAfterMs - Math.min(waitedMs, nowMs - this.#calls.lateProgressAtMs);
       if (leftMs > 0) return this.#watchStall(leftMs);
       this.#fatal(new LogboomError('DEADLINE_EXCEEDED', `no append was answered for ${waitedMs.toFixed(0)} ms`));
     });

@@ -108,6 +108,8 @@ export class CallHandle {
 
 export class SessionCalls {
   readonly connection: Connection;
+  /** The last time at which any session had a batch stored that had waited for long. */
+  lateProgressAtMs = -Infinity;
   /** The shared calls, keyed by partition and address. */
   readonly #shared = new Map<string, SessionCall>();
   /** The send queue of each node, keyed by address. */

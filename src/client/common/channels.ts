@@ -4,6 +4,7 @@ import { Client, connectivityState, type ChannelCredentials, type ChannelOptions
 import { limitLinger } from '../../lib/async/session-linger.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
 import { pingAfterGoaway, pingAfterShutdown, watchTransports } from './pings.js';
+import { answerPingsByProgress, watchProgress, type WatchedSession } from '../../lib/async/signs-of-life.js';
 
 /**
  * A connection attempt of grpc-js has no time limit: when a peer vanishes between accepting it and its first HTTP/2
@@ -36,22 +37,24 @@ const stateOf = ({ client }: Channel): connectivityState => client.getChannel().
 /** Creates the gRPC client for one address, which connects on its first call. */
 export type MakeGrpcClient = (address: string, credentials: ChannelCredentials, options: ChannelOptions) => Client;
 
-/**
- * The option for the size of the connection's flow-control window, in bytes. grpc-js has one option for this and for
- * the window of each call.
- */
-export const connectionWindowOption = 'logboom.connection_window';
+/** The option for a function that gets the HTTP/2 session of each new connection. */
+export const onSessionOption = 'logboom.on_session';
+
+/** The newest connection of each client. */
+const sessions = new WeakMap<Client, WatchedSession>();
 
 export const makeGrpcClient: MakeGrpcClient = (address, credentials, options) => {
   // Connections belong to this client and are gone when it is closed.
   const client = new Client(address, credentials, { ...options, 'grpc.use_local_subchannel_pool': 1 });
-  const windowBytes = options[connectionWindowOption] as number | undefined;
+  const onSession = options[onSessionOption] as ((session: object) => void) | undefined;
   watchTransports(client, (transport) => {
     const { session } = transport;
     pingAfterGoaway(session);
     pingAfterShutdown(transport);
     limitLinger(session);
-    if (windowBytes !== undefined && !session.destroyed) session.setLocalWindowSize(windowBytes);
+    if (!session.destroyed) onSession?.(session);
+    answerPingsByProgress(session);
+    sessions.set(client, session);
   });
   return client;
 };
@@ -77,6 +80,13 @@ export class Channels {
 
   to(address: string): Client {
     return this.#channel(address, 0).client;
+  }
+
+  /** Returns a function that says whether the connection that `to` uses has advanced since this call. */
+  watchProgress(address: string): () => boolean {
+    const channel = this.#channels.get(address)?.[0];
+    const session = channel && sessions.get(channel.client);
+    return session === undefined ? () => false : watchProgress(session);
   }
 
   /** Makes a call that lasts until somebody ends it. */

@@ -11,7 +11,6 @@ import type { LingeringSession } from '../../lib/async/session-linger.js';
 /** The part of Node's HTTP/2 session that the client uses. */
 interface Http2Session extends LingeringSession {
   readonly closed: boolean;
-  setLocalWindowSize(bytes: number): void;
   ping(onAnswer: (error: Error | null) => void): boolean;
 }
 

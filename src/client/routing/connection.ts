@@ -417,11 +417,12 @@ export class Connection {
     return this.#channels;
   }
 
-  /** @throws ClientError on a timeout too, because a healthy node responds at once */
+  /** @throws ClientError on a timeout too, because a healthy node responds at once unless the connection is busy */
   async #describe(address: string): Promise<ClusterDescription> {
     const method = methods.DescribeCluster;
     const request = method.request.encode({ ownView: true });
     const deadlineAtMs = this.clock.wallMs() + describeMs;
+    const hasAdvanced = this.#channels.watchProgress(address);
     try {
       const bytes = await this.#unaryOnce(method.path, request, { address, deadlineAtMs });
       const description = decodeResponse(method.response, bytes);
@@ -430,7 +431,7 @@ export class Connection {
       if (mismatch !== undefined) throw this.#strangerAt(address, mismatch);
       return this.#usable(description);
     } catch (error) {
-      if (!isLogboomError(error, 'DEADLINE_EXCEEDED')) throw error;
+      if (!isLogboomError(error, 'DEADLINE_EXCEEDED') || hasAdvanced()) throw error;
       throw new ClientError('CONNECTION_LOST', `the node does not answer (${address})`, { cause: error });
     }
   }

@@ -5,6 +5,8 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { isClientError, isLogboomError, LogboomClient } from '../../../src/client/index.js';
 import type { Appender, ClientOptions } from '../../../src/client/index.js';
+import { nodePorts } from '../../../src/client/common/ports.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { Drop, FakeServer, Refusal } from '../fake-server.js';
 import { eventually } from '../../support/patience.js';
 import { SeededRandom, testSeed } from '../../integration/support/random.js';
@@ -409,6 +411,29 @@ describe('failure', () => {
     server.before = (method) => (method === 'AppendSession' ? new Promise(() => {}) : undefined);
     const appender = await client.appender('s', { giveUpAfterMs: 100 });
     await expect(appender.append('a')).rejects.toSatisfy((error) => isLogboomError(error, 'DEADLINE_EXCEEDED'));
+  });
+
+  test('a stream waits for its turn while the batches of another are stored late', async () => {
+    const manual = new ManualClock();
+    const clock = Object.assign(manual, { setAwaitedTimer: manual.setTimer.bind(manual) });
+    const patient = new LogboomClient({ address: server.address }, { ...nodePorts, clock });
+    onTestFinished(() => patient.close());
+    manual.nowMs = Date.now();
+    server.add('t');
+    const held: (() => void)[] = [];
+    server.before = (method) =>
+      method === 'AppendSession' ? new Promise<void>((resolve) => held.push(resolve)) : undefined;
+    const appended = [];
+    for (const stream of ['s', 't']) {
+      // Without a producer, each appender has a call of its own.
+      appended.push((await patient.appender(stream, { producer: false })).append('a'));
+      await eventually(() => expect(held).toHaveLength(appended.length));
+    }
+    for (const [index, release] of held.entries()) {
+      for (let second = 0; second < 40; second++) await manual.advance(1000);
+      release();
+      await expect(appended[index]).resolves.toMatchObject({ seq: 0 });
+    }
   });
 
   test('a token that was replaced is no end, also where another node refuses it in the stream', async () => {

@@ -18,6 +18,9 @@ import type {
 } from '../../../client/index.js';
 import { bytesOfEdits, type CheckpointEdits } from '../../sending/checkpoint-entries.js';
 
+/** A full batch has 256 KiB, so this lets all pending bytes of a topic travel to a distant node at once. */
+const inFlightBatchesMax = 16;
+
 export interface HomeOptions {
   readonly signal: AbortSignal;
   readonly giveUpAfterMs: number;
@@ -199,7 +202,7 @@ export class HomeShard {
 
   async #fence(shard: number): Promise<HeldShard> {
     const { signal, giveUpAfterMs, onInterruption } = this.#options;
-    const options = { signal, giveUpAfterMs, onInterruption };
+    const options = { signal, giveUpAfterMs, onInterruption, inFlightBatchesMax };
     const writer = await this.#client.checkpoints.writer(this.#streamOf(shard), this.#producerId, options);
     this.#opened.push(writer);
     return { shard, writer };

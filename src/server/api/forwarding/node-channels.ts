@@ -1,6 +1,12 @@
 /** gRPC connections to other nodes of the cluster. */
 import type { ChannelCredentials } from '@grpc/grpc-js';
-import { Channels, connectionWindowOption, type ChannelPorts } from '../../../client/common/channels.js';
+import { Channels, onSessionOption, type ChannelPorts } from '../../../client/common/channels.js';
+import {
+  CallWindows,
+  callWindowBytes,
+  type ReceivingCall,
+  type ReceivingSession,
+} from '../../../lib/async/call-windows.js';
 
 const channelOptions = {
   // A page may have up to 64 MiB, and its last batch may exceed that.
@@ -26,11 +32,24 @@ export const makeNodeChannels = (credentials: () => ChannelCredentials, ports: C
 
 /**
  * These channels carry streamed responses. A forwarded tail whose client does not read makes this node hold its window,
- * so the window is the size of one message.
+ * so windows are wider than one message only within `budgetBytes`.
  */
-export const makeStreamChannels = (credentials: () => ChannelCredentials, ports: ChannelPorts): Channels =>
-  new Channels(
-    { ...channelOptions, 'grpc-node.flow_control_window': 256 * 1024, [connectionWindowOption]: 4 * 1024 * 1024 },
-    credentials,
-    ports,
-  );
+export function makeStreamChannels(
+  credentials: () => ChannelCredentials,
+  ports: ChannelPorts,
+  budgetBytes: number,
+): Channels {
+  const windows = new CallWindows(ports.clock, budgetBytes);
+  const onSession = (session: ReceivingSession & { request(...parameters: unknown[]): ReceivingCall }): void => {
+    const add = windows.manage(session);
+    const request = session.request.bind(session);
+    // A client's session has no event for its own calls.
+    session.request = (...parameters) => {
+      const call = request(...parameters);
+      add(call);
+      return call;
+    };
+  };
+  const options = { ...channelOptions, 'grpc-node.flow_control_window': callWindowBytes, [onSessionOption]: onSession };
+  return new Channels(options, credentials, ports);
+}

@@ -64,6 +64,7 @@ export class ReceiverCheck {
   async #ping(node: RemoteNode, timeoutMs: number): Promise<ServiceError | undefined> {
     const { channels, headers } = this.#parts;
     const client = channels.to(node.address);
+    const hasAdvanced = channels.watchProgress(node.address);
     try {
       await this.#within(timeoutMs, (signal) =>
         unaryCall(client, pingPath, Buffer.alloc(0), headers(node, undefined), { signal }),
@@ -71,6 +72,9 @@ export class ReceiverCheck {
       this.#confirmed.set(client, node.nodeId);
       return undefined;
     } catch (error) {
+      // The ping may only be waiting behind the data of a busy connection.
+      const isLate = (error as ServiceError).code === status.DEADLINE_EXCEEDED;
+      if (isLate && hasAdvanced() && this.isConfirmed(node)) return undefined;
       if (this.#confirmed.get(client) === node.nodeId) this.#confirmed.delete(client);
       return error as ServiceError;
     }

@@ -3,11 +3,12 @@ import type { Http2Server } from 'node:http2';
 import { logVerbosity, Server, setLogVerbosity, type ServerCredentials } from '@grpc/grpc-js';
 import { HealthImplementation } from 'grpc-health-check';
 import { pingAfterGoaway } from '../../../client/common/pings.js';
+import { answerPingsByProgress } from '../../../lib/async/signs-of-life.js';
+import type { CallWindows } from '../../../lib/async/call-windows.js';
 import { limitLinger } from '../../../lib/async/session-linger.js';
 import { isEverywhere } from '../../../lib/base/address.js';
 import { formatAddress, listenError } from '../../../lib/platform/listen.js';
 import { rejectUnauthenticated } from './auth-interceptor.js';
-import { widenWindows } from './flow-control.js';
 import { http2ServersOf } from './private-parts.js';
 import { addReflection } from './reflection.js';
 import { retireAfterManyResets } from './stream-resets.js';
@@ -24,6 +25,7 @@ export interface GrpcServerParts {
   /** The maximum size of a request. */
   readonly messageBytesMax: number;
   readonly maxConcurrentStreams: number;
+  readonly windows: CallWindows;
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
   readonly credentials: ServerCredentials;
@@ -101,8 +103,9 @@ export class GrpcServer implements ServesGrpc {
         else {
           for (const http2Server of http2ServersOf(this.#server)) {
             dropLongTimeouts(http2Server);
-            http2Server.on('session', widenWindows);
             http2Server.on('session', pingAfterGoaway);
+            http2Server.on('session', (session) => session.on('stream', this.#parts.windows.manage(session)));
+            http2Server.on('session', answerPingsByProgress);
             http2Server.on('session', retireAfterManyResets);
             http2Server.on('session', limitLinger);
             // A failed accept, for lack of descriptors, must affect only that client.

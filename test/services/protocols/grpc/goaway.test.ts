@@ -13,6 +13,8 @@ import { GrpcServer } from '../../../../src/services/protocols/grpc/grpc-server.
 import { destroyAndLinger } from '../../../core/transport/support/linger.js';
 import { startProxy } from '../../../core/transport/support/proxy.js';
 import type { Authenticator } from '../../../../src/server/auth/authenticator.js';
+import { CallWindows } from '../../../../src/lib/async/call-windows.js';
+import { ManualClock } from '../../../support/manual-clock.js';
 import { methods } from '../../../../src/lib/proto/methods.js';
 
 const neverMs = 3_600_000;
@@ -28,6 +30,7 @@ async function startServer(keepaliveMs = neverMs) {
     port: 0,
     messageBytesMax: 1 << 24,
     maxConcurrentStreams: 4096,
+    windows: new CallWindows(new ManualClock(), 0),
     keepaliveMs,
     keepaliveTimeoutMs: neverMs,
     credentials: ServerCredentials.createInsecure(),
