@@ -165,6 +165,10 @@ export class SimulatedLinks implements NodeLinks {
     this.#peers.get(nodeId)?.send(partitionId, messages.map(encodeMessage));
   }
 
+  backlog(): undefined {
+    return undefined;
+  }
+
   sendNodeHeartbeat(epoch: number): void {
     if (this.isRunning) for (const peer of this.#peers.values()) peer.sendNodeHeartbeat(epoch);
   }
@@ -222,7 +226,14 @@ export class SimulatedLinks implements NodeLinks {
   }
 
   helloTo(toNodeId: NodeId | undefined): Hello {
-    return { ...this.parts.host.identity(), linkVersion, takesPresence: true, toNodeId, processId: undefined };
+    return {
+      ...this.parts.host.identity(),
+      linkVersion,
+      takesPresence: true,
+      takesData: false,
+      toNodeId,
+      processId: undefined,
+    };
   }
 
   /** Runs `arrive` in the process that runs on the machine when the frame gets there; with undefined when there is none. */

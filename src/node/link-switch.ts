@@ -3,6 +3,7 @@ import { LogboomError } from '../lib/base/errors.js';
 import { Semaphore } from '../lib/async/semaphore.js';
 import { Links } from '../core/transport/index.js';
 import type { NodeId, PartitionId } from '../lib/base/ids.js';
+import type { LinkBacklog } from '../lib/base/link-backlog.js';
 import type { WireMessage } from '../core/raft/types.js';
 import type {
   CallMethod,
@@ -86,6 +87,10 @@ export class SwitchedLinks implements NodeLinks {
 
   send(nodeId: NodeId, partitionId: PartitionId, messages: readonly WireMessage[]): void {
     if (this.#links !== undefined) this.#links.send(nodeId, partitionId, messages);
+  }
+
+  backlog(nodeId: NodeId, partitionId: PartitionId): LinkBacklog | undefined {
+    return this.#links?.backlog(nodeId, partitionId);
   }
 
   sendNodeHeartbeat(epoch: number): void {

@@ -10,7 +10,7 @@ export {
   membersOf,
 } from './conf-change.js';
 export { decodeMessage, encodeMessage, raftMessageBytes, writeMessage } from './message-codec.js';
-export { isQuorum } from './quorum.js';
+export { isQuorum, jointReached } from './quorum.js';
 export { RaftCore } from './raft.js';
 export { RaftDecodeError, type ByteSink } from './wire.js';
 export * from './types.js';

@@ -47,7 +47,7 @@ export class Leader {
   constructor(state: RaftState, stepDown: () => void) {
     this.#state = state;
     const { id, log, tracker, outbox, limits, options } = state;
-    this.#replication = new Replication(id, log, tracker, outbox, limits, options.snapshotPoint);
+    this.#replication = new Replication(id, log, tracker, outbox, limits, options);
     this.#stepDown = stepDown;
   }
 

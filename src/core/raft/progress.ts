@@ -35,6 +35,8 @@ export class ReplicaProgress {
   readonly inflights: Inflights;
   /** The highest commit LSN sent to the replica that it can use, which is below `next`. */
   #sentCommit: Lsn = asLsn(0);
+  /** A probe without entries does not show that the replica stores any: its disk may be full. So one message follows it. */
+  #isOnTrial = false;
 
   constructor(next: Lsn, learner: boolean, inflightMessagesMax: number, inflightBytesMax: number) {
     this.next = next;
@@ -50,11 +52,16 @@ export class ReplicaProgress {
     this.ackedRound = 0;
     this.quietRound = 0;
     this.#sentCommit = asLsn(0);
+    this.#isOnTrial = false;
     this.#enter('probe');
   }
 
   get blocked(): boolean {
     return this.paused || this.state === 'snapshot';
+  }
+
+  get isWindowFull(): boolean {
+    return this.inflights.full || (this.#isOnTrial && this.inflights.count > 0);
   }
 
   becomeProbe(): void {
@@ -84,10 +91,16 @@ export class ReplicaProgress {
         this.inflights.add(asLsn(this.next - 1), bytes);
       }
       // With a full window, pause until the follower responds. Otherwise empty appends would keep being sent.
-      this.paused = this.inflights.full;
+      this.paused = this.isWindowFull;
     } else if (count > 0) {
       this.paused = true;
     }
+  }
+
+  /** Records that a probe was sent without its first entry, which is too large for one. */
+  sentBareProbe(): void {
+    this.paused = true;
+    this.#isOnTrial = true;
   }
 
   sentCommit(commit: Lsn): void {
@@ -105,6 +118,7 @@ export class ReplicaProgress {
     this.match = lsn;
     this.next = higher(this.next, asLsn(lsn + 1));
     this.paused = false;
+    this.#isOnTrial = false;
     return true;
   }
 

@@ -3,7 +3,7 @@ import type { RaftOutbox } from './messages.js';
 import type { ReplicaProgress } from './progress.js';
 import type { RaftLog } from './raft-log.js';
 import type { ProgressTracker } from './tracker.js';
-import type { RaftEntry, LogStart, RaftLimits } from './types.js';
+import type { RaftEntry, LogStart, RaftLimits, RaftOptions } from './types.js';
 
 const noEntries: readonly RaftEntry[] = [];
 
@@ -15,6 +15,7 @@ export class Replication {
   readonly #outbox: RaftOutbox;
   readonly #limits: RaftLimits;
   readonly #snapshotPoint: () => LogStart | undefined;
+  readonly #linkTakes: RaftOptions['linkTakes'];
   /** The leader's term; set when it is elected. */
   term: Term = asTerm(0);
 
@@ -24,7 +25,7 @@ export class Replication {
     tracker: ProgressTracker,
     outbox: RaftOutbox,
     limits: RaftLimits,
-    snapshotPoint: (() => LogStart | undefined) | undefined,
+    { snapshotPoint, linkTakes }: Pick<RaftOptions, 'snapshotPoint' | 'linkTakes'>,
   ) {
     this.#id = id;
     this.#log = log;
@@ -32,6 +33,7 @@ export class Replication {
     this.#outbox = outbox;
     this.#limits = limits;
     this.#snapshotPoint = snapshotPoint ?? (() => this.#trimPoint());
+    this.#linkTakes = linkTakes;
   }
 
   /** Sends an append to every follower that is not blocked. An empty append still carries the commit LSN. */
@@ -52,25 +54,29 @@ export class Replication {
   /** Sends at most one message, and an append without entries only if `evenIfEmpty`. Returns whether one was sent. */
   sendAppend(to: ReplicaId, evenIfEmpty: boolean): boolean {
     const progress = this.#tracker.get(to);
-    if (progress === undefined || progress.blocked) return false;
+    if (progress === undefined || progress.blocked || this.#linkTakes?.(to) === false) return false;
     const previousLsn = asLsn(progress.next - 1);
     const previousTerm = this.#log.termAt(previousLsn);
     if (previousTerm === undefined) return this.#sendSnapshot(to, progress);
     // With a full window, an empty append is still sent after each heartbeat response. If all messages in flight were
     // lost, the follower rejects that append, which resets the window.
     let entries: readonly RaftEntry[] | undefined = noEntries;
-    if (progress.state !== 'replicate' || !progress.inflights.full) {
-      entries = this.#log.entriesFrom(progress.next, this.#limits.messageBytesMax);
+    const { messageBytesMax, probeBytesMax } = this.#limits;
+    const isProbe = progress.state === 'probe';
+    if (isProbe || !progress.isWindowFull) {
+      entries = this.#log.entriesFrom(progress.next, Math.min(messageBytesMax, isProbe ? probeBytesMax : Infinity));
     }
     if (entries === undefined) {
       progress.awaitingLog = true;
       return false;
     }
     if (entries.length === 0 && !evenIfEmpty) return false;
-    this.#outbox.append(to, this.term, previousLsn, previousTerm, this.#log.commit, entries);
     let bytes = 0;
     for (const entry of entries) bytes += entry.data.length;
-    progress.sentEntries(entries.length, bytes);
+    const isBare = isProbe && bytes > probeBytesMax;
+    this.#outbox.append(to, this.term, previousLsn, previousTerm, this.#log.commit, isBare ? noEntries : entries);
+    if (isBare) progress.sentBareProbe();
+    else progress.sentEntries(entries.length, bytes);
     progress.sentCommit(this.#log.commit);
     return true;
   }

@@ -302,6 +302,8 @@ export interface Leadership {
 export interface RaftLimits {
   /** The limit on the data bytes of one append message, which still holds at least one entry. */
   readonly messageBytesMax: number;
+  /** The limit on the data bytes of a probe, which may be in vain, and is repeated at every heartbeat until it is answered. */
+  readonly probeBytesMax: number;
   /** The limit on append messages in flight to one follower. */
   readonly inflightMessagesMax: number;
   /** The limit on data bytes in flight to one follower. The last message may exceed the limit. */
@@ -316,6 +318,7 @@ export interface RaftLimits {
 
 export const defaultRaftLimits: RaftLimits = {
   messageBytesMax: 1 << 20,
+  probeBytesMax: 4 << 10,
   inflightMessagesMax: 256,
   inflightBytesMax: 16 << 20,
   uncommittedBytesMax: 64 << 20,
@@ -456,6 +459,8 @@ export interface RaftOptions {
    * trim point.
    */
   readonly snapshotPoint?: () => LogStart | undefined;
+  /** Whether the link to a follower takes more appends now; by default it always does. It is asked again at each response. */
+  readonly linkTakes?: (replica: ReplicaId) => boolean;
   readonly limits?: Partial<RaftLimits>;
   /** Whether an election begins with a pre-vote (dissertation 9.6). The default is true. */
   readonly preVote?: boolean;

@@ -7,10 +7,10 @@ import { raftMessageBytes, type RaftMessage } from '../../../src/core/raft/index
 import { encodeError } from '../../../src/core/transport/common/error-codec.js';
 import {
   decodeMessages,
-  decodePresence,
+  decodeNumber,
   encodeFrame,
   encodeMessages,
-  encodePresence,
+  encodeNumber,
   FrameAssembler,
   linkFrameHeaderBytes,
   FrameKind,
@@ -159,10 +159,10 @@ describe('frames of messages', () => {
   });
 
   it('are refused when a sign of life has more than its epoch, or less', () => {
-    const [frame] = assemble(joined(encodePresence(crc32, 300)));
-    expect(decodePresence(frame!)).toBe(300);
-    expect(faultOf(() => decodePresence({ ...frame!, body: Buffer.from([1, 2]) }))).toBe('message');
-    expect(faultOf(() => decodePresence({ ...frame!, body: Buffer.from([0x80]) }))).toBe('message');
+    const [frame] = assemble(joined(encodeNumber(crc32, FrameKind.presence, 300)));
+    expect(decodeNumber(frame!)).toBe(300);
+    expect(faultOf(() => decodeNumber({ ...frame!, body: Buffer.from([1, 2]) }))).toBe('message');
+    expect(faultOf(() => decodeNumber({ ...frame!, body: Buffer.from([0x80]) }))).toBe('message');
   });
 
   it('are refused when the stream ends within one', () => {
@@ -199,7 +199,7 @@ describe('golden files', () => {
   it.each([
     ['messages-v1.hex', () => encode(two)],
     ['payload-v1.hex', () => encodeFrame(crc32, FrameKind.payload, Buffer.from('a request'))],
-    ['presence-v1.hex', () => encodePresence(crc32, 5_000_000_000)],
+    ['presence-v1.hex', () => encodeNumber(crc32, FrameKind.presence, 5_000_000_000)],
     ['end-v1.hex', () => encodeFrame(crc32, FrameKind.end, new Uint8Array(0))],
     ['error-v1.hex', () => encodeFrame(crc32, FrameKind.error, encodeError(error))],
   ])('%s is what this version writes, and reads', (name, make) => {
@@ -207,7 +207,7 @@ describe('golden files', () => {
     expect(joined(make()).toString('hex')).toBe(golden.toString('hex'));
     const [frame] = assemble(golden);
     if (frame!.kind === FrameKind.messages) expect(decodeMessages(frame!)).toEqual(two);
-    if (frame!.kind === FrameKind.presence) expect(decodePresence(frame!)).toBe(5_000_000_000);
+    if (frame!.kind === FrameKind.presence) expect(decodeNumber(frame!)).toBe(5_000_000_000);
   });
 });
 

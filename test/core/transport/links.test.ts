@@ -51,9 +51,10 @@ describe('messages', () => {
     hurried.links.send(two.id, p1, [commitOnly]);
     await until(() => two.delivered.length > 0, 'the one that does not wait long');
     expect(two.delivered.map(({ from }) => from)).toEqual([hurried.id]);
-    patient.links.send(two.id, p1, [heartbeat(1)]);
+    const next = appendOf(new Uint8Array(1));
+    patient.links.send(two.id, p1, [next]);
     await until(() => two.delivered.length === 3, 'the other one');
-    expect(two.delivered.slice(1).map(({ delivery }) => delivery.message)).toEqual([commitOnly, heartbeat(1)]);
+    expect(two.delivered.slice(1).map(({ delivery }) => delivery.message)).toEqual([commitOnly, next]);
     expect(patient.counters.get('logboom_link_sent_frames_total')).toBe(1);
   });
 

@@ -117,6 +117,7 @@ describe('hellos', () => {
       clusterId: 'c1',
       featureLevel: 0,
       takesPresence: true,
+      takesData: true,
     });
     const { 'logboom-presence': _presence, ...older } = helloHeaders({ ...self, nodeId: asNodeId(2) }, undefined);
     expect(readHello(older).takesPresence).toBe(false);

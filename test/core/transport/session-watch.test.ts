@@ -8,10 +8,15 @@ import type { SessionWatchExtras } from '../../../src/core/transport/http2/sessi
 async function watchOver(extras: SessionWatchExtras, { startMs = 0, answers = true } = {}) {
   const clock = new ManualClock();
   await clock.advance(startMs);
-  const seen = { pings: 0, answers, dead: [] as string[] };
+  const seen = { pings: 0, answers, received: 0, dead: [] as string[] };
   const session = {
     destroyed: false,
     closed: false,
+    socket: {
+      get bytesRead() {
+        return seen.received;
+      },
+    },
     ping: (callback: (error: Error | null) => void): boolean => {
       seen.pings += 1;
       if (seen.answers) callback(null);
@@ -32,10 +37,9 @@ async function watchOver(extras: SessionWatchExtras, { startMs = 0, answers = tr
 }
 
 test('a session of which something is heard is not asked; once it is silent, it is, and found dead', async () => {
-  let received = 0;
-  const { seen, pass } = await watchOver({ receivedBytes: () => received });
+  const { seen, pass } = await watchOver({});
   expect(seen.pings).toBe(1);
-  await pass(20, () => (received += 10));
+  await pass(20, () => (seen.received += 10));
   expect(seen.pings).toBe(1);
   await pass(3);
   expect(seen.pings).toBe(4);
@@ -47,9 +51,17 @@ test('a session of which something is heard is not asked; once it is silent, it 
 });
 
 test('a session whose round trips are to be known is asked all the time', async () => {
-  const { seen, pass } = await watchOver({});
-  await pass(20);
+  const { seen, pass } = await watchOver({ measuresRoundTrip: true });
+  await pass(20, () => (seen.received += 10));
   expect(seen.pings).toBe(21);
+});
+
+test('a session whose ping waits behind arriving bytes is alive', async () => {
+  const { seen, pass } = await watchOver({ measuresRoundTrip: true }, { answers: false });
+  await pass(60, () => (seen.received += 10));
+  expect(seen.dead).toEqual([]);
+  await pass(5);
+  expect(seen.dead).toEqual(['no answer to a ping for 5000 ms']);
 });
 
 test('a session that never answers has its time, also when the first look comes after half an interval', async () => {

@@ -1,5 +1,6 @@
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import type { LinkBacklog } from '../../../lib/base/link-backlog.js';
 import type { RaftEntry, WireMessage, StorageFault } from '../../raft/types.js';
 import type { PartitionLog } from '../../wal/index.js';
 import type { ReplicaTransport } from './types.js';
@@ -9,6 +10,8 @@ export interface ReplicaHost {
   /** Sends each message to the replica that it names. May drop messages. */
   send(partitionId: PartitionId, messages: readonly WireMessage[]): void;
   ask: ReplicaTransport['ask'];
+  /** See `ReplicaTransport.backlog`. */
+  readonly backlogTo: (replicaId: ReplicaId) => LinkBacklog | undefined;
   /** Runs `work` once, at the end of this event loop turn, after the work that was queued earlier. */
   atEndOfTurn(work: () => void): void;
   /** Backpressure: returns a promise to await while unflushed state exceeds the node's memory budget. */

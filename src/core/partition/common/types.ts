@@ -1,6 +1,7 @@
 /** The server's view of a partition replica. */
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
+import type { LinkBacklog } from '../../../lib/base/link-backlog.js';
 import type { PurgeProgress, VersionsProgress } from '../../../lib/base/ports/purge.js';
 import type { ColdSegments, SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
@@ -108,9 +109,11 @@ export interface AskOptions {
 export interface ReplicaTransport {
   /** The transport may lose, delay, repeat and reorder messages. */
   send(partitionId: PartitionId, messages: readonly WireMessage[]): void;
+  /** What waits for the link to a replica's node; undefined if that is next to nothing. */
+  backlog?(partitionId: PartitionId, to: ReplicaId): LinkBacklog | undefined;
   /**
    * Sends a request, and resolves with the response of `PartitionManager.answer` on the other replica's node. The
-   * request may arrive more than once.
+   * request may arrive more than once. The timeout does not cover the time for which a large response travels.
    *
    * @throws LogboomError the remote error; NODE_UNREACHABLE, LINK_CORRUPT, QUEUE_FULL, DEADLINE_EXCEEDED, CANCELLED
    */
@@ -183,6 +186,8 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
    * SHUTTING_DOWN
    */
   propose(command: Uint8Array, options?: ProposalOptions): Promise<Applied<Result>>;
+  /** How many more bytes the links to the followers take now. An append of `bytes` should wait while this is not positive. */
+  linkRoom(bytes: number): number;
   /**
    * Calls back whenever the state machine publishes a change to `topic` (see `Watchers`). Returns a function that
    * unsubscribes.

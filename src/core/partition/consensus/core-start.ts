@@ -61,6 +61,7 @@ export function makeCore(
     heartbeatTicks: options.heartbeatTicks,
     random: environment.random,
     limits: options.raftLimits,
+    linkTakes: (to) => host.backlogTo(to)?.takesEntries ?? true,
     ...options.reads,
     ...(quiet === undefined ? {} : { quiet }),
   });

@@ -16,6 +16,7 @@ import { ConfHistory } from './conf-history.js';
 import { ConfDurability } from './conf-durability.js';
 import { CoreDriver, type CoreDriverParts } from './core-driver.js';
 import { GracefulTransfer, type TransferOptions } from './leadership-transfer.js';
+import { linkRoom } from './link-room.js';
 import { LoadingLog } from './loading-log.js';
 import type { PartitionMetrics } from '../common/metrics.js';
 import { partitionStopped, refused, shuttingDown } from '../common/errors.js';
@@ -188,6 +189,13 @@ export class ReplicaGroup {
   /** Whether the replica has quiesced. It needs no ticks until its group wakes. */
   get isQuiet(): boolean {
     return this.#core.isQuiet;
+  }
+
+  /** See {@link PartitionReplica.linkRoom}. */
+  linkRoom(bytes: number): number {
+    const { backlogTo } = this.#parts.host;
+    const hasBacklog = this.#confHistory.latest.voters.some((voter) => backlogTo(voter) !== undefined);
+    return hasBacklog ? linkRoom(this.#core.status(), backlogTo, bytes) : Infinity;
   }
 
   /** Runs an event that may cause the core to produce output. See `CoreDriver.report`. */

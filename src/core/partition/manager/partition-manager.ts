@@ -322,6 +322,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     return {
       send: (partitionId, messages) => transport.send(partitionId, messages),
       ask: (partitionId, to, request, askOptions) => transport.ask(partitionId, to, request, askOptions),
+      backlogTo: (replicaId) => transport.backlog?.(id, replicaId),
       awaitCapacity: () => this.#flushScheduler.awaitCapacity(id),
       atEndOfTurn: (work) => this.#turnQueue.add(work),
       nodesKnown,

@@ -378,6 +378,10 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.proposals.propose(command, options);
   }
 
+  linkRoom(bytes: number): number {
+    return this.group.linkRoom(bytes);
+  }
+
   /** Flushes the state store, which leads to `#onPersisted`. After a failed flush the store is reopened. */
   async flush(): Promise<Lsn> {
     this.#throwIfStopped();

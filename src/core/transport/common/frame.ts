@@ -5,7 +5,7 @@
  * 0   u32 crc      CRC-32 of all that follows
  * 4   u32 length   of the whole frame
  * 8   u8  version = 1
- * 9   u8  kind     messages 1, payload 2, end 3, error 4, presence 5
+ * 9   u8  kind     messages 1, payload 2, end 3, error 4, presence 5, piece 6, mark 7, deferred 8
  * 10  u16 zero
  * 12  u32 count    messages: how many; otherwise 0
  * 16  body
@@ -15,6 +15,9 @@
  * end       nothing; marks a call's response as complete
  * error     see error-codec.ts
  * presence  varint epoch: a node heartbeat; sent only to nodes whose hello announces support
+ * piece     varint lane | the next bytes of a frame of that lane; see pieces.ts
+ * mark      varint time: 0 from a sender, and the microseconds of its arrival in the answer; see send-window.ts
+ * deferred  nothing; says that a call's response comes over the data connection
  * ```
  */
 import { assert } from '../../../lib/base/assert.js';
@@ -23,7 +26,16 @@ import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../../../lib/base/varint.js';
 import { decodeMessage, RaftDecodeError, writeMessage, type ByteSink, type WireMessage } from '../../raft/index.js';
 
-export const FrameKind = { messages: 1, payload: 2, end: 3, error: 4, presence: 5 } as const;
+export const FrameKind = {
+  messages: 1,
+  payload: 2,
+  end: 3,
+  error: 4,
+  presence: 5,
+  piece: 6,
+  mark: 7,
+  deferred: 8,
+} as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 
 export const frameVersion = 1;
@@ -168,31 +180,46 @@ export function encodeMessages(
   return finish(crc32, sink, FrameKind.messages, deliveries.length);
 }
 
-/** Encodes a payload, end or error frame. A large `body` is not copied. */
-export function encodeFrame(crc32: Crc32, kind: Exclude<FrameKind, 1 | 5>, body: Uint8Array): EncodedFrame {
+/** Encodes a payload, end, error or deferred frame. A large `body` is not copied. */
+export function encodeFrame(crc32: Crc32, kind: Exclude<FrameKind, 1 | 5 | 6 | 7>, body: Uint8Array): EncodedFrame {
   const sink = new ChunkSink();
   sink.raw(body);
   return finish(crc32, sink, kind, 0);
 }
 
-export function encodePresence(crc32: Crc32, epoch: number): EncodedFrame {
+/** Encodes a presence or a mark. */
+export function encodeNumber(crc32: Crc32, kind: Extract<FrameKind, 5 | 7>, value: number): EncodedFrame {
   const sink = new ChunkSink();
-  sink.varint(epoch);
-  return finish(crc32, sink, FrameKind.presence, 0);
+  sink.varint(value);
+  return finish(crc32, sink, kind, 0);
 }
 
 /**
- * Returns the epoch in a frame of kind `presence`.
+ * Returns the number in a presence or a mark.
  *
  * @throws LinkFormatError
  */
-export function decodePresence({ body }: LinkFrame): number {
+export function decodeNumber({ kind, body }: LinkFrame): number {
   const cursor = { bytes: new Uint8Array(body.buffer, body.byteOffset, body.byteLength), at: 0 };
-  const epoch = takeVarint(cursor);
+  const value = takeVarint(cursor);
   if (cursor.at !== body.length) {
-    throw new LinkFormatError('message', `${body.length - cursor.at} bytes left over after a node heartbeat`);
+    throw new LinkFormatError('message', `${body.length - cursor.at} bytes left over in a frame of kind ${kind}`);
   }
-  return epoch;
+  return value;
+}
+
+export function encodePiece(crc32: Crc32, lane: number, chunks: readonly Uint8Array[]): EncodedFrame {
+  const sink = new ChunkSink();
+  sink.varint(lane);
+  for (const chunk of chunks) sink.raw(chunk);
+  return finish(crc32, sink, FrameKind.piece, 0);
+}
+
+/** @throws LinkFormatError */
+export function decodePiece({ body }: LinkFrame): { readonly lane: number; readonly bytes: Uint8Array } {
+  const cursor = { bytes: body, at: 0 };
+  const lane = takeVarint(cursor);
+  return { lane, bytes: body.subarray(cursor.at) };
 }
 
 function finish(crc32: Crc32, sink: ChunkSink, kind: FrameKind, count: number): EncodedFrame {

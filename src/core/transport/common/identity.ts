@@ -8,6 +8,7 @@
  * logboom-feature-level  decimal
  * logboom-cluster-id     absent while the node belongs to no cluster
  * logboom-presence       1: takes frames of kind presence; absent in builds that do not know them
+ * logboom-data           1: takes a data connection; absent in builds that have one connection for everything
  * logboom-process        random id of the sending process; in requests only, absent in older builds
  * logboom-link-address   the sender's own peer address, percent-encoded; absent in older builds
  * logboom-to-node-id     the node id that the sender expects of the receiver; absent when it only knows an address
@@ -33,6 +34,7 @@ export interface LinkIdentity {
 export interface Hello extends LinkIdentity {
   readonly linkVersion: number;
   readonly takesPresence: boolean;
+  readonly takesData: boolean;
   readonly toNodeId: NodeId | undefined;
   /** This id differs after each restart, and between processes that run on copies of one data directory. */
   readonly processId: string | undefined;
@@ -59,6 +61,7 @@ export function helloHeaders(identity: LinkIdentity, toNodeId: NodeId | undefine
     'logboom-incarnation': incarnation,
     'logboom-feature-level': String(featureLevel),
     'logboom-presence': '1',
+    'logboom-data': '1',
     ...(nodeId === undefined ? {} : { 'logboom-node-id': String(nodeId) }),
     ...(clusterId === undefined ? {} : { 'logboom-cluster-id': clusterId }),
     ...(linkAddress ? { [addressHeader]: encodeURI(linkAddress) } : {}),
@@ -82,6 +85,7 @@ export function readHello(headers: Headers): Hello {
   return {
     linkVersion: version,
     takesPresence: readNumber(headers, 'logboom-presence') !== undefined,
+    takesData: readNumber(headers, 'logboom-data') !== undefined,
     nodeId: nodeId === undefined ? undefined : asNodeId(nodeId),
     toNodeId: toNodeId === undefined ? undefined : asNodeId(toNodeId),
     incarnation: readText(headers, 'logboom-incarnation') ?? missing('logboom-incarnation'),
@@ -151,7 +155,8 @@ function readAddress(headers: Headers): string | undefined {
   }
 }
 
-function readNumber(headers: Headers, name: string): number | undefined {
+/** @throws LogboomError LINK_CORRUPT */
+export function readNumber(headers: Headers, name: string): number | undefined {
   const value = readText(headers, name);
   if (value === undefined) return undefined;
   const number = /^(0|[1-9]\d{0,15})$/.test(value) ? Number(value) : Number.NaN;

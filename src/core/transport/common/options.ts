@@ -3,19 +3,19 @@ import { mib } from '../../../lib/base/units.js';
 
 /** Limits and timeouts of peer connections, in bytes and milliseconds. */
 export interface LinkOptions {
-  /** The limit on Raft messages queued for one peer. Further messages are dropped. */
+  /** The limit on Raft messages queued for a control connection, or for one partition on a data connection. More are dropped. */
   readonly queueMessagesMax: number;
   /** The limit on the encoded bytes of those messages. A single message may exceed it if the queue is empty. */
   readonly queueBytesMax: number;
-  /** A frame of messages ends at about this size; a larger message has a frame of its own. */
+  /** On a control connection, a frame of messages ends at about this size; a larger message has a frame of its own. */
   readonly frameBytesTarget: number;
   /** Longer frames are refused. The limit must exceed the largest entry. */
   readonly frameBytesMax: number;
-  /** The limit on bytes handed to the connection and not yet taken by the kernel; one frame may exceed the limit. */
+  /** The limit on bytes handed to a control connection and not yet taken by the kernel; one frame may exceed the limit. */
   readonly writeAheadBytes: number;
   /** How long a message with only a new commit LSN waits to share a frame with other messages to the same node. */
   readonly commitDelayMs: number;
-  /** The flow-control window of one stream. */
+  /** The flow-control window of one stream, which also bounds the bytes in flight on a data connection. */
   readonly streamWindowBytes: number;
   /** The flow-control window of all streams of a session together. */
   readonly sessionWindowBytes: number;

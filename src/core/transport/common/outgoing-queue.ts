@@ -87,9 +87,13 @@ export class OutgoingQueue {
     return { deliveries, sizes };
   }
 
-  /** Drops everything, and ends the episode. */
-  clear(): void {
-    this.#dropped += this.length;
+  /**
+   * Drops everything, and ends the episode.
+   *
+   * @param others the number of messages that are dropped with these, in the peer's other queue
+   */
+  clear(others = 0): void {
+    this.#dropped += this.length + others;
     this.#items.length = 0;
     this.#head = 0;
     this.#bytes = 0;

@@ -1,6 +1,7 @@
 /** The interface between a node and its peer connections. */
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
+import type { LinkBacklog } from '../../../lib/base/link-backlog.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { WireMessage } from '../../raft/index.js';
 import type { PartitionMessage } from './frame.js';
@@ -48,8 +49,8 @@ export interface LinkHost {
    */
   admit(hello: MemberHello): LogboomError | undefined;
   /**
-   * Receives messages, in order. The entries' data are views of the received bytes. If this returns a promise, nothing
-   * more is read from the peer until it resolves. It must not reject.
+   * Receives messages. A partition's appends come in order, but its other messages may overtake them. The entries' data are views of the received bytes. If this returns a promise, nothing
+   * more is read from that connection until it resolves. It must not reject.
    */
   deliver(from: NodeId, deliveries: readonly PartitionMessage[]): void | Promise<void>;
   /** A node heartbeat arrived from a peer. */
@@ -105,6 +106,11 @@ export interface PeerCallOptions {
   readonly signal?: AbortSignal;
   /** The size limit for the response, or for each message of a stream. */
   readonly responseBytesMax?: number;
+  /**
+   * A large response to a unary call takes the data connection, where it gets what appends leave. The timeout then ends
+   * when the response is ready, because a slow link is no failure.
+   */
+  readonly isBackground?: boolean;
 }
 
 export interface LinkFailure {
@@ -144,6 +150,7 @@ export interface NodeLinks {
   setPeer(nodeId: NodeId, address: NodeAddress): void;
   removePeer(nodeId: NodeId): void;
   send(nodeId: NodeId, partitionId: PartitionId, messages: readonly WireMessage[]): void;
+  backlog(nodeId: NodeId, partitionId: PartitionId): LinkBacklog | undefined;
   sendNodeHeartbeat(epoch: number): void;
   call(nodeId: NodeId, method: string, request: Uint8Array, options?: PeerCallOptions): Promise<Uint8Array>;
   callAt(address: NodeAddress, method: string, request: Uint8Array, options?: PeerCallOptions): Promise<Uint8Array>;

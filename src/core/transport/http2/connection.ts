@@ -4,7 +4,7 @@ import type { NodeId } from '../../../lib/base/ids.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import { decodeError } from '../common/error-codec.js';
 import { linkFailure, nodeUnreachable } from '../common/failures.js';
-import { FrameAssembler, FrameKind } from '../common/frame.js';
+import { FrameAssembler, FrameKind, type LinkFrame } from '../common/frame.js';
 import {
   hellosDisagree,
   helloHeaders,
@@ -13,33 +13,47 @@ import {
   readHello,
   type MemberHello,
 } from '../common/identity.js';
-import type { OutgoingQueue } from '../common/outgoing-queue.js';
 import type { LinkParts, NodeAddress } from '../common/types.js';
-import { PeerMessageWriter } from './message-writer.js';
-import { SessionWatch } from './session-watch.js';
-import { formatNodeAddress, messagesPath, openSession } from './sessions.js';
+import { SessionWatch, type Outflow } from './session-watch.js';
+import { dataPath, formatNodeAddress, messagesPath, openSession } from './sessions.js';
 
 export interface ConnectionEvents {
   onOpen(hello: MemberHello): void;
-  onWritten(messages: number, bytes: number): void;
-  onRoundTrip(roundTripMs: number): void;
-  /** This is called exactly once, even if the connection never opened, unless `close` was called first. */
-  onEnd(error: LogboomError): void;
+  readonly onRoundTrip?: (roundTripMs: number) => void;
+  /**
+   * This is called exactly once, even if the connection never opened, unless `close` was called first.
+   *
+   * @param isStalled the connection was not closed or refused, but has passed nothing for too long
+   */
+  onEnd(error: LogboomError, isStalled: boolean): void;
 }
 
-/** Size limit for the response on the message stream, which is at most an error. */
+/** Writes the one long stream of a connection. */
+export interface StreamWriter extends Outflow {
+  /** Writes what waits, as far as the connection accepts it. */
+  write(): void;
+  /** @throws LinkFormatError */
+  onMarkAnswered?(frame: LinkFrame): void;
+}
+
+export interface ConnectionPurpose<Writer> {
+  readonly kind: 'control' | 'data';
+  readonly makeWriter: (stream: ClientHttp2Stream) => Writer;
+}
+
+/** Size limit for a frame of the response, which is an error or the answer to a mark. */
 const responseBytesMax = 65_536;
 
 /** One connection attempt to a peer, and the resulting session. An instance is not reused after it ends. */
-export class PeerConnection {
+export class PeerConnection<Writer extends StreamWriter> {
   readonly session: ClientHttp2Session;
+  readonly writer: Writer;
   readonly #destroy: () => void;
   readonly #parts: LinkParts;
   readonly #address: NodeAddress;
   readonly #toNodeId: NodeId;
   readonly #events: ConnectionEvents;
   readonly #stream: ClientHttp2Stream;
-  readonly #writer: PeerMessageWriter;
   readonly #watch: SessionWatch;
   readonly #connectTimer: Timer;
   #isOpen = false;
@@ -48,10 +62,10 @@ export class PeerConnection {
   constructor(
     parts: LinkParts,
     peer: { readonly nodeId: NodeId; readonly address: NodeAddress },
-    queue: OutgoingQueue,
+    { kind, makeWriter }: ConnectionPurpose<Writer>,
     events: ConnectionEvents,
   ) {
-    const { clock, crc32 } = parts.environment;
+    const { clock } = parts.environment;
     const { options } = parts;
     this.#parts = parts;
     this.#address = peer.address;
@@ -61,15 +75,18 @@ export class PeerConnection {
     this.session = session;
     this.#destroy = destroy;
     const headers = { ...helloHeaders(parts.host.identity(), peer.nodeId), [processHeader]: parts.processId };
-    this.#stream = this.session.request({ ':method': 'POST', ':path': messagesPath, ...headers }, { endStream: false });
-    this.#writer = new PeerMessageWriter(this.#stream, queue, crc32, options, (messages, bytes) =>
-      events.onWritten(messages, bytes),
-    );
+    const isControl = kind === 'control';
+    const path = isControl ? messagesPath : dataPath;
+    this.#stream = this.session.request({ ':method': 'POST', ':path': path, ...headers }, { endStream: false });
+    this.writer = makeWriter(this.#stream);
     const watchEvents = {
-      onRoundTrip: (roundTripMs: number) => events.onRoundTrip(roundTripMs),
-      onDead: (detail: string) => this.#end(nodeUnreachable(`${this.#name}: ${detail}`, 'unknown')),
+      onRoundTrip: (roundTripMs: number) => events.onRoundTrip?.(roundTripMs),
+      onDead: (detail: string) => this.#end(nodeUnreachable(`${this.#name}: ${detail}`, 'unknown'), true),
     };
-    this.#watch = new SessionWatch(this.session, clock, options, watchEvents, { outflow: this.#writer });
+    // The control connection notices a peer that is gone, so an idle node need not be woken as often for the other.
+    const watchOptions = isControl ? options : { ...options, pingIntervalMs: options.pingTimeoutMs / 2 };
+    const extras = { outflow: this.writer, measuresRoundTrip: isControl };
+    this.#watch = new SessionWatch(this.session, clock, watchOptions, watchEvents, extras);
     this.#connectTimer = clock.setTimer(options.connectTimeoutMs, () =>
       this.#end(nodeUnreachable(`${this.#name} did not answer within ${options.connectTimeoutMs} ms`, 'not-sent')),
     );
@@ -82,11 +99,7 @@ export class PeerConnection {
 
   /** Sends as many queued messages as the connection accepts. */
   write(): void {
-    if (this.isOpen) this.#writer.write();
-  }
-
-  writePresence(epoch: number): void {
-    if (this.isOpen) this.#writer.writePresence(epoch);
+    if (this.isOpen) this.writer.write();
   }
 
   /** Closes the connection without calling `onEnd`. */
@@ -102,10 +115,10 @@ export class PeerConnection {
     return `node ${this.#toNodeId} at ${formatNodeAddress(this.#address)}`;
   }
 
-  #end(error: LogboomError): void {
+  #end(error: LogboomError, isStalled = false): void {
     if (this.#hasEnded) return;
     this.close();
-    this.#events.onEnd(error);
+    this.#events.onEnd(error, isStalled);
   }
 
   #listen(): void {
@@ -162,9 +175,11 @@ export class PeerConnection {
 
   #onResponseData(assembler: FrameAssembler, chunk: Buffer): void {
     try {
-      for (const { kind, body } of assembler.push(chunk)) {
-        if (kind === FrameKind.error) this.#end(decodeError(body));
+      for (const frame of assembler.push(chunk)) {
+        if (frame.kind === FrameKind.error) this.#end(decodeError(frame.body));
+        if (frame.kind === FrameKind.mark) this.writer.onMarkAnswered?.(frame);
       }
+      this.write();
     } catch (error) {
       this.#end(linkFailure(error, 'unknown'));
     }

@@ -92,6 +92,12 @@ export class LinkFrameReader {
     }
   }
 
+  /** Adds frames that have come another way. */
+  add(frames: readonly LinkFrame[]): void {
+    this.#frames.push(...frames);
+    this.#wake?.();
+  }
+
   /** Stops reading, and makes `next` reject with the error. */
   fail(error: Error): void {
     this.#failure ??= error;

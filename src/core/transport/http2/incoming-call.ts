@@ -1,5 +1,9 @@
 import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import type { NodeId } from '../../../lib/base/ids.js';
+import type { Timer } from '../../../lib/base/ports/clock.js';
+import { smallBytes } from '../common/data-queue.js';
+import type { DeferredAnswer } from '../common/data-sender.js';
 import { encodeError } from '../common/error-codec.js';
 import { linkFailure, tooLarge } from '../common/failures.js';
 import {
@@ -10,12 +14,15 @@ import {
   LinkFormatError,
   type EncodedFrame,
 } from '../common/frame.js';
-import type { Hello } from '../common/identity.js';
+import { readNumber, type Hello } from '../common/identity.js';
 import type { PeerCallContext, CallMethod, LinkParts } from '../common/types.js';
 import { readFirstFrame, untilWritable, writeFrames } from './frame-stream.js';
-import { timeoutHeader } from './sessions.js';
+import { answerHeader, timeoutHeader } from './sessions.js';
 
 const nothing = new Uint8Array(0);
+
+/** Queues a response on the data connection to the caller. Returns false if there is none. */
+export type SendAnswer = (to: NodeId, answer: DeferredAnswer) => boolean;
 
 /** One call from another node, from its admission to the end of its response. */
 export class IncomingPeerCall {
@@ -23,16 +30,19 @@ export class IncomingPeerCall {
   readonly #stream: ServerHttp2Stream;
   readonly #name: string;
   readonly #method: CallMethod;
+  readonly #sendAnswer: SendAnswer;
   readonly #abort = new AbortController();
   /** The outcome is `OK`, or the reason of a failure. */
   #outcome = 'OK';
   #isFinished = false;
+  #timer: Timer | undefined;
 
-  constructor(parts: LinkParts, stream: ServerHttp2Stream, name: string, method: CallMethod) {
+  constructor(parts: LinkParts, stream: ServerHttp2Stream, name: string, method: CallMethod, sendAnswer: SendAnswer) {
     this.#parts = parts;
     this.#stream = stream;
     this.#name = name;
     this.#method = method;
+    this.#sendAnswer = sendAnswer;
   }
 
   /** Resolves with `OK` or the failure's reason when the call has ended. Never rejects. */
@@ -42,7 +52,7 @@ export class IncomingPeerCall {
     isCertifiedFor: PeerCallContext['isCertifiedFor'],
   ): Promise<string> {
     const timeoutMs = readTimeout(headers);
-    const timer =
+    this.#timer =
       timeoutMs === undefined
         ? undefined
         : this.#parts.environment.clock.setTimer(timeoutMs, () =>
@@ -56,11 +66,14 @@ export class IncomingPeerCall {
     this.#stream.once('end', onGone);
     this.#stream.once('close', onGone);
     try {
-      await this.#respond({ hello, signal: this.#abort.signal, timeoutMs, isCertifiedFor });
+      await this.#respond(
+        { hello, signal: this.#abort.signal, timeoutMs, isCertifiedFor },
+        readNumber(headers, answerHeader),
+      );
     } catch (error) {
       this.#fail(this.#failure(error));
     } finally {
-      timer?.cancel();
+      this.#timer?.cancel();
     }
     return this.#outcome;
   }
@@ -72,7 +85,7 @@ export class IncomingPeerCall {
     this.#abort.abort(reason);
   }
 
-  async #respond(context: PeerCallContext): Promise<void> {
+  async #respond(context: PeerCallContext, answerId: number | undefined): Promise<void> {
     const { crc32 } = this.#parts.environment;
     const method = this.#method;
     const request = await this.#request();
@@ -80,6 +93,7 @@ export class IncomingPeerCall {
     if (method.kind === 'unary') {
       const response = await method.handle(request, context);
       context.signal.throwIfAborted();
+      if (answerId !== undefined && (await this.#defer(context.hello, answerId, response))) return;
       return this.#finish([encodeFrame(crc32, FrameKind.payload, response), end]);
     }
     for await (const message of method.handle(request, context)) {
@@ -90,6 +104,22 @@ export class IncomingPeerCall {
     }
     context.signal.throwIfAborted();
     this.#finish([end]);
+  }
+
+  /**
+   * Sends a large response over the data connection, and resolves when the caller has ended the call, as it does when the
+   * response has arrived. Returns false if the response must take the call's own stream.
+   */
+  async #defer({ nodeId }: Hello, id: number, body: Uint8Array): Promise<boolean> {
+    const { signal } = this.#abort;
+    const answer = { id, body, signal, onLost: (error: LogboomError): void => this.cancel(error) };
+    if (nodeId === undefined || body.length <= smallBytes || !this.#sendAnswer(nodeId, answer)) return false;
+    this.#timer?.cancel();
+    if (this.#stream.writable)
+      writeFrames(this.#stream, [encodeFrame(this.#parts.environment.crc32, FrameKind.deferred, nothing)]);
+    await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }));
+    if (isLogboomError(signal.reason, 'CANCELLED')) this.#outcome = 'OK';
+    return true;
   }
 
   async #request(): Promise<Uint8Array> {

@@ -1,10 +1,11 @@
-import type { ServerHttp2Stream } from 'node:http2';
+import type { Http2Session, ServerHttp2Stream } from 'node:http2';
 import { SingleFlight } from '../../../lib/async/background-jobs.js';
+import { answerMark } from '../common/data-sender.js';
 import { encodeError } from '../common/error-codec.js';
 import { linkFailure } from '../common/failures.js';
 import {
   decodeMessages,
-  decodePresence,
+  decodeNumber,
   encodeFrame,
   FrameAssembler,
   linkFrameHeaderBytes,
@@ -13,18 +14,29 @@ import {
 } from '../common/frame.js';
 import type { LinkFrame } from '../common/frame.js';
 import type { MemberHello } from '../common/identity.js';
+import { PieceAssembler } from '../common/pieces.js';
 import type { LinkParts } from '../common/types.js';
 import { writeFrames } from './frame-stream.js';
 import { answersPing } from './session-watch.js';
-import { NGHTTP2_NO_ERROR } from './sessions.js';
+import { destroySoon, NGHTTP2_NO_ERROR } from './sessions.js';
 
-/** Reads one peer's message stream and delivers the messages to the host, with backpressure. */
+export interface IncomingEvents {
+  onReceived(messages: number, bytes: number): void;
+  /** The response to a background call of this node has arrived. */
+  onAnswer(answerId: number, body: Uint8Array): void;
+}
+
+/** Reads the stream of one of a peer's two connections, and delivers the messages to the host, with backpressure. */
 export class IncomingMessages {
+  /** The stream of the data connection that belongs to this control connection. */
+  data: IncomingMessages | undefined;
   readonly #parts: LinkParts;
   readonly #stream: ServerHttp2Stream;
+  readonly #session: Http2Session | undefined;
   readonly #hello: MemberHello;
   readonly #assembler: FrameAssembler;
-  readonly #onReceived: (messages: number, bytes: number) => void;
+  readonly #pieces: PieceAssembler;
+  readonly #events: IncomingEvents;
   /** Received frames wait here while an earlier frame is being delivered. */
   #pending: LinkFrame[] = [];
   #isDelivering = false;
@@ -33,17 +45,14 @@ export class IncomingMessages {
   /** Callers of `isAlive` share a ping, because a session fails pings when too many are outstanding. */
   readonly #ping = new SingleFlight<boolean>();
 
-  constructor(
-    parts: LinkParts,
-    stream: ServerHttp2Stream,
-    hello: MemberHello,
-    onReceived: (messages: number, bytes: number) => void,
-  ) {
+  constructor(parts: LinkParts, stream: ServerHttp2Stream, hello: MemberHello, events: IncomingEvents) {
     this.#parts = parts;
     this.#stream = stream;
+    this.#session = stream.session;
     this.#hello = hello;
     this.#assembler = new FrameAssembler(parts.environment.crc32, parts.options.frameBytesMax);
-    this.#onReceived = onReceived;
+    this.#pieces = new PieceAssembler(parts.environment.crc32, parts.options.frameBytesMax);
+    this.#events = events;
   }
 
   run(): void {
@@ -69,6 +78,10 @@ export class IncomingMessages {
     return own.incarnation === incarnation && own.processId !== processId;
   }
 
+  isFromProcess({ processId }: MemberHello): boolean {
+    return this.#hello.processId === processId;
+  }
+
   /** Whether the process that sends this stream answers a ping now. */
   async isAlive(): Promise<boolean> {
     const { environment, options } = this.#parts;
@@ -82,6 +95,15 @@ export class IncomingMessages {
   close(): void {
     this.#pending = [];
     if (!this.#stream.closed) this.#stream.close(NGHTTP2_NO_ERROR);
+    this.closeData();
+  }
+
+  /** Nothing of the data connection is delivered afterwards. Its session is destroyed, because nothing else watches it. */
+  closeData(): void {
+    const { data } = this;
+    if (data === undefined) return;
+    data.#isBroken = true;
+    if (data.#session !== undefined) destroySoon(data.#session);
   }
 
   #deliver(): void {
@@ -94,16 +116,26 @@ export class IncomingMessages {
   }
 
   #handOn(frame: LinkFrame): void | Promise<void> {
-    if (frame.kind === FrameKind.presence) {
-      this.#parts.host.onNodeHeartbeat(this.#hello.nodeId, decodePresence(frame));
-      return;
+    const { host, environment } = this.#parts;
+    switch (frame.kind) {
+      case FrameKind.messages: {
+        const deliveries = decodeMessages(frame);
+        this.#events.onReceived(deliveries.length, frame.body.length + linkFrameHeaderBytes);
+        return host.deliver(this.#hello.nodeId, deliveries);
+      }
+      case FrameKind.piece: {
+        const joined = this.#pieces.push(frame);
+        if (joined?.answerId === undefined) return joined && this.#handOn(joined.frame);
+        return this.#events.onAnswer(joined.answerId, joined.frame.body);
+      }
+      case FrameKind.mark:
+        if (this.#stream.writable) writeFrames(this.#stream, [answerMark(environment)]);
+        return;
+      case FrameKind.presence:
+        return host.onNodeHeartbeat(this.#hello.nodeId, decodeNumber(frame));
+      default:
+        throw new LinkFormatError('kind', `a frame of kind ${frame.kind} in a stream of messages`);
     }
-    if (frame.kind !== FrameKind.messages) {
-      throw new LinkFormatError('kind', `a frame of kind ${frame.kind} in a stream of messages`);
-    }
-    const deliveries = decodeMessages(frame);
-    this.#onReceived(deliveries.length, frame.body.length + linkFrameHeaderBytes);
-    return this.#parts.host.deliver(this.#hello.nodeId, deliveries);
   }
 
   #wait(taken: Promise<void>): void {

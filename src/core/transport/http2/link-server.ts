@@ -11,19 +11,20 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import { encodeError } from '../common/error-codec.js';
-import { isPartOfJoin, linkFailure, missingMethod } from '../common/failures.js';
+import { isPartOfJoin, linkFailure, missingMethod, nodeUnreachable } from '../common/failures.js';
 import { encodeFrame, FrameKind } from '../common/frame.js';
 import { hellosDisagree, helloHeaders, isMember, readHello, type Hello, type MemberHello } from '../common/identity.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import type { CallMethod, LinkParts, NodeAddress } from '../common/types.js';
 import { certificateRefusal, isCertifiedFor as isNameCertified } from './certified-names.js';
-import { IncomingPeerCall } from './incoming-call.js';
+import { IncomingPeerCall, type SendAnswer } from './incoming-call.js';
 import { IncomingMessages } from './incoming-messages.js';
 import type { Received } from './peer-link.js';
 import { SessionWatch } from './session-watch.js';
 import {
   afterThisEvent,
   callPathPrefix,
+  dataPath,
   formatNodeAddress,
   makeServer,
   messagesPath,
@@ -47,6 +48,8 @@ interface IncomingSession {
 export interface LinkServerEvents {
   /** A member has opened its stream of messages to this node. */
   onPeer(hello: MemberHello): void;
+  onAnswer(from: NodeId, answerId: number, body: Uint8Array): void;
+  readonly sendAnswer: SendAnswer;
 }
 
 /** The listener for peer connections: authenticates peers, receives their messages and serves their calls. */
@@ -59,7 +62,7 @@ export class LinkServer {
   readonly #sessions = new Map<ServerHttp2Session, IncomingSession>();
   /** All connections, including those without an HTTP/2 session yet. */
   readonly #sockets = new Set<ConnectionSocket>();
-  /** The newest stream of messages of each peer. */
+  /** The stream of each peer's newest control connection. */
   readonly #streams = new Map<NodeId, IncomingMessages>();
   readonly #received = new Map<NodeId, { messages: number; bytes: number }>();
   readonly #calls = new Set<IncomingPeerCall>();
@@ -151,13 +154,11 @@ export class LinkServer {
   #onSession(session: ServerHttp2Session): void {
     const { environment, options } = this.#parts;
     const events = { onRoundTrip: () => {}, onDead: () => session.destroy() };
-    // A destroyed session no longer has a socket.
-    const receivedBytes = (): number => (session.destroyed ? 0 : session.socket.bytesRead);
     const state: IncomingSession = {
       isAdmitted: false,
       calls: 0,
       certificate: peerCertificate(session),
-      watch: new SessionWatch(session, environment.clock, options, events, { receivedBytes }),
+      watch: new SessionWatch(session, environment.clock, options, events),
       handshakeTimer: undefined,
     };
     this.#sessions.set(session, state);
@@ -189,6 +190,7 @@ export class LinkServer {
     try {
       const path = String(headers[':path']);
       if (path === messagesPath) this.#offerMessages(stream, state, headers);
+      else if (path === dataPath) this.#acceptData(stream, state, headers);
       else this.#acceptCall(stream, state, headers, path);
     } catch (error) {
       this.#refuse(stream, linkFailure(error, 'not-sent'));
@@ -246,25 +248,46 @@ export class LinkServer {
 
   #acceptMessages(stream: ServerHttp2Stream, state: IncomingSession, hello: MemberHello): void {
     const { nodeId } = hello;
+    const incoming = this.#receive(stream, state, hello);
+    this.#streams.get(nodeId)?.close();
+    this.#streams.set(nodeId, incoming);
+    stream.once('close', () => {
+      if (this.#streams.get(nodeId) === incoming) this.#streams.delete(nodeId);
+      incoming.closeData();
+    });
+    this.#events.onPeer(hello);
+  }
+
+  /** A data connection ends with its control connection, which has passed the check for twins, and which is watched. */
+  #acceptData(stream: ServerHttp2Stream, state: IncomingSession, headers: IncomingHttpHeaders): void {
+    const hello = this.#admit(headers, state, 'members');
+    if (!isMember(hello)) return stream.close();
+    const control = this.#streams.get(hello.nodeId);
+    if (control?.isFromProcess(hello) !== true || control.data !== undefined)
+      throw nodeUnreachable('the control connection has ended before its data connection was made', 'not-sent');
+    state.watch.stop();
+    control.data = this.#receive(stream, state, hello);
+  }
+
+  #receive(stream: ServerHttp2Stream, state: IncomingSession, hello: MemberHello): IncomingMessages {
+    const { nodeId } = hello;
     state.isAdmitted = true;
     const counts = this.#received.get(nodeId) ?? { messages: 0, bytes: 0 };
     this.#received.set(nodeId, counts);
     const labels = { peer: String(nodeId) };
     const { metrics } = this.#parts;
-    const incoming = new IncomingMessages(this.#parts, stream, hello, (messages, bytes) => {
-      counts.messages += messages;
-      counts.bytes += bytes;
-      metrics.receivedMessages.add(messages, labels);
-      metrics.receivedBytes.add(bytes, labels);
-    });
-    this.#streams.get(nodeId)?.close();
-    this.#streams.set(nodeId, incoming);
-    stream.once('close', () => {
-      if (this.#streams.get(nodeId) === incoming) this.#streams.delete(nodeId);
+    const incoming = new IncomingMessages(this.#parts, stream, hello, {
+      onReceived: (messages, bytes) => {
+        counts.messages += messages;
+        counts.bytes += bytes;
+        metrics.receivedMessages.add(messages, labels);
+        metrics.receivedBytes.add(bytes, labels);
+      },
+      onAnswer: (answerId, body) => this.#events.onAnswer(nodeId, answerId, body),
     });
     this.#greet(stream, hello);
     incoming.run();
-    this.#events.onPeer(hello);
+    return incoming;
   }
 
   #acceptCall(stream: ServerHttp2Stream, state: IncomingSession, headers: IncomingHttpHeaders, path: string): void {
@@ -287,7 +310,8 @@ export class LinkServer {
     }
     if (method.access === 'members') state.isAdmitted = true;
     this.#greet(stream, hello);
-    void this.#serve(new IncomingPeerCall(this.#parts, stream, name, method), state, name, hello, headers);
+    const call = new IncomingPeerCall(this.#parts, stream, name, method, this.#events.sendAnswer);
+    void this.#serve(call, state, name, hello, headers);
   }
 
   async #serve(

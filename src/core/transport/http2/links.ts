@@ -1,5 +1,6 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
+import type { LinkBacklog } from '../../../lib/base/link-backlog.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import type { WireMessage } from '../../raft/index.js';
@@ -24,8 +25,9 @@ import { openSession } from './sessions.js';
 const drainPollMs = 10;
 
 /**
- * All peer connections of a node: one server for incoming connections, and one outgoing session per peer. Messages may
- * be lost, and Raft may resend them after a reconnect. Within one connection they arrive in order and unchanged.
+ * All peer connections of a node: one server for incoming connections, and a control and a data connection to each
+ * peer. Messages may be lost, and Raft may resend them after a reconnect. Those of a partition that take the same
+ * connection arrive in order and unchanged.
  */
 export class Links implements NodeLinks {
   readonly #parts: LinkParts;
@@ -46,6 +48,8 @@ export class Links implements NodeLinks {
     };
     this.#server = new LinkServer(this.#parts, listen, this.#methods, {
       onPeer: ({ nodeId }) => this.#peers.get(nodeId)?.wake(),
+      onAnswer: (from, answerId, body) => this.#peers.get(from)?.onAnswer(answerId, body),
+      sendAnswer: (to, answer) => this.#peers.get(to)?.sendAnswer(answer) ?? false,
     });
   }
 
@@ -97,11 +101,16 @@ export class Links implements NodeLinks {
   }
 
   /**
-   * Sends one partition's messages to a peer, in order. Never blocks: messages that cannot be sent are dropped and
+   * Sends one partition's messages to a peer. Never blocks: messages that cannot be sent are dropped and
    * reported.
    */
   send(nodeId: NodeId, partitionId: PartitionId, messages: readonly WireMessage[]): void {
     this.#peers.get(nodeId)?.send(partitionId, messages);
+  }
+
+  /** What waits for the link to a peer; undefined if that is next to nothing. */
+  backlog(nodeId: NodeId, partitionId: PartitionId): LinkBacklog | undefined {
+    return this.#peers.get(nodeId)?.backlog(partitionId);
   }
 
   /** Sends a node heartbeat to all connected peers; `epoch` is an integer from 0 to 2^53 - 1. */

@@ -1,17 +1,17 @@
 import type { ClientHttp2Stream } from 'node:http2';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
-import { encodeMessages, encodePresence, type EncodedFrame } from '../common/frame.js';
+import { encodeMessages, encodeNumber, FrameKind, type EncodedFrame } from '../common/frame.js';
 import type { LinkOptions } from '../common/options.js';
 import type { OutgoingQueue } from '../common/outgoing-queue.js';
 import { writeFrames } from './frame-stream.js';
-import type { Outflow } from './session-watch.js';
+import type { StreamWriter } from './connection.js';
 
 /**
- * Moves messages from the queue to a stream. Messages queued during a write are batched into the next frame; only full
+ * Moves messages from the queue to a control connection. Messages queued during a write are batched into the next frame; only full
  * frames are written without waiting for that write. Messages that the connection cannot accept stay in the queue, so
  * memory is bounded by `writeAheadBytes`, one frame, and the queue's own limits.
  */
-export class PeerMessageWriter implements Outflow {
+export class PeerMessageWriter implements StreamWriter {
   readonly #stream: ClientHttp2Stream;
   readonly #queue: OutgoingQueue;
   readonly #crc32: Crc32;
@@ -53,7 +53,7 @@ export class PeerMessageWriter implements Outflow {
    */
   writePresence(epoch: number): void {
     if (this.#stream.closed || this.#stream.destroyed || this.#pendingBytes >= this.#options.writeAheadBytes) return;
-    this.#writeOut(encodePresence(this.#crc32, epoch));
+    this.#writeOut(encodeNumber(this.#crc32, FrameKind.presence, epoch));
   }
 
   #mayWrite(): boolean {

@@ -7,7 +7,7 @@ import { encodeFrame, FrameAssembler, linkFrameHeaderBytes, FrameKind, LinkForma
 import { helloHeaders, processHeader } from '../common/identity.js';
 import type { PeerCallOptions, LinkParts } from '../common/types.js';
 import { LinkFrameReader, writeFrames } from './frame-stream.js';
-import { callPathPrefix, destroySoon, NGHTTP2_REFUSED_STREAM, timeoutHeader } from './sessions.js';
+import { answerHeader, callPathPrefix, destroySoon, NGHTTP2_REFUSED_STREAM, timeoutHeader } from './sessions.js';
 
 export interface OutgoingCall {
   readonly method: string;
@@ -15,6 +15,8 @@ export interface OutgoingCall {
   /** Undefined accepts any node at the address. */
   readonly toNodeId: NodeId | undefined;
   readonly options: PeerCallOptions;
+  /** Lets a large response take the data connection. The call adds itself to `expected` while it lasts. */
+  readonly answer?: { readonly id: number; readonly expected: Map<number, (body: Uint8Array) => void> } | undefined;
 }
 
 /** Makes a unary call, and returns its single response message. */
@@ -45,7 +47,11 @@ export async function* callMany(
   const responseBytesMax = call.options.responseBytesMax ?? parts.options.callResponseBytesMax;
   const stream = openCall(parts, session, call);
   const reader = new LinkFrameReader(stream, new FrameAssembler(crc32, responseBytesMax + linkFrameHeaderBytes));
-  const stopWatching = watchLimits(parts, call, (failure) => reader.fail(failure));
+  const limits = watchLimits(parts, call, (failure) => reader.fail(failure));
+  call.answer?.expected.set(call.answer.id, (body) => {
+    if (body.length > responseBytesMax) return reader.fail(tooLarge(`the answer of ${call.method}`, responseBytesMax));
+    reader.add([FrameKind.payload, FrameKind.end].map((kind) => ({ kind, count: 0, body })));
+  });
   let status: number | undefined;
   stream.once('response', (headers) => (status = headers[':status']));
   try {
@@ -56,13 +62,15 @@ export async function* callMany(
       const { kind, body } = frame;
       if (kind === FrameKind.end) return;
       if (kind === FrameKind.error) throw decodeError(body);
-      if (kind !== FrameKind.payload) throw new LinkFormatError('kind', `a frame of kind ${kind} in an answer`);
-      yield body;
+      if (kind === FrameKind.deferred) limits.liftDeadline();
+      else if (kind === FrameKind.payload) yield body;
+      else throw new LinkFormatError('kind', `a frame of kind ${kind} in an answer`);
     }
   } catch (error) {
     throw responseFailure(call.method, error, outcomeOf(stream), responseBytesMax);
   } finally {
-    stopWatching();
+    limits.stop();
+    call.answer?.expected.delete(call.answer.id);
     stream.end();
     reader.discard();
   }
@@ -91,6 +99,7 @@ function openCall(parts: LinkParts, session: ClientHttp2Session, call: OutgoingC
     ':path': callPathPrefix + method,
     ...helloHeaders(parts.host.identity(), toNodeId),
     [processHeader]: parts.processId,
+    ...(call.answer === undefined ? {} : { [answerHeader]: String(call.answer.id) }),
     ...(options.timeoutMs === undefined ? {} : { [timeoutHeader]: String(Math.max(1, Math.round(options.timeoutMs))) }),
   };
   try {
@@ -102,21 +111,24 @@ function openCall(parts: LinkParts, session: ClientHttp2Session, call: OutgoingC
   }
 }
 
-/** Calls back when the deadline passes or the caller cancels, until the returned function is called. */
+/** Calls back when the deadline passes or the caller cancels. */
 function watchLimits(
   { environment }: LinkParts,
   { method, options: { timeoutMs, signal } }: OutgoingCall,
   fail: (failure: LogboomError) => void,
-): () => void {
+): { liftDeadline(): void; stop(): void } {
   const onAbort = (): void => fail(cancelled(method));
   signal?.addEventListener('abort', onAbort, { once: true });
   const timer =
     timeoutMs === undefined
       ? undefined
       : environment.clock.setTimer(timeoutMs, () => fail(deadlineExceeded(method, timeoutMs)));
-  return () => {
-    timer?.cancel();
-    signal?.removeEventListener('abort', onAbort);
+  return {
+    liftDeadline: () => timer?.cancel(),
+    stop: () => {
+      timer?.cancel();
+      signal?.removeEventListener('abort', onAbort);
+    },
   };
 }
 

@@ -1,16 +1,19 @@
+import type { ClientHttp2Session } from 'node:http2';
 import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
+import type { LinkBacklog } from '../../../lib/base/link-backlog.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import type { WireMessage } from '../../raft/index.js';
+import type { DeferredAnswer } from '../common/data-sender.js';
 import { isPartOfJoin, isRefusal, nodeUnreachable } from '../common/failures.js';
 import type { MemberHello } from '../common/identity.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { OutgoingQueue } from '../common/outgoing-queue.js';
 import type { PeerCallOptions, LinkFailure, LinkParts, NodeAddress, PeerStatus } from '../common/types.js';
 import { CallBudget } from './call-budget.js';
-import { PeerConnection } from './connection.js';
 import { callMany, callOnce, type OutgoingCall } from './outgoing-call.js';
+import { PeerConnections } from './peer-connections.js';
 import { formatNodeAddress } from './sessions.js';
 
 /** Traffic received from the peer. `LinkServer` handles that direction and counts it. */
@@ -20,7 +23,7 @@ export interface Received {
 }
 
 /**
- * The outgoing connection to one peer: connects, reconnects, and queues messages. During a connection attempt, messages
+ * The outgoing link to one peer: connects, reconnects, and queues messages. During a connection attempt, messages
  * wait in the queue. Between attempts they are dropped immediately, because the outage may be long and stale Raft
  * messages are useless.
  */
@@ -34,7 +37,7 @@ export class PeerLink {
   readonly #failureLog: LogRate;
   #address: NodeAddress;
   #state: PeerStatus['state'] = 'waiting';
-  #connection: PeerConnection | undefined;
+  #connections: PeerConnections | undefined;
   #retryTimer: Timer | undefined;
   #failedAttempts = 0;
   #openedMs = 0;
@@ -45,9 +48,9 @@ export class PeerLink {
   #sentMessages = 0;
   #sentBytes = 0;
   #droppedReported = 0;
-  #isWriteDue = false;
-  /** This timer runs while the only unsent messages are commit LSN updates. */
-  #commitTimer: Timer | undefined;
+  /** The background calls in flight, by the id under which their response may come over the peer's data connection. */
+  readonly #expected = new Map<number, (body: Uint8Array) => void>();
+  #lastAnswerId = 0;
   /** Calls that wait for the current connection attempt. */
   #waiting: ((failure: LogboomError | undefined) => void)[] = [];
 
@@ -83,20 +86,30 @@ export class PeerLink {
   }
 
   send(partitionId: PartitionId, messages: readonly WireMessage[]): void {
-    const mayQueue = this.#state === 'connecting' || this.#state === 'connected';
     let isFirstLoss = false;
     for (const message of messages) {
-      const outcome = mayQueue ? this.#queue.offer(partitionId, message) : this.#queue.lose(partitionId);
+      const outcome = this.#connections?.offer(partitionId, message) ?? this.#queue.lose(partitionId);
       if (outcome === 'dropped-first') isFirstLoss = true;
     }
-    if (messages.every(saysCommitOnly)) this.#writeSoon();
-    else this.#writeInMicrotask();
     if (isFirstLoss) this.#parts.host.onUnreachable(this.nodeId, [partitionId]);
+  }
+
+  backlog(partitionId: PartitionId): LinkBacklog | undefined {
+    return this.#connections?.data?.backlog(partitionId);
+  }
+
+  /** Returns false if there is no data connection. */
+  sendAnswer(answer: DeferredAnswer): boolean {
+    return this.#connections?.offerAnswer(answer) ?? false;
+  }
+
+  onAnswer(answerId: number, body: Uint8Array): void {
+    this.#expected.get(answerId)?.(body);
   }
 
   /** Does nothing if the peer's build does not support node heartbeats. */
   sendNodeHeartbeat(epoch: number): void {
-    if (this.#hello?.takesPresence === true) this.#connection?.writePresence(epoch);
+    if (this.#hello?.takesPresence === true) this.#connections?.writePresence(epoch);
   }
 
   async call(method: string, request: Uint8Array, options: PeerCallOptions): Promise<Uint8Array> {
@@ -104,9 +117,7 @@ export class PeerLink {
     const startMs = clock.monotonicMs();
     try {
       const timeoutMs = options.timeoutMs ?? this.#parts.options.callDeadlineMs;
-      const response = await this.#counted(method, request, { ...options, timeoutMs }, (connection, call) =>
-        callOnce(this.#parts, connection.session, call),
-      );
+      const response = await this.#callOnce(method, request, { ...options, timeoutMs });
       this.#parts.metrics.callSeconds.observe((clock.monotonicMs() - startMs) / 1000);
       this.#countCall(method, undefined);
       return response;
@@ -125,7 +136,7 @@ export class PeerLink {
     let failure: unknown;
     try {
       const call = await this.#ready(method, request, options);
-      yield* callMany(this.#parts, call.connection.session, call);
+      yield* callMany(this.#parts, call.session, call);
     } catch (error) {
       failure = error;
       throw error;
@@ -144,8 +155,8 @@ export class PeerLink {
       hello: isConnected ? this.#hello : undefined,
       lastFailure: this.#lastFailure,
       lastRefusal: this.#lastRefusal,
-      queueMessages: this.#queue.length,
-      queueBytes: this.#queue.bytes,
+      queueMessages: this.#queuedMessages,
+      queueBytes: this.#queuedBytes,
       callsInFlight: this.#budget.calls,
       sentMessages: this.#sentMessages,
       sentBytes: this.#sentBytes,
@@ -160,54 +171,48 @@ export class PeerLink {
   sampleMetrics(): void {
     const { metrics } = this.#parts;
     metrics.connected.set(this.#state === 'connected' ? 1 : 0, this.#labels);
-    metrics.queueBytes.set(this.#queue.bytes, this.#labels);
+    metrics.queueBytes.set(this.#queuedBytes, this.#labels);
     metrics.droppedMessages.add(this.#queue.dropped - this.#droppedReported, this.#labels);
     this.#droppedReported = this.#queue.dropped;
   }
 
   /** Whether no messages are waiting to be written to an open connection. */
   get isIdle(): boolean {
-    return this.#state !== 'connected' || this.#queue.length === 0;
+    return this.#state !== 'connected' || this.#queuedMessages === 0;
   }
 
   stop(): void {
     if (this.#state === 'stopped') return;
     this.#state = 'stopped';
     this.#retryTimer?.cancel();
-    this.#commitTimer?.cancel();
-    this.#connection?.close();
-    this.#connection = undefined;
-    this.#queue.clear();
+    this.#close();
     this.#notifyWaiting(new LogboomError('SHUTTING_DOWN', `the connection to node ${this.nodeId} is closed`));
     this.sampleMetrics();
   }
 
-  /** Defers the write to a microtask, so that messages sent in the same turn of the event loop share a frame. */
-  #writeInMicrotask(): void {
-    this.#commitTimer?.cancel();
-    this.#commitTimer = undefined;
-    if (this.#isWriteDue || this.#connection?.isOpen !== true) return;
-    this.#isWriteDue = true;
-    queueMicrotask(() => {
-      this.#isWriteDue = false;
-      this.#connection?.write();
-    });
+  get #queuedMessages(): number {
+    return this.#queue.length + (this.#connections?.data?.queuedMessages ?? 0);
   }
 
-  /** Writes the queue together with the next message, or on its own after `commitDelayMs`. */
-  #writeSoon(): void {
-    if (this.#isWriteDue || this.#commitTimer !== undefined || this.#connection?.isOpen !== true) return;
-    const { environment, options } = this.#parts;
-    this.#commitTimer = environment.clock.setTimer(options.commitDelayMs, () => this.#writeInMicrotask());
+  get #queuedBytes(): number {
+    return this.#queue.bytes + (this.#connections?.data?.queuedBytes ?? 0);
+  }
+
+  /** What waits in either connection is dropped. */
+  #close(): void {
+    this.#queue.clear(this.#connections?.data?.queuedMessages);
+    this.#connections?.close();
+    this.#connections = undefined;
   }
 
   #connect(): void {
     this.#retryTimer = undefined;
     this.#state = 'connecting';
     const peer = { nodeId: this.nodeId, address: this.#address };
-    this.#connection = new PeerConnection(this.#parts, peer, this.#queue, {
+    this.#connections = new PeerConnections(this.#parts, peer, this.#queue, {
       onOpen: (hello) => this.#onOpen(hello),
-      onEnd: (error) => this.#onEnd(error),
+      // A path may pass small packets only. The pause lets the followers replace a leader that can send them no entries.
+      onEnd: (error, isDataStalled) => this.#onEnd(error, isDataStalled ? this.#parts.options.backoffMaxMs : undefined),
       onRoundTrip: (roundTripMs) => {
         this.#roundTripMs = roundTripMs;
         this.#parts.metrics.roundTripSeconds.observe(roundTripMs / 1000, this.#labels);
@@ -242,8 +247,8 @@ export class PeerLink {
     const { clock, random } = environment;
     const wasConnected = this.#state === 'connected';
     if (wasConnected && clock.monotonicMs() - this.#openedMs >= options.stableAfterMs) this.#failedAttempts = 0;
-    this.#connection?.close();
-    this.#connection = undefined;
+    const hadWork = wasConnected || this.#queue.length > 0;
+    this.#close();
     this.#retryTimer?.cancel();
     this.#state = 'waiting';
     this.#failedAttempts += 1;
@@ -255,8 +260,6 @@ export class PeerLink {
     this.#retryTimer = clock.setTimer(delayMs ?? jitteredBackoffMs(limits, this.#failedAttempts, random), () =>
       this.#connect(),
     );
-    const hadWork = wasConnected || this.#queue.length > 0;
-    this.#queue.clear();
     this.#notifyWaiting(nodeUnreachable(error.message, 'not-sent', error));
     this.sampleMetrics();
     // Messages in flight are lost too, and their partitions are unknown.
@@ -275,35 +278,32 @@ export class PeerLink {
     logger.warn(message, { peer: this.nodeId, address: formatNodeAddress(this.#address), reason, detail, heldBack });
   }
 
-  async #counted<T>(
-    method: string,
-    request: Uint8Array,
-    options: PeerCallOptions,
-    run: (connection: PeerConnection, call: OutgoingCall) => Promise<T>,
-  ): Promise<T> {
+  async #callOnce(method: string, request: Uint8Array, options: PeerCallOptions): Promise<Uint8Array> {
     const release = this.#budget.enter(this.nodeId, request.length);
     try {
       const call = await this.#ready(method, request, options);
-      return await run(call.connection, call);
+      const answer = options.isBackground === true ? { id: ++this.#lastAnswerId, expected: this.#expected } : undefined;
+      return await callOnce(this.#parts, call.session, { ...call, answer });
     } finally {
       release();
     }
   }
 
-  /** Waits for a connection attempt in progress, and returns the call with its connection and remaining timeout. */
+  /** Waits for a connection attempt in progress, and returns the call with its session and remaining timeout. */
   async #ready(
     method: string,
     request: Uint8Array,
     options: PeerCallOptions,
-  ): Promise<OutgoingCall & { connection: PeerConnection }> {
+  ): Promise<OutgoingCall & { session: ClientHttp2Session }> {
     const { clock } = this.#parts.environment;
     const startMs = clock.monotonicMs();
     if (this.#state === 'connecting') await this.#connected(method, options);
-    if (this.#connection?.isOpen !== true) throw this.#notConnected();
+    const session = this.#connections?.session;
+    if (session === undefined) throw this.#notConnected();
     const { timeoutMs } = options;
     const rest = timeoutMs === undefined ? {} : { timeoutMs: Math.max(1, timeoutMs - (clock.monotonicMs() - startMs)) };
     const call = { method, request, toNodeId: this.nodeId, options: { ...options, ...rest } };
-    return { ...call, connection: this.#connection };
+    return { ...call, session };
   }
 
   #notConnected(): LogboomError {
@@ -345,9 +345,3 @@ export class PeerLink {
     this.#parts.metrics.calls.add(1, { method, reason });
   }
 }
-
-/**
- * An append without entries carries only a commit LSN. It can be delayed, because only LSN-bounded reads on followers
- * wait for it. An empty probe looks the same, and may be delayed too.
- */
-const saysCommitOnly = (message: WireMessage): boolean => message.type === 'append' && message.entries.length === 0;

@@ -11,22 +11,20 @@ export interface SessionWatchEvents {
 /** Progress of the writes to a session. */
 export interface Outflow {
   readonly pendingBytes: number;
-  /** The number of writes that the kernel has accepted. */
+  /** The number of writes that the kernel has accepted, or that the peer has confirmed. */
   readonly writesDone: number;
 }
 
 export interface SessionWatchExtras {
   readonly outflow?: Outflow;
-  /**
-   * Bytes received on the session. While they grow, the session is alive and needs no ping. Omit this to ping at every
-   * tick, which measures the round-trip time.
-   */
-  readonly receivedBytes?: () => number;
+  /** Ping at every tick, and not only when nothing has arrived. */
+  readonly measuresRoundTrip?: boolean;
 }
 
 /**
- * Distinguishes a dead session from a slow one, by pinging it and checking that writes make progress. Counts its own
- * ticks rather than time, so that a process that was suspended does not declare all its peers dead.
+ * Distinguishes a dead session from a slow one, by pinging it and checking that writes make progress. Arriving bytes
+ * count as an answer, because the ping or its answer may wait behind others. Counts its own ticks rather than time, so
+ * that a process that was suspended does not declare all its peers dead.
  */
 export class SessionWatch {
   readonly #session: Http2Session;
@@ -60,6 +58,7 @@ export class SessionWatch {
   }
 
   run(): void {
+    this.#hasHeard();
     this.#ping();
     this.#schedule();
   }
@@ -75,7 +74,8 @@ export class SessionWatch {
 
   #tick(): void {
     const { pingIntervalMs, pingTimeoutMs, stallTimeoutMs } = this.#options;
-    this.#ticksUnanswered = this.#isPinging ? this.#ticksUnanswered + 1 : 0;
+    const hasHeard = this.#hasHeard();
+    this.#ticksUnanswered = this.#isPinging && !hasHeard ? this.#ticksUnanswered + 1 : 0;
     const { pendingBytes, writesDone } = this.#extras.outflow ?? { pendingBytes: 0, writesDone: 0 };
     const isStalled = pendingBytes > 0 && writesDone === this.#writesSeen;
     this.#writesSeen = writesDone;
@@ -85,14 +85,15 @@ export class SessionWatch {
     } else if (this.#ticksStalled * pingIntervalMs >= stallTimeoutMs) {
       this.#events.onDead(`the peer has not accepted ${pendingBytes} pending bytes for ${stallTimeoutMs} ms`);
     } else {
-      if (!this.#hasHeard()) this.#ping();
+      if (!hasHeard || this.#extras.measuresRoundTrip === true) this.#ping();
       this.#schedule();
     }
   }
 
   /** Whether bytes have arrived since the previous call. */
   #hasHeard(): boolean {
-    const received = this.#extras.receivedBytes?.() ?? 0;
+    // A destroyed session no longer has a socket.
+    const received = this.#session.destroyed ? 0 : this.#session.socket.bytesRead;
     const hasHeard = received > this.#receivedSeen;
     this.#receivedSeen = received;
     return hasHeard;

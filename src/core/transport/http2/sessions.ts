@@ -17,8 +17,10 @@ const headerListBytesMax = 16_384;
 export type ConnectionSocket = Http2Session['socket'];
 
 export const messagesPath = '/logboom.link.v1/messages';
+export const dataPath = '/logboom.link.v1/data';
 export const callPathPrefix = '/logboom.link.v1/call/';
 export const timeoutHeader = 'logboom-timeout-ms';
+export const answerHeader = 'logboom-answer-id';
 export const { NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = constants;
 
 function settings({ streamWindowBytes, callsMax }: LinkOptions): Settings {

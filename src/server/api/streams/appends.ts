@@ -35,6 +35,7 @@ import {
 } from '../../../core/streams/index.js';
 import { decodeAppendRequest, type AppendRequest } from '../wire/requests.js';
 import { directWayOf, type BatchContent, type DirectRules, type DirectWay } from './direct-appends.js';
+import { LinkGate } from './link-gate.js';
 import { fromNewestState } from './newest-state.js';
 import { ProducerLimit } from './producer-limit.js';
 import { encodeAppendResponse, encodeAppendSessionError, encodeAppendSessionOk } from '../wire/responses.js';
@@ -104,6 +105,7 @@ export class AppendHandler {
   readonly #parts: AppendHandlerParts;
   readonly #kafkaLimits: StreamsLimits;
   readonly #producerLimit: ProducerLimit;
+  readonly #linkGate: LinkGate;
   readonly #records: Counter;
   readonly #bytes: Counter;
   readonly #refused: Counter;
@@ -117,6 +119,7 @@ export class AppendHandler {
       batchRecordsMax: parts.kafkaBatchRecordsMax ?? parts.limits.batchRecordsMax,
     };
     this.#producerLimit = new ProducerLimit(parts.environment.clock, parts.limits);
+    this.#linkGate = new LinkGate(parts.environment.clock);
     const { metrics } = parts.environment;
     this.#records = metrics.counter('logboom_append_records_total', 'Records appended through this node.');
     this.#bytes = metrics.counter(
@@ -355,6 +358,9 @@ export class AppendHandler {
         producersMax: await orAborted(this.#producerLimit.producersMax(replica, stream), signal),
       };
     }
+    const bytes = command.type === 'append' ? command.payload.length : 0;
+    const held = this.#linkGate.pass({ stream: name, bytes, replica, signal });
+    if (held !== undefined) await held.then(() => signal.throwIfAborted());
     const proposed = replica.propose(this.#encode(command));
     queuePosition?.done();
     const { result } = await proposed;

@@ -8,6 +8,7 @@ import { PeerAddresses } from './peer-addresses.js';
 import { ReplicaDirectory } from '../common/replica-directory.js';
 import { firstFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import type { LinkBacklog } from '../../../lib/base/link-backlog.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { ClusterState, NodeDescription, NodeView } from '../../../core/metadata/index.js';
 import type { AskOptions, NodeHeartbeatTransport, ReplicaTransport } from '../../../core/partition/index.js';
@@ -257,6 +258,11 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     }
   }
 
+  backlog(partitionId: PartitionId, to: ReplicaId): LinkBacklog | undefined {
+    const nodeId = this.#directory?.nodeOf(partitionId, to);
+    return nodeId === undefined ? undefined : this.#links.backlog(nodeId, partitionId);
+  }
+
   async ask(partitionId: PartitionId, to: ReplicaId, request: Uint8Array, options: AskOptions): Promise<Uint8Array> {
     const nodeId = this.#directory?.nodeOf(partitionId, to);
     if (nodeId === undefined) {
@@ -265,7 +271,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
       });
     }
     const { answerBytesMax, ...rest } = options;
-    const callOptions = { ...rest, responseBytesMax: answerBytesMax };
+    const callOptions = { ...rest, responseBytesMax: answerBytesMax, isBackground: true };
     return this.#links.call(nodeId, peerSnapshotMethod, encodePeerCall(partitionId, request), callOptions);
   }
 

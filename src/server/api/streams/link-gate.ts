@@ -1,0 +1,76 @@
+/**
+ * Holds appends back while the links between the nodes are full. They wait here rather than in a partition's log, where
+ * every later append to that partition would wait behind them, whatever its topic.
+ */
+import { FairTurns } from '../../../lib/base/fair-turns.js';
+import type { Clock, Timer } from '../../../lib/base/ports/clock.js';
+
+/** A full link has several times this much work queued, so it does not run dry between two looks. */
+const pollMs = 4;
+/** A link with nothing queued names no limit, so one look releases about this much at most. */
+const releasedBytesMax = 512 << 10;
+
+export interface GatedAppend {
+  readonly stream: string;
+  readonly bytes: number;
+  readonly replica: { linkRoom(bytes: number): number };
+  readonly signal: AbortSignal;
+}
+
+interface Waiter extends GatedAppend {
+  readonly release: () => void;
+}
+
+export class LinkGate {
+  readonly #clock: Clock;
+  /** The appends of each stream that wait, in order. */
+  readonly #streams = new Map<string, Waiter[]>();
+  /** The first of each stream. */
+  readonly #turns = new FairTurns<Waiter>();
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Returns undefined if the append need not wait. The promise also resolves when the append's signal has aborted. */
+  pass(append: GatedAppend): Promise<void> | undefined {
+    const { stream, bytes, replica } = append;
+    const earlier = this.#streams.get(stream);
+    if (earlier === undefined && replica.linkRoom(bytes) > 0) return undefined;
+    return new Promise((release) => {
+      const waiter = { release, ...append };
+      if (earlier !== undefined) return void earlier.push(waiter);
+      this.#streams.set(stream, [waiter]);
+      this.#turns.add(waiter, bytes);
+      this.#timer ??= this.#clock.setTimer(pollMs, () => this.#poll());
+    });
+  }
+
+  #poll(): void {
+    // The links learn of these bytes only after this turn.
+    let released = 0;
+    const turns = this.#turns.items;
+    for (const waiter of turns) {
+      const { bytes, replica, signal } = waiter;
+      if (!signal.aborted && released >= Math.min(replica.linkRoom(bytes), releasedBytesMax)) continue;
+      if (!signal.aborted) released += bytes;
+      const next = this.#release(waiter);
+      if (next !== undefined) turns.push(next);
+    }
+    this.#timer = this.#turns.length === 0 ? undefined : this.#clock.setTimer(pollMs, () => this.#poll());
+  }
+
+  /** Returns the next append of the same stream. */
+  #release(waiter: Waiter): Waiter | undefined {
+    const waiting = this.#streams.get(waiter.stream) ?? [];
+    this.#turns.served(waiter.bytes);
+    this.#turns.delete(waiter);
+    waiter.release();
+    waiting.shift();
+    const [next] = waiting;
+    if (next === undefined) this.#streams.delete(waiter.stream);
+    else this.#turns.add(next, next.bytes);
+    return next;
+  }
+}
