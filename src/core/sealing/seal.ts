@@ -1,6 +1,6 @@
 /** The leader's steps for one segment: begin it, build it, have a quorum copy it, and seal it. */
 import { assert, InvariantViolation } from '../../lib/base/assert.js';
-import { LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { fifthFeatureLevel } from '../../lib/base/feature-level.js';
 import type { ReplicaId } from '../../lib/base/ids.js';
 import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
@@ -65,6 +65,9 @@ export async function buildSegment(
   return segment;
 }
 
+/** These requests time out after an hour in all. */
+const copyAsksMax = 30;
+
 /**
  * Asks all other members to copy the file, and resolves when a quorum has it. The remaining copies continue.
  *
@@ -79,22 +82,25 @@ export function copyToQuorum(
   const descriptor = encodeSegmentValue(segment);
   const problems: string[] = [];
   return new Promise((resolve, reject) => {
+    const hasQuorum = (): boolean => isQuorum(replica.confState, (id) => holders.has(id));
     const resolveAtQuorum = (): void => {
-      if (isQuorum(replica.confState, (id) => holders.has(id))) resolve();
+      if (hasQuorum()) resolve();
     };
-    const copy = async (id: ReplicaId): Promise<void> => {
+    const copy = async (id: ReplicaId, asks = 1): Promise<void> => {
       try {
         await replica.segments.askToCopy(id, descriptor, signal);
         holders.add(id);
         resolveAtQuorum();
       } catch (error) {
         if (error instanceof InvariantViolation) replica.fail(error);
+        // The member goes on fetching, over a link that may be full. A new segment would have to begin that anew.
+        if (isLogboomError(error, 'DEADLINE_EXCEEDED') && asks < copyAsksMax && !hasQuorum()) return copy(id, asks + 1);
         problems.push(`replica ${id}: ${(error as Error).message}`);
       }
     };
     const others = membersOf(replica.confState).filter((id) => id !== replica.replicaId);
     resolveAtQuorum();
-    void Promise.all(others.map(copy)).then(() => {
+    void Promise.all(others.map((id) => copy(id))).then(() => {
       const why = problems.join('; ') || 'the members have changed';
       reject(new LogboomError('SEGMENT_UNAVAILABLE', `no quorum has copied segment ${segment.id}: ${why}`));
     });

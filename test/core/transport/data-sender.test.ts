@@ -1,29 +1,40 @@
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { LogboomError } from '../../../src/lib/base/errors.js';
-import { asPartitionId } from '../../../src/lib/base/ids.js';
+import { asLsn, asPartitionId, type PartitionId } from '../../../src/lib/base/ids.js';
+import type { AppendEntriesRequest as Append } from '../../../src/core/raft/index.js';
 import { answerMark, DataSender } from '../../../src/core/transport/common/data-sender.js';
-import { decodeMessages, FrameAssembler, FrameKind } from '../../../src/core/transport/common/frame.js';
+import {
+  decodeMessages,
+  FrameAssembler,
+  FrameKind,
+  type EncodedFrame,
+  type PartitionMessage,
+} from '../../../src/core/transport/common/frame.js';
 import { defaultLinkOptions as options } from '../../../src/core/transport/common/options.js';
 import { PieceAssembler } from '../../../src/core/transport/common/pieces.js';
-import { appendOf } from './support/nodes.js';
+import { appendOf as messageOf } from './support/nodes.js';
 
 const mib = 1 << 20;
 const payload = new Uint8Array(mib);
-const framesOf = (encoded) => new FrameAssembler(crc32, 64 * mib).push(Buffer.concat(encoded.chunks));
+const appendOf = (data: Uint8Array, lsn?: number) => messageOf(data, lsn) as Append;
+const framesOf = (encoded: EncodedFrame) => new FrameAssembler(crc32, 64 * mib).push(Buffer.concat(encoded.chunks));
 
 /** A bottleneck with an endless buffer, in simulated time. Its senders share it first come, first served. */
 class Path {
   nowMs = 0;
   freeAtMs = 0;
-  events = [];
-  flows = [];
+  events: { atMs: number; work: () => void }[] = [];
+  flows: Flow[] = [];
+  mbit: number;
+  delayMs: number;
 
-  constructor(mbit, delayMs) {
-    Object.assign(this, { mbit, delayMs });
+  constructor(mbit: number, delayMs: number) {
+    this.mbit = mbit;
+    this.delayMs = delayMs;
   }
 
-  at(atMs, work) {
+  at(atMs: number, work: () => void) {
     this.events.splice(this.events.findLastIndex((event) => event.atMs <= atMs) + 1, 0, { atMs, work });
   }
 
@@ -32,7 +43,7 @@ class Path {
   }
 
   /** Runs for so long, and returns the longest wait in the buffer, and the share of the rate that each flow has got. */
-  run(ms) {
+  run(ms: number) {
     const endMs = this.nowMs + ms;
     const before = this.flows.map(({ bytes }) => bytes);
     let queueMs = 0;
@@ -51,13 +62,17 @@ class Path {
 
 class Flow {
   bytes = 0;
-  arrived = [];
+  arrived: { partitionId: number; bytes: number; data?: Uint8Array; lsn?: number }[] = [];
+  answers: [id: number, bytes: number, last: number | undefined][] = [];
+  path: Path;
+  receiver: Parameters<typeof answerMark>[0];
+  sender: DataSender;
   /** Partitions that always have more to send, each with its message. */
-  loads = new Map();
+  loads = new Map<PartitionId, { message: Append; queued: number }>();
   #pieces = new PieceAssembler(crc32, 64 * mib);
   #lastArrivalMs = 0;
 
-  constructor(path, { drift = 0 } = {}) {
+  constructor(path: Path, { drift = 0 } = {}) {
     this.path = path;
     const clock = { monotonicMs: () => path.nowMs };
     this.receiver = { crc32, clock: { monotonicMs: () => 123_456 + path.nowMs * (1 + drift) } };
@@ -65,7 +80,7 @@ class Flow {
     path.flows.push(this);
   }
 
-  load(partition, message = appendOf(payload)) {
+  load(partition: number, message = appendOf(payload)) {
     this.loads.set(asPartitionId(partition), { message, queued: 0 });
     return this;
   }
@@ -84,7 +99,7 @@ class Flow {
     }
   }
 
-  #receive(encoded) {
+  #receive(encoded: EncodedFrame) {
     const { path } = this;
     this.bytes += encoded.bytes;
     const [frame] = framesOf(encoded);
@@ -95,25 +110,27 @@ class Flow {
         this.pump();
       });
     }
-    const joined = frame.kind === FrameKind.piece ? this.#pieces.push(frame) : { frame };
-    if (joined?.answerId !== undefined) this.arrived.push({ answerId: joined.answerId, body: joined.frame.body });
+    const joined = frame.kind === FrameKind.piece ? this.#pieces.push(frame) : { frame, answerId: undefined };
+    if (joined?.answerId !== undefined)
+      this.answers.push([joined.answerId, joined.frame.body.length, joined.frame.body.at(-1)]);
     else if (joined !== undefined) for (const each of decodeMessages(joined.frame)) this.#deliver(each);
   }
 
-  #deliver({ partitionId, message }) {
+  #deliver({ partitionId, message: delivered }: PartitionMessage) {
+    const message = delivered as Append;
     const load = this.loads.get(partitionId);
     if (load !== undefined) load.queued -= 1;
     const { data } = message.entries[0];
     const kept = load === undefined ? { data, lsn: message.previousLsn + 1 } : {};
-    this.arrived.push({ partitionId, bytes: data.length, atMs: this.path.nowMs, ...kept });
+    this.arrived.push({ partitionId, bytes: data.length, ...kept });
   }
 
-  bytesOf(partition) {
+  bytesOf(partition: number) {
     return this.arrived.reduce((sum, { partitionId, bytes }) => sum + (partitionId === partition ? bytes : 0), 0);
   }
 }
 
-const committed = (message) => ({ ...message, commit: 100 });
+const committed = (message: Append) => ({ ...message, commit: asLsn(100) });
 
 describe('the window', () => {
   it.each([
@@ -224,7 +241,7 @@ describe('answers', () => {
   it('that nobody waits for are not sent, and the others learn of the end of the connection', () => {
     const path = new Path(100, 1);
     const flow = new Flow(path);
-    const lost = [];
+    const lost: number[] = [];
     const calls = [1, 2, 3].map((id) => {
       const abort = new AbortController();
       const body = new Uint8Array(100_000).fill(id);
@@ -233,7 +250,7 @@ describe('answers', () => {
     });
     calls[1].abort();
     path.run(1000);
-    expect(flow.arrived.map(({ answerId, body }) => [answerId, body.length, body.at(-1)])).toEqual([
+    expect(flow.answers).toEqual([
       [1, 100_000, 1],
       [3, 100_000, 3],
     ]);
