@@ -101,9 +101,10 @@ function addList(partition: Command, io: CommandIo): void {
 In a cluster, each line is one replica. The leader has the role "leader", and a
 replica whose node does not respond has "unreachable". Partition 0 holds the
 cluster's metadata. LAG is the number of committed entries that a replica has
-not applied yet. Problems are listed below the table, with their cause and what
-to do. With --watch and --output json, each refresh is one line with a
-timestamp.
+not applied yet. While a replica is over a second behind, BEHIND is the age of
+the oldest entry that it has not stored, and LACKS the size of all of them.
+Problems are listed below the table, with their cause and what to do. With
+--watch and --output json, each refresh is one line with a timestamp.
 
 Examples:
   logboom partition list

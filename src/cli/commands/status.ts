@@ -1,5 +1,7 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { ClusterInfo, Diagnosis, Growth, LogboomClient, StreamInfo } from '../../client/index.js';
+import { isAtCut, isBeyondCut } from '../../server/api/diagnosis/index.js';
 import { diagnoseCluster, findingsText, oddNodesOf, requireReadable, verdictText } from '../output/cluster-status.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
@@ -17,6 +19,7 @@ import type { CommandIo } from '../common/io.js';
 import { growthOf, growthSections } from '../output/growth-view.js';
 import { partitionTable } from '../output/partition-view.js';
 import { recoveryPointText } from '../output/recovery-point.js';
+import { timerMsMax } from '../../lib/async/deadlines.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import { lastAppendText, streamTable } from './topics/stream.js';
 
@@ -40,6 +43,7 @@ interface StatusOptions extends CommonOptions {
 }
 
 const rowsShown = 20;
+const listingAtCutMs = 1000;
 
 export function addStatusCommand(program: Command, io: CommandIo): void {
   const command = program
@@ -55,9 +59,12 @@ async function status(io: CommandIo, options: StatusOptions): Promise<void> {
   const context = makeContext(io, options.output);
   await withClient(options, async (client) => {
     const { signal } = context;
+    const diagnosing = diagnoseCluster(client, options, signal);
+    const listed = new AbortController();
+    const listing = AbortSignal.any([signal, listed.signal]);
     const [diagnosis, streams, growth] = await Promise.all([
-      diagnoseCluster(client, options, signal),
-      streamsOf(client, signal),
+      diagnosing,
+      Promise.race([streamsOf(client, listing), giveUpAtCut(diagnosing, listing)]).finally(() => listed.abort()),
       growthOf(client, signal),
     ]);
     if (options.output === 'json') {
@@ -83,6 +90,13 @@ async function streamsOf(client: LogboomClient, signal: AbortSignal): Promise<St
     if (!isLogboomError(error) || !error.retryable) throw error;
     return error.message;
   }
+}
+
+/** A node at a cut may look for the leaders until the deadline, and the findings must not wait for that. */
+async function giveUpAtCut(diagnosing: Promise<Diagnosis>, signal: AbortSignal): Promise<string> {
+  const { nodes, answeredBy } = (await diagnosing).cluster;
+  await sleep(isAtCut(answeredBy, nodes) ? listingAtCutMs : timerMsMax, undefined, { signal });
+  return 'the node that you asked does not reach all other nodes';
 }
 
 function statusText(
@@ -117,7 +131,7 @@ function statusText(
     findingsText(findings, cluster.nodes, palette),
     newest('topic', topics, topicTable),
     ...(growth === undefined ? [] : growthSections(growth, palette, columns)),
-    ...cluster.nodes.map((node) => nodeText(node, odd.includes(node.id), palette)),
+    ...cluster.nodes.map((node) => nodeText(node, cluster.nodes, odd.includes(node.id), palette)),
   ];
   if (verbose)
     parts.push(
@@ -195,9 +209,15 @@ function forecastRows({ diskForecast: forecast }: ClusterInfo['nodes'][number]):
   return [['disk full in', `${formatDuration(forecast.fullInMs)}, at ${formatBytes(forecast.fillBytesPerSecond)}/s`]];
 }
 
-function nodeText(node: ClusterInfo['nodes'][number], isOdd: boolean, palette: Palette): string {
+function nodeText(
+  node: ClusterInfo['nodes'][number],
+  nodes: ClusterInfo['nodes'],
+  isOdd: boolean,
+  palette: Palette,
+): string {
   const serving = isOdd ? palette.yellow('needs attention') : palette.green('ok');
-  const state = node.state === 'ok' ? serving : palette.red(node.state);
+  const problem = isBeyondCut(node, nodes) ? palette.yellow('running, beyond a cut') : palette.red(node.state);
+  const state = node.state === 'ok' ? serving : problem;
   const upMs = Math.max(0, Date.now() - node.startedUnixMs);
   // The other nodes know only the addresses of a node that does not respond.
   const isSilent = node.startedUnixMs === 0;

@@ -83,6 +83,17 @@ export class EntryIndex {
     return this.runOf(lsn);
   }
 
+  /** Returns the data bytes of the indexed entries of (after, through]. */
+  bytesAfter(after: Lsn, through: Lsn): number {
+    let bytes = 0;
+    for (const run of this.runs) {
+      const first = asLsn(Math.max(run.first, after + 1));
+      const last = asLsn(Math.min(run.last, through));
+      if (first <= last) bytes += run.section.dataBytesIn(first, last);
+    }
+    return bytes;
+  }
+
   private runOf(lsn: Lsn): IndexRun {
     let low = 0;
     let high = this.runs.length - 1;

@@ -143,6 +143,10 @@ export class WalPartition implements PartitionLog, PartitionTarget, CachedLog {
     }
   }
 
+  bytesAfter(after: Lsn, through: Lsn): number {
+    return this.index.bytesAfter(after, through);
+  }
+
   async load(from: Lsn, to: Lsn, maxBytes: number): Promise<void> {
     if (this.host.cache.get(this, from, to, maxBytes) !== undefined) return;
     const { cuts } = this;

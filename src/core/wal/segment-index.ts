@@ -35,6 +35,8 @@ export class SegmentSection {
   /** Where the last encoding put the positions, from the start of the footer. */
   private encodedAt = 0;
   private storedCrc = 0;
+  /** The data bytes of all entries, once they are stored and somebody has needed them. */
+  private storedDataBytes: number | undefined;
 
   get last(): Lsn {
     return asLsn(this.first + this.count - 1);
@@ -55,6 +57,22 @@ export class SegmentSection {
 
   dataBytesOf(lsn: Lsn): number {
     return this.present.dataSizes[this.slot(lsn)] as number;
+  }
+
+  /** Returns the data bytes of [first, last]. While the positions are evicted, each entry counts with the average size. */
+  dataBytesIn(first: Lsn, last: Lsn): number {
+    const count = last - first + 1;
+    if (this.storedAt === undefined || (this.resident && count < this.count)) return this.sumDataBytes(first, count);
+    this.storedDataBytes ??= this.sumDataBytes(this.first, this.count);
+    return Math.round(this.storedDataBytes * (count / this.count));
+  }
+
+  private sumDataBytes(first: Lsn, count: number): number {
+    const { dataSizes } = this.present;
+    const start = first - this.first;
+    let bytes = 0;
+    for (let slot = start; slot < start + count; slot++) bytes += dataSizes[slot] as number;
+    return bytes;
   }
 
   append(lsn: Lsn, term: Term, offset: number, dataBytes: number): void {
@@ -84,6 +102,7 @@ export class SegmentSection {
 
   evict(): void {
     assert(this.storedAt !== undefined, () => 'segment index: positions that are stored nowhere');
+    this.storedDataBytes ??= this.sumDataBytes(this.first, this.count);
     this.positions = undefined;
   }
 

@@ -35,6 +35,8 @@ export interface PartitionLog extends LogReader {
    * @throws LogboomError DATA_CORRUPT naming file and offset; RECORD_TRIMMED below `oldestLsn`
    */
   read(from: Lsn, to: Lsn, maxBytes: number): Promise<readonly RaftEntry[]>;
+  /** Returns the data bytes of the synced entries of (after, through] that the log still has. It reads no disk. */
+  bytesAfter(after: Lsn, through: Lsn): number;
   /** Loads entries into a bounded cache, where `entriesInMemory` finds them. */
   load(from: Lsn, to: Lsn, maxBytes: number): Promise<void>;
   /**

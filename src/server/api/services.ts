@@ -20,6 +20,7 @@ import { routeToNode, type RouteToNode } from './admin/named-node.js';
 import { SegmentMethods } from './admin/segment-methods.js';
 import { GrowthMethod } from './admin/growth-method.js';
 import { MembershipMethods } from './admin/membership-methods.js';
+import { ReachSurvey } from './admin/reach-survey.js';
 import { RepositoryMethods } from './admin/repository-methods.js';
 import { RepositoryMove } from './admin/repository-move.js';
 import { recoverableMsAt, SnapshotMethods, type SnapshotParts } from './admin/snapshot-methods.js';
@@ -371,6 +372,7 @@ function adminServices(
     ...accepted,
   });
   const repository = new RepositoryMethods({ ...parts, membership: parts.cluster.membership });
+  const reach = new ReachSurvey({ clock: environment.clock, nodeId, nodes, peers: parts.cluster.peers, remote });
   const streamGrowth = new StreamGrowth({ clock: environment.clock, router, sealing: parts.sealing });
   return {
     cluster,
@@ -381,7 +383,14 @@ function adminServices(
       others: nodes,
       queries: () => parts.methodsOf('QueryService'),
     }),
-    diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding, serviceFindings }),
+    diagnosis: new DiagnoseMethod({
+      clock: environment.clock,
+      cluster,
+      membership,
+      forwarding,
+      serviceFindings,
+      reach,
+    }),
     snapshots: new SnapshotMethods({
       ...parts,
       recoverableMs: () => recoverableMsAt(parts.cluster.featureLevel(), parts.configuration),

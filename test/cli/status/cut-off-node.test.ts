@@ -26,3 +26,20 @@ test('a node that is cut off does not speak for the cluster while another member
     'the node that you asked is cut off',
   );
 });
+
+test('status at one end of a cut does not wait for a list of streams that never comes', async () => {
+  const server = await new FakeServer().start();
+  onTestFinished(() => server.stop());
+  const nodes = [[2], [1], []].map((disconnectedPeers, at) => ({
+    id: at + 1,
+    name: `n${at + 1}`,
+    state: 'ok',
+    startedUnixMs: 5,
+    disconnectedPeers,
+  }));
+  server.cluster = () => ({ clusterId: 'ours', answeredBy: 1, nodes });
+  server.before = (method) => (method === 'ListStreams' ? new Promise(() => {}) : undefined);
+  const { text } = await runHere(['status', '--address', server.address]);
+  expect(text).toContain('not known: the node that you asked does not reach all other nodes');
+  expect(text).toContain('the path between node 1 (n1) and node 2 (n2) is cut');
+});

@@ -160,6 +160,7 @@ describe('reading', () => {
         );
       }
       for (const log of logs) expect(await readAll(log)).toEqual(entries(1, 60, 1, 10 * (log.partitionId % 7)));
+      for (const log of logs) expect(log.bytesAfter(lsn(7), lsn(57))).toBe(50 * 10 * (log.partitionId % 7));
     }));
 });
 
@@ -215,6 +216,8 @@ describe('the index against a plain map', () => {
             ]);
             expect(runs.at(asLsn(at))).toBe(expected?.term);
           }
+          const sizes = Array.from({ length: last - floor }, (_, at) => floor + 1 + at);
+          expect(index.bytesAfter(asLsn(floor), asLsn(last + 5))).toBe(sizes.reduce((sum, size) => sum + size, 0));
           // What a start would make of the segments: the same terms.
           const rebuilt = new TermRuns(index.termRuns());
           for (let at = Math.max(floor + 1, 1); at <= last; at++)

@@ -70,6 +70,14 @@ export function partitionMetrics(
     'logboom_snapshot_max_age_seconds',
     'The setting snapshots.maxAgeMs. Only with automatic snapshots.',
   );
+  const lagSeconds = metrics.gauge(
+    'logboom_partition_lag_seconds',
+    'On the leader, the age of the oldest committed entry that some follower lacks; 0 on followers.',
+  );
+  const lagBytes = metrics.gauge(
+    'logboom_partition_lag_bytes',
+    'On the leader, the most bytes of its log that a follower lacks. On a follower, the rest of a snapshot that it fetches.',
+  );
   const reportAge = ({ role, unarchived: age }: ReplicaStatus): void => {
     // A follower that lags or is cut off does not know of the newest snapshot.
     if (age) unarchivedAge.set(role === 'leader' ? (age.ageMs ?? 0) / 1000 : 0, labels);
@@ -84,6 +92,8 @@ export function partitionMetrics(
     if (status.archivedLsn !== undefined) lsn.set(status.archivedLsn, lsnLabels.archived);
     if (unarchivedBytes) unarchived.set(unarchivedBytes(), labels);
     reportAge(status);
+    lagSeconds.set(Math.max(0, ...status.lags.map(({ ageMs }) => ageMs)) / 1000, labels);
+    lagBytes.set(Math.max(0, ...status.lags.map(({ bytes }) => bytes)), labels);
     leader.set(status.role === 'leader' ? 1 : 0, labels);
     trimHeld.set(isHeldUp(status.trimHolds) ? 1 : 0, labels);
   };

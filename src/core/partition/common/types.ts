@@ -49,6 +49,15 @@ export interface Unarchived {
   readonly ageMsMax: number | undefined;
 }
 
+/** The committed entries that a replica has not stored, or the rest of a snapshot that it fetches. */
+export interface ReplicaLag {
+  readonly replicaId: ReplicaId;
+  readonly ageMs: number;
+  readonly bytes: number;
+  /** How fast `bytes` shrinks; undefined until it has been watched for long enough. */
+  readonly gainBytesPerSecond: number | undefined;
+}
+
 export interface ReplicaStatus {
   readonly partitionId: PartitionId;
   readonly replicaId: ReplicaId;
@@ -82,6 +91,8 @@ export interface ReplicaStatus {
   readonly bootstrap: BootstrapStatus | undefined;
   /** This is undefined without a repository. */
   readonly unarchived: Unarchived | undefined;
+  /** The lags that this replica has measured: those of its followers, or its own while it fetches a snapshot. */
+  readonly lags: readonly ReplicaLag[];
   readonly stateHash: StateHash;
   readonly dirtyBytes: number;
   /** The reason why the replica has stopped, cannot lead or store entries, or has stalled applies; undefined if it is healthy. */

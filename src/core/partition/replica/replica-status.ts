@@ -8,6 +8,7 @@ import type { ReplicaStatus, TrimMode } from '../common/types.js';
 import type { WatermarkValues } from '../common/watermarks.js';
 import type { ReplicaGroup } from '../consensus/replica-group.js';
 import type { SnapshotImport } from '../install/snapshot-import.js';
+import type { ReplicaLags } from './replica-lags.js';
 
 interface DescribedReplica {
   readonly partitionId: PartitionId;
@@ -17,6 +18,7 @@ interface DescribedReplica {
   readonly processor: Pick<ApplyProcessor<unknown>, 'lastStore' | 'storeStats'>;
   readonly archiving: Archiving;
   readonly snapshotImport: SnapshotImport;
+  readonly lags: ReplicaLags;
 }
 
 /** @param fault the error that stopped the replica; undefined while it runs */
@@ -42,6 +44,7 @@ export function replicaStatus(
     persistedLsn: lsns.persisted,
     ...archiving.status,
     bootstrap: replica.snapshotImport.bootstrap.status,
+    lags: replica.lags.latest,
     trimPoint: parts.log.durableTrimPoint,
     trimMode: parts.options.trimMode,
     trimHolds,

@@ -54,6 +54,7 @@ import { RepositoryUpkeep } from '../repository/upkeep.js';
 import { ReplicaSegments } from '../segments/replica-segments.js';
 import { SegmentFiles, segmentsDirectory } from '../segments/segment-files.js';
 import { isSegmentRequest } from '../segments/segment-messages.js';
+import { ReplicaLags } from './replica-lags.js';
 import type { ReplicaParts } from './replica-options.js';
 import { checkFit, observeStart, startWatermarks, StoreGenerations } from './replica-start.js';
 import { replicaStatus } from './replica-status.js';
@@ -73,6 +74,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   readonly snapshotImport: SnapshotImport;
   readonly purge: ArchivePurge;
   readonly repair: ReplicaRepair;
+  readonly lags: ReplicaLags;
   confirmedAtMs = -Infinity;
   readonly #parts: ReplicaParts<Result, Machine>;
   readonly #observer: ReplicaObserver | undefined;
@@ -215,6 +217,8 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.#sender = new SnapshotSender(context);
     this.purge = new ArchivePurge({ archiving, upkeep, flushAndTrim: () => this.#flushAndTrim(), ...context });
     this.repair = new ReplicaRepair(context);
+    const archivedLsn = (): Lsn => this.#committed.state.archivedLsn;
+    this.lags = new ReplicaLags({ clock: environment.clock, log, machine: parts.machine, archivedLsn, jobs });
     this.#stateComparison = new StateComparison({ archiver: archiving.archiver, ...context });
     this.#logComparison = new LogComparison({ deliver: (message) => group.deliver(message), ...shared });
     const unwatch = parts.throttle.watch(() => this.movedBytes);
@@ -644,6 +648,8 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   }
 
   sampleMetrics({ all }: { readonly all: boolean }): void {
+    const fetched = this.snapshotImport.bootstrap.status;
+    this.lags.sample(this.raftStatus, fetched?.isPreparing ? undefined : fetched?.progress);
     this.#metrics.sample(() => this.status, this.lsns, this.group.leadership, all);
   }
 

@@ -8,6 +8,8 @@ import { checkpointLimitsOf, clockToleranceMs, readLimits, type StreamsLimits } 
 import { formatStateHash } from '../../../core/state-store/index.js';
 import type { ShareProblem } from '../../../core/retention/disk-share.js';
 import { shareCause } from '../diagnosis/disk-findings.js';
+import { totalLag } from '../diagnosis/lag.js';
+import { leaderOf } from '../diagnosis/reports.js';
 import { rollbackCause } from '../diagnosis/rollback-findings.js';
 import type { AppendRates, RollbackStatus } from '../../cluster/for-admin.js';
 import type { Sealing } from '../../../core/sealing/sealing.js';
@@ -73,7 +75,7 @@ export interface ClusterMethodsParts {
 
 type Known<Message, Fields extends keyof Message> = Init<Message> & Pick<Message, Fields>;
 type NodeMessage = Known<messages.Node, 'id'>;
-type ReplicaMessage = Known<messages.Replica, 'replicaId'>;
+type ReplicaMessage = Known<messages.Replica, 'replicaId'> & Partial<Pick<messages.Replica, 'measuredLags'>>;
 type PartitionMessage = Omit<messages.Partition, 'replicas'> & { readonly replicas: readonly ReplicaMessage[] };
 type Description = Omit<Init<messages.DescribeClusterResponse>, 'nodes'> & { readonly nodes: readonly NodeMessage[] };
 
@@ -231,7 +233,7 @@ export class ClusterMethods {
         });
       }
     }
-    const answer = metadataApart([...partitions.values()].map((partition) => this.#withLearners(partition)));
+    const answer = metadataApart([...partitions.values()].map((partition) => withLags(this.#withLearners(partition))));
     // If a node does not report its metadata replica, the metadata partition is left out. It would look as if it had
     // lost its majority.
     const isWhole = answers.every((asked) => !('answer' in asked) || asked.answer.metadata !== undefined);
@@ -335,6 +337,20 @@ function metadataApart(all: readonly PartitionMessage[]): {
     partitions: all.filter(({ id }) => id !== metadataPartition),
     metadata: all.find(({ id }) => id === metadataPartition),
   };
+}
+
+/** Gives each follower the lag that its leader has measured, together with the rest of a snapshot that it fetches. */
+function withLags(partition: PartitionMessage): PartitionMessage {
+  const leader = leaderOf(partition);
+  const replicas = partition.replicas.map(({ measuredLags, ...replica }) => {
+    const measured = leader?.measuredLags?.[replica.replicaId];
+    if (measured === undefined) return replica;
+    // The replica's own report is newer than the leader's sample.
+    if ((replica.appliedLsn ?? 0) >= (leader?.commitLsn ?? 0)) return { ...replica, lag: { ageMs: 0, bytes: 0 } };
+    const snapshot = measuredLags?.[replica.replicaId];
+    return { ...replica, lag: totalLag(snapshot ? [measured, snapshot] : [measured]) };
+  });
+  return { ...partition, replicas };
 }
 
 type FoundPartition = Pick<PartitionMessage, 'id' | 'replicas' | 'streamCount' | 'leaderNode'>;
@@ -449,6 +465,7 @@ async function replicaMessage(replica: ShownReplica): Promise<ReplicaMessage> {
     archivedManifest: status.archivedManifest,
     snapshotFailure: status.snapshotFailure,
     ...unarchivedMessage(status),
+    measuredLags: Object.fromEntries(status.lags.map(({ replicaId, ...lag }) => [replicaId, lag])),
     snapshot: status.snapshot && progressMessage(status.snapshot.lsn, status.snapshot.progress),
     bootstrap: status.bootstrap && {
       neededLsn: status.bootstrap.neededLsn,
@@ -462,7 +479,7 @@ async function replicaMessage(replica: ShownReplica): Promise<ReplicaMessage> {
   };
 }
 
-function unarchivedMessage({ unarchived }: ReplicaStatus): Omit<Init<messages.Replica>, 'replicaId'> {
+function unarchivedMessage({ unarchived }: ReplicaStatus): Omit<ReplicaMessage, 'replicaId'> {
   if (unarchived === undefined) return {};
   const { ageMs, ageMsMax = 0 } = unarchived;
   return { unarchivedAgeMs: ageMs === undefined ? 0 : Math.max(1, Math.round(ageMs)), snapshotMaxAgeMs: ageMsMax };

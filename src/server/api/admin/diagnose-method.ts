@@ -3,6 +3,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { metadataPartition } from '../../cluster/index.js';
 import type {
+  DescribeClusterResponse,
   DescribeMembershipResponse,
   DiagnoseResponse,
   Partition,
@@ -16,12 +17,14 @@ import type { Finding } from '../diagnosis/finding.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
 import type { ClusterMethods } from './cluster-service.js';
 import type { MembershipMethods } from './membership-methods.js';
+import type { ReachSurvey } from './reach-survey.js';
 
 export interface DiagnoseParts {
   readonly clock: Clock;
   readonly cluster: ClusterMethods;
   readonly membership: MembershipMethods;
   readonly forwarding: Forwarding;
+  readonly reach: ReachSurvey;
   /** Returns the findings of every `NodeService`. */
   readonly serviceFindings: (context: CallContext) => Promise<readonly Finding[]>;
 }
@@ -36,10 +39,9 @@ export class DiagnoseMethod {
   async diagnose(call: CallContext): Promise<DiagnoseResponse> {
     // No node forwards this method. A caller that claims so would get the view of one node, judged as if it were all.
     const context = { ...call, isForwarded: false };
-    const described = (): Promise<Buffer> => this.#parts.cluster.describeCluster({ ownView: false }, context);
     const diagnosing = diagnose(
       {
-        describe: async () => ({ ...methods.DescribeCluster.response.decode(await described()), slotPartitions: [] }),
+        describe: () => this.#cluster(context),
         partitions: () => this.#partitions(context),
         membership: () => this.#membership(context),
       },
@@ -48,6 +50,17 @@ export class DiagnoseMethod {
     const [diagnosed, ofServices] = await Promise.all([diagnosing, this.#parts.serviceFindings(context)]);
     const findings = inResponseOrder([...diagnosed.findings, ...ofServices], diagnosed.cluster.nodes.length);
     return { ...diagnosed, findings };
+  }
+
+  async #cluster(context: CallContext): Promise<DescribeClusterResponse> {
+    const { cluster, reach } = this.#parts;
+    const [encoded, reaches] = await Promise.all([
+      cluster.describeCluster({ ownView: false }, context),
+      reach.collect(context),
+    ]);
+    const described = methods.DescribeCluster.response.decode(encoded);
+    const nodes = described.nodes.map((node) => ({ ...node, reach: reaches.get(node.id) }));
+    return { ...described, nodes, slotPartitions: [] };
   }
 
   async #partitions(context: CallContext): Promise<readonly Partition[]> {

@@ -3,11 +3,12 @@ import type { Node, Partition } from '../../../lib/proto/generated/logboom/v1/cl
 import { growthFindings, logFindings, snapshotFindings, trimFindings } from './archive-findings.js';
 import { inResponseOrder } from './causes.js';
 import { clockFindings } from './clock-findings.js';
+import { cutFindings, isBeyondCut } from './cut-findings.js';
 import { diskFindings } from './disk-findings.js';
-import { divergedFindings, fitnessFindings, nodeFindings, peerFindings } from './node-findings.js';
+import { divergedFindings, fitnessFindings, nodeFindings } from './node-findings.js';
 import { finding, type Finding } from './finding.js';
 import { quorumFindings } from './quorum-findings.js';
-import { replicaFindings } from './replica-findings.js';
+import { lagFindings, replicaFindings } from './replica-findings.js';
 import { repositoryFindings } from './repository-findings.js';
 import { rollbackFindings } from './rollback-findings.js';
 import { sealingFindings } from './sealing-findings.js';
@@ -24,15 +25,18 @@ export function clusterFindings(
   explained: ReadonlySet<number> = new Set(),
 ): Finding[] {
   const findings = [
-    ...nodes.filter(({ id }) => !explained.has(id)).flatMap((node) => nodeFindings(node, nodes, partitions)),
+    ...nodes
+      .filter((node) => !explained.has(node.id) && !isBeyondCut(node, nodes))
+      .flatMap((node) => nodeFindings(node, nodes, partitions)),
     ...fitnessFindings(nodes),
     ...diskFindings(nodes),
     ...rollbackFindings(nodes, partitions),
     ...certificateFindings(nodes),
-    ...peerFindings(nodes),
+    ...cutFindings(nodes),
     ...quorumFindings(nodes, partitions),
     ...divergedFindings(nodes),
     ...replicaFindings(nodes, partitions),
+    ...lagFindings(nodes, partitions),
     ...repositoryFindings(nodes),
     ...snapshotFindings(partitions),
     ...sealingFindings(nodes, partitions),

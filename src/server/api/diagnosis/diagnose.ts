@@ -10,9 +10,11 @@ import type {
 } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { inResponseOrder } from './causes.js';
 import { clusterFindings } from './cluster-findings.js';
+import { isBeyondCut } from './cut-findings.js';
 import { finding, type Finding } from './finding.js';
 import { membershipFindings } from './membership-findings.js';
 import { metadataBlock } from './quorum-findings.js';
+import { isMetadata } from './reports.js';
 
 export interface ReportSource<Cluster> {
   describe(): Promise<Cluster>;
@@ -38,14 +40,20 @@ export async function diagnose<Cluster extends { readonly nodes: readonly Node[]
   let membership: Membership | undefined;
   let unknown: Finding[] = [];
   try {
-    // Without a leader of the metadata the response would not come for seconds, just when the rest is needed most.
-    if (metadataBlock(nodes, partitions) === undefined) membership = await source.membership();
+    // Without a way to the metadata's leader the response would not come for seconds, just when the rest is needed most.
+    if (metadataBlock(nodes, partitions) === undefined && !isLeaderBeyondCut(nodes, partitions))
+      membership = await source.membership();
   } catch (error) {
     signal.throwIfAborted();
     unknown = membershipUnknown(error);
   }
   const findings = inResponseOrder([...findingsOf(nodes, partitions, membership), ...unknown], nodes.length);
   return { cluster, partitions, membership, findings };
+}
+
+function isLeaderBeyondCut(nodes: readonly Node[], partitions: readonly Partition[]): boolean {
+  const leaderNode = partitions.find(isMetadata)?.leaderNode;
+  return nodes.some((node) => node.id === leaderNode && isBeyondCut(node, nodes));
 }
 
 function findingsOf(

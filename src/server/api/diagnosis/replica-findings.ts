@@ -2,12 +2,16 @@
 import { formatCount } from '../../../lib/base/format.js';
 import type { BootstrapProblemCode } from '../../../core/partition/index.js';
 import type { Bootstrap, Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import { areDisconnected } from './cut-findings.js';
 import { finding, type Finding } from './finding.js';
+import { lagDetails, lagText, totalLag } from './lag.js';
 import { bootstrapText } from './progress-text.js';
-import { isSilent, leaderOf, nodeNameOf, partitionsText, replicaLag, votersOf } from './reports.js';
+import { idsOf, isSilent, leaderOf, nodeNameOf, partitionsText, replicaLag, votersOf } from './reports.js';
 
 /** The number of entries by which a replica may be behind for a moment under load. */
 const lagMax = 10_000;
+/** Neither distance nor a moment of load keeps an entry from a replica for this long. */
+const lagMsMax = 15_000;
 
 /** A finding whose `what` follows the name of the replica. */
 type Trouble = Pick<Finding, 'code' | 'severity' | 'what' | 'action' | 'details'>;
@@ -16,8 +20,7 @@ export function replicaFindings(nodes: readonly Node[], partitions: readonly Par
   return partitions.flatMap((partition) =>
     partition.replicas.flatMap((replica) => {
       const node = nodeNameOf(nodes, replica.nodeId);
-      const isFull = nodes.some(({ id, problem }) => id === replica.nodeId && problem?.code === 'DISK_FULL');
-      const trouble = isSilent(replica) ? undefined : troubleOf(replica, partition, node, isFull);
+      const trouble = isSilent(replica) ? undefined : troubleOf(replica, partition, node);
       if (trouble === undefined) return [];
       const what = `${partitionsText([partition], partitions)} on ${node}${trouble.what}`;
       return [finding({ ...trouble, what, nodes: [replica.nodeId], partitions: [partition.id] })];
@@ -25,7 +28,7 @@ export function replicaFindings(nodes: readonly Node[], partitions: readonly Par
   );
 }
 
-function troubleOf(replica: Replica, partition: Partition, node: string, isFull: boolean): Trouble | undefined {
+function troubleOf(replica: Replica, partition: Partition, node: string): Trouble | undefined {
   const leader = leaderOf(partition);
   const { fault, bootstrap } = replica;
   if (fault !== '') {
@@ -37,7 +40,7 @@ function troubleOf(replica: Replica, partition: Partition, node: string, isFull:
       details: { cause: fault },
     };
   }
-  if (bootstrap) return bootstrapTrouble(bootstrap, partition.id, replica.learner);
+  if (bootstrap) return bootstrapTrouble(bootstrap, partition.id, replica);
   if (replica.corruption) {
     return {
       code: 'REPLICA_CORRUPT',
@@ -50,20 +53,46 @@ function troubleOf(replica: Replica, partition: Partition, node: string, isFull:
       details: { cause: replica.corruption },
     };
   }
-  const divergence = divergenceOf(replica, partition);
-  if (divergence !== undefined) return divergence;
-  const lag = replicaLag(replica, leader) ?? 0;
-  if (lag <= lagMax) return undefined;
-  return {
-    code: 'REPLICA_LAGGING',
-    severity: 'degraded',
-    what: ` is ${formatCount(lag)} entries behind`,
-    action: isFull
-      ? 'Its disk is full. Free space on it or enlarge it, and the replica catches up automatically. A deletion reaches it only after the next trim.'
-      : 'A replica catches up automatically after an outage. If the lag grows, its disk or its network is too slow.',
-    details: { lag_entries: `${lag}` },
-  };
+  return divergenceOf(replica, partition);
 }
+
+/** Reports each node once for all its replicas that are behind, unless another finding explains them. */
+export function lagFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
+  return nodes.flatMap((node) => {
+    const followers = partitions.flatMap((partition) => {
+      const leader = leaderOf(partition);
+      const replica = partition.replicas.find(({ nodeId }) => nodeId === node.id);
+      if (!replica || isSilent(replica) || troubleOf(replica, partition, node.name)) return [];
+      if (nodes.some((other) => other.id === leader?.nodeId && areDisconnected(node, other))) return [];
+      return { partition, replica, entries: replicaLag(replica, leader) ?? 0 };
+    });
+    const behind = followers.filter(({ replica, entries }) => isLate(replica) || unmeasured(replica, entries) > lagMax);
+    if (behind.length === 0) return [];
+    const some = behind.map(({ partition }) => partition);
+    const entries = Math.max(...behind.map((follower) => follower.entries));
+    const lags = followers.flatMap(({ replica }) => replica.lag ?? []);
+    const lag = behind.some(({ replica }) => isLate(replica)) ? totalLag(lags) : undefined;
+    return finding({
+      code: 'REPLICA_LAGGING',
+      // The group does not rely on a new replica yet.
+      severity: behind.every(({ replica }) => replica.learner) ? 'note' : 'degraded',
+      what: `node ${node.id} (${node.name}), in ${partitionsText(some, partitions)}, is ${lag ? lagText(lag) : `${formatCount(entries)} entries behind`}`,
+      action:
+        node.problem?.code === 'DISK_FULL'
+          ? 'Its disk is full. Free space on it or enlarge it, and the replica catches up automatically. A deletion reaches it only after the next trim.'
+          : 'Keep the other nodes running until it has caught up, which it does automatically. If the lag grows, its disk or its network is too slow.',
+      nodes: [node.id],
+      partitions: idsOf(some),
+      details: { lag_entries: `${entries}`, ...(lag && lagDetails(lag)) },
+    });
+  });
+}
+
+const isLate = ({ lag }: Replica): boolean => (lag?.ageMs ?? 0) >= lagMsMax;
+
+/** A leader does not see stored entries that wait to be applied, and one of release 0.5.0 measures nothing. */
+const unmeasured = ({ lag, commitLsn, appliedLsn }: Replica, entries: number): number =>
+  lag === undefined ? entries : commitLsn - appliedLsn;
 
 /** Where a majority agrees at the replica's LSN, the one that differs from it is at fault, even if that is the leader. */
 function divergenceOf(replica: Replica, partition: Partition): Trouble | undefined {
@@ -87,9 +116,12 @@ function divergenceOf(replica: Replica, partition: Partition): Trouble | undefin
  * A replica installs a snapshot if it was down for longer than the log goes back, or if it is new. The group does not
  * rely on a new one yet.
  */
-function bootstrapTrouble(bootstrap: Bootstrap, partition: number, isNew: boolean): Trouble {
-  const about = { code: 'REPLICA_BOOTSTRAPPING', what: ` ${bootstrapText(bootstrap)}` } as const;
-  const details = { needed_lsn: `${bootstrap.neededLsn}` };
+function bootstrapTrouble(bootstrap: Bootstrap, partition: number, { learner: isNew, lag }: Replica): Trouble {
+  // The size of the snapshot is known only while it is being fetched.
+  const known = bootstrap.preparing || !bootstrap.progress?.bytesTotal ? undefined : lag;
+  const behind = known ? `; it is at least ${lagText(known)}` : '';
+  const about = { code: 'REPLICA_BOOTSTRAPPING', what: ` ${bootstrapText(bootstrap)}${behind}` } as const;
+  const details = { needed_lsn: `${bootstrap.neededLsn}`, ...(known && lagDetails(known)) };
   if (bootstrap.problem === '') {
     const action =
       'Nothing to do: the replica installs the snapshot, catches up from the Raft log, and then serves again.';

@@ -1,5 +1,6 @@
 /** Reads what nodes report of themselves and of their replicas. */
 import { plural } from '../../../lib/base/format.js';
+import type { Init } from '../../../lib/proto/codec.js';
 import type { Cause, Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { isCertificateFailure } from '../common/certificate-failure.js';
 import type { Finding } from './finding.js';
@@ -10,9 +11,13 @@ export const isSilent = (replica: Replica): boolean => replica.role === 'unreach
 export const isMetadata = ({ id }: Partition): boolean => id === 0;
 
 /** Returns the leading replica. If several claim to lead, the highest term wins. */
-export function leaderOf({ replicas }: Partition): Replica | undefined {
+export function leaderOf<Report extends Init<Pick<Replica, 'role' | 'term'>>>({
+  replicas,
+}: {
+  readonly replicas: readonly Report[];
+}): Report | undefined {
   const leaders = replicas.filter(({ role }) => role === 'leader');
-  return leaders.toSorted((left, right) => right.term - left.term)[0];
+  return leaders.toSorted((left, right) => (right.term ?? 0) - (left.term ?? 0))[0];
 }
 
 /** Returns the node that leads. If that node has sent no report, the word of its followers counts. */

@@ -135,7 +135,12 @@ export class RemoteCalls {
 
   /** Returns undefined if this very node answers at its address, or else the failure in words. 0.4.0 has no ping. */
   async ping(node: RemoteNode, timeoutMs: number): Promise<string | undefined> {
-    return (await this.#check.ping(node, timeoutMs))?.failure;
+    return (await this.noAnswerFrom(node, timeoutMs))?.failure;
+  }
+
+  /** Works like `ping`, and also returns the failure's code. */
+  noAnswerFrom(node: RemoteNode, timeoutMs: number): Promise<NoAnswer | undefined> {
+    return this.#check.ping(node, timeoutMs);
   }
 
   /** Resolves with undefined when requests may be sent to the node's address. */

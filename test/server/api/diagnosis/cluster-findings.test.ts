@@ -156,18 +156,18 @@ describe('what a cluster lacks', () => {
   test('peer connections between nodes that answer', () => {
     const lost = (...peers: number[][]) =>
       peers.map((disconnectedPeers, at) => ({ ...node(at + 1), disconnectedPeers }));
-    const about = (id: number, peers: string) => ({ code: 'PEER_DISCONNECTED', nodes: [id], details: { peers } });
+    const about = (nodes: number[], peers: string) => ({ code: 'PEER_DISCONNECTED', nodes, details: { peers } });
     expect(diagnose(lost([3], [3], [1, 2]), [whole])).toMatchObject([
       {
-        ...about(3, '1,2'),
+        ...about([3], '1,2'),
         severity: 'degraded',
-        what: 'node 3 (n3) is running, but has no peer connection with n1, n2',
+        what: 'the path between node 3 (n3) and node 1 (n1), node 2 (n2) is cut, although they are running: n3 has no peer connection with n1, n2',
       },
     ]);
     // One direction is enough, and a node of the first release reports nothing itself.
-    expect(diagnose(lost([3], [3], []), [whole])).toMatchObject([about(3, '1,2')]);
-    expect(diagnose(lost([], [1], []), [whole])).toMatchObject([about(1, '2')]);
-    expect(diagnose(lost([2, 3], [1, 3], [1, 2]), [whole])).toMatchObject([about(1, '2,3'), about(2, '3')]);
+    expect(diagnose(lost([3], [3], []), [whole])).toMatchObject([about([3], '1,2')]);
+    expect(diagnose(lost([], [1], []), [whole])).toMatchObject([about([1, 2], '2')]);
+    expect(diagnose(lost([2, 3], [1, 3], [1, 2]), [whole])).toMatchObject([about([1], '2,3'), about([2, 3], '3')]);
     expect(diagnose([...lost([3], [3]), node(3, unreachable)], [whole])).toMatchObject([{ code: 'NODE_UNREACHABLE' }]);
   });
 
@@ -293,7 +293,7 @@ describe('what a cluster lacks', () => {
       'blocked: node 1 (n1): disk full: 1 MiB free; appends to all partitions are refused',
       "degraded: partition 2 on n2: at LSN 100 its content differs from the majority's",
       'degraded: partition 1 on n2: I/O',
-      'degraded: partition 3 on n2 is 59,900 entries behind',
+      'degraded: node 2 (n2), in partition 3, is 59,900 entries behind',
       'degraded: node 1 (n1): its write-ahead log takes 64.0 MiB and will grow until the disk is full: no repository',
       'note: partition 1: the Raft log is not trimmed: no repository',
     ]);

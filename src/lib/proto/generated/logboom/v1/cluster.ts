@@ -407,7 +407,21 @@ export interface Node {
     | boolean
     | undefined;
   /** Not set by a node that does not answer, nor by one of 0.4.0 or before. */
-  readonly load: NodeLoad | undefined;
+  readonly load:
+    | NodeLoad
+    | undefined;
+  /** Set only by Diagnose, and not for a node that no other can ask, nor for one of 0.5.0 or before. */
+  readonly reach: Reach | undefined;
+}
+
+/** The other nodes, as one node has just found them. */
+export interface Reach {
+  /** It has no peer connection to these, and has not tried their gRPC ports. */
+  readonly disconnected: readonly number[];
+  /** Their gRPC ports have answered it. */
+  readonly answering: readonly number[];
+  /** Their gRPC ports have not answered it within two seconds. */
+  readonly silent: readonly number[];
 }
 
 /** The appends that a node has stored as a leader in about the last minute. */
@@ -551,6 +565,31 @@ export interface Replica {
     | undefined;
   /** A corrupt value that a read has met in its state store, and that is still there; empty if there is none. */
   readonly corruption: string;
+  /** Not set for a leader, nor if the leader has sent no report or is of 0.5.0 or before. */
+  readonly lag:
+    | Lag
+    | undefined;
+  /** What this replica has measured, by replica id. Only nodes get it from each other, and they turn it into `lag`. */
+  readonly measuredLags: { [key: string]: Lag };
+}
+
+export interface Replica_MeasuredLagsEntry {
+  readonly key: string;
+  readonly value: Lag | undefined;
+}
+
+/** The committed entries that a replica has not stored, as of at most a second ago. */
+export interface Lag {
+  /** The age of the oldest of them. It is a lower bound if the leader has trimmed that entry, or has never reached the replica. */
+  readonly ageMs: number;
+  /** Their size in the log, and what is left of a snapshot that the replica is fetching. */
+  readonly bytes: number;
+  /** How fast `bytes` has shrunk lately; negative if it has grown. Not set in the first ten seconds of catching up. */
+  readonly gainBytesPerSecond?:
+    | number
+    | undefined;
+  /** When the replica will have caught up at that pace. Not set if it does not gain. */
+  readonly catchUpMs?: number | undefined;
 }
 
 /** A replica's sealed history. The backlog and the problem are set by the leader only. */
@@ -4196,6 +4235,7 @@ function createBaseNode(): Node {
     diskShareProblem: undefined,
     repositorySharesDisk: undefined,
     load: undefined,
+    reach: undefined,
   };
 }
 
@@ -4291,6 +4331,9 @@ export const Node: MessageFns<Node> = {
     }
     if (message.load !== undefined) {
       NodeLoad.encode(message.load, writer.uint32(274).fork()).join();
+    }
+    if (message.reach !== undefined) {
+      Reach.encode(message.reach, writer.uint32(290).fork()).join();
     }
     return writer;
   },
@@ -4550,6 +4593,14 @@ export const Node: MessageFns<Node> = {
             message.load = NodeLoad.decode(reader, reader.uint32());
             continue;
           }
+          case 36: {
+            if (tag !== 290) {
+              break;
+            }
+
+            message.reach = Reach.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4606,6 +4657,128 @@ export const Node: MessageFns<Node> = {
       : undefined;
     message.repositorySharesDisk = object.repositorySharesDisk ?? undefined;
     message.load = (object.load !== undefined && object.load !== null) ? NodeLoad.fromPartial(object.load) : undefined;
+    message.reach = (object.reach !== undefined && object.reach !== null) ? Reach.fromPartial(object.reach) : undefined;
+    return message;
+  },
+};
+
+function createBaseReach(): Reach {
+  return { disconnected: [], answering: [], silent: [] };
+}
+
+export const Reach: MessageFns<Reach> = {
+  encode(message: Reach, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.disconnected.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.disconnected) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.answering.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.answering) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.silent.length !== 0) {
+      writer.uint32(26).fork();
+      for (const v of message.silent) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Reach {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReach() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.disconnected.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.disconnected.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.answering.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.answering.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag === 24) {
+              message.silent.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 26) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.silent.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Reach>): Reach {
+    return Reach.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Reach>): Reach {
+    const message = createBaseReach() as any;
+    message.disconnected = object.disconnected?.map((e) => e) || [];
+    message.answering = object.answering?.map((e) => e) || [];
+    message.silent = object.silent?.map((e) => e) || [];
     return message;
   },
 };
@@ -5360,6 +5533,8 @@ function createBaseReplica(): Replica {
     snapshotMaxAgeMs: 0,
     sealing: undefined,
     corruption: "",
+    lag: undefined,
+    measuredLags: {},
   };
 }
 
@@ -5452,6 +5627,12 @@ export const Replica: MessageFns<Replica> = {
     if (message.corruption !== "") {
       writer.uint32(234).string(message.corruption);
     }
+    if (message.lag !== undefined) {
+      Lag.encode(message.lag, writer.uint32(242).fork()).join();
+    }
+    globalThis.Object.entries(message.measuredLags).forEach(([key, value]: [string, Lag]) => {
+      Replica_MeasuredLagsEntry.encode({ key: key as any, value }, writer.uint32(250).fork()).join();
+    });
     return writer;
   },
 
@@ -5700,6 +5881,25 @@ export const Replica: MessageFns<Replica> = {
             message.corruption = reader.string();
             continue;
           }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.lag = Lag.decode(reader, reader.uint32());
+            continue;
+          }
+          case 31: {
+            if (tag !== 250) {
+              break;
+            }
+
+            const entry31 = Replica_MeasuredLagsEntry.decode(reader, reader.uint32());
+            if (entry31.value !== undefined) {
+              message.measuredLags[entry31.key] = entry31.value;
+            }
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5752,6 +5952,174 @@ export const Replica: MessageFns<Replica> = {
       ? Sealing.fromPartial(object.sealing)
       : undefined;
     message.corruption = object.corruption ?? "";
+    message.lag = (object.lag !== undefined && object.lag !== null) ? Lag.fromPartial(object.lag) : undefined;
+    message.measuredLags = (globalThis.Object.entries(object.measuredLags ?? {}) as [string, Lag][]).reduce(
+      (acc: { [key: string]: Lag }, [key, value]: [string, Lag]) => {
+        if (value !== undefined) {
+          acc[key] = Lag.fromPartial(value);
+        }
+        return acc;
+      },
+      {},
+    );
+    return message;
+  },
+};
+
+function createBaseReplica_MeasuredLagsEntry(): Replica_MeasuredLagsEntry {
+  return { key: "", value: undefined };
+}
+
+export const Replica_MeasuredLagsEntry: MessageFns<Replica_MeasuredLagsEntry> = {
+  encode(message: Replica_MeasuredLagsEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== undefined) {
+      Lag.encode(message.value, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Replica_MeasuredLagsEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReplica_MeasuredLagsEntry() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = Lag.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Replica_MeasuredLagsEntry>): Replica_MeasuredLagsEntry {
+    return Replica_MeasuredLagsEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Replica_MeasuredLagsEntry>): Replica_MeasuredLagsEntry {
+    const message = createBaseReplica_MeasuredLagsEntry() as any;
+    message.key = object.key ?? "";
+    message.value = (object.value !== undefined && object.value !== null) ? Lag.fromPartial(object.value) : undefined;
+    return message;
+  },
+};
+
+function createBaseLag(): Lag {
+  return { ageMs: 0, bytes: 0, gainBytesPerSecond: undefined, catchUpMs: undefined };
+}
+
+export const Lag: MessageFns<Lag> = {
+  encode(message: Lag, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ageMs !== 0) {
+      writer.uint32(8).uint64(message.ageMs);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(16).uint64(message.bytes);
+    }
+    if (message.gainBytesPerSecond !== undefined) {
+      writer.uint32(25).double(message.gainBytesPerSecond);
+    }
+    if (message.catchUpMs !== undefined) {
+      writer.uint32(32).uint64(message.catchUpMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Lag {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLag() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ageMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.gainBytesPerSecond = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.catchUpMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Lag>): Lag {
+    return Lag.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Lag>): Lag {
+    const message = createBaseLag() as any;
+    message.ageMs = object.ageMs ?? 0;
+    message.bytes = object.bytes ?? 0;
+    message.gainBytesPerSecond = object.gainBytesPerSecond ?? undefined;
+    message.catchUpMs = object.catchUpMs ?? undefined;
     return message;
   },
 };

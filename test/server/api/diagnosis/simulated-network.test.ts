@@ -1,0 +1,71 @@
+/** Diagnose on simulated nodes that are cut off from each other, or behind. */
+import { expect, test } from 'vitest';
+import { World } from '../../../../cluster-sim/engine/world.js';
+import { makePlan } from '../../../../cluster-sim/faults/make-plan.js';
+import { Cluster } from '../../../../cluster-sim/nodes/cluster.js';
+import type { SimulatedNode } from '../../../../cluster-sim/nodes/simulated-node.js';
+import { Counts } from '../../../../cluster-sim/report/counts.js';
+import { TimeLine } from '../../../../cluster-sim/report/time-line.js';
+import { settleLater } from '../../../../cluster-sim/simulated-clock.js';
+import { encodeRecordSet, textRecord } from '../../../core/streams/support/records.js';
+
+async function simulate(work: (cluster: Cluster, world: World) => Promise<void>) {
+  const world = new World();
+  const plan = { ...makePlan(1, 'calm', 0), tickMs: 100, electionTicks: 10 };
+  const cluster = new Cluster({ world, plan, counts: new Counts(), timeLine: new TimeLine(false), mutant: undefined });
+  const run = async () => {
+    for (const node of cluster.nodes) node.start();
+    await world.sleep(30_000);
+    await work(cluster, world);
+  };
+  await settleLater(world, run, 30 * 60_000);
+}
+
+const apiOf = (node: SimulatedNode) => node.memberProgram!.server!.api;
+const aboutNetwork = async (node: SimulatedNode) =>
+  (await apiOf(node).call('Diagnose', {}, {})).findings.filter(({ code }) => /^(PEER|NODE|REPLICA|NO)_/.test(code));
+
+test('every node names a cut, of all ports or of gRPC alone, until it heals', () =>
+  simulate(async (cluster, world) => {
+    const cutAll = () =>
+      cluster.network.cut([
+        { from: 1, to: 2 },
+        { from: 2, to: 1 },
+      ]);
+    const cutGrpc = () => cluster.sockets.block((from, to) => from === 2 && to === 1);
+    for (const cut of [cutAll, cutGrpc]) {
+      const heal = cut();
+      await world.sleep(30_000);
+      for (const node of cluster.nodes)
+        expect(await aboutNetwork(node)).toMatchObject([{ code: 'PEER_DISCONNECTED', nodes: [1, 2] }]);
+      heal();
+      await world.sleep(30_000);
+      for (const node of cluster.nodes) expect(await aboutNetwork(node)).toEqual([]);
+    }
+  }));
+
+test('a follower that misses one record is named with its age and size, until it has caught up', () =>
+  simulate(async (cluster, world) => {
+    const { name, partition } = cluster.plan.streams[0]!;
+    const leader = cluster.leaderOf(partition);
+    const [away, third] = cluster.nodes.filter((node) => node !== leader);
+    await apiOf(leader).call('CreateStream', { name }, {});
+    await world.sleep(2000);
+    // The follower stays connected, but stores nothing.
+    away.manager.deliver = () => {};
+    const startMs = world.nowMs;
+    const batch = { records: encodeRecordSet([textRecord('x'.repeat(5000))]) };
+    await apiOf(leader).call('Append', { stream: name, batch }, {});
+    await world.sleep(5000);
+    expect(await aboutNetwork(third)).toEqual([]);
+    await world.sleep(55_000);
+    const { code, nodes, partitions, details } = (await aboutNetwork(third))[0]!;
+    expect({ code, nodes }).toEqual({ code: 'REPLICA_LAGGING', nodes: [away.id] });
+    expect(partitions).toContain(partition);
+    expect(Math.abs(Number(details['lag_ms']) - (world.nowMs - startMs))).toBeLessThan(2000);
+    expect(Number(details['lag_bytes']) / 10_000).toBeCloseTo(0.5, 1);
+
+    away.restart(1000);
+    await world.sleep(20_000);
+    expect(await aboutNetwork(third)).toEqual([]);
+  }));
