@@ -30,7 +30,8 @@ export function initialSettings(plan: Omit<Plan, 'actions'>): NodeSettings {
     blobBytesMin:
       plan.profile === 'calm' ? noBlobs : new RandomStream(plan.seed, 'blobs').pick([1, 200, noBlobs, noBlobs]),
     proposalBytesMax: 64 * mebibyte,
-    messageBytesMax: defaultRaftLimits.messageBytesMax,
+    // The links of `congestion` are as much slower than real ones as its messages are smaller.
+    messageBytesMax: plan.profile === 'congestion' ? 64 * kibibyte : defaultRaftLimits.messageBytesMax,
     inflightMessagesMax: defaultRaftLimits.inflightMessagesMax,
     inflightBytesMax: defaultRaftLimits.inflightBytesMax,
     // The writes of one group must fit the small memtables of the simulation.

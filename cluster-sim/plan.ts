@@ -23,6 +23,7 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * `merging` is `erasure` with slow merges of segments, and faults that are aimed at them.
  * `operator` is a short run of `tiering`, after which an operator makes mistakes with disks and the repository, and restores the cluster.
  * `bad-node` is a short run of `swarm` in which one node is up but wrong, and the others only crash or lag.
+ * `congestion` has bulk loads on slow links whose rates change, nodes that return or join, and few other faults.
  * `large` has as many nodes as a cluster may have, a few faults, and a restore.
  */
 export const profiles = [
@@ -46,6 +47,7 @@ export const profiles = [
   'merging',
   'operator',
   'bad-node',
+  'congestion',
   'large',
 ] as const;
 export type Profile = (typeof profiles)[number];
@@ -80,6 +82,8 @@ export interface ClientPlan {
   readonly loss: number;
   readonly recordsMax: number;
   readonly recordBytesMax: number;
+  /** The deadline of a call, where the whole server runs. */
+  readonly timeoutMs?: number;
   /** All clients leave the cluster alone for so long, at the start of each period; a period of 0: never. */
   readonly lullMs: number;
   readonly lullEveryMs: number;
@@ -199,6 +203,8 @@ export type Action = { readonly atMs: number } & (
       readonly bytesPerMs: number;
       readonly forMs: number;
     }
+  /** The rate holds until the next one. This is no fault. */
+  | { readonly kind: 'link-rate'; readonly from: number; readonly to: number; readonly bytesPerMs: number }
   | { readonly kind: 'crash'; readonly target: Target; readonly downMs: number }
   | { readonly kind: 'power-loss'; readonly target: Target; readonly downMs: number }
   | { readonly kind: 'power-loss-all'; readonly downMs: readonly number[] }

@@ -22,6 +22,7 @@ import { Repeater } from './clients/repeater.js';
 import { ProducerInstance, TokenHolder } from './clients/rivals.js';
 import { StreamKeeper } from './clients/stream-keeper.js';
 import { TimeKeeper } from './clients/time-keeper.js';
+import { CatchUpChecker } from './congestion/catch-up-checker.js';
 import { withoutReality } from './engine/guards.js';
 import { World } from './engine/world.js';
 import { ErasureWorkload } from './erasure/erasure-workload.js';
@@ -165,6 +166,7 @@ class Simulation {
     this.#sampler.run();
     if (membership !== undefined) checkSoundNodesStayFit(cluster);
     if (this.#plan.balancing !== undefined) new BalanceChecker(cluster, this.#plan.balancing).run();
+    if (this.#plan.profile === 'congestion') new CatchUpChecker(cluster).run();
     const nemesis = new Nemesis(cluster);
     nemesis.run();
     const clients = this.#clients();

@@ -51,6 +51,7 @@ export const parts = {
       range('merging', 100, '20s'),
       range('operator', 60, '10s'),
       range('bad-node', 200, '20s'),
+      range('congestion', 60, '1m'),
       range('large', 2, '30s'),
       range('bootstrap', 60, '1m'),
       range('single', 30, '1m'),

@@ -157,6 +157,11 @@ export const invariants = {
   'builds-support-the-feature-level': "The cluster's feature level never decreases, and every member supports it.",
   'deleted-replicas-never-return':
     'A deleted replica never restarts under its old id, because it has forgotten its votes and entries.',
+  'elections-have-a-cause':
+    'A replica campaigns against a leader only on its request, or soon after a fault. A full or slow link is no fault.',
+  'connections-break-for-a-cause': 'A peer connection breaks only soon after a fault. A full or slow link is no fault.',
+  'catching-up-advances':
+    'A replica that lacks committed entries keeps receiving some, or parts of a snapshot, however full its links are.',
   'unfit-nodes-hand-over':
     'A node with a defect notices it and stops leading, while the other nodes are well (rule 25).',
   'fitness-does-not-flap': 'A node that was found unfit does not count as fit while its defect lasts (rule 25).',

@@ -7,6 +7,7 @@ import { alertMutants } from '../mutants/alert-mutants.js';
 import { clockMutants } from '../mutants/clock-mutants.js';
 import { fitnessMutants } from '../mutants/fitness-mutants.js';
 import { growthMutants } from '../mutants/growth-mutants.js';
+import { linkMutants } from '../mutants/link-mutants.js';
 import { erasureMutants } from '../mutants/erasure-mutants.js';
 import { mergingMutants } from '../mutants/merging-mutants.js';
 import { operatorMutants } from '../mutants/operator-mutants.js';
@@ -51,6 +52,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
   ...Object.fromEntries(Object.keys(clockMutants).map((name) => [name, 'bad-node'])),
   ...Object.fromEntries(Object.keys(fitnessMutants).map((name) => [name, 'bad-node'])),
   ...Object.fromEntries(Object.keys(growthMutants).map((name) => [name, 'groups'])),
+  ...Object.fromEntries(Object.keys(linkMutants).map((name) => [name, 'congestion'])),
   ...Object.fromEntries(Object.keys(erasureMutants).map((name) => [name, 'erasure'])),
   ...Object.fromEntries(Object.keys(mergingMutants).map((name) => [name, 'merging'])),
   ...Object.fromEntries(Object.keys(operatorMutants).map((name) => [name, 'operator'])),
@@ -60,6 +62,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
   'ignore-lease-drift-bound': 'lease',
   'any-receiver-answers': 'bad-node',
   'collect-without-grace': 'bootstrap',
+  'control-waits-behind-data': 'congestion',
   'damage-is-cut-away': 'churn',
   'deleted-replica-is-forgotten': 'cluster',
   'epoch-is-never-withdrawn': 'quiet',
@@ -103,6 +106,7 @@ const provenBy: Readonly<Record<string, string>> = {
       ...clockMutants,
       ...fitnessMutants,
       ...growthMutants,
+      ...linkMutants,
       ...erasureMutants,
       ...mergingMutants,
       ...operatorMutants,
@@ -114,6 +118,7 @@ const provenBy: Readonly<Record<string, string>> = {
   'accept-append-below-snapshot': 'commit-never-regresses',
   'any-receiver-answers': 'only-the-receiver-answers',
   'collect-without-grace': 'needed-chunks-stay',
+  'control-waits-behind-data': 'elections-have-a-cause',
   'epoch-is-never-withdrawn': 'quiet-followers-have-a-leader',
   'quiet-although-a-follower-lags': 'quiet-groups-are-at-rest',
   'quiet-under-a-dead-leader': 'quiet-followers-have-a-leader',
@@ -149,6 +154,7 @@ const shortDurationsMs: Partial<Record<Profile, number>> = {
   merging: 20_000,
   'bad-node': 20_000,
   access: 60_000,
+  congestion: 60_000,
   state: 30_000,
 };
 const durationOf = (profile: Profile): number => shortDurationsMs[profile] ?? 120_000;

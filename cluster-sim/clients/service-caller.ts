@@ -35,9 +35,11 @@ const text = new TextDecoder();
 export class ServiceCaller implements Caller {
   readonly #clock: NodeClock;
   readonly #makeClient: (nodeId: number) => GrpcClient;
+  readonly #timeoutMs: number;
   readonly #clients = new Map<number, GrpcClient>();
 
-  constructor({ world, sockets }: Cluster) {
+  constructor({ world, sockets, plan }: Cluster) {
+    this.#timeoutMs = plan.clients.timeoutMs ?? callTimeoutMs;
     this.#clock = new NodeClock(world, 0, 0);
     const { inProcess } = this.#clock;
     const make = grpcClientsOf({ sockets, clock: this.#clock, endpoint: { machine, inProcess } });
@@ -56,7 +58,8 @@ export class ServiceCaller implements Caller {
       this.#clients.set(nodeId, client);
     }
     try {
-      return await work(new ServedNode(new PinnedConnection(client, this.#clock), this.#clock, operation));
+      const connection = new PinnedConnection(client, this.#clock, this.#timeoutMs);
+      return await work(new ServedNode(connection, this.#clock, operation));
     } catch (error) {
       const isCertain = isClientError(error, 'UNREACHABLE') || (isLogboomError(error) && isCertainlyNotDone(error));
       if (operation !== undefined && !isCertain) operation.isOpaque = true;
@@ -77,8 +80,10 @@ function asSeen(error: unknown, nodeId: number): unknown {
 class PinnedConnection {
   readonly clock: NodeClock;
   readonly #client: GrpcClient;
+  readonly #timeoutMs: number;
 
-  constructor(client: GrpcClient, clock: NodeClock) {
+  constructor(client: GrpcClient, clock: NodeClock, timeoutMs: number) {
+    this.#timeoutMs = timeoutMs;
     this.#client = client;
     this.clock = clock;
   }
@@ -92,7 +97,7 @@ class PinnedConnection {
   }
 
   unaryBytes({ path }: Method, request: Buffer, _options: UnaryOptions): Promise<Buffer> {
-    const deadline = this.clock.wallMs() + callTimeoutMs;
+    const deadline = this.clock.wallMs() + this.#timeoutMs;
     return new Promise((resolve, reject) => {
       const settle = (error: ServiceError | null, answer?: Buffer): void =>
         error === null ? resolve(answer as Buffer) : reject(errorOfCall(error));

@@ -14,8 +14,8 @@ interface Draw {
 
 type Maker = (draw: Draw, atMs: number) => Action | undefined;
 
-/** A leap of the clock is drawn as a jump. */
-type DrawnKind = Exclude<ActionKind, 'clock-leap'>;
+/** A leap of the clock is drawn as a jump, and only the profile `congestion` draws rates. */
+type DrawnKind = Exclude<ActionKind, 'clock-leap' | 'link-rate'>;
 
 const makers: Readonly<Record<DrawnKind, Maker>> = {
   cut: ({ random, plan }, atMs) =>
@@ -256,6 +256,7 @@ const ofSnapshots: ReadonlySet<ActionKind> = new Set<ActionKind>([
 const alwaysIn: Readonly<Record<Plan['profile'], readonly ActionKind[]>> = {
   quiet: [],
   calm: [],
+  congestion: ['transfer-leader', 'cut'],
   large: [],
   swarm: ['flush'],
   groups: ['flush', 'transfer-leader'],

@@ -63,6 +63,7 @@ const oddsOf: Readonly<Record<Profile, number>> = {
   merging: 1,
   operator: 1,
   'bad-node': 1,
+  congestion: 0,
   large: 1,
 };
 

@@ -83,6 +83,7 @@ export class Ending {
 
   #mistakes(plan: OperatorPlan): string | undefined {
     const { cluster, books } = this.#parts;
+    cluster.failovers.fault(Infinity);
     return new Mistakes(cluster, books).run(plan, (isSo) => this.#until(Infinity, 'the end of the mistakes', isSo));
   }
 
@@ -136,7 +137,9 @@ export class Ending {
       const isAtRest = nemesis.operators.underWay.length === 0 && misplaced(cluster) === undefined;
       if (!isAtRest || version !== rest.version) rest = { version, sinceMs: nowMs };
       // The other profiles show that placement stays at rest, which would take a fifth of the time of these short runs.
-      return nowMs - rest.sinceMs >= (['merging', 'bad-node'].includes(cluster.plan.profile) ? 2000 : restMs);
+      return (
+        nowMs - rest.sinceMs >= (['merging', 'bad-node', 'congestion'].includes(cluster.plan.profile) ? 2000 : restMs)
+      );
     };
     if (this.#until(placementMsMax, 'placement at rest', isDone) !== undefined) {
       const what = misplaced(cluster) ?? `the table stays as it is (version ${cluster.tables.newest?.tableVersion})`;
@@ -244,10 +247,11 @@ export class Ending {
     const { cluster, history, books } = this.#parts;
     // The witness of a loss reads neither the shards of a group's topic nor its checkpoints.
     if (
-      ['calm', 'merging', 'access', 'state', 'bad-node'].includes(cluster.plan.profile) ||
+      ['calm', 'merging', 'access', 'state', 'bad-node', 'congestion'].includes(cluster.plan.profile) ||
       (cluster.plan.group ?? cluster.plan.export ?? cluster.plan.alerts ?? cluster.plan.erasure) !== undefined
     )
       return undefined;
+    cluster.failovers.fault(Infinity);
     return loseForGood({
       cluster,
       history,

@@ -4,6 +4,7 @@ import { withStore } from '../state/draw-state.js';
 import { withAlerts } from '../alerts/draw-alerts.js';
 import { withBadNode } from '../bad-node/draw-bad-node.js';
 import { balancesLoad, withBalancing } from '../balancing/draw-balancing.js';
+import { withCongestion } from '../congestion/draw-congestion.js';
 import { RandomStream } from '../engine/random.js';
 import { withErasure } from '../erasure/draw-erasure.js';
 import { fairWeather } from '../network/network.js';
@@ -57,6 +58,8 @@ function planOfProfile(seed: number, profile: Profile, durationMs: number): Plan
       return withSealing(clusterPlan(seed, durationMs));
     case 'calm':
       return calmPlan(seed, durationMs);
+    case 'congestion':
+      return withCongestion(calmPlan(seed, durationMs));
     case 'large':
       return largePlan(calmPlan(seed, durationMs));
     case 'quiet':

@@ -29,6 +29,8 @@ const replaceRottenMs = 30_000;
 const damageAttempts = 40;
 const damageAgainMs = 500;
 const yearMs = 365 * 86_400_000;
+/** These may cost a leadership for as long as they last. The checker sees the other faults by itself. */
+const ofDisks: ReadonlySet<Action['kind']> = new Set<Action['kind']>(['disk-slow', 'disk-full', 'store-failures']);
 
 export class Nemesis {
   readonly budget: FaultBudget;
@@ -160,6 +162,7 @@ export class Nemesis {
   do(action: Action): void {
     const cluster = this.#cluster;
     const { world, network } = cluster;
+    if (ofDisks.has(action.kind) && 'forMs' in action) cluster.failovers.fault(action.forMs);
     switch (action.kind) {
       case 'cut': {
         const cuts = cutsOf(action.topology, action.order);
@@ -175,6 +178,9 @@ export class Nemesis {
         this.#did(action, 0, `network: slow from ${action.from} to ${action.to} for ${action.forMs} ms`);
         world.after(action.forMs, () => network.slow(action.from, action.to, 0, 0));
         return;
+      case 'link-rate':
+        network.slow(action.from, action.to, 0, action.bytesPerMs);
+        return this.#did(action, 0, `network: ${action.bytesPerMs} bytes a ms from ${action.from} to ${action.to}`);
       case 'power-loss-all':
         this.#did(action, 0, 'power loss everywhere');
         cluster.nodes.forEach((node, index) => node.crash('power', action.downMs[index] ?? 1000));
@@ -328,6 +334,7 @@ export class Nemesis {
         return node.restart(action.downMs);
       case 'pause':
         node.pause();
+        this.#cluster.failovers.fault(action.forMs);
         world.after(action.forMs, () => node.resume());
         return this.#did(action, node.id, undefined);
       case 'disk-slow':
@@ -343,6 +350,7 @@ export class Nemesis {
           return this.#cluster.note(node.id, `databases hang for ${hangMs} ms`);
         }
         node.hangsUntilMs = world.nowMs + action.forMs;
+        this.#cluster.failovers.fault(action.forMs);
         return this.#did(action, node.id, `disk hangs for ${action.forMs} ms`);
       case 'disk-full':
         node.disk.capacityBytes = node.disk.usedBytes + 16 * kibibyte;
@@ -503,6 +511,7 @@ const countOf: Partial<Record<Action['kind'], string>> = {
   'bit-rot': 'bit rot',
   cut: 'network cuts',
   'slow-link': 'slow links',
+  'link-rate': 'changes of the rate of a link',
   'power-loss-all': 'correlated power losses',
   'rolling-restart': 'rolling restarts',
   pause: 'pauses',

@@ -1,5 +1,6 @@
 /** Deliberate bugs of storage and of the node, made in the simulated adapters. Those that patch src/ are in source-mutants.ts. */
 export const simulationMutants = {
+  'control-waits-behind-data': 'heartbeats, votes and pings share one connection with appends, which nothing bounds',
   'deleted-replica-is-forgotten': 'a node that starts does not read which replicas it has deleted',
   'leaving-replica-is-gone': 'a node deletes its replica when it is to leave its group, before the group has let it go',
   'applied-lsn-in-second-batch': 'the applied LSN is written to the index in a batch of its own, before the next one',

@@ -5,6 +5,7 @@ import { alertMutants } from './alert-mutants.js';
 import { clockMutants } from './clock-mutants.js';
 import { fitnessMutants } from './fitness-mutants.js';
 import { growthMutants } from './growth-mutants.js';
+import { linkMutants } from './link-mutants.js';
 import { after, before, remove, replace, type Patch } from './patches.js';
 import { sealingMutants } from './sealing-mutants.js';
 import { erasureMutants } from './erasure-mutants.js';
@@ -326,6 +327,7 @@ export const sourceMutants = {
   ...clockMutants,
   ...fitnessMutants,
   ...growthMutants,
+  ...linkMutants,
   ...sealingMutants,
   ...tieringMutants,
   ...erasureMutants,

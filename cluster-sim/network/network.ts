@@ -1,6 +1,7 @@
 /** Links between nodes, one a direction, each with its own faults. Bytes go in, bytes come out: later, twice, or never. */
 import type { RandomStream } from '../engine/random.js';
 import type { World } from '../engine/world.js';
+import { Bottleneck } from './bottleneck.js';
 import type { CutLink } from './topologies.js';
 
 /** Odds are per message. */
@@ -17,6 +18,8 @@ export interface NetworkWeather {
   readonly replayOld: number;
   /** Of every link, in each direction; 0 when it is not limited. */
   readonly bytesPerMs: number;
+  /** The buffer of a limited link holds what the link sends in this time. */
+  readonly bufferMs?: number;
 }
 
 export const fairWeather: NetworkWeather = {
@@ -41,26 +44,48 @@ export interface NetworkCounts {
   replayed: number;
   delayedBySlowLink: number;
   queuedForBandwidth: number;
+  heldInConnection: number;
 }
 
-/** What waits at most for a slow link. */
+/** One direction of a connection; see `Network.open`. */
+export interface Channel {
+  send(bytes: number, deliver: () => void, onLost?: (why: string) => void): void;
+  /** Drops what has not reached the link's buffer. */
+  close(): void;
+}
+
+const defaultBufferMs = 50;
+/** Messages outside of connections cannot wait for room. They overfill the buffer up to this, and are then dropped. */
 const queueMsMax = 3000;
 
 /** Messages of a link that may be replayed. */
 const remembered = 16;
 
-interface Link {
+/** Messages arrive in order, unless a fault says otherwise: none before this time. */
+interface Order {
+  lastDeliveryMs: number;
+}
+
+interface Message {
+  readonly bytes: number;
+  readonly order: Order;
+  readonly deliver: () => void;
+  readonly onLost: ((why: string) => void) | undefined;
+}
+
+interface Link extends Order {
+  readonly joinsNodes: boolean;
+  readonly bottleneck: Bottleneck;
   /** How many faults cut it: they may overlap. */
   cuts: number;
   /** Bytes a millisecond of a slow link; 0 when it is not limited. */
   bytesPerMs: number;
   extraLatencyMs: number;
-  /** In order, unless a fault says otherwise: no delivery before this time. */
-  lastDeliveryMs: number;
-  busyUntilMs: number;
   readonly old: ((() => void) | undefined)[];
   oldAt: number;
 }
+
+const isImpaired = ({ cuts, extraLatencyMs }: Link): boolean => cuts > 0 || extraLatencyMs > 0;
 
 export class Network {
   readonly counts: NetworkCounts = {
@@ -74,101 +99,142 @@ export class Network {
     replayed: 0,
     delayedBySlowLink: 0,
     queuedForBandwidth: 0,
+    heldInConnection: 0,
   };
   weather: NetworkWeather;
   readonly #world: World;
   readonly #random: RandomStream;
   readonly #links = new Map<number, Link>();
+  readonly #nodes: number;
+  readonly #impaired = new Set<Link>();
+  #lastFaultMs = Number.NEGATIVE_INFINITY;
   #healings = 0;
 
-  constructor(world: World, random: RandomStream, weather: NetworkWeather) {
+  /** @param nodes the machines with higher numbers are clients */
+  constructor(world: World, random: RandomStream, weather: NetworkWeather, nodes = Infinity) {
+    this.#nodes = nodes;
     this.#world = world;
     this.#random = random;
     this.weather = weather;
   }
 
+  /** When a fault of a link between two nodes last ended or struck; now, while one lasts. A limited rate is no fault. */
+  get lastFaultMs(): number {
+    return this.#impaired.size > 0 ? this.#world.nowMs : this.#lastFaultMs;
+  }
+
   /**
-   * Calls `deliver` when the message arrives; more than once when it is duplicated or replayed. `onLost` is told why one of them
-   * never does.
+   * Sends outside of any connection. Calls `deliver` when the message arrives; more than once when it is duplicated or replayed.
+   * `onLost` is told why one of them never does.
    */
   send(from: number, to: number, bytes: number, deliver: () => void, onLost?: (why: string) => void): void {
-    const { counts, weather } = this;
     const link = this.#link(from, to);
-    counts.sent += 1;
-    counts.bytes += bytes;
-    if (link.cuts > 0) {
-      counts.cut += 1;
-      onLost?.('the link is cut');
-      return;
-    }
-    if (weather.replayOld > 0) this.#replay(link, deliver);
-    if (this.#random.chance(weather.loss)) {
-      counts.lost += 1;
-      onLost?.('by the network');
-      return;
-    }
-    this.#schedule(link, bytes, deliver, onLost);
-    if (this.#random.chance(weather.duplicate)) {
-      counts.duplicated += 1;
-      this.#schedule(link, bytes, deliver, onLost);
-    }
+    this.counts.sent += 1;
+    this.counts.bytes += bytes;
+    this.#transmit(link, { bytes, order: link, deliver, onLost });
+  }
+
+  /** One direction of a connection. Its messages wait for room in the link's buffer, and other connections may overtake them. */
+  open(from: number, to: number): Channel {
+    const link = this.#link(from, to);
+    const order = { lastDeliveryMs: 0 };
+    return {
+      send: (bytes, deliver, onLost) => {
+        this.counts.sent += 1;
+        this.counts.bytes += bytes;
+        const transmit = (last: number): void => this.#transmit(link, { bytes: last, order, deliver, onLost });
+        if (link.bottleneck.offer(order, bytes, transmit)) this.counts.heldInConnection += 1;
+      },
+      close: () => link.bottleneck.forget(order),
+    };
   }
 
   /** Cuts directions until the answered function is called, once. Healing mends them, too; calling it then does nothing. */
   cut(cuts: readonly CutLink[]): () => void {
     const links = cuts.map(({ from, to }) => this.#link(from, to));
     const healings = this.#healings;
-    for (const link of links) link.cuts += 1;
+    for (const link of links) this.#change(link, { cuts: link.cuts + 1 });
     return () => {
-      if (healings === this.#healings) for (const link of links) link.cuts -= 1;
+      if (healings === this.#healings) for (const link of links) this.#change(link, { cuts: link.cuts - 1 });
     };
   }
 
   slow(from: number, to: number, extraLatencyMs: number, bytesPerMs: number): void {
-    Object.assign(this.#link(from, to), { extraLatencyMs, bytesPerMs });
+    this.#change(this.#link(from, to), { extraLatencyMs, bytesPerMs });
   }
 
   isCut(from: number, to: number): boolean {
     return this.#link(from, to).cuts > 0;
   }
 
-  /** Whether a fault cuts or slows this direction. */
+  /** Whether a fault cuts or delays this direction. */
   isImpaired(from: number, to: number): boolean {
-    const { cuts, extraLatencyMs } = this.#link(from, to);
-    return cuts > 0 || extraLatencyMs > 0;
+    return isImpaired(this.#link(from, to));
   }
 
-  /** All faults end; what is under way still arrives. */
+  /** All faults and limits end; what is under way still arrives. */
   heal(): void {
     this.weather = fairWeather;
     this.#healings += 1;
-    const healed = { cuts: 0, extraLatencyMs: 0, bytesPerMs: 0, busyUntilMs: 0, lastDeliveryMs: 0 };
-    for (const link of this.#links.values()) Object.assign(link, healed);
+    for (const link of this.#links.values())
+      this.#change(link, { cuts: 0, extraLatencyMs: 0, bytesPerMs: 0, lastDeliveryMs: 0 });
   }
 
-  #schedule(link: Link, bytes: number, deliver: () => void, onLost?: (why: string) => void): void {
+  #change(link: Link, changes: Partial<Link>): void {
+    Object.assign(link, changes);
+    const { bytesPerMs, bufferMs = defaultBufferMs } = this.weather;
+    link.bottleneck.limit(link.bytesPerMs > 0 ? link.bytesPerMs : bytesPerMs, bufferMs);
+    if (link.joinsNodes && isImpaired(link)) this.#impaired.add(link);
+    else if (this.#impaired.delete(link)) this.#noteFault(link);
+  }
+
+  #noteFault({ joinsNodes }: Link): void {
+    if (joinsNodes) this.#lastFaultMs = this.#world.nowMs;
+  }
+
+  #transmit(link: Link, message: Message): void {
+    const { counts, weather } = this;
+    if (link.cuts > 0) {
+      counts.cut += 1;
+      message.onLost?.('the link is cut');
+      return;
+    }
+    if (weather.replayOld > 0) this.#replay(link, message.deliver);
+    if (this.#random.chance(weather.loss)) {
+      counts.lost += 1;
+      this.#noteFault(link);
+      message.onLost?.('by the network');
+      return;
+    }
+    this.#schedule(link, message);
+    if (this.#random.chance(weather.duplicate)) {
+      counts.duplicated += 1;
+      this.#schedule(link, message);
+    }
+  }
+
+  #schedule(link: Link, { bytes, order, deliver, onLost }: Message): void {
     const { weather } = this;
+    const { bottleneck } = link;
     const { nowMs } = this.#world;
     let atMs = nowMs + this.#random.between(weather.latencyMsMin, weather.latencyMsMax) + link.extraLatencyMs;
-    const bytesPerMs = link.bytesPerMs > 0 ? link.bytesPerMs : weather.bytesPerMs;
-    if (bytesPerMs > 0) {
-      // The queue of a slow link is bounded, as that of a router.
-      if (link.busyUntilMs > nowMs + queueMsMax) {
+    if (bottleneck.isLimited) {
+      if (bottleneck.queuedMs > queueMsMax) {
         this.counts.lost += 1;
         onLost?.('the queue of the slow link is full');
         return;
       }
-      if (link.busyUntilMs > nowMs) this.counts.queuedForBandwidth += 1;
-      link.busyUntilMs = Math.max(link.busyUntilMs, nowMs) + bytes / bytesPerMs;
-      atMs += link.busyUntilMs - nowMs;
+      if (bottleneck.queuedMs > 0) this.counts.queuedForBandwidth += 1;
+      atMs += bottleneck.put(bytes);
       if (link.bytesPerMs > 0) this.counts.delayedBySlowLink += 1;
     }
     if (this.#random.chance(weather.reorder)) {
       this.counts.reordered += 1;
+      this.#noteFault(link);
       atMs += this.#random.between(0, weather.reorderMsMax);
     } else {
-      atMs = Math.max(atMs, link.lastDeliveryMs);
-      link.lastDeliveryMs = atMs;
+      atMs = Math.max(atMs, order.lastDeliveryMs);
+      order.lastDeliveryMs = atMs;
     }
     // A cut of the link also loses what is on its way.
     this.#world.at(atMs, () => {
@@ -198,7 +264,19 @@ export class Network {
     const key = from * 256 + to;
     let link = this.#links.get(key);
     if (link === undefined) {
-      link = { cuts: 0, bytesPerMs: 0, extraLatencyMs: 0, lastDeliveryMs: 0, busyUntilMs: 0, old: [], oldAt: 0 };
+      const joinsNodes = Math.max(from, to) <= this.#nodes;
+      const bottleneck = new Bottleneck(this.#world);
+      link = {
+        joinsNodes,
+        bottleneck,
+        cuts: 0,
+        bytesPerMs: 0,
+        extraLatencyMs: 0,
+        lastDeliveryMs: 0,
+        old: [],
+        oldAt: 0,
+      };
+      this.#change(link, {});
       this.#links.set(key, link);
     }
     return link;

@@ -2,18 +2,22 @@
  * Links between the nodes of a run, as `src/core/transport/http2` makes them: who connects to whom, who is turned away, which
  * messages and calls arrive. What travels goes through the simulated network, so it may come late, twice or never; but never to
  * another process than the one that the connection was made with, for a connection ends with either of its processes.
+ * The data connection is the exception: it runs the server's own code, and so repeats what is lost (data-connection.ts).
  * A call ends with its connection, and does not wait for its deadline when the network has lost a part of it.
  */
 import { jitteredBackoffMs } from '../../src/lib/async/backoff.js';
 import { isLogboomError, LogboomError } from '../../src/lib/base/errors.js';
 import type { NodeId, PartitionId } from '../../src/lib/base/ids.js';
+import type { LinkBacklog } from '../../src/lib/base/link-backlog.js';
 import { isDiskError } from '../../src/lib/base/ports/disk.js';
 import type { Timer } from '../../src/lib/base/ports/clock.js';
 import type { Environment } from '../../src/lib/base/ports/environment.js';
-import { decodeMessage, encodeMessage } from '../../src/core/raft/index.js';
+import { decodeMessage, encodeMessage, raftMessageBytes } from '../../src/core/raft/index.js';
 import type { WireMessage } from '../../src/core/raft/types.js';
+import { isData } from '../../src/core/transport/common/data-queue.js';
 import { decodeError, encodeError } from '../../src/core/transport/common/error-codec.js';
 import { linkFailure, missingMethod, nodeUnreachable } from '../../src/core/transport/common/failures.js';
+import type { PartitionMessage } from '../../src/core/transport/common/frame.js';
 import {
   hellosDisagree,
   isMember,
@@ -22,7 +26,7 @@ import {
   type LinkIdentity,
   type MemberHello,
 } from '../../src/core/transport/common/identity.js';
-import { defaultLinkOptions as options } from '../../src/core/transport/common/options.js';
+import type { LinkOptions } from '../../src/core/transport/common/options.js';
 import type {
   CallMethod,
   PeerCallOptions,
@@ -31,8 +35,11 @@ import type {
   NodeLinks,
   PeerStatus,
 } from '../../src/core/transport/common/types.js';
+import type { World } from '../engine/world.js';
 import type { NodeClock } from '../nodes/node-clock.js';
-import type { Network } from './network.js';
+import { DataConnection } from './data-connection.js';
+import type { Channel, Network } from './network.js';
+import { SimulatedCall, type CallRequest } from './simulated-call.js';
 
 /** Of a frame that has nothing in it but headers. */
 const headerBytes = 100;
@@ -43,12 +50,14 @@ const machineAt = ({ host }: NodeAddress): number => Number(host.slice('node-'.l
 
 /** Where links listen: a machine has those of the process that runs on it. */
 export class LinkFabric {
+  readonly world: World;
   readonly network: Network;
   readonly #running = new Map<number, SimulatedLinks>();
   /** Whether a machine without a process answers that there is none: it does not when it has no power. */
   readonly #hasPower: (machine: number) => boolean;
 
-  constructor(network: Network, hasPower: (machine: number) => boolean) {
+  constructor(world: World, network: Network, hasPower: (machine: number) => boolean) {
+    this.world = world;
     this.network = network;
     this.#hasPower = hasPower;
   }
@@ -75,7 +84,12 @@ export class LinkFabric {
 export interface SimulatedLinksParts {
   readonly fabric: LinkFabric;
   readonly machine: number;
-  readonly environment: Pick<Environment, 'random'>;
+  readonly environment: Pick<Environment, 'random' | 'clock' | 'crc32'>;
+  readonly options: LinkOptions;
+  /** A larger response to a background call takes the data connection. */
+  readonly undeferredBytesMax: number;
+  /** Without this, peers send it everything over one connection, as they do to release 0.5.0. */
+  readonly takesData: boolean;
   readonly clock: NodeClock;
   readonly host: LinkHost;
   /** This is told each address that the node is about to connect to. */
@@ -86,6 +100,8 @@ export interface SimulatedLinksParts {
   readonly onDelivered: (partitionId: PartitionId, message: WireMessage) => void;
   /** Carries out what messages of a partition have to do. */
   readonly watch: (partitionId: PartitionId, deliver: () => void) => void;
+  /** A connection that was in use has ended, and this node has not asked for that. */
+  readonly onBroken: (nodeId: NodeId, why: string) => void;
   /** A handler, or who takes messages, has thrown what is no answer. */
   readonly onBug: (error: unknown) => void;
 }
@@ -113,10 +129,15 @@ class Session {
 export class SimulatedLinks implements NodeLinks {
   readonly machine: number;
   readonly parts: SimulatedLinksParts;
+  /** The calls that wait for a response on a data connection, by the id of the response. */
+  readonly expectedAnswers = new Map<number, (body: Uint8Array) => void>();
   readonly #methods = new Map<string, CallMethod>();
   readonly #peers = new Map<NodeId, Peer>();
   /** The newest session of each node that has connected to this one. */
   readonly #incoming = new Map<NodeId, Session>();
+  /** The two directions of the control connections that this node has opened. */
+  readonly #channels = new Map<number, Channel>();
+  #lastAnswerId = 0;
   #state: 'new' | 'running' | 'stopped' = 'new';
 
   constructor(parts: SimulatedLinksParts) {
@@ -162,37 +183,44 @@ export class SimulatedLinks implements NodeLinks {
     if (!this.isRunning) return;
     for (const message of messages) this.parts.onSent(partitionId, message);
     if (this.parts.isUnheard(partitionId)) return;
-    this.#peers.get(nodeId)?.send(partitionId, messages.map(encodeMessage));
+    this.#peers.get(nodeId)?.send(partitionId, messages);
   }
 
-  backlog(): undefined {
-    return undefined;
+  backlog(nodeId: NodeId, partitionId: PartitionId): LinkBacklog | undefined {
+    return this.dataTo(nodeId)?.sender.backlog(partitionId);
+  }
+
+  dataTo(nodeId: NodeId | undefined): DataConnection | undefined {
+    return nodeId === undefined ? undefined : this.#peers.get(nodeId)?.data;
   }
 
   sendNodeHeartbeat(epoch: number): void {
     if (this.isRunning) for (const peer of this.#peers.values()) peer.sendNodeHeartbeat(epoch);
   }
 
-  async call(
-    nodeId: NodeId,
-    method: string,
-    request: Uint8Array,
-    { timeoutMs = options.callDeadlineMs }: PeerCallOptions = {},
-  ): Promise<Uint8Array> {
+  async call(nodeId: NodeId, method: string, request: Uint8Array, options?: PeerCallOptions): Promise<Uint8Array> {
     const peer = this.#peers.get(nodeId);
     if (peer === undefined) throw nodeUnreachable(`node ${nodeId} is not a peer of this node`, 'not-sent');
     await peer.ready();
-    return peer.whileConnected(this.#callOn(peer.machine, nodeId, { method, request, timeoutMs }));
+    const onHeard = (): void => peer.hear();
+    return peer.whileConnected(
+      this.#callOn({ machine: peer.machine, toNodeId: nodeId, method, request, onHeard, ...options }),
+    );
   }
 
-  callAt(
+  async callAt(
     address: NodeAddress,
     method: string,
     request: Uint8Array,
-    { timeoutMs = options.callDeadlineMs }: PeerCallOptions = {},
+    options?: PeerCallOptions,
   ): Promise<Uint8Array> {
     this.parts.onAddress?.(address);
-    return this.#callOn(machineAt(address), undefined, { method, request, timeoutMs });
+    return this.#callOn({ machine: machineAt(address), toNodeId: undefined, method, request, ...options }).response;
+  }
+
+  nextAnswerId(): number {
+    this.#lastAnswerId += 1;
+    return this.#lastAnswerId;
   }
 
   get status(): NodeLinks['status'] {
@@ -226,14 +254,8 @@ export class SimulatedLinks implements NodeLinks {
   }
 
   helloTo(toNodeId: NodeId | undefined): Hello {
-    return {
-      ...this.parts.host.identity(),
-      linkVersion,
-      takesPresence: true,
-      takesData: false,
-      toNodeId,
-      processId: undefined,
-    };
+    const { host, takesData } = this.parts;
+    return { ...host.identity(), linkVersion, takesPresence: true, takesData, toNodeId, processId: undefined };
   }
 
   /** Runs `arrive` in the process that runs on the machine when the frame gets there; with undefined when there is none. */
@@ -249,7 +271,7 @@ export class SimulatedLinks implements NodeLinks {
       if (target !== undefined) target.parts.clock.inProcess(() => target.isRunning && arrive(target));
       else if (fabric.hasPower(machine)) arrive(undefined);
     };
-    fabric.network.send(this.machine, machine, bytes + headerBytes, deliver, onLost);
+    this.#channel(this.machine, machine).send(bytes + headerBytes, deliver, onLost);
   }
 
   /** What a machine answers; to the process that asked, or to nobody. */
@@ -259,7 +281,20 @@ export class SimulatedLinks implements NodeLinks {
       this.parts.clock.inProcess(() => {
         if (this.isRunning && fabric.at(this.machine) === this) arrive();
       });
-    fabric.network.send(from, this.machine, bytes + headerBytes, deliver, onLost);
+    this.#channel(from, this.machine).send(bytes + headerBytes, deliver, onLost);
+  }
+
+  /** Drops what still waits in the control connection to a machine. */
+  closeChannels(machine: number): void {
+    this.#channel(this.machine, machine).close();
+    this.#channel(machine, this.machine).close();
+  }
+
+  #channel(from: number, to: number): Channel {
+    const key = from * 256 + to;
+    const channel = this.#channels.get(key) ?? this.parts.fabric.network.open(from, to);
+    this.#channels.set(key, channel);
+    return channel;
   }
 
   /** The other side of `Peer.connect`. @throws LogboomError why it is turned away */
@@ -275,62 +310,22 @@ export class SimulatedLinks implements NodeLinks {
     return this.helloTo(undefined);
   }
 
-  take(session: Session, partitionId: PartitionId, frames: readonly Uint8Array[]): void {
-    const deliveries = frames.map((bytes) => ({ partitionId, message: decodeMessage(bytes) }));
-    for (const { message } of deliveries) this.parts.onDelivered(partitionId, message);
-    try {
-      this.parts.watch(partitionId, () => void this.parts.host.deliver(session.from, deliveries));
-    } catch (error) {
-      this.parts.onBug(error);
+  take(from: NodeId, deliveries: readonly PartitionMessage[]): void {
+    for (const partitionId of new Set(deliveries.map((delivery) => delivery.partitionId))) {
+      if (!this.isRunning) return;
+      const own = deliveries.filter((delivery) => delivery.partitionId === partitionId);
+      for (const { message } of own) this.parts.onDelivered(partitionId, message);
+      try {
+        this.parts.watch(partitionId, () => void this.parts.host.deliver(from, own));
+      } catch (error) {
+        this.parts.onBug(error);
+      }
     }
   }
 
-  #callOn(
-    machine: number,
-    toNodeId: NodeId | undefined,
-    { method, request, timeoutMs }: { method: string; request: Uint8Array; timeoutMs: number },
-  ): Promise<Uint8Array> {
-    const { clock } = this.parts;
-    if (!this.isRunning) return Promise.reject(nodeUnreachable('the links are closed', 'not-sent'));
-    return new Promise((resolve, reject) => {
-      const timer = clock.setTimer(timeoutMs, () =>
-        reject(new LogboomError('DEADLINE_EXCEEDED', `${method} did not answer within ${timeoutMs} ms`)),
-      );
-      const hello = this.helloTo(toNodeId);
-      let isTaken = false;
-      // A real connection delivers a frame in the end, or is closed when its pings stay unanswered.
-      const onLost = (): void => {
-        if (!this.isRunning) return;
-        clock.setTimer(options.pingTimeoutMs, () =>
-          reject(nodeUnreachable(`${method} was lost on its way`, 'unknown')),
-        );
-      };
-      const settle = (bytes: number, how: () => void): void => {
-        const arrive = (): void => {
-          timer.cancel();
-          how();
-        };
-        this.answer(machine, bytes, arrive, onLost);
-      };
-      const serve = (target: SimulatedLinks | undefined): void => {
-        // A connection repeats nothing: only the network of the simulation does.
-        if (isTaken) return;
-        isTaken = true;
-        if (target === undefined) {
-          settle(0, () => reject(nodeUnreachable(`no process on machine ${machine}`, 'not-sent')));
-          return;
-        }
-        target.serve(method, request, hello, timeoutMs).then(
-          (answer) => target.isRunning && settle(answer.length, () => resolve(answer)),
-          (error: unknown) => {
-            if (!target.isRunning) return;
-            const told = encodeError(target.errorOf(error));
-            settle(told.length, () => reject(decodeError(told)));
-          },
-        );
-      };
-      this.transmit(machine, request.length, serve, onLost);
-    });
+  #callOn(request: CallRequest): SimulatedCall {
+    if (!this.isRunning) throw nodeUnreachable('the links are closed', 'not-sent');
+    return new SimulatedCall(this, request);
   }
 
   async serve(name: string, request: Uint8Array, hello: Hello, timeoutMs: number): Promise<Uint8Array> {
@@ -384,16 +379,18 @@ class Peer {
   /** Of the last connection. */
   hello: MemberHello | undefined;
   roundTripMs: number | undefined;
+  data: DataConnection | undefined;
   readonly #links: SimulatedLinks;
   #session: Session | undefined;
-  #queue: { readonly partitionId: PartitionId; readonly frames: readonly Uint8Array[] }[] = [];
+  #queue: { readonly partitionId: PartitionId; readonly messages: readonly WireMessage[] }[] = [];
   #lost = new Set<PartitionId>();
   #failedAttempts = 0;
   #heardMs = 0;
+  /** For how many pings the data connection has had bytes in flight, and no answer. */
+  #stall = { writesDone: 0, pings: 0 };
   #timer: Timer | undefined;
   #waiting: ((failure: LogboomError | undefined) => void)[] = [];
-  /** Each fails a call that is under way on the connection. */
-  readonly #calls = new Set<(failure: LogboomError) => void>();
+  readonly #calls = new Set<SimulatedCall>();
 
   constructor(links: SimulatedLinks, nodeId: NodeId, machine: number) {
     this.#links = links;
@@ -402,7 +399,8 @@ class Peer {
   }
 
   get queuedBytes(): number {
-    return this.#queue.reduce((sum, { frames }) => sum + bytesOf(frames), 0);
+    const waiting = this.#queue.flatMap(({ messages }) => messages);
+    return waiting.reduce((sum, message) => sum + raftMessageBytes(message), this.data?.sender.queuedBytes ?? 0);
   }
 
   /** Resolves when there is a connection. @throws LogboomError NODE_UNREACHABLE when there is none to wait for */
@@ -417,16 +415,19 @@ class Peer {
   }
 
   /** The outcome of a call, unless the connection ends first. */
-  whileConnected(call: Promise<Uint8Array>): Promise<Uint8Array> {
-    return new Promise((resolve, reject) => {
-      this.#calls.add(reject);
-      void call.then(resolve, reject).finally(() => this.#calls.delete(reject));
-    });
+  whileConnected(call: SimulatedCall): Promise<Uint8Array> {
+    this.#calls.add(call);
+    return call.response.finally(() => this.#calls.delete(call));
+  }
+
+  /** Whatever arrives on the control connection shows that the other node is alive. */
+  hear(): void {
+    this.#heardMs = this.#links.parts.clock.monotonicMs();
   }
 
   connect(): void {
     const links = this.#links;
-    const { clock, host } = links.parts;
+    const { clock, host, options } = links.parts;
     const { nodeId } = host.identity();
     if (this.state === 'stopped' || nodeId === undefined) return;
     this.state = 'connecting';
@@ -468,10 +469,10 @@ class Peer {
     this.wake();
   }
 
-  send(partitionId: PartitionId, frames: readonly Uint8Array[]): void {
-    if (this.state === 'connected') return this.#sendMessages(partitionId, frames);
+  send(partitionId: PartitionId, messages: readonly WireMessage[]): void {
+    if (this.state === 'connected') return this.#sendMessages(partitionId, messages);
     if (this.state === 'connecting' && this.#queue.length < queuedMax) {
-      this.#queue.push({ partitionId, frames });
+      this.#queue.push({ partitionId, messages });
       return;
     }
     if (this.state === 'stopped' || this.#lost.has(partitionId)) return;
@@ -489,6 +490,7 @@ class Peer {
     this.#timer?.cancel();
     if (this.#session !== undefined) this.#session.isAbandoned = true;
     this.#queue = [];
+    this.#closeData();
     this.#tellWaiting(new LogboomError('SHUTTING_DOWN', `the connection to node ${this.nodeId} is closed`));
     // A process that is gone learns nothing any more.
     if (this.#links.isRunning) this.#failCalls();
@@ -505,13 +507,40 @@ class Peer {
     this.#lost = new Set();
     const queue = this.#queue;
     this.#queue = [];
-    for (const { partitionId, frames } of queue) this.#sendMessages(partitionId, frames);
+    this.#openData(session);
+    for (const { partitionId, messages } of queue) this.#sendMessages(partitionId, messages);
     this.#tellWaiting(undefined);
     this.#ping(session);
   }
 
-  #sendMessages(partitionId: PartitionId, frames: readonly Uint8Array[]): void {
-    this.#transmit(bytesOf(frames), (target, session) => target.take(session, partitionId, frames));
+  #openData(session: Session): void {
+    const { server, from } = session;
+    if (server === undefined || this.hello?.takesData !== true) return;
+    const events = { isAccepted: () => session.isOpen, onRefused: () => this.#reset(session) };
+    this.data = new DataConnection({ client: this.#links, server, from, ...events });
+    this.#stall = { writesDone: 0, pings: 0 };
+  }
+
+  #closeData(): void {
+    const error = nodeUnreachable(`the data connection to node ${this.nodeId} has ended`, 'unknown');
+    this.data?.close(this.#links.isRunning ? error : undefined);
+    this.data = undefined;
+  }
+
+  #sendMessages(partitionId: PartitionId, messages: readonly WireMessage[]): void {
+    const { data } = this;
+    const frames: Uint8Array[] = [];
+    let isDropped = false;
+    for (const message of messages) {
+      if (data === undefined || !isData(message)) frames.push(encodeMessage(message));
+      else if (data.sender.offer(partitionId, message)) data.writeSoon();
+      else isDropped = true;
+    }
+    if (frames.length > 0) {
+      const decode = (bytes: Uint8Array): PartitionMessage => ({ partitionId, message: decodeMessage(bytes) });
+      this.#transmit(bytesOf(frames), (target, { from }) => target.take(from, frames.map(decode)));
+    }
+    if (isDropped) this.#links.parts.host.onUnreachable(this.nodeId, [partitionId]);
   }
 
   #transmit(bytes: number, take: (target: SimulatedLinks, session: Session) => void): void {
@@ -531,10 +560,15 @@ class Peer {
   }
 
   #ping(session: Session): void {
-    const { clock } = this.#links.parts;
+    const { clock, options } = this.#links.parts;
     if (clock.monotonicMs() - this.#heardMs > options.pingTimeoutMs) {
       return this.#end(nodeUnreachable(`node ${this.nodeId} does not answer pings`, 'unknown'));
     }
+    const { pendingBytes = 0, writesDone = 0 } = this.data?.sender ?? {};
+    const isStalled = pendingBytes > 0 && writesDone === this.#stall.writesDone;
+    this.#stall = { writesDone, pings: isStalled ? this.#stall.pings + 1 : 0 };
+    if (this.#stall.pings * options.pingIntervalMs >= options.stallTimeoutMs)
+      return this.#end(nodeUnreachable(`node ${this.nodeId} confirms no data`, 'unknown'));
     const sentMs = clock.monotonicMs();
     this.#links.transmit(this.machine, 0, (target) => {
       if (!session.isOpen || target === undefined || target !== session.server) return this.#reset(session);
@@ -552,10 +586,13 @@ class Peer {
   }
 
   #end(error: LogboomError): void {
-    const { environment, host } = this.#links.parts;
+    const { environment, host, options } = this.#links.parts;
+    if (this.state === 'connected') this.#links.parts.onBroken(this.nodeId, error.message);
     const hadWork = this.state === 'connected' || this.#queue.length > 0;
     if (this.#session !== undefined) this.#session.isAbandoned = true;
     this.#session = undefined;
+    this.#closeData();
+    this.#links.closeChannels(this.machine);
     this.#queue = [];
     this.state = 'waiting';
     this.#failedAttempts += 1;
@@ -567,7 +604,8 @@ class Peer {
   }
 
   #failCalls(): void {
-    for (const fail of this.#calls) fail(nodeUnreachable(`the connection to node ${this.nodeId} has ended`, 'unknown'));
+    for (const call of this.#calls)
+      call.fail(nodeUnreachable(`the connection to node ${this.nodeId} has ended`, 'unknown'));
     this.#calls.clear();
   }
 

@@ -2,81 +2,15 @@
  * Connections between processes, as the kernels of their machines keep them: what is sent arrives once and in order, or the
  * connection breaks. Beneath them is the simulated network, which loses, repeats and reorders.
  */
-import type { Timer } from '../../src/lib/base/ports/clock.js';
 import type { World } from '../engine/world.js';
-import type { Network } from './network.js';
-
-/** Of a packet that has nothing in it but headers. */
-const headerBytes = 60;
-/** What got lost is sent again after so long, and each time after twice as long. */
-const againMsMin = 200;
-const againMsMax = 5000;
+import type { Channel, Network } from './network.js';
+import { againMsMin, headerBytes, OrderedFlow, retransmission } from './ordered-flow.js';
 
 /** A process that connects or listens, and the machine that it runs on. */
 export interface Endpoint {
   readonly machine: number;
   /** Runs something in the process of this moment; never when that one has ended by then. */
   readonly inProcess: (callback: () => void) => void;
-}
-
-interface Packet {
-  readonly bytes: number;
-  readonly arrive: () => void;
-}
-
-/** Answers what to call when a packet is lost. A kernel has one timer for it, however many copies of it the network has made. */
-function retransmission(world: World, afterMs: number, transmit: (nextAfterMs: number) => void): () => void {
-  let timer: Timer | undefined;
-  return () => {
-    timer ??= world.after(afterMs, () => transmit(Math.min(againMsMax, 2 * afterMs)));
-  };
-}
-
-/** Packets of one direction. */
-class Flow {
-  readonly #connection: Connection;
-  readonly #from: SocketEnd;
-  #sent = 0;
-  #arrived = 0;
-  /** Those that have overtaken others. */
-  readonly #early = new Map<number, () => void>();
-
-  constructor(connection: Connection, from: SocketEnd) {
-    this.#connection = connection;
-    this.#from = from;
-  }
-
-  send(packet: Packet): void {
-    this.#transmit(this.#sent, packet, againMsMin);
-    this.#sent += 1;
-  }
-
-  #transmit(number: number, packet: Packet, againMs: number): void {
-    const { sockets } = this.#connection;
-    const { peer } = this.#from;
-    if (this.#from.isOver) return;
-    const again = retransmission(sockets.world, againMs, (nextMs) => this.#transmit(number, packet, nextMs));
-    const deliver = (): void => {
-      // Nobody answers for a machine that is off.
-      if (!sockets.hasPower(peer.machine)) return again();
-      if (sockets.isBlocked(this.#connection.client.machine, this.#connection.server.machine)) return again();
-      if (peer.isOver) return this.#connection.tellOver(peer);
-      // It has overtaken the answer to the one who connects, whose kernel does not take it yet.
-      if (!this.#connection.isEstablished) return again();
-      this.#take(number, packet.arrive);
-    };
-    sockets.network.send(this.#from.machine, peer.machine, packet.bytes + headerBytes, deliver, again);
-  }
-
-  #take(number: number, arrive: () => void): void {
-    if (number < this.#arrived) return;
-    this.#early.set(number, arrive);
-    for (let next = this.#early.get(this.#arrived); next !== undefined; next = this.#early.get(this.#arrived)) {
-      this.#early.delete(this.#arrived);
-      this.#arrived += 1;
-      next();
-    }
-  }
 }
 
 /** One side of a connection. */
@@ -90,13 +24,21 @@ export class SocketEnd {
   isOver = false;
   readonly #endpoint: Endpoint;
   readonly #connection: Connection;
-  readonly #flow: Flow;
+  readonly #channel: Channel;
+  readonly #flow: OrderedFlow;
 
-  constructor(connection: Connection, endpoint: Endpoint) {
+  constructor(connection: Connection, endpoint: Endpoint, to: Endpoint) {
+    const { world, network } = connection.sockets;
     this.#connection = connection;
     this.#endpoint = endpoint;
     this.machine = endpoint.machine;
-    this.#flow = new Flow(connection, this);
+    this.#channel = network.open(endpoint.machine, to.machine);
+    this.#flow = new OrderedFlow({
+      world,
+      channel: this.#channel,
+      isOver: () => this.isOver,
+      receive: () => connection.receiveAt(this.peer),
+    });
   }
 
   get peer(): SocketEnd {
@@ -105,7 +47,12 @@ export class SocketEnd {
 
   send(bytes: number, message: unknown): void {
     const { peer } = this;
-    this.#flow.send({ bytes, arrive: () => peer.run(() => peer.onMessage(message)) });
+    this.#flow.send(bytes, () => peer.run(() => peer.onMessage(message)));
+  }
+
+  /** Tells the other side that this one is over, behind all that it has sent. */
+  sendEnd(): void {
+    this.#channel.send(headerBytes, () => this.peer.closed());
   }
 
   /** Closes it for both sides; the other one hears of it. */
@@ -126,6 +73,7 @@ export class SocketEnd {
   closed(): void {
     this.run(() => {
       this.isOver = true;
+      this.#channel.close();
       this.onClosed();
     });
   }
@@ -139,18 +87,27 @@ class Connection {
 
   constructor(sockets: Sockets, from: Endpoint, to: Endpoint) {
     this.sockets = sockets;
-    this.client = new SocketEnd(this, from);
-    this.server = new SocketEnd(this, to);
+    this.client = new SocketEnd(this, from, to);
+    this.server = new SocketEnd(this, to, from);
   }
 
   otherOf(end: SocketEnd): SocketEnd {
     return end === this.client ? this.server : this.client;
   }
 
+  receiveAt(end: SocketEnd): 'taken' | 'ignored' | 'refused' {
+    const { sockets, client, server } = this;
+    // Nobody answers for a machine that is off.
+    if (!sockets.hasPower(end.machine) || sockets.isBlocked(client.machine, server.machine)) return 'ignored';
+    // A packet may overtake the answer to the one who connects, whose kernel does not take it yet.
+    if (!end.isOver) return this.isEstablished ? 'taken' : 'ignored';
+    this.tellOver(end);
+    return 'refused';
+  }
+
   /** The kernel under `end` says that nobody is there any more. Should that get lost, it says so again when it is sent something. */
   tellOver(end: SocketEnd): void {
-    const other = this.otherOf(end);
-    if (!other.isOver) this.sockets.network.send(end.machine, other.machine, headerBytes, () => other.closed());
+    if (!this.otherOf(end).isOver) end.sendEnd();
   }
 }
 
@@ -246,7 +203,7 @@ export class Sockets {
     // By then it is known whether it was the process alone.
     this.world.after(0, () => {
       if (!this.hasPower(machine)) return;
-      for (const { peer } of open) this.network.send(machine, peer.machine, headerBytes, () => peer.closed());
+      for (const end of open) end.sendEnd();
     });
   }
 

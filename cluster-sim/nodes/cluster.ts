@@ -5,6 +5,7 @@ import type { ReplicaObserver, ReplicaStart } from '../../src/core/partition/ind
 import { ArchiveChecker } from '../checkers/archive-checker.js';
 import { ClockChecker } from '../checkers/clock-checker.js';
 import { ClusterChecker } from '../checkers/cluster-checker.js';
+import { FailoverChecker } from '../checkers/failover-checker.js';
 import type { ReplicaRecord } from '../checkers/replica-record.js';
 import { describeConfiguration, membersOf, votersOf } from '../checkers/quorums.js';
 import { SegmentChecker } from '../checkers/segment-checker.js';
@@ -66,6 +67,7 @@ export class Cluster implements Surroundings {
   readonly staleMessages: StaleMessages | undefined;
   readonly verdict: Verdict;
   readonly checker: ClusterChecker;
+  readonly failovers: FailoverChecker;
   readonly objects: SharedObjects;
   readonly exports: ExportWorld | undefined;
   readonly alerts: AlertWorld | undefined;
@@ -116,7 +118,8 @@ export class Cluster implements Surroundings {
           world.stop();
         },
       );
-    this.network = new Network(world, this.random('network'), plan.network);
+    this.network = new Network(world, this.random('network'), plan.network, plan.nodes);
+    this.failovers = new FailoverChecker(this);
     this.staleMessages = plan.profile === 'bootstrap' ? new StaleMessages(world, this.random('stale')) : undefined;
     this.clocks = new ClockChecker(this);
     this.applied = new AppliedCommands(this.verdict, this.clocks);
@@ -139,7 +142,7 @@ export class Cluster implements Surroundings {
       recordsChecksum: (partitionId, lsn) => this.applied.recordsChecksum(partitionId, lsn),
     });
     const hasPower = (machine: number): boolean => this.node(machine)?.hasPower !== false;
-    this.fabric = new LinkFabric(this.network, hasPower);
+    this.fabric = new LinkFabric(world, this.network, hasPower);
     this.sockets = new Sockets({ world, network: this.network, hasPower });
     this.tables = new TableChecker(this.verdict, (level) => {
       this.count('clusters whose feature level rose');
@@ -268,6 +271,7 @@ export class Cluster implements Surroundings {
 
   checkSent(partitionId: number, message: WireMessage): void {
     this.checker.checkSent(partitionId, message);
+    this.failovers.sent(partitionId, message);
   }
 
   trace(nodeId: number, partitionId: number, message: WireMessage): void {
@@ -282,6 +286,7 @@ export class Cluster implements Surroundings {
     return {
       onLeader: (record) => {
         this.count('elections');
+        this.failovers.elected(record.partitionId, record.replicaId, record.term);
         this.segments?.merges.meets('an election', record.partitionId);
         if (record.confState.votersOutgoing.length > 0) this.count('elections under a joint configuration');
         this.note(record.nodeId, `leads partition ${record.partitionId} in term ${record.term}`);
@@ -304,9 +309,13 @@ export class Cluster implements Surroundings {
       },
       onStoreReopened: (record) => {
         this.count('stores reopened');
+        this.failovers.fault();
         this.note(record.nodeId, `store of partition ${record.partitionId} reopened at ${record.applied}`);
       },
-      onSteppedDown: (_record, fault) => this.count(`leaders that stepped down for ${reasonOf[fault]}`),
+      onSteppedDown: (_record, fault) => {
+        this.count(`leaders that stepped down for ${reasonOf[fault]}`);
+        this.failovers.fault();
+      },
       onTrim: (record) => {
         this.count('trims');
         if (plan.snapshots === undefined || this.#nodesKnown === 1) return;

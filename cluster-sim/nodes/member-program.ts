@@ -34,7 +34,7 @@ import { compareMs } from './node-repository.js';
 import { NodeStores } from './node-stores.js';
 import { dataDirectory, type ProcessStart, type ServerProgram } from './server-program.js';
 import { watchQuiet } from './quiet-groups.js';
-import { sizedOptions, sizedReplicaOptions } from './sized-options.js';
+import { sizedLinks, sizedOptions, sizedReplicaOptions } from './sized-options.js';
 import type { Machine, Manager, Surroundings } from './surroundings.js';
 import { checkWord } from './words.js';
 
@@ -134,6 +134,8 @@ export class MemberProgram implements ServerProgram {
           environment,
           clock,
           host,
+          ...sizedLinks(plan),
+          takesData: mutant !== 'control-waits-behind-data',
           onAddress: (address) => this.receivers.connects(`${address.host}:${address.port}`),
           onSent: (partitionId, message) => {
             this.#cluster.checkSent(partitionId, message);
@@ -147,6 +149,7 @@ export class MemberProgram implements ServerProgram {
             if (manager === undefined) deliver();
             else watchQuiet(this.#cluster, { nodeId: id, manager, partitionId }, deliver);
           },
+          onBroken: (nodeId, why) => this.#cluster.failovers.connectionBroke(id, nodeId, why),
           onBug: (error) => verdict.broken('assertion', `node ${id}, links: ${textOf(error)}`),
         }),
       makeGrpcServer: (parts) => new SimulatedGrpcServer(parts, grpcMachine),

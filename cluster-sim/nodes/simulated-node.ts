@@ -380,6 +380,7 @@ export class SimulatedNode implements Machine {
     this.clock.endProcess();
     this.#program.ended();
     this.#cluster.checker.nodeStopped(this.id);
+    this.#cluster.failovers.fault();
   }
 
   /** Faults at the boundary of each disk operation. */

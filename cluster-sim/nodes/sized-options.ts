@@ -2,6 +2,8 @@
 import { defaultArchivingOptions, defaultReplicaOptions } from '../../src/core/partition/index.js';
 import type { RaftLimits } from '../../src/core/raft/types.js';
 import type { FlushSchedulerOptions, StateStoreSizes } from '../../src/core/state-store/index.js';
+import { smallBytes } from '../../src/core/transport/common/data-queue.js';
+import { defaultLinkOptions, type LinkOptions } from '../../src/core/transport/common/options.js';
 import type { WalOptions } from '../../src/core/wal/index.js';
 import { indexMemtableBytesMax } from '../node-settings.js';
 import type { NodeSettings, Plan } from '../plan.js';
@@ -45,6 +47,12 @@ export function sizedOptions({ lazySyncMs }: Plan, settings: NodeSettings): Size
     },
     walTargetBytes: 4 * segmentBytes,
   };
+}
+
+/** Only `congestion` has enough bytes to fill a queue. Elsewhere small responses are deferred, so that deferred ones meet all faults. */
+export function sizedLinks({ profile }: Plan): { readonly options: LinkOptions; readonly undeferredBytesMax: number } {
+  if (profile !== 'congestion') return { options: defaultLinkOptions, undeferredBytesMax: kibibyte };
+  return { options: { ...defaultLinkOptions, queueBytesMax: 1024 * kibibyte }, undeferredBytesMax: smallBytes };
 }
 
 /** So few that clients of a partition without a leader, which ask again and again, are more. */

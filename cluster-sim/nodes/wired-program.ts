@@ -139,10 +139,10 @@ export class WiredProgram implements ServerProgram {
   #send(isAlive: () => boolean, partitionId: number, messages: readonly WireMessage[]): void {
     // The process died in the middle of what it is doing: none of the rest leaves the machine.
     if (!isAlive()) return;
-    const { network, checker, staleMessages, unheard } = this.#cluster;
+    const { network, staleMessages, unheard } = this.#cluster;
     const { id } = this.#node;
     for (const message of messages) {
-      checker.checkSent(partitionId, message);
+      this.#cluster.checkSent(partitionId, message);
       checkWord(this.#cluster, this.#node, partitionId, message);
       const target = this.#cluster.nodeOfReplica(partitionId, message.to);
       const onLost = lossTeller(this.#cluster, id, partitionId, message);

@@ -397,6 +397,16 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'files evicted by later clusters',
   ],
   'bad-node': [...defectCounts, 'appends acknowledged', 'crashes', 'network cuts', 'slow links'],
+  congestion: [
+    'appends acknowledged',
+    'bootstraps from a peer',
+    'changes of the rate of a link',
+    'messages heldInConnection',
+    'nodes away for long',
+    'nodes that joined',
+    'seconds in which no election was excused',
+    'steps of replicas that caught up over slow links',
+  ],
   large: ['nodes that joined', 'nodes replaced', 'runs ended with placement at rest', 'records read after a restore'],
   lease: [
     'appends acknowledged',

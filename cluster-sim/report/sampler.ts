@@ -40,6 +40,7 @@ export class Sampler {
     const { fabric, nodes, verdict, world } = this.#cluster;
     if (this.#timeLine.isKept) this.#draw();
     this.#cluster.clocks.sample();
+    this.#cluster.failovers.look();
     verdict.require(
       world.pendingEvents <= pendingEventsMax,
       'memory-is-bounded',

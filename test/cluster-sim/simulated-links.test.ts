@@ -1,4 +1,5 @@
 /** Calls over simulated links end when those of `src/core/transport/http2` do, long before a distant deadline. */
+import { crc32 } from 'node:zlib';
 import { beforeEach, expect, it } from 'vitest';
 import { RandomStream } from '../../cluster-sim/engine/random.js';
 import { World } from '../../cluster-sim/engine/world.js';
@@ -24,11 +25,15 @@ let caller: SimulatedLinks;
 let outcome: unknown;
 
 async function start(machine: number): Promise<SimulatedLinks> {
+  const clock = new NodeClock(world, 0, 0);
   const links = new SimulatedLinks({
     fabric,
     machine,
-    environment: { random: new RandomStream(1, `node-${machine}`) },
-    clock: new NodeClock(world, 0, 0),
+    environment: { random: new RandomStream(1, `node-${machine}`), clock, crc32 },
+    clock,
+    options: defaultLinkOptions,
+    undeferredBytesMax: 1024,
+    takesData: true,
     host: {
       identity: () => ({ nodeId: asNodeId(machine), incarnation: 'first', clusterId: 'cluster', featureLevel: 1 }),
       admit: () => undefined,
@@ -40,6 +45,7 @@ async function start(machine: number): Promise<SimulatedLinks> {
     isUnheard: () => false,
     onDelivered: () => {},
     watch: (_partitionId, deliver) => deliver(),
+    onBroken: () => {},
     onBug: (error) => expect.unreachable(String(error)),
   });
   await links.run();
@@ -57,7 +63,7 @@ beforeEach(async () => {
   world = new World();
   network = new Network(world, new RandomStream(1, 'network'), fairWeather);
   hasPower = true;
-  fabric = new LinkFabric(network, () => hasPower);
+  fabric = new LinkFabric(world, network, () => hasPower);
   outcome = undefined;
   caller = await start(1);
   const handle = (request: Uint8Array): Promise<Uint8Array> => world.sleep(workMs).then(() => request);

@@ -81,6 +81,14 @@ test('a replica that is deleted before its group has let it go is caught', async
   expect(kindOf(outcome)).toBe('placement-keeps-majorities');
 });
 
+test('heartbeats that wait behind appends on a full link are caught', async () => {
+  let kind = 'passed';
+  // Any change of the server gives a seed another course, and some seeds break a connection first.
+  for (let seed = 1; seed <= 10 && kind !== 'elections-have-a-cause'; seed += 1)
+    kind = kindOf((await run(makePlan(seed, 'congestion', 30_000), 'control-waits-behind-data')).outcome);
+  expect(kind).toBe('elections-have-a-cause');
+});
+
 test('a failing run shrinks, and its time line names what is broken', async () => {
   const mutant = 'leader-counts-itself-at-send';
   const plan = makePlan(2, 'wired', 20_000);
