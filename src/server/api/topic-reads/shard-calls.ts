@@ -25,10 +25,13 @@ export class ShardCalls {
   readonly #parts: ShardCallsParts;
   readonly #request: TailRequest;
   readonly #context: CallContext;
-  #shardCount = 1;
+  #shardCount: number;
+  /** The LSN of each shard's last linearizable page. The call's further pages need no confirmation of their own. */
+  readonly #confirmedLsns = new Map<number, number>();
 
   /** @param request its `stream` is the topic */
-  constructor(parts: ShardCallsParts, request: TailRequest, context: CallContext) {
+  constructor(parts: ShardCallsParts, request: TailRequest, context: CallContext, shardCount = 1) {
+    this.#shardCount = shardCount;
     this.#parts = parts;
     this.#request = request;
     // A shard's page releases its share of the read budget at once, because holding one share while waiting for another
@@ -48,18 +51,23 @@ export class ShardCalls {
 
   readonly read = async (shard: number, request: ShardRequest): Promise<ShardPage> => {
     const { start, direction, limit, maxBytes, isProbe } = request;
+    const atLeastLsn = this.#confirmedLsns.get(shard);
     const bytes = methods.Read.request.encode({
       ...this.#common(shard, start, direction),
+      ...(atLeastLsn !== undefined && { bound: { atLeastLsn } }),
       ...(isProbe === true && { acceptCodecs: Object.values(Codec) }),
       direction: direction === 'backward' ? 1 : 0,
       limit,
       maxBytes,
     });
     try {
-      const read = (signal: AbortSignal): Promise<Buffer> => this.#parts.read(bytes, { ...this.#context, signal });
+      const method = atLeastLsn === undefined ? this.#parts.read : this.#parts.readAtLeader;
+      const read = (signal: AbortSignal): Promise<Buffer> => method(bytes, { ...this.#context, signal });
       const { signal } = this.#context;
       const answer = await (request.signal ? withAnySignal([signal, request.signal], read) : read(signal));
-      return this.#pageOf(shard, readResponse.decode(answer), direction);
+      const page = this.#pageOf(shard, readResponse.decode(answer), direction);
+      if (this.#request.minLsn === undefined) this.#confirmedLsns.set(shard, page.appliedLsn);
+      return page;
     } catch (error) {
       throw this.#failure(shard, error);
     }

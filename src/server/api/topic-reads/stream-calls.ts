@@ -10,6 +10,8 @@ import { decodeReadRequest } from '../wire/requests.js';
 export interface StreamCalls {
   readonly getStream: UnaryMethod<Buffer, Buffer>;
   readonly read: UnaryMethod<Buffer, Buffer>;
+  /** Goes to the leader even with a bound, so that it does not wait for a replica here that lags. */
+  readonly readAtLeader: UnaryMethod<Buffer, Buffer>;
   readonly tail: StreamMethod<Buffer, Buffer>;
 }
 
@@ -21,19 +23,22 @@ interface Local {
 
 export function streamCalls(forwarding: Forwarding, { streams, reads, tails }: Local): StreamCalls {
   const { request, response } = methods.GetStream;
-  const bounded = { isIdempotent: true, takesBound: true };
-  return {
-    getStream: forwarding.bytes({ name: 'GetStream', ...bounded }, async (bytes, context) =>
-      response.encode(await streams.getStream(request.decode(bytes), context)),
-    ),
-    read: forwarding.bytes(
+  const read = (takesBound: boolean): UnaryMethod<Buffer, Buffer> =>
+    forwarding.bytes(
       {
         name: 'Read',
-        ...bounded,
+        isIdempotent: true,
+        takesBound,
         holdPage: (bytes, ...rest) => reads.holdForwarded(decodeReadRequest(bytes).maxBytes, ...rest),
       },
       (bytes, context) => reads.read(bytes, context),
+    );
+  return {
+    getStream: forwarding.bytes({ name: 'GetStream', isIdempotent: true, takesBound: true }, async (bytes, context) =>
+      response.encode(await streams.getStream(request.decode(bytes), context)),
     ),
+    read: read(true),
+    readAtLeader: read(false),
     tail: forwarding.tail((...call) => tails.tail(...call)),
   };
 }

@@ -32,6 +32,7 @@ export interface TopicReadsParts extends ShardCallsParts {
   readonly pageRecordsMax: number;
 }
 
+const shardCountsMax = 10_000;
 const pageEnd = { limit: 1, stream: 2 } as const;
 /** Fields of a message may come in any order, so this makes a ReadTopicResponse of a ReadResponse. */
 const oneShard = readTopicResponse.encode({ shardCount: 1 });
@@ -43,6 +44,8 @@ export class TopicReads {
    * while it waits for that one.
    */
   readonly #merging: Lanes;
+  /** The number of shards that each topic had at its last read here. */
+  readonly #shardCounts = new Map<string, number>();
 
   constructor(parts: TopicReadsParts) {
     this.#parts = parts;
@@ -53,12 +56,34 @@ export class TopicReads {
   async read(bytes: Buffer, context: CallContext): Promise<Buffer> {
     const request = decodeReadRequest(bytes);
     const shards = new ShardCalls(this.#parts, request, context);
-    const shardCount = await shards.shardCount();
+    const counting = shards.shardCount();
+    if (request.minLsn !== undefined) return this.#readWith(await counting, request, bytes, context);
+    // The count and the records each need a confirmation. They share a round trip if the records are read with the
+    // count that is expected, and are read again only if that turns out to be wrong.
+    const expected =
+      this.#shardCounts.get(request.stream) ??
+      (await Promise.race([counting, shards.shardCount({ isStale: true }).catch(() => counting)]));
+    const held: (() => void)[] = [];
+    let onFinished: CallContext['onFinished'] = (release) => void held.push(release);
+    const tentative: CallContext = { ...context, onFinished: (release) => onFinished(release) };
+    const reading = this.#readWith(expected, request, bytes, tentative);
+    const [counted] = await Promise.allSettled([counting, reading]);
+    const wasRight = counted.status === 'fulfilled' && counted.value === expected;
+    onFinished = wasRight ? context.onFinished : (release) => release();
+    for (const release of held) onFinished(release);
+    const shardCount = await counting;
+    if (this.#shardCounts.size >= shardCountsMax) this.#shardCounts.clear();
+    this.#shardCounts.set(request.stream, shardCount);
+    return wasRight ? reading : this.#readWith(shardCount, request, bytes, context);
+  }
+
+  async #readWith(shardCount: number, request: ReadRequest, bytes: Buffer, context: CallContext): Promise<Buffer> {
     const { start } = request;
     if (shardCount === 1 && !(start.type === 'token' && isOfSeveralShards(start.token))) {
       return Buffer.concat([await this.#parts.read(bytes, context), oneShard]);
     }
     refuseFieldsOfOneShard(request, shardCount);
+    const shards = new ShardCalls(this.#parts, request, context, shardCount);
     const mergedBytes = (1 + queuedPagesMax) * pageBytes(request.maxBytes);
     const { result: page, release } = await this.#merging.run(mergedBytes, context.signal, (signal) => {
       // The read of each shard listens, and Node takes more than ten listeners for a leak.

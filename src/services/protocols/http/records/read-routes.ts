@@ -105,12 +105,16 @@ class HttpReads {
       scope: isSet(query, 'same_producer') ? 1 : 0,
     };
     return this.#respond(exchange, { ...source, isBackward: false }, async (context) => {
+      const finding = api.call('GetContext', { stream: name, seq, maxBytes, ...around, ...fields }, context);
       if (source.shard === undefined) {
-        const { shardCount } = await api.call('ReadTopic', { topic: name, last: 0, ...fields }, context);
+        // Both calls share a round trip, and a missing shard is the first error to report.
+        const counting = api.call('ReadTopic', { topic: name, last: 0, ...fields }, context);
+        await Promise.allSettled([finding, counting]);
+        const { shardCount } = await counting;
         if (shardCount > 1)
           throw badParameter('shard', `is needed: a seq counts within one of the ${shardCount} shards`);
       }
-      const found = await api.call('GetContext', { stream: name, seq, maxBytes, ...around, ...fields }, context);
+      const found = await finding;
       const { batches, beforeCount, afterCount, moreBefore, moreAfter } = found;
       const facts = {
         before_count: beforeCount,
