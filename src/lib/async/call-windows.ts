@@ -6,15 +6,16 @@
  * back. Node.js has one size for all calls of a connection.
  *
  * The connection's own window does not bound memory, because Node reopens it as data arrives, even for calls that are
- * not being read.
+ * not being read. It bounds the queue in front of a new call on a full link, so it too grows only with the link.
  */
 import type { Clock, Timer } from '../base/ports/clock.js';
 import { kib, mib } from '../base/units.js';
 
-/** The most that can arrive in a turn of the event loop, for all calls of a connection with narrow windows. */
-export const connectionWindowBytes = 4 * mib;
+/** A new connection may send this much ahead, for all its calls together. */
+export const connectionWindowBytes = 512 * kib;
 /** Each call may buffer this many unread bytes outside of the budget. */
 export const callWindowBytes = 256 * kib;
+/** This limits the window of a connection too. */
 export const callWindowBytesMax = 8 * mib;
 
 /** A connection that carries less than this between two probes is not probed. */
@@ -22,6 +23,8 @@ const probeAfterBytes = 32 * kib;
 const probeIntervalMs = 100;
 /** A shorter silence may come from a turn of the event loop, or from the way that a network paces its packets. */
 const silenceMsMin = 15;
+/** A probe that is answered within this time has met no queue worth avoiding. */
+const quickMsMax = 20;
 const receiptIntervalMs = 250;
 const reviewIntervalMs = 50;
 /** A connection gives its wide windows back if it takes longer than this to carry one. */
@@ -130,7 +133,10 @@ class ConnectionWindows {
       const nowMs = this.#budget.clock.monotonicMs();
       const silenceMs = Math.max(probe.longestSilenceMs, nowMs - this.#heardAtMs);
       const wasSilent = silenceMs >= Math.max(silenceMsMin, (nowMs - beganMs) / 8);
-      if (!error && wasSilent && probe.bytes >= this.#callBytes / 3) this.#widen(nowMs);
+      if (error || this.#session.destroyed) return;
+      if ((wasSilent || nowMs - beganMs < quickMsMax) && probe.bytes >= this.#connectionBytes / 4)
+        this.#widenConnection(4 * this.#connectionBytes);
+      if (wasSilent && probe.bytes >= this.#callBytes / 3) this.#widen(nowMs);
     });
   }
 
@@ -158,7 +164,12 @@ class ConnectionWindows {
     this.#callBytes = callBytes;
     if (this.#session.destroyed) return;
     this.#session.settings({ initialWindowSize: callBytes });
-    if (callBytes > this.#connectionBytes) this.#session.setLocalWindowSize((this.#connectionBytes = callBytes));
+    this.#widenConnection(callBytes);
+  }
+
+  #widenConnection(bytes: number): void {
+    this.#connectionBytes = Math.max(this.#connectionBytes, Math.min(bytes, callWindowBytesMax));
+    this.#session.setLocalWindowSize(this.#connectionBytes);
   }
 
   /**

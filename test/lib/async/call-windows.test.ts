@@ -1,7 +1,12 @@
 import { EventEmitter } from 'node:events';
 import type { Http2Session } from 'node:http2';
 import { expect, test } from 'vitest';
-import { CallWindows, callWindowBytes, callWindowBytesMax } from '../../../src/lib/async/call-windows.js';
+import {
+  CallWindows,
+  callWindowBytes,
+  callWindowBytesMax,
+  connectionWindowBytes,
+} from '../../../src/lib/async/call-windows.js';
 import { mib } from '../../../src/lib/base/units.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
@@ -16,9 +21,13 @@ function node(budgetBytes = 64 * mib) {
       destroyed: false,
       windowBytes: 0,
       updates: 0,
+      connectionBytes: 0,
       ping: (callback: (error: null) => void) => void (onAnswer = callback),
       settings: ({ initialWindowSize }: { initialWindowSize: number }) => (session.windowBytes = initialWindowSize),
-      setLocalWindowSize: () => (session.updates += 1),
+      setLocalWindowSize: (bytes: number) => {
+        session.updates += 1;
+        session.connectionBytes = bytes;
+      },
     };
     const add = windows.manage(session as unknown as Http2Session);
     const open = () => {
@@ -61,6 +70,14 @@ test.each([
   const { session, send } = node().connect();
   await send(200, manner);
   expect(session.windowBytes).toBe(callWindowBytes);
+});
+
+test('the window of a connection grows for a near sender, and not on a full link', async () => {
+  const [near, full] = [node().connect(), node().connect()];
+  await near.send(10, { sendingMs: 1, silentMs: 1 });
+  await full.send(10, { sendingMs: 1000, silentMs: 20 });
+  expect(near.session.connectionBytes).toBe(4 * connectionWindowBytes);
+  expect(full.session.connectionBytes).toBeLessThan(1.01 * connectionWindowBytes);
 });
 
 test('a sender on a full link gets signs of life while its data arrives', async () => {

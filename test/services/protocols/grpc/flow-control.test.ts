@@ -8,7 +8,7 @@ import { LogboomClient } from '../../../../src/client/index.js';
 import { slowLink } from '../../../support/slow-link.js';
 import { startTestNode } from '../../../support/test-node.js';
 
-test('a connection to the gRPC port has a window for many sessions, and each call a larger one than HTTP/2 begins with', async () => {
+test('a connection to the gRPC port and each of its calls begin with larger windows than those of HTTP/2', async () => {
   const { node } = await startTestNode();
   const session = connect(`http://${node.addresses.grpc}`);
   try {
