@@ -49,7 +49,7 @@ class Path {
     let queueMs = 0;
     for (const flow of this.flows) flow.pump();
     while (this.events[0]?.atMs <= endMs) {
-      const { atMs, work } = this.events.shift();
+      const [{ atMs, work }] = this.events.splice(0, 1);
       this.nowMs = atMs;
       work();
       queueMs = Math.max(queueMs, this.queueMs);

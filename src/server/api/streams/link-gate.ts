@@ -3,7 +3,7 @@
  * every later append to that partition would wait behind them, whatever its topic.
  */
 import { FairTurns } from '../../../lib/base/fair-turns.js';
-import type { Clock, Timer } from '../../../lib/base/ports/clock.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
 
 /** A full link has several times this much work queued, so it does not run dry between two looks. */
 const pollMs = 4;
@@ -27,7 +27,7 @@ export class LinkGate {
   readonly #streams = new Map<string, Waiter[]>();
   /** The first of each stream. */
   readonly #turns = new FairTurns<Waiter>();
-  #timer: Timer | undefined;
+  #isPolling = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -43,8 +43,13 @@ export class LinkGate {
       if (earlier !== undefined) return void earlier.push(waiter);
       this.#streams.set(stream, [waiter]);
       this.#turns.add(waiter, bytes);
-      this.#timer ??= this.#clock.setTimer(pollMs, () => this.#poll());
+      if (!this.#isPolling) this.#pollSoon();
     });
+  }
+
+  #pollSoon(): void {
+    this.#isPolling = this.#turns.length > 0;
+    if (this.#isPolling) this.#clock.setTimer(pollMs, () => this.#poll());
   }
 
   #poll(): void {
@@ -53,12 +58,15 @@ export class LinkGate {
     const turns = this.#turns.items;
     for (const waiter of turns) {
       const { bytes, replica, signal } = waiter;
-      if (!signal.aborted && released >= Math.min(replica.linkRoom(bytes), releasedBytesMax)) continue;
+      // Only the first may be larger than the room. A session's next small append comes here just after its previous one,
+      // and would otherwise find the link full again each time.
+      const needed = released === 0 ? 1 : released + bytes;
+      if (!signal.aborted && needed > Math.min(replica.linkRoom(bytes), releasedBytesMax)) continue;
       if (!signal.aborted) released += bytes;
       const next = this.#release(waiter);
       if (next !== undefined) turns.push(next);
     }
-    this.#timer = this.#turns.length === 0 ? undefined : this.#clock.setTimer(pollMs, () => this.#poll());
+    this.#pollSoon();
   }
 
   /** Returns the next append of the same stream. */
