@@ -193,6 +193,57 @@ describe('flow control', () => {
     expect(leader.core.status().progress.find((progress) => progress.replica === 2)?.inflightFull).toBe(true);
   });
 
+  it('sends no entries while the link takes none, and goes on at the next response', () => {
+    let takes = true;
+    const hosts = ledGroup({ linkTakes: (replica) => takes || replica === 2 });
+    const [leader, , third] = hosts;
+    takes = false;
+    leader.core.propose([bytes(6)]);
+    leader.core.tick();
+    settleAll(hosts);
+    expect([leader.core.status().commit, third.core.lastLsn, third.core.leader]).toEqual([2, 1, 1]);
+    takes = true;
+    leader.core.tick();
+    settleAll(hosts);
+    expect(third.core.lastLsn).toBe(2);
+  });
+
+  /** The third replica lacks five large entries, and its leader probes it. */
+  function probed() {
+    const hosts = ledGroup({ limits: { messageBytesMax: 10_000 } });
+    for (let i = 0; i < 5; i += 1) hosts[0].core.propose([bytes(10_000)]);
+    settleAll(hosts, (message) => message.to === 3);
+    hosts[0].core.onUnreachable(asReplicaId(3));
+    return hosts;
+  }
+
+  it('sends a large entry once, although heartbeats overtake the appends', () => {
+    const hosts = probed();
+    const [leader, , third] = hosts;
+    const onTheWay: RaftMessage[] = [];
+    const isSlow = (message: RaftMessage): boolean => message.type === 'append' && onTheWay.push(message) > 0;
+    let entries = 0;
+    for (let tick = 1; tick <= 20; tick += 1) {
+      leader.core.tick();
+      settleAll(hosts, isSlow);
+      for (const message of tick % 5 === 0 ? onTheWay.splice(0) : []) {
+        if (message.type === 'append') entries += message.entries.length;
+        third.core.step(message);
+      }
+    }
+    expect([third.core.lastLsn, entries]).toEqual([6, 5]);
+  });
+
+  it('sends one message at a time to a follower that answers probes and drops entries', () => {
+    const hosts = probed();
+    for (let tick = 1; tick <= 5; tick += 1) {
+      let dropped = 0;
+      hosts[0].core.tick();
+      settleAll(hosts, (message) => message.type === 'append' && message.entries.length > 0 && ++dropped > 0);
+      expect(dropped).toBe(1);
+    }
+  });
+
   it('waits for entries that have to be loaded from disk', () => {
     const [leader, second, third] = ledGroup();
     const toThird = (message: RaftMessage): boolean => message.to === 3;

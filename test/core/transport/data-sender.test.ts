@@ -49,7 +49,7 @@ class Path {
     let queueMs = 0;
     for (const flow of this.flows) flow.pump();
     while (this.events[0]?.atMs <= endMs) {
-      const [{ atMs, work }] = this.events.splice(0, 1);
+      const { atMs, work } = this.events.shift()!;
       this.nowMs = atMs;
       work();
       queueMs = Math.max(queueMs, this.queueMs);
@@ -120,7 +120,7 @@ class Flow {
     const message = delivered as Append;
     const load = this.loads.get(partitionId);
     if (load !== undefined) load.queued -= 1;
-    const { data } = message.entries[0];
+    const { data } = message.entries[0]!;
     const kept = load === undefined ? { data, lsn: message.previousLsn + 1 } : {};
     this.arrived.push({ partitionId, bytes: data.length, ...kept });
   }

@@ -11,6 +11,10 @@ export interface AppendAdmissionOptions {
   readonly retryAfterMs?: number;
 }
 
+/** A bulk load fills the window for as long as a link is full, so a part of it is kept for small appends. */
+const reservedShare = 1 / 32;
+const smallAppendBytes = 64 << 10;
+
 /**
  * Counts the node's admitted appends that have no response yet. A full window refuses at once: a queue in front of it
  * would only hold more memory and make every response late.
@@ -50,7 +54,9 @@ export class AppendAdmission {
   admitForwarded(bytes: number): () => void {
     if (this.#closed) throw shuttingDown();
     if (this.#items >= this.#itemsMax) throw this.#full('append.inFlightItems', this.#items, this.#itemsMax);
-    if (this.#bytes + bytes > this.#bytesMax) throw this.#full('append.inFlightBytes', this.#bytes, this.#bytesMax);
+    const reserved = bytes > smallAppendBytes && this.#items > 0 ? this.#bytesMax * reservedShare : 0;
+    if (this.#bytes + bytes + reserved > this.#bytesMax)
+      throw this.#full('append.inFlightBytes', this.#bytes, this.#bytesMax);
     this.#bytes += bytes;
     this.#items++;
     let released = false;

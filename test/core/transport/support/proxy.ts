@@ -11,6 +11,8 @@ export interface Proxy {
   cut(): void;
   /** Passes nothing on, in both directions, until it is called with false; connections stay. */
   hold(isHeld: boolean): void;
+  /** Does the same for the newest connection alone, which is the data connection of a link that has just opened. */
+  holdNewest(isHeld: boolean): void;
   /** Passes `bytes` more from clients, and cuts then, wherever that is in a frame. */
   cutAfter(bytes: number): void;
   /** Flips one bit of what clients send, once, `bytes` from now. */
@@ -74,6 +76,9 @@ export async function startProxy(target: NodeAddress): Promise<Proxy> {
         if (held) socket.pause();
         else socket.resume();
       }
+    },
+    holdNewest: (held) => {
+      for (const socket of [...sockets].slice(-2)) socket[held ? 'pause' : 'resume']();
     },
     cutAfter: (bytes) => (cutAt = passed + bytes),
     damageAfter: (bytes) => (damageAt = passed + bytes),

@@ -19,6 +19,14 @@ describe('appends', () => {
   const make = (): AppendAdmission =>
     new AppendAdmission({ inFlightBytesMax: 100, inFlightItemsMax: 3, retryAfterMs: 7 });
 
+  test('that are small find room while large ones fill the window', () => {
+    const admission = new AppendAdmission({ inFlightBytesMax: 64 << 20, inFlightItemsMax: 1000 });
+    admission.admit(64 << 20)();
+    while (reasonOf(() => admission.admit(1 << 20)) === undefined);
+    expect(admission.inFlight).toEqual({ bytes: 62 << 20, items: 62 });
+    expect(reasonOf(() => admission.admit(64 << 10))).toBeUndefined();
+  });
+
   test('are refused with a hint when bytes or items are full, and taken again afterwards', () => {
     const admission = make();
     const release = admission.admit(60);
