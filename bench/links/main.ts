@@ -5,7 +5,7 @@ import { Option } from 'commander';
 import { KernelNetwork } from '../../test/cluster-faults/links/kernel-network.js';
 import type { Limit, LimitedNetwork } from '../../test/cluster-faults/links/limited-network.js';
 import { founders, LinkedCluster, thisBuild, type Build } from '../../test/cluster-faults/links/linked-cluster.js';
-import { load, type SmallAppends } from '../../test/cluster-faults/links/loads.js';
+import { load, type Data, type SmallAppends } from '../../test/cluster-faults/links/loads.js';
 import { ProxyNetwork } from '../../test/cluster-faults/links/proxy-network.js';
 import { bulkLoad, catchUp, type SceneOptions } from '../../test/cluster-faults/links/scenes.js';
 import {
@@ -24,6 +24,7 @@ interface Flags extends CommonFlags {
   readonly mbit: readonly string[];
   readonly load: readonly SceneOptions['layout'][];
   readonly checkout: readonly string[];
+  readonly data: Data;
   readonly seconds: number;
   readonly partitions: number;
   readonly network: 'kernel' | 'proxy';
@@ -46,6 +47,11 @@ const command = benchCommand('links')
   .addOption(repeatable('--mbit <n>', 'the rate of a link in Mbit/s', undefined, ['10', '100', '1000']))
   .addOption(repeatable('--load <name>', 'whether one partition is loaded, or all', ['one', 'spread']))
   .addOption(repeatable('--checkout <dir>', 'a built checkout whose nodes and client are measured', undefined, ['.']))
+  .addOption(
+    new Option('--data <kind>', 'text is compressed and sealed, and its segments cross the links too')
+      .choices(['random', 'text'])
+      .default('random'),
+  )
   .option('--seconds <n>', 'a load is what the links carry in this time', decimalArgument, 20)
   .option('--partitions <n>', 'how many partitions the cluster has', positiveArgument, 32)
   .addOption(
@@ -104,7 +110,11 @@ async function catchUpRow(cluster: LinkedCluster, options: SceneOptions): Promis
 async function farRow(cluster: LinkedCluster): Promise<string[]> {
   const [shard] = await cluster.shardsOf('bulk');
   const [offerMs, startedMs] = [flags.seconds * 500, performance.now()];
-  const { failure } = await load(cluster.client, new Map([[shard!.name, Infinity]]), { offerMs, timeoutMs: 120_000 });
+  const { failure } = await load(cluster.client, new Map([[shard!.name, Infinity]]), {
+    data: flags.data,
+    offerMs,
+    timeoutMs: 120_000,
+  });
   const seconds = (performance.now() - startedMs) / 1000;
   return [`${megabytes((await cluster.storedBytes()) / seconds)} MB/s over ${seconds.toFixed(1)} s${failed(failure)}`];
 }
@@ -160,7 +170,7 @@ for (const [name, row, seconds] of [
       const limit = { megabits, scope: flags.limit, queueMs: flags.queueMs };
       const times = { seconds, offerMs: seconds * 1000, timeoutMs: Math.max(30, patience * flags.seconds) * 1000 };
       const title = `${name}, ${megabits} Mbit/s for each ${flags.limit}, ${layout === 'one' ? 'one partition' : 'all partitions'}`;
-      await measure(title, limitedNetwork, (cluster) => row(cluster, { limit, layout, ...times }));
+      await measure(title, limitedNetwork, (cluster) => row(cluster, { limit, layout, data: flags.data, ...times }));
     }
   }
 }

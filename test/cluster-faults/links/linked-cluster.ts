@@ -184,6 +184,10 @@ export class LinkedCluster {
     );
   }
 
+  timesLogged(pattern: RegExp): number {
+    return this.nodes.reduce((sum, node) => sum + (node.logTail(Infinity).match(pattern)?.length ?? 0), 0);
+  }
+
   /** Kills the nodes, and removes the network. */
   async discard(): Promise<void> {
     await Promise.allSettled(this.#clients.map((client) => client.close()));

@@ -6,12 +6,20 @@ import type { Shard } from './linked-cluster.js';
 
 const recordBytes = 1000;
 const poolRecords = 8192;
-/** Random bytes do not compress, so the size of a load is known beforehand. */
-const pool = randomBytes(recordBytes * poolRecords);
+const random = randomBytes(recordBytes * poolRecords);
+/** The compression of both kinds is known, and so is the stored size of a load. */
+const kinds = {
+  /** Nodes do not seal large batches that do not compress, so only the log crosses the links. */
+  random: { pool: random, storedShare: 1 },
+  /** Nodes seal these records, and copy the segments over the links too. */
+  text: { pool: Buffer.from(random.toString('hex', 0, random.length / 2)), storedShare: 0.52 },
+};
+export type Data = keyof typeof kinds;
 /** The appenders of one load share this, but each has at most the client's default of 32 MiB. */
 const pendingBytesMax = 256 << 20;
 
-export interface LoadTimes {
+export interface LoadOptions {
+  readonly data?: Data;
   /** After this time, no more records are offered. */
   readonly offerMs?: number;
   /** After this time, the load fails. */
@@ -19,17 +27,19 @@ export interface LoadTimes {
 }
 
 export interface Loaded {
+  readonly data: Data;
   /** The acknowledged records of each stream. */
   readonly records: ReadonlyMap<string, number>;
   readonly failure: string | undefined;
 }
 
-/** Appends so many bytes to each stream, with an appender each and as fast as they take them. Records begin with their number. */
+/** Appends about so many stored bytes to each stream, with an appender each and as fast as they take them. Records begin with their number. */
 export async function load(
   client: LogboomClient,
   bytesOf: ReadonlyMap<string, number>,
-  { offerMs = Infinity, timeoutMs }: LoadTimes,
+  { data = 'random', offerMs = Infinity, timeoutMs }: LoadOptions,
 ): Promise<Loaded> {
+  const { pool, storedShare } = kinds[data];
   const offerUntilMs = performance.now() + offerMs;
   const records = new Map<string, number>();
   let failure: string | undefined;
@@ -37,7 +47,11 @@ export async function load(
   const fill = async (stream: string, bytes: number): Promise<void> => {
     const appender = await client.appender(stream, { ...limits, signal: AbortSignal.timeout(Math.ceil(timeoutMs)) });
     try {
-      for (let number = 0; number * recordBytes < bytes && performance.now() < offerUntilMs; number += 1) {
+      for (
+        let number = 0;
+        number * recordBytes * storedShare < bytes && performance.now() < offerUntilMs;
+        number += 1
+      ) {
         while (appender.full && appender.pendingRecords > 0) await appender.ready();
         const start = (number % poolRecords) * recordBytes;
         pool.writeUInt32BE(number, start);
@@ -53,14 +67,16 @@ export async function load(
   await Promise.all(
     [...bytesOf].map(([stream, bytes]) => fill(stream, bytes).catch((error: Error) => (failure ??= error.message))),
   );
-  return { records, failure };
+  return { data, records, failure };
 }
 
 /** @throws Error unless each stream has exactly the acknowledged records of a load that has ended, in their order */
-export async function checkStoredOnce(client: LogboomClient, { records }: Loaded): Promise<void> {
+export async function checkStoredOnce(client: LogboomClient, { data, records }: Loaded): Promise<void> {
+  const { pool } = kinds[data];
   for (const [stream, count] of records) {
     let read = 0;
-    for await (const { value } of client.read(stream)) {
+    // The first shard has the topic's name, and reading it by that name prints a warning.
+    for await (const { value } of client.read(stream.includes('#') ? stream : `${stream}#0`)) {
       const [bytes, start] = [Buffer.from(value), (read % poolRecords) * recordBytes];
       if (bytes.readUInt32BE(0) !== read || !bytes.subarray(4).equals(pool.subarray(start + 4, start + recordBytes)))
         throw new Error(
@@ -77,6 +93,7 @@ export class SmallAppends {
   /** A failed append is in here too, with the time until it failed. */
   readonly timesMs: number[] = [];
   readonly failures: string[] = [];
+  answeredBeforeStop = 0;
   readonly #ended: Promise<unknown>;
   #isStopped = false;
 
@@ -86,6 +103,7 @@ export class SmallAppends {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.answeredBeforeStop = this.timesMs.length;
     await this.#ended;
   }
 

@@ -1,10 +1,10 @@
-/** What the benchmark, the test and the soak do with a full link. Each scene takes a newly formed cluster. */
+/** What the benchmark, the test and the soak do with a full link. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { bytesPerSecondOf, type Limit } from './limited-network.js';
 import { founders, type LinkedCluster, type Shard, type Upsets } from './linked-cluster.js';
-import { load, SmallAppends, type Loaded, type LoadTimes } from './loads.js';
+import { load, SmallAppends, type Loaded, type LoadOptions } from './loads.js';
 
-export interface SceneOptions extends LoadTimes {
+export interface SceneOptions extends LoadOptions {
   readonly limit: Limit;
   /** `one` loads one partition, and `spread` all of them. */
   readonly layout: 'one' | 'spread';
@@ -51,6 +51,7 @@ function divide(shards: readonly Shard[], leaderBytes: number): Map<string, numb
   );
 }
 
+/** The bulk topic must be empty. */
 export async function bulkLoad(cluster: LinkedCluster, options: SceneOptions): Promise<BulkOutcome> {
   const { network } = cluster;
   const shards = await loadedShards(cluster, options);
@@ -99,12 +100,14 @@ export async function bulkLoad(cluster: LinkedCluster, options: SceneOptions): P
 export async function catchUp(cluster: LinkedCluster, options: SceneOptions): Promise<CatchUpOutcome> {
   const { network } = cluster;
   const follower = cluster.node(founders);
+  network.limit(undefined);
   await follower.end('SIGTERM');
+  const storedBefore = await cluster.storedBytes();
   const shards = await loadedShards(cluster, options);
   const rate = bytesPerSecondOf(options.limit) * network.payloadShare;
   const loaded = await load(cluster.client, divide(shards, rate * options.seconds), options);
   if (loaded.failure !== undefined) throw new Error(`the load failed without any limit: ${loaded.failure}`);
-  const lackedBytes = await cluster.storedBytes();
+  const lackedBytes = (await cluster.storedBytes()) - storedBefore;
 
   network.limit(options.limit);
   const [receivedBefore, startedMs] = [network.bytesTo(follower.id), performance.now()];
