@@ -182,6 +182,13 @@ export const parts = {
     services: ['faults'],
     commands: [`${tsx} test/cluster-faults/main.ts --seconds 90 --seed ${seed} --require`],
   },
+  links: {
+    about: 'real TCP over limited links: with TLS, with loss and delay, and with a new node that bootstraps',
+    // It allows no election, which the load of other parts would cause.
+    lane: 'alone',
+    services: ['faults'],
+    commands: [`${tsx} test/cluster-faults/links/main.ts`],
+  },
   node24: underNode('node24', 'the Node version of the image'),
   node26: underNode('node26', 'the newest Node version'),
   install: {

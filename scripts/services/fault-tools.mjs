@@ -1,4 +1,4 @@
-// What the fault tests cut networks and fill and slow disks with. Whether the machine allows it, they find out themselves.
+// What the fault tests cut and delay networks and fill and slow disks with. Whether the machine allows it, they find out themselves.
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { installPackages } from './debian-packages.mjs';
@@ -7,7 +7,15 @@ export const name = 'fault tools';
 export const consequence = 'no network is cut and no disk is full or slow in the fault tests';
 
 /** Command, and the package that has it. */
-const tools = { ip: 'iproute2', tc: 'iproute2', iptables: 'iptables', mount: 'mount', 'mkfs.ext4': 'e2fsprogs' };
+const tools = {
+  ip: 'iproute2',
+  tc: 'iproute2',
+  iptables: 'iptables',
+  mount: 'mount',
+  'mkfs.ext4': 'e2fsprogs',
+  vde_switch: 'vde-switch',
+  wirefilter: 'vde-wirefilter',
+};
 
 const directories = (process.env.PATH ?? '').split(path.delimiter);
 const placeOf = (tool) => directories.map((directory) => path.join(directory, tool)).find((file) => existsSync(file));
