@@ -25,7 +25,7 @@ async function pair(methods: Readonly<Record<string, CallMethod>>): Promise<[Tes
 const bytes = (length: number): Uint8Array => new Uint8Array(length).map((_, index) => index % 251);
 const never = (): Promise<never> => new Promise(() => {});
 
-describe('calls with one answer', () => {
+describe('calls', () => {
   it('carry bytes of any size both ways, many at a time', async () => {
     const [one, two] = await pair({ echo });
     const sizes = [0, 1, 16_384, 100_000, 1 << 20];
@@ -143,17 +143,6 @@ describe('calls with one answer', () => {
     setTimeout(() => void two.links.stop(), 50);
     await refused;
   });
-
-  it('are served to the end by a node that drains, which takes no new ones', async () => {
-    const slow = (): Promise<Uint8Array> => new Promise((resolve) => setTimeout(() => resolve(bytes(4)), 150));
-    const [one, two] = await pair({ echo, slow: { ...echo, kind: 'unary', handle: slow } });
-    const call = one.links.call(two.id, 'slow', bytes(1));
-    await new Promise((resolve) => setTimeout(resolve, 50));
-    const drained = two.links.drain(5000);
-    await expect(one.links.call(two.id, 'echo', bytes(1))).rejects.toMatchObject({ reason: 'SHUTTING_DOWN' });
-    await drained;
-    expect(await call).toHaveLength(4);
-  });
 });
 
 describe('calls before membership', () => {
@@ -176,54 +165,5 @@ describe('calls before membership', () => {
       reason: 'NODE_UNREACHABLE',
       facts: { outcome: 'not-sent' },
     });
-  });
-});
-
-describe('calls with many answers', () => {
-  /** Counts what it was asked for. */
-  const counter = (size: number, count: number): { made: number; ended: boolean; method: CallMethod } => {
-    const state = { made: 0, ended: false };
-    const handle = async function* (): AsyncGenerator<Uint8Array> {
-      try {
-        for (; state.made < count; state.made++) yield bytes(size);
-      } finally {
-        state.ended = true;
-      }
-    };
-    return Object.assign(state, { method: { ...echo, kind: 'stream' as const, handle } });
-  };
-
-  it('give all of them in order, and then end or fail', async () => {
-    const handle = async function* (request: Uint8Array): AsyncGenerator<Uint8Array> {
-      for (let length = 0; length < 5; length++) yield bytes(length * 10_000);
-      if (request.length > 0) throw new LogboomError('RECORD_TRIMMED', 'gone', { facts: { firstSeq: 9 } });
-    };
-    const [one, two] = await pair({ some: { ...echo, kind: 'stream', handle } });
-    const lengths: number[] = [];
-    for await (const message of one.links.callStream(two.id, 'some', bytes(0))) lengths.push(message.length);
-    expect(lengths).toEqual([0, 10_000, 20_000, 30_000, 40_000]);
-    const failing = async (): Promise<void> => {
-      for await (const message of one.links.callStream(two.id, 'some', bytes(1))) lengths.push(message.length);
-    };
-    await expect(failing()).rejects.toMatchObject({ reason: 'RECORD_TRIMMED', facts: { firstSeq: 9 } });
-    expect(lengths).toHaveLength(10);
-  });
-
-  it('come no faster than they are read, and stop when the reader leaves', async () => {
-    const source = counter(100_000, 100_000);
-    const [one, two] = await pair({ count: source.method, echo });
-    const stream = one.links.callStream(two.id, 'count', bytes(1));
-    for (let read = 0; read < 10; read++) await stream.next();
-    await new Promise((resolve) => setTimeout(resolve, 300));
-    const made = source.made;
-    // A window of 8 MiB, and what sockets hold.
-    expect(made).toBeLessThan(250);
-    expect(await one.links.call(two.id, 'echo', bytes(3))).toHaveLength(3);
-    for (let read = 0; read < 300; read++) await stream.next();
-    expect(source.made).toBeGreaterThan(made);
-    await stream.return();
-    await until(() => source.ended, 'the handler to end');
-    expect(source.made).toBeLessThan(1000);
-    expect(statusOf(one, two).callsInFlight).toBe(0);
   });
 });

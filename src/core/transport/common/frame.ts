@@ -11,7 +11,7 @@
  * 16  body
  *
  * messages  count x (varint partition | varint length | Raft message, see raft/message-codec.ts)
- * payload   one message of a call: any bytes
+ * payload   the request or the response of a call: any bytes
  * end       nothing; marks a call's response as complete
  * error     see error-codec.ts
  * presence  varint epoch: a node heartbeat; sent only to nodes whose hello announces support

@@ -38,9 +38,9 @@ export interface LinkOptions {
   readonly callsMax: number;
   /** The limit on the request bytes of the calls in flight to one peer; a single call may exceed the limit. */
   readonly callBytesMax: number;
-  /** The default deadline of a unary call. */
+  /** The default deadline of a call. */
   readonly callDeadlineMs: number;
-  /** The default size limit for a call's response, or for each message of a streamed response. */
+  /** The default size limit for a call's response. */
   readonly callResponseBytesMax: number;
   /** A refusal by the same peer is logged at most this often. */
   readonly refusalLogIntervalMs: number;

@@ -75,7 +75,9 @@ export interface PeerCallContext {
   readonly isCertifiedFor: ((host: string) => boolean) | undefined;
 }
 
-interface CallMethodBase {
+/** A handler throws a LogboomError for every expected failure; it must stop when `context.signal` aborts. */
+export interface CallMethod {
+  readonly kind: 'unary';
   /**
    * An `open` method is also callable by nodes that are not members yet, and `admit` is not called. A `certified`
    * method is callable with any certificate that the CA signed, even one of no known node, so it must check the
@@ -83,31 +85,17 @@ interface CallMethodBase {
    */
   readonly access: 'members' | 'open' | 'certified';
   readonly requestBytesMax: number;
+  handle(request: Uint8Array, context: PeerCallContext): Promise<Uint8Array>;
 }
 
-/** A handler throws a LogboomError for every expected failure; it must stop when `context.signal` aborts. */
-export type CallMethod =
-  | (CallMethodBase & {
-      readonly kind: 'unary';
-      handle(request: Uint8Array, context: PeerCallContext): Promise<Uint8Array>;
-    })
-  | (CallMethodBase & {
-      /** The next message is pulled when the connection has accepted the previous one. */
-      readonly kind: 'stream';
-      handle(request: Uint8Array, context: PeerCallContext): AsyncIterable<Uint8Array>;
-    });
-
 export interface PeerCallOptions {
-  /**
-   * The time allowed until the end of the response. The default is `callDeadlineMs` for a unary call, and no limit for
-   * a stream.
-   */
+  /** The time allowed until the end of the response. The default is `callDeadlineMs`. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
-  /** The size limit for the response, or for each message of a stream. */
+  /** The size limit for the response. */
   readonly responseBytesMax?: number;
   /**
-   * A large response to a unary call takes the data connection, where it gets what appends leave. The timeout then ends
+   * A large response takes the data connection, where it gets what appends leave. The timeout then ends
    * when the response is ready, because a slow link is no failure.
    */
   readonly isBackground?: boolean;

@@ -16,7 +16,7 @@ import {
 } from '../common/frame.js';
 import { readNumber, type Hello } from '../common/identity.js';
 import type { PeerCallContext, CallMethod, LinkParts } from '../common/types.js';
-import { readFirstFrame, untilWritable, writeFrames } from './frame-stream.js';
+import { readFirstFrame, writeFrames } from './frame-stream.js';
 import { answerHeader, timeoutHeader } from './sessions.js';
 
 const nothing = new Uint8Array(0);
@@ -87,23 +87,10 @@ export class IncomingPeerCall {
 
   async #respond(context: PeerCallContext, answerId: number | undefined): Promise<void> {
     const { crc32 } = this.#parts.environment;
-    const method = this.#method;
-    const request = await this.#request();
-    const end = encodeFrame(crc32, FrameKind.end, nothing);
-    if (method.kind === 'unary') {
-      const response = await method.handle(request, context);
-      context.signal.throwIfAborted();
-      if (answerId !== undefined && (await this.#defer(context.hello, answerId, response))) return;
-      return this.#finish([encodeFrame(crc32, FrameKind.payload, response), end]);
-    }
-    for await (const message of method.handle(request, context)) {
-      context.signal.throwIfAborted();
-      const isWritable = writeFrames(this.#stream, [encodeFrame(crc32, FrameKind.payload, message)]);
-      if (!isWritable) await untilWritable(this.#stream);
-      context.signal.throwIfAborted();
-    }
+    const response = await this.#method.handle(await this.#request(), context);
     context.signal.throwIfAborted();
-    this.#finish([end]);
+    if (answerId !== undefined && (await this.#defer(context.hello, answerId, response))) return;
+    this.#finish([encodeFrame(crc32, FrameKind.payload, response), encodeFrame(crc32, FrameKind.end, nothing)]);
   }
 
   /**

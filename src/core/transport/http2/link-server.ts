@@ -67,8 +67,7 @@ export class LinkServer {
   readonly #received = new Map<NodeId, { messages: number; bytes: number }>();
   readonly #calls = new Set<IncomingPeerCall>();
   readonly #refusalLog: LogRate;
-  #isDraining = false;
-  #onCallsDone: (() => void) | undefined;
+  #isStopping = false;
 
   constructor(
     parts: LinkParts,
@@ -129,15 +128,8 @@ export class LinkServer {
     this.#received.delete(nodeId);
   }
 
-  /** Rejects new calls. Resolves when the calls in flight have ended, at the latest when `stop` cancels them. */
-  async drain(): Promise<void> {
-    this.#isDraining = true;
-    if (this.#calls.size === 0) return;
-    await new Promise<void>((resolve) => (this.#onCallsDone = resolve));
-  }
-
   async stop(): Promise<void> {
-    this.#isDraining = true;
+    this.#isStopping = true;
     for (const call of this.#calls) call.cancel(shuttingDown());
     const closed = this.#server.listening
       ? new Promise<void>((resolve) => this.#server.close(() => resolve()))
@@ -148,7 +140,6 @@ export class LinkServer {
     for (const session of this.#sessions.keys()) session.destroy();
     for (const socket of this.#sockets) socket.destroy();
     await closed;
-    this.#onCallsDone?.();
   }
 
   #onSession(session: ServerHttp2Session): void {
@@ -296,7 +287,7 @@ export class LinkServer {
     const hello = this.#admit(headers, state, method?.access ?? 'members');
     if (method === undefined) throw missingMethod(name, this.#parts.host.isStarting);
     if (method.access === 'members' && isMember(hello) && this.#holdIfTwin(stream, headers, hello)) return;
-    if (this.#isDraining) throw shuttingDown();
+    if (this.#isStopping) throw shuttingDown();
     const { callsMax } = this.#parts.options;
     if (state.calls >= callsMax) {
       throw new LogboomError(
@@ -332,7 +323,6 @@ export class LinkServer {
     state.calls -= 1;
     this.#calls.delete(call);
     this.#parts.metrics.served.add(1, { method, reason });
-    if (this.#calls.size === 0) this.#onCallsDone?.();
   }
 
   #greet(stream: ServerHttp2Stream, hello: Hello): void {

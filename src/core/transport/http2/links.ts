@@ -1,7 +1,6 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { LinkBacklog } from '../../../lib/base/link-backlog.js';
-import { sleep } from '../../../lib/base/ports/clock.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import type { WireMessage } from '../../raft/index.js';
 import { nodeUnreachable } from '../common/failures.js';
@@ -21,8 +20,6 @@ import { LinkServer } from './link-server.js';
 import { callOnce } from './outgoing-call.js';
 import { PeerLink } from './peer-link.js';
 import { openSession } from './sessions.js';
-
-const drainPollMs = 10;
 
 /**
  * All peer connections of a node: one server for incoming connections, and a control and a data connection to each
@@ -119,7 +116,7 @@ export class Links implements NodeLinks {
   }
 
   /**
-   * Makes a unary call to a peer.
+   * Makes a call to a peer.
    *
    * @throws LogboomError the peer's error; NODE_UNREACHABLE (fact `outcome`), DEADLINE_EXCEEDED, CANCELLED, QUEUE_FULL,
    *   MESSAGE_TOO_LARGE, LINK_CORRUPT, UNIMPLEMENTED, or the reason for a rejection
@@ -127,22 +124,6 @@ export class Links implements NodeLinks {
   call(nodeId: NodeId, method: string, request: Uint8Array, options: PeerCallOptions = {}): Promise<Uint8Array> {
     const peer = this.#peers.get(nodeId);
     return peer === undefined ? Promise.reject(unknownPeer(nodeId)) : peer.call(method, request, options);
-  }
-
-  /**
-   * Makes a streaming call to a peer, with backpressure. Read it with `for await`; leaving the loop cancels the call.
-   *
-   * @throws LogboomError as `call`, while it is read
-   */
-  async *callStream(
-    nodeId: NodeId,
-    method: string,
-    request: Uint8Array,
-    options: PeerCallOptions = {},
-  ): AsyncGenerator<Uint8Array, void, void> {
-    const peer = this.#peers.get(nodeId);
-    if (peer === undefined) throw unknownPeer(nodeId);
-    yield* peer.callStream(method, request, options);
   }
 
   /**
@@ -171,21 +152,6 @@ export class Links implements NodeLinks {
     return [...this.#peers.values()]
       .map((peer) => peer.status(this.#server.receivedFrom(peer.nodeId)))
       .toSorted((left, right) => left.nodeId - right.nodeId);
-  }
-
-  /**
-   * Rejects new incoming calls, and waits up to `timeoutMs` for calls in flight to end and queued messages to be sent.
-   * Messages keep flowing in both directions until `stop`.
-   */
-  async drain(timeoutMs: number): Promise<void> {
-    const { clock } = this.#parts.environment;
-    const endMs = clock.monotonicMs() + timeoutMs;
-    const done = new AbortController();
-    await Promise.race([this.#server.drain(), sleep(clock, timeoutMs, done.signal)]);
-    done.abort();
-    while (clock.monotonicMs() < endMs && [...this.#peers.values()].some((peer) => !peer.isIdle)) {
-      await sleep(clock, drainPollMs);
-    }
   }
 
   /** Closes everything; nothing is delivered or reported afterwards. */

@@ -1,12 +1,21 @@
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { orAborted } from '../../../lib/async/abort.js';
+import { asError, LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId } from '../../../lib/base/ids.js';
+import type { Timer } from '../../../lib/base/ports/clock.js';
 import { decodeError } from '../common/error-codec.js';
 import { linkFailure, tooLarge, type CallOutcome } from '../common/failures.js';
-import { encodeFrame, FrameAssembler, linkFrameHeaderBytes, FrameKind, LinkFormatError } from '../common/frame.js';
+import {
+  encodeFrame,
+  FrameAssembler,
+  linkFrameHeaderBytes,
+  FrameKind,
+  LinkFormatError,
+  type LinkFrame,
+} from '../common/frame.js';
 import { helloHeaders, processHeader } from '../common/identity.js';
 import type { PeerCallOptions, LinkParts } from '../common/types.js';
-import { LinkFrameReader, writeFrames } from './frame-stream.js';
+import { writeFrames } from './frame-stream.js';
 import { answerHeader, callPathPrefix, destroySoon, NGHTTP2_REFUSED_STREAM, timeoutHeader } from './sessions.js';
 
 export interface OutgoingCall {
@@ -19,68 +28,80 @@ export interface OutgoingCall {
   readonly answer?: { readonly id: number; readonly expected: Map<number, (body: Uint8Array) => void> } | undefined;
 }
 
-/** Makes a unary call, and returns its single response message. */
-export async function callOnce(parts: LinkParts, session: ClientHttp2Session, call: OutgoingCall): Promise<Uint8Array> {
-  const timeoutMs = call.options.timeoutMs ?? parts.options.callDeadlineMs;
-  let response: Uint8Array | undefined;
-  for await (const message of callMany(parts, session, { ...call, options: { ...call.options, timeoutMs } })) {
-    if (response !== undefined) throw new LogboomError('LINK_CORRUPT', `${call.method} returned more than one message`);
-    response = message;
-  }
-  if (response === undefined) throw new LogboomError('LINK_CORRUPT', `${call.method} returned no message`);
-  return response;
-}
-
 /**
- * Yields a method's response messages as they arrive. If the caller stops reading, backpressure pauses the method.
- * Leaving the loop early cancels it.
+ * Makes a call, and returns its response.
  *
  * The caller keeps its half of the stream open while it wants the response, and ends it to cancel. It does not use an
  * HTTP/2 reset, because resets are rate-limited, and a burst of expired deadlines would kill the whole session.
  */
-export async function* callMany(
-  parts: LinkParts,
-  session: ClientHttp2Session,
-  call: OutgoingCall,
-): AsyncGenerator<Uint8Array, void, void> {
-  const { crc32 } = parts.environment;
-  const responseBytesMax = call.options.responseBytesMax ?? parts.options.callResponseBytesMax;
-  const stream = openCall(parts, session, call);
-  const reader = new LinkFrameReader(stream, new FrameAssembler(crc32, responseBytesMax + linkFrameHeaderBytes));
-  const limits = watchLimits(parts, call, (failure) => reader.fail(failure));
-  call.answer?.expected.set(call.answer.id, (body) => {
-    if (body.length > responseBytesMax) return reader.fail(tooLarge(`the answer of ${call.method}`, responseBytesMax));
-    reader.add([FrameKind.payload, FrameKind.end].map((kind) => ({ kind, count: 0, body })));
-  });
-  let status: number | undefined;
-  stream.once('response', (headers) => (status = headers[':status']));
+export async function callOnce(parts: LinkParts, session: ClientHttp2Session, call: OutgoingCall): Promise<Uint8Array> {
+  const { crc32, clock } = parts.environment;
+  const { method, answer, options } = call;
+  const { signal, timeoutMs = parts.options.callDeadlineMs } = options;
+  const { responseBytesMax = parts.options.callResponseBytesMax } = options;
+  const stream = openCall(parts, session, call, timeoutMs);
+  const assembler = new FrameAssembler(crc32, responseBytesMax + linkFrameHeaderBytes);
+  let deadline: Timer | undefined;
   try {
+    const response = new Promise<Uint8Array>((resolve, reject) => {
+      deadline = clock.setTimer(timeoutMs, () => reject(deadlineExceeded(method, timeoutMs)));
+      answer?.expected.set(answer.id, resolve);
+      readResponse(stream, method, assembler, () => deadline?.cancel()).then(resolve, reject);
+    });
     writeFrames(stream, [encodeFrame(crc32, FrameKind.payload, call.request)]);
-    for (;;) {
-      const frame = await reader.next();
-      if (frame === undefined) throw new Error(isLinkStatus(status) ? endedEarly(call) : notLinks(status));
-      const { kind, body } = frame;
-      if (kind === FrameKind.end) return;
-      if (kind === FrameKind.error) throw decodeError(body);
-      if (kind === FrameKind.deferred) limits.liftDeadline();
-      else if (kind === FrameKind.payload) yield body;
-      else throw new LinkFormatError('kind', `a frame of kind ${kind} in an answer`);
-    }
+    const body = await orAborted(response, signal);
+    if (body.length > responseBytesMax) throw tooLarge(`the answer of ${method}`, responseBytesMax);
+    return body;
   } catch (error) {
-    throw responseFailure(call.method, error, outcomeOf(stream), responseBytesMax);
+    throw signal?.aborted ? cancelled(method) : responseFailure(method, error, outcomeOf(stream), responseBytesMax);
   } finally {
-    limits.stop();
-    call.answer?.expected.delete(call.answer.id);
-    stream.end();
-    reader.discard();
+    deadline?.cancel();
+    answer?.expected.delete(answer.id);
+    // Further data is discarded, so that the stream can end.
+    stream.removeAllListeners('data').resume().end();
   }
+}
+
+/** @param onDeferred the response takes the data connection, so only an error may still come here */
+function readResponse(
+  stream: ClientHttp2Stream,
+  method: string,
+  assembler: FrameAssembler,
+  onDeferred: () => void,
+): Promise<Uint8Array> {
+  return new Promise((resolve, reject) => {
+    let status: number | undefined;
+    let response: Uint8Array | undefined;
+    let isComplete = false;
+    const take = ({ kind, body }: LinkFrame): void => {
+      if (kind === FrameKind.error) throw decodeError(body);
+      if (kind === FrameKind.deferred) return onDeferred();
+      if (kind === FrameKind.payload && response === undefined) return void (response = body);
+      if (kind !== FrameKind.end || response === undefined)
+        throw new LinkFormatError('kind', `an unexpected frame of kind ${kind} in the answer of ${method}`);
+      isComplete = true;
+      resolve(response);
+    };
+    const onEnd = (): void => {
+      if (!isComplete) reject(new Error(isLinkStatus(status) ? endedEarly(method) : notLinks(status)));
+    };
+    stream.once('response', (headers) => (status = headers[':status']));
+    stream.on('data', (chunk: Buffer) => {
+      try {
+        for (const frame of assembler.push(chunk)) take(frame);
+      } catch (error) {
+        stream.removeAllListeners('data');
+        reject(asError(error));
+      }
+    });
+    stream.on('error', reject).once('end', onEnd).once('close', onEnd);
+  });
 }
 
 /** Whether the status fits a peer port: the call was accepted or rejected, or there is no response yet. */
 const isLinkStatus = (status: number | undefined): boolean => status === undefined || status === 200 || status === 403;
 
-const endedEarly = ({ method }: OutgoingCall): string =>
-  `the connection closed before the response to ${method} was complete`;
+const endedEarly = (method: string): string => `the connection closed before the response to ${method} was complete`;
 
 const notLinks = (status: number | undefined): string =>
   `this is not a peer port (HTTP status ${status}); is it the gRPC port? By default the peer port is the gRPC ` +
@@ -91,7 +112,12 @@ function responseFailure(method: string, error: unknown, outcome: CallOutcome, b
   return isTooLarge ? tooLarge(`the answer of ${method}`, bytesMax) : linkFailure(error, outcome);
 }
 
-function openCall(parts: LinkParts, session: ClientHttp2Session, call: OutgoingCall): ClientHttp2Stream {
+function openCall(
+  parts: LinkParts,
+  session: ClientHttp2Session,
+  call: OutgoingCall,
+  timeoutMs: number,
+): ClientHttp2Stream {
   const { method, toNodeId, options } = call;
   if (options.signal?.aborted) throw cancelled(method);
   const headers = {
@@ -100,7 +126,7 @@ function openCall(parts: LinkParts, session: ClientHttp2Session, call: OutgoingC
     ...helloHeaders(parts.host.identity(), toNodeId),
     [processHeader]: parts.processId,
     ...(call.answer === undefined ? {} : { [answerHeader]: String(call.answer.id) }),
-    ...(options.timeoutMs === undefined ? {} : { [timeoutHeader]: String(Math.max(1, Math.round(options.timeoutMs))) }),
+    [timeoutHeader]: String(Math.max(1, Math.round(timeoutMs))),
   };
   try {
     return session.request(headers, { endStream: false });
@@ -109,27 +135,6 @@ function openCall(parts: LinkParts, session: ClientHttp2Session, call: OutgoingC
     if (error instanceof Error && 'code' in error && error.code === 'ERR_HTTP2_OUT_OF_STREAMS') destroySoon(session);
     throw linkFailure(error, 'not-sent');
   }
-}
-
-/** Calls back when the deadline passes or the caller cancels. */
-function watchLimits(
-  { environment }: LinkParts,
-  { method, options: { timeoutMs, signal } }: OutgoingCall,
-  fail: (failure: LogboomError) => void,
-): { liftDeadline(): void; stop(): void } {
-  const onAbort = (): void => fail(cancelled(method));
-  signal?.addEventListener('abort', onAbort, { once: true });
-  const timer =
-    timeoutMs === undefined
-      ? undefined
-      : environment.clock.setTimer(timeoutMs, () => fail(deadlineExceeded(method, timeoutMs)));
-  return {
-    liftDeadline: () => timer?.cancel(),
-    stop: () => {
-      timer?.cancel();
-      signal?.removeEventListener('abort', onAbort);
-    },
-  };
 }
 
 function outcomeOf(stream: ClientHttp2Stream): CallOutcome {

@@ -12,7 +12,7 @@ import { LogRate } from '../../../lib/base/log-rate.js';
 import { OutgoingQueue } from '../common/outgoing-queue.js';
 import type { PeerCallOptions, LinkFailure, LinkParts, NodeAddress, PeerStatus } from '../common/types.js';
 import { CallBudget } from './call-budget.js';
-import { callMany, callOnce, type OutgoingCall } from './outgoing-call.js';
+import { callOnce, type OutgoingCall } from './outgoing-call.js';
 import { PeerConnections } from './peer-connections.js';
 import { formatNodeAddress } from './sessions.js';
 
@@ -127,25 +127,6 @@ export class PeerLink {
     }
   }
 
-  async *callStream(
-    method: string,
-    request: Uint8Array,
-    options: PeerCallOptions,
-  ): AsyncGenerator<Uint8Array, void, void> {
-    const release = this.#budget.enter(this.nodeId, request.length);
-    let failure: unknown;
-    try {
-      const call = await this.#ready(method, request, options);
-      yield* callMany(this.#parts, call.session, call);
-    } catch (error) {
-      failure = error;
-      throw error;
-    } finally {
-      release();
-      this.#countCall(method, failure);
-    }
-  }
-
   status(received: Received): PeerStatus {
     const isConnected = this.#state === 'connected';
     return {
@@ -174,11 +155,6 @@ export class PeerLink {
     metrics.queueBytes.set(this.#queuedBytes, this.#labels);
     metrics.droppedMessages.add(this.#queue.dropped - this.#droppedReported, this.#labels);
     this.#droppedReported = this.#queue.dropped;
-  }
-
-  /** Whether no messages are waiting to be written to an open connection. */
-  get isIdle(): boolean {
-    return this.#state !== 'connected' || this.#queuedMessages === 0;
   }
 
   stop(): void {

@@ -65,7 +65,7 @@ class Member {
   }
 
   handle(_name: string, method: CallMethod): void {
-    if (method.kind === 'unary') this.#respond = () => method.handle(new Uint8Array(0), { hello: {} } as never);
+    this.#respond = () => method.handle(new Uint8Array(0), { hello: {} } as never);
   }
 
   async call(nodeId: NodeId): Promise<Uint8Array> {

@@ -107,7 +107,6 @@ test('what another node says of itself is known, and who watches hears of news o
   let changes = 0;
   other.watch(() => (changes += 1));
   const { handler } = other;
-  if (handler.kind !== 'unary') throw new Error('it is a call with one answer');
   const context = { hello: { nodeId: n2 } } as unknown as PeerCallContext;
   await handler.handle(newest, context);
   await handler.handle(newest, context);
@@ -130,7 +129,6 @@ test('unfitness is told in the words of release 0.4.0 too, and those are underst
   await told(2500);
   expect(JSON.parse(Buffer.from(newest).toString())).toContainEqual([-1, 0, '']);
   const { handler } = gossip;
-  if (handler.kind !== 'unary') throw new Error('it is a call with one answer');
   await handler.handle(Buffer.from('[[-1,0,""]]'), { hello: { nodeId: n2 } } as unknown as PeerCallContext);
   await handler.handle(Buffer.from('[[-1,0,""],[-2,0,""]]'), { hello: { nodeId: n3 } } as unknown as PeerCallContext);
   expect([gossip.causesOf(n2), gossip.causesOf(n3)]).toEqual([[stopping], [diskFull]]);
@@ -141,7 +139,6 @@ test('loads are told only while there are some, and count only while their node 
   load = new Map([[asPartitionId(2), 500_000]]);
   await told(2500);
   const { handler } = gossip;
-  if (handler.kind !== 'unary') throw new Error('it is a call with one answer');
   await handler.handle(newest, { hello: { nodeId: n2 } } as unknown as PeerCallContext);
   expect(gossip.loads).toEqual([load]);
   peers.delete(n2);
