@@ -48,7 +48,10 @@ const workerModule = programFile('ingest-worker');
 const wording = { section: 'workers', advice: 'send less at a time' };
 
 export interface ListenersParts
-  extends Omit<ListenerParts, 'sink' | 'workers'>, KafkaNode, Pick<SinkParts, 'ingestApi' | 'rules' | 'pass'> {}
+  extends
+    Omit<ListenerParts, 'sink' | 'workers'>,
+    KafkaNode,
+    Pick<SinkParts, 'ingestApi' | 'isSingleNode' | 'rules' | 'pass'> {}
 
 export class Listeners {
   /** The addresses of the listeners that run. */

@@ -31,7 +31,11 @@ export class NodeLogTopic implements TopicStore {
       this.#isAuthorizing = false;
     }
     const body = Buffer.from(lines.join(''));
-    await sink.write({ protocol, topic: serverLogTopic, format: ownLogFormat, options: this.#node, body }, context);
+    const holder = this.identity;
+    await sink.write(
+      { protocol, topic: serverLogTopic, format: ownLogFormat, options: this.#node, body, holder },
+      context,
+    );
     this.#partition ??= await api.call('GetStream', { name: serverLogTopic }, context).then(
       ({ stream }) => stream?.partition,
       () => undefined,

@@ -366,6 +366,7 @@ class NodeProcess implements RunningNode {
       tls,
       isReady: () => server.health.readiness.healthy,
       featureLevel: () => opened(server.storage.member).view.featureLevel,
+      isSingleNode: () => opened(server.storage.member).view.isSingleNode,
       cluster: kafkaCluster(opened(server.storage.member), this.#environment.crc32),
       version,
     });

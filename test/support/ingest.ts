@@ -111,9 +111,12 @@ function pairOf(reader: ProtobufReader): [string, string] {
 }
 
 /** Returns the parts of a sink that makes every call through `api`, and has its workers decode every body. */
-export function throughApi(api: SinkParts['api']): Pick<SinkParts, 'api' | 'ingestApi' | 'inlineDecoder'> {
+export function throughApi(
+  api: SinkParts['api'],
+): Pick<SinkParts, 'api' | 'ingestApi' | 'inlineDecoder' | 'isSingleNode'> {
   return {
     api,
+    isSingleNode: () => false,
     ingestApi: { append: (request, context) => api.call('Append', request, context), recentStream: () => undefined },
     inlineDecoder: { decode: () => undefined },
   };

@@ -21,7 +21,7 @@ import type { VerifiedBatch } from './format/record-batch.js';
 import { validateStreamName } from '../../lib/base/stream-name.js';
 import { numericSettingNames, pickSettings, protoFieldOf, topicSettingNames } from '../../lib/base/topic-settings.js';
 import { requireEpoch } from './state/stream-table.js';
-import type { ProducerPosition, StreamConfig, StreamView } from './common/types.js';
+import type { AppendId, ProducerPosition, StreamConfig, StreamView } from './common/types.js';
 
 export interface CreateStreamRequest {
   readonly name: string;
@@ -44,6 +44,7 @@ export interface AppendConditions {
   readonly expectedNextSeq?: number | undefined;
   readonly fencingToken?: string | undefined;
   readonly expectedEpoch?: number | undefined;
+  readonly id?: AppendId | undefined;
 }
 
 /**
@@ -99,7 +100,7 @@ export function appendCommand(
   limits: StreamsLimits,
   checkpoint?: VerifiedCheckpointChange,
 ): AppendCommand {
-  const { producer, expectedNextSeq, fencingToken, expectedEpoch } = conditions;
+  const { producer, expectedNextSeq, fencingToken, expectedEpoch, id } = conditions;
   if (producer !== undefined) requireProducer(producer, batch.recordCount, limits);
   else if (checkpoint !== undefined) throw needsProducer();
   requireUnsigned('expected_next_seq', expectedNextSeq ?? 0);
@@ -119,6 +120,7 @@ export function appendCommand(
     fencingToken,
     expectedEpoch,
     checkpoint,
+    id,
   };
 }
 

@@ -31,6 +31,7 @@ export { encodeCommand, requireCheckpointsLevel } from './commands/codec.js';
 export type { AppendCommand, ConfigChange, StreamsCommand, UpdateProducerCommand } from './commands/commands.js';
 export { isEmptySince } from './commands/empty-topic-commands.js';
 export { protectionError } from './commands/protection.js';
+export { judgeAppendId, receiptsOf } from './commands/receipts.js';
 export { isSameConfig } from './commands/stream-config.js';
 export { replayAppend, replayRange } from './stream-replay.js';
 export { expectResult, StreamsStateMachine } from './streams-state-machine.js';

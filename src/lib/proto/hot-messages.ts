@@ -30,6 +30,15 @@ export const checkpointChange = message({
   remove: field.strings(3),
 });
 
+export const appendId = message({
+  sender: field.uint64(1),
+  slot: field.uint64(2),
+  number: field.uint64(3),
+  oldestOpen: field.uint64(4),
+  sentMs: field.uint64(5),
+  isRetry: field.bool(6),
+});
+
 export const appendRequest = message({
   stream: field.string(1),
   batch: field.message(2, recordBatch),
@@ -43,6 +52,7 @@ export const appendRequest = message({
   paced: field.optionalBool(10),
   fromIngest: field.optionalBool(11),
   keyed: field.optionalBool(12),
+  id: field.message(13, appendId),
 });
 export const appendResponse = message({
   firstSeq: field.uint64(1),

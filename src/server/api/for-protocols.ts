@@ -1,6 +1,7 @@
 /** The listeners and the sink import this file to turn the requests of a protocol into calls of the API. */
 export type { Api, AppendSession, RequestContext } from './api.js';
 export { shuttingDown } from './common/admission.js';
+export { AppendIds, isReceiptExpired, mayBeStored } from './common/append-ids.js';
 export { callerCancelled, deadlinePassed, type AdapterCall } from './common/calls.js';
 export { ErrorReporter } from './common/error-reporter.js';
 export { ForwardedError } from './common/forwarded-error.js';

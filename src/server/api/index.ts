@@ -21,7 +21,7 @@ export { configMessage } from './streams/stream-message.js';
 export { SystemTable, type TableEdits, type TableEntries, type TableState } from './streams/system-table.js';
 export { TableMirror } from './streams/table-mirror.js';
 export type { Audit, AuditEvent } from './topics/audit.js';
-export type { OwnRecord, OwnTopics } from './topics/own-topics.js';
+export type { OwnRecord, OwnTopics, RecordIds } from './topics/own-topics.js';
 export { isUnknownMethod } from './topics/released-leader.js';
 export { callLeaderOf } from './topics/shard-calls.js';
 export { topicIdsOf } from './topics/shard-sync.js';

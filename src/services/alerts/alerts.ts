@@ -14,7 +14,6 @@ import type {
   NodeServiceParts,
   OwnedItems,
   OwnRecord,
-  OwnTopics,
   PassSharing,
   ServiceMethods,
 } from '../../server/api/index.js';
@@ -86,7 +85,8 @@ export class AlertService implements NodeService<'AlertService'> {
       destination: ports.destination,
       stopIfBroken: (error) => this.#term.stopIfBroken(error),
       rightsOf: (author) => rightsOf(parts.authenticator, author),
-      record: (changes, signal) => appendChanges(services.ownTopics, changes, signal),
+      record: (changes, ids, signal) =>
+        services.ownTopics.append({ topic: alertTopic, records: changes.map(recordOf) }, ids, signal),
     };
     this.methods = this.#methods();
     this.owned = ownedRuleGroups(this.#table);
@@ -233,10 +233,7 @@ function rightsOf(authenticator: Authenticator, author: string): (topic: string)
   );
 }
 
-/** Writes the state changes of alerts to the change topic, where users can search them. */
-const appendChanges = (ownTopics: OwnTopics, changes: readonly StateChange[], signal: AbortSignal): Promise<void> =>
-  ownTopics.append({ topic: alertTopic, records: changes.map(recordOf) }, signal);
-
+/** Makes the record of a state change for the change topic, where users can search it. */
 function recordOf({ timeMs, ...change }: StateChange): OwnRecord {
   const { state, rule, namespace, group } = change;
   const level = state === 'firing' ? 'warn' : 'info';

@@ -22,9 +22,9 @@ const recordSchema = z.object({
 
 export function sampleTopicOf(ownTopics: OwnTopics, { api, authorization }: PageParts): SampleTopic {
   return {
-    append(all, signal) {
+    append(all, ids, signal) {
       const records = all.map((record) => ({ line: JSON.stringify(record), attributes: { metric: record.metric } }));
-      return ownTopics.append({ topic: sampleTopic, records }, signal);
+      return ownTopics.append({ topic: sampleTopic, records }, ids, signal);
     },
     async read(from, signal) {
       const context = { authorization: authorization(), signal };

@@ -33,9 +33,8 @@ export async function retrying<Result>(
     } catch (error) {
       if (stop.aborted) throw shuttingDown();
       if (!isLogboomError(error) || !error.retryable || error.reason === 'DISK_FULL') throw error;
-      if (hasGivenUp()) throw error;
       const delayMs = jitteredBackoffMs(retryBackoff, failures, random);
-      if (clock.wallMs() + delayMs >= deadlineUnixMs)
+      if (hasGivenUp() || clock.wallMs() + delayMs >= deadlineUnixMs)
         throw error.reason === 'DEADLINE_EXCEEDED' ? writeNotConfirmed(error) : error;
       await sleep(clock, delayMs, signal);
     }

@@ -5,7 +5,7 @@
 import { inParallel } from '../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
-import { topicShardsMax } from '../../lib/base/shards.js';
+import { shardIndexOf, shardName, topicOfStream, topicShardsMax } from '../../lib/base/shards.js';
 import type { RequestContext } from '../../server/api/for-protocols.js';
 import type { Authenticator } from '../../server/auth/authenticator.js';
 import { isTransient } from './errors.js';
@@ -35,6 +35,8 @@ const cachedMax = 50_000;
 const keptTargetsMax = 2000;
 const lookupsMax = 1000;
 
+const keyOf = (topic: string, { authorization }: RequestContext): string => `${topic} ${authorization ?? ''}`;
+
 export class RulePlans {
   readonly #parts: PlanParts;
   readonly #plans = new Map<string, { readonly plan: RulePlan; readonly checkedMs: number }>();
@@ -57,7 +59,7 @@ export class RulePlans {
     const { rules, topics } = this.#parts;
     const book = rules.book ?? (await retrying(() => rules.load()));
     if (!book.covers(topic)) return write(undefined);
-    const key = `${topic} ${context.authorization ?? ''}`;
+    const key = keyOf(topic, context);
     let plan = this.#planOf(key, book, topic, context);
     try {
       let stored = await write(plan);
@@ -81,6 +83,18 @@ export class RulePlans {
         return this.store(topic, context, { retrying, write });
       throw error;
     }
+  }
+
+  /** Returns the stream for a batch whose topic was deleted or forbidden after the plan was made: a new one, or the sender's own. */
+  async reroute(plan: RulePlan, stream: string, context: RequestContext): Promise<string> {
+    const { topics } = this.#parts;
+    const wanted = topicOfStream(stream);
+    topics.forget(wanted);
+    this.#plans.delete(keyOf(plan.topic, context));
+    const [found] = wanted === plan.topic ? [] : await this.#find(new Map([[wanted, undefined]]), context);
+    const [topic, { shardCount }] =
+      typeof found?.[1] === 'object' ? [wanted, found[1]] : [plan.topic, await topics.describe(plan.topic, context)];
+    return shardName(topic, shardIndexOf(stream) % shardCount);
   }
 
   #planOf(key: string, { text }: RuleBook, topic: string, context: RequestContext): RulePlan {

@@ -3,7 +3,13 @@
  * quorum.
  */
 import { setMaxListeners } from 'node:events';
-import { shuttingDown, type Api, type IngestApi, type RequestContext } from '../../server/api/for-protocols.js';
+import {
+  AppendIds,
+  shuttingDown,
+  type Api,
+  type IngestApi,
+  type RequestContext,
+} from '../../server/api/for-protocols.js';
 import { abortWatchers, withAnySignal } from '../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { fifthFeatureLevel, secondFeatureLevel } from '../../lib/base/feature-level.js';
@@ -29,7 +35,7 @@ import type { TimeSetting } from './record-times.js';
 import type { Mark, RecordProblem, RecordWriter } from './record-writer.js';
 import type { RepeatCheckParts } from './repeat-check.js';
 import type { RulePlan, RuleSource } from './rules.js';
-import type { WriteBody, IngestProducer, Write } from './write.js';
+import type { Holder, WriteBody, IngestProducer, Write } from './write.js';
 
 export interface SinkParts extends Pick<RepeatCheckParts, 'pass'> {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'metrics' | 'random'>;
@@ -41,6 +47,7 @@ export interface SinkParts extends Pick<RepeatCheckParts, 'pass'> {
   readonly workers: Workers;
   readonly workerThreads: number;
   readonly featureLevel: () => number;
+  readonly isSingleNode: () => boolean;
   readonly limits: IngestLimits;
   readonly inFlightBytes: number;
   /** How long a request waits for memory, and how long for a leader. */
@@ -61,8 +68,10 @@ export interface IngestRequest<Options, Report = unknown> {
   readonly givesBody?: boolean;
   /** The body's encodings, named and ordered as in Content-Encoding. */
   readonly encodings?: readonly string[] | undefined;
-  /** A producer makes the write idempotent. Without one, a record may be stored twice when a leader changes. */
+  /** A producer makes the write idempotent. Without one, a request that its sender repeats may be stored twice. */
   readonly producer?: IngestProducer | undefined;
+  /** Once some of a holder's records may be stored, its write does not fail for a reason that can pass. */
+  readonly holder?: Holder | undefined;
   /** Whether the sender has asked for keys. Its topic then does not grow by itself. */
   readonly isKeyed?: boolean;
   /** Each field that is set here overrides the same field of the topic's setting. */
@@ -128,6 +137,9 @@ export class Sink {
     this.#queues = new WriteQueues({
       ...parts,
       ...this.#retry,
+      environment: parts.environment,
+      appendIds: new AppendIds(parts),
+      reroute: (plan, stream, context) => (this.#plans as RulePlans).reroute(plan, stream, context),
       isMemoryAwaited: () => this.isMemoryAwaited,
       upgradedMs: () => this.#upgradedMs,
     });
@@ -232,8 +244,7 @@ export class Sink {
         return await this.#store(request, body, context, sender);
       } catch (error) {
         if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
-        // The topic was deleted since it was looked up, and with it what this write had stored there. Records that rules sent
-        // to other topics may be stored twice.
+        // The topic was deleted since it was looked up, and with it what this write had stored there.
         this.#topics.forget(request.topic);
         return await this.#store(request, body, context, sender);
       }
@@ -348,7 +359,7 @@ export class Sink {
   }
 
   #queue<Options, Report>(
-    { topic, format, options, encodings, producer, isKeyed, shardChoice, time: given }: IngestRequest<Options, Report>,
+    request: IngestRequest<Options, Report>,
     body: WriteBody,
     {
       destination: { shardCount, pinnedShard, time },
@@ -358,6 +369,18 @@ export class Sink {
     context: RequestContext,
   ): Promise<{ decoded: DecodedRequest; repeated: number }> {
     const { environment, featureLevel } = this.#parts;
+    const {
+      protocol,
+      topic,
+      format,
+      options,
+      encodings,
+      producer,
+      isKeyed,
+      holder,
+      shardChoice,
+      time: given,
+    } = request;
     const { signal } = context;
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
@@ -377,6 +400,7 @@ export class Sink {
         encodings: encodings?.length === 0 ? undefined : encodings,
         producer,
         isKeyed,
+        holder,
         routing: {
           shardCount,
           isPinned: pinnedShard !== undefined,
@@ -395,6 +419,7 @@ export class Sink {
         onLeft: undefined,
         onSettled: undefined,
         onThrottled: (throttleMs) => this.#throttles.note(flow, throttleMs),
+        onDelayed: (error) => this.#metrics.refused(protocol, error),
         resolve: (decoded, repeated) => finish(resolve, { decoded, repeated }),
         reject: (error) => finish(reject, error),
       };

@@ -5,15 +5,12 @@
 import { setMaxListeners } from 'node:events';
 import { abortWatchers } from '../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
-import { Codec } from '../../lib/base/ports/compressor.js';
-import { asBuffer } from '../../lib/base/byte-buffer.js';
 import { shardName } from '../../lib/base/shards.js';
 import { freeBytes } from '../../lib/platform/free-bytes.js';
-import { callerCancelled, type IngestApi, type RequestContext } from '../../server/api/for-protocols.js';
-import { isRateLimited, isTransient } from './errors.js';
+import { callerCancelled } from '../../server/api/for-protocols.js';
+import { isTransient } from './errors.js';
+import { GroupAppends, type GroupAppendsParts } from './group-appends.js';
 import { RepeatCheck, type RepeatCheckParts } from './repeat-check.js';
-import { retrying } from './retrying.js';
-import { streamOf } from './rules.js';
 import type { InlineDecoder } from './inline-decoder.js';
 import type { Semaphore } from '../../lib/async/semaphore.js';
 import type { EncodedBatch } from './batch-maker.js';
@@ -21,13 +18,10 @@ import type { DecodedGroup, DecodedRequest, DecodeJob, RequestJob } from './grou
 import type { BatchesOfShard, GroupBatch } from './group-batches.js';
 import type { IngestProducer, Write } from './write.js';
 
-export interface WriteGroupParts extends RepeatCheckParts {
-  readonly ingestApi: Pick<IngestApi, 'append'>;
+export interface WriteGroupParts extends Omit<RepeatCheckParts, 'environment'>, GroupAppendsParts {
   readonly inlineDecoder: Pick<InlineDecoder, 'decode'>;
   /** The memory for batches that are larger than their bodies. */
   readonly growth: Semaphore;
-  /** Whether other senders wait for the memory that a write keeps while it is retried. */
-  readonly isMemoryAwaited: () => boolean;
   /** Takes the writes that this group gives up, and sends them as a new group. */
   readonly sendAgain: (writes: readonly Write[]) => void;
 }
@@ -71,16 +65,13 @@ export class WriteGroup {
   /** This controller aborts when the sink stops, or when all senders have left. */
   readonly #ended = spareControllers.pop() ?? newController();
   readonly #members: (Member | undefined)[] = [];
-  /** The number of appends that are stored, or may be. */
-  #appendCount = 0;
-  #hasFailedAppend = false;
-  /** The refusal by a rate limit at which the group gave up. No append follows it. */
-  #refusal: LogboomError | undefined;
+  readonly #appends: GroupAppends;
   #repeatCheck: RepeatCheck | undefined;
 
-  /** @param writes must have the same topic, token, routing and plan */
+  /** @param writes must have the same topic, token, holder, routing and plan */
   constructor(parts: WriteGroupParts, writes: readonly Write[]) {
     this.#parts = parts;
+    this.#appends = new GroupAppends(parts, this.#ended.signal);
     const onLeft = (): void => this.#endIfAllLeft();
     for (const write of writes) {
       const { signal } = write.context;
@@ -117,7 +108,7 @@ export class WriteGroup {
       const appends = shards.map((shard) => this.#appendAll(first, shard));
       await (appends.length === 1 ? appends[0] : Promise.all(appends));
       // An append that was given up may still wait to be proposed, which the signal prevents.
-      if (this.#hasFailedAppend) this.#ended.abort(callerCancelled);
+      if (this.#appends.hasFailed) this.#ended.abort(callerCancelled);
       if (!this.#ended.signal.aborted && spareControllers.length < spareControllersMax)
         spareControllers.push(this.#ended);
     } catch (error) {
@@ -244,47 +235,11 @@ export class WriteGroup {
   }
 
   /** Returns whether the producer had stored the batch before. */
-  async #append(
-    { topic, routing, plan, isKeyed, context: { authorization }, onThrottled }: Write,
-    shard: number,
-    { recordCount, uncompressedBytes, compressed, contentCrc }: EncodedBatch,
-    producer: IngestProducer | undefined,
-  ): Promise<boolean> {
-    const codec = routing.hasLabelCodec ? Codec.zstdLabels : Codec.zstd;
-    const batch = {
-      codec,
-      recordCount,
-      uncompressedBytes,
-      compressed: Buffer.isBuffer(compressed) ? compressed : asBuffer(compressed),
-    };
-    const stream = plan ? streamOf(plan, shard) : shardName(topic, shard);
-    const request = { stream, batch, producer, paced: true, fromIngest: true, ...(isKeyed && { keyed: isKeyed }) };
+  #append(write: Write, shard: number, batch: EncodedBatch, producer: IngestProducer | undefined): Promise<boolean> {
     let deadlineUnixMs = 0;
-    for (const write of this.#writes)
-      deadlineUnixMs = Math.max(deadlineUnixMs, write.context.deadlineUnixMs ?? Infinity);
-    const context: RequestContext = {
-      authorization,
-      signal: this.#ended.signal,
-      deadlineUnixMs,
-      ownBatch: { contentCrc },
-    };
-    const send = (attempt: RequestContext): Promise<{ repeated: boolean; throttleMs?: number | undefined }> => {
-      if (this.#refusal !== undefined) throw this.#refusal;
-      this.#appendCount += 1;
-      return this.#parts.ingestApi.append(request, attempt).catch((error: unknown) => {
-        this.#hasFailedAppend = true;
-        if (!isRateLimited(error)) throw error;
-        // The debt is beyond the leader's credit. Later requests then wait, or are refused, before they take memory.
-        onThrottled(error.retryAfterMs ?? 0);
-        this.#appendCount -= 1;
-        // Once a part is stored, the group keeps its memory and tries on, because senders would send that part again.
-        if (this.#appendCount === 0 && this.#parts.isMemoryAwaited()) this.#refusal = error;
-        throw error;
-      });
-    };
-    const stored = await retrying(this.#parts, context, send, () => this.#refusal !== undefined);
-    if (stored.throttleMs) onThrottled(stored.throttleMs);
-    return stored.repeated;
+    for (const { context } of this.#writes)
+      deadlineUnixMs = Math.max(deadlineUnixMs, context.deadlineUnixMs ?? Infinity);
+    return this.#appends.append(write, { shard, batch, producer }, deadlineUnixMs);
   }
 
   #membersOf({ requests }: GroupBatch): Member[] {

@@ -20,6 +20,12 @@ export interface WriteBody {
   readonly isOwned: boolean;
 }
 
+/** Holds records whose sender will not send them again, and so repeats a failed write by itself. */
+export interface Holder {
+  /** The context has the holder's current token. */
+  readonly context: RequestContext;
+}
+
 export interface Write {
   readonly topic: string;
   readonly format: Format<never, RecordWriter, unknown>;
@@ -28,6 +34,7 @@ export interface Write {
   readonly encodings: readonly string[] | undefined;
   readonly producer: IngestProducer | undefined;
   readonly isKeyed?: boolean | undefined;
+  readonly holder: Holder | undefined;
   readonly routing: Omit<Routing, 'defaultShard'>;
   /** This is undefined if no ingest rules apply. */
   readonly plan: RulePlan | undefined;
@@ -43,6 +50,8 @@ export interface Write {
   onSettled: (() => void) | undefined;
   /** Reports that the API has throttled the sender for this long. */
   readonly onThrottled: (throttleMs: number) => void;
+  /** Reports a failure after which a holder's write tries on. */
+  readonly onDelayed: (error: unknown) => void;
   /** @param repeated how many of the records the producer had stored before */
   readonly resolve: (decoded: DecodedRequest, repeated: number) => void;
   readonly reject: (error: unknown) => void;

@@ -6,9 +6,10 @@ import { onTestFinished } from 'vitest';
 
 /**
  * `pass`; `lose-answer`: the connection breaks in place of the first byte that the server answers; `cut-upload`: it breaks
- * after `cutBytes` to the server; `refuse`: it breaks at once; `stall`: nothing goes through any more, and nobody is told.
+ * after `cutBytes` to the server; `refuse`: it breaks at once; `stall`: nothing goes through any more, and nobody is told;
+ * `swallow-answers`: the same, but only for the server's bytes.
  */
-export type ProxyMode = 'pass' | 'lose-answer' | 'cut-upload' | 'refuse' | 'stall';
+export type ProxyMode = 'pass' | 'lose-answer' | 'cut-upload' | 'refuse' | 'stall' | 'swallow-answers';
 
 export class TcpProxy {
   mode: ProxyMode = 'pass';
@@ -45,8 +46,12 @@ export class TcpProxy {
     return this.#sockets.size;
   }
 
-  async stop(): Promise<void> {
+  breakConnections(): void {
     for (const socket of this.#sockets) socket.destroy();
+  }
+
+  async stop(): Promise<void> {
+    this.breakConnections();
     this.#server.close();
     await once(this.#server, 'close');
   }
@@ -78,7 +83,7 @@ export class TcpProxy {
       server.write(bytes);
     });
     server.on('data', (bytes) => {
-      if (this.mode === 'stall') return;
+      if (this.mode === 'stall' || this.mode === 'swallow-answers') return;
       // The server's «go on» before a large body is no answer.
       if (this.mode === 'lose-answer' && !bytes.toString('latin1').startsWith('HTTP/1.1 100')) return fault();
       const due = this.answerDelayMs > 0 ? pause(this.answerDelayMs) : undefined;

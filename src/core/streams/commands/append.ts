@@ -3,6 +3,7 @@ import { producerLimitReached, refused, streamGone, unmetCondition, type ApplyCo
 import { changeCheckpoint, decodeCheckpointChange, encodeCheckpointChange } from './change-checkpoint.js';
 import type { AppendCommand, SealedRepeat } from './commands.js';
 import { judgeProducer, type ProducerVerdict } from './judge-producer.js';
+import { judgeAppendId, keepReceipt, receiptsOf } from './receipts.js';
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { isCodec, type Codec } from '../../../lib/base/ports/compressor.js';
@@ -10,7 +11,7 @@ import { encodeBatchValue, encodeProducerBatchValue, type CheckpointHead } from 
 import { batchKey, producerBatchKey } from '../format/keys.js';
 import type { StreamState } from '../state/stream-table.js';
 import { encodeStoredHead } from '../format/stored-records.js';
-import type { ProducerPosition, StreamsResult } from '../common/types.js';
+import type { AppendId, ProducerPosition, StreamsResult } from '../common/types.js';
 
 export const appendType = 4;
 export const appendVersion = 1;
@@ -35,11 +36,23 @@ export function encodeAppend(command: AppendCommand): readonly HeaderField[] {
 }
 
 /** A command ends after the last field that it uses, so that it has the encoding of the lowest feature level that can hold it. */
-function encodeLaterFields({ checkpoint, repeat, isKeyed }: AppendCommand): readonly HeaderField[] {
+function encodeLaterFields({ checkpoint, repeat, isKeyed, id }: AppendCommand): readonly HeaderField[] {
   const change = encodeCheckpointChange(checkpoint);
-  if (repeat === undefined && !isKeyed) return change;
+  if (repeat === undefined && !isKeyed && id === undefined) return change;
   const fields = [change[0] ?? null, repeat === undefined ? null : encodeRepeat(repeat)];
-  return isKeyed ? [...fields, true] : fields;
+  if (id === undefined) return isKeyed ? [...fields, true] : fields;
+  return [...fields, isKeyed === true, [id.sender, id.slot, id.number, id.oldestOpen, id.sentMs, id.isRetry]];
+}
+
+function decodeId(header: HeaderReader): AppendId {
+  return {
+    sender: header.integer(),
+    slot: header.integer(),
+    number: header.integer(),
+    oldestOpen: header.integer(),
+    sentMs: header.integer(),
+    isRetry: header.boolean(),
+  };
 }
 
 function encodeRepeat({ producerLsn, belowSeq, batch }: SealedRepeat): HeaderField {
@@ -79,6 +92,7 @@ export function decodeAppend(header: HeaderReader, payload: Uint8Array): AppendC
     checkpoint: decodeCheckpointChange(header),
     repeat: header.isAtEnd ? undefined : header.optionalItem(decodeRepeat),
     ...(!header.isAtEnd && header.boolean() && { isKeyed: true as const }),
+    id: header.isAtEnd ? undefined : header.item(decodeId),
     payload,
   } as const;
   if (command.recordCount === 0 || payload.length === 0) {
@@ -101,13 +115,22 @@ function decodeProducer(header: HeaderReader): ProducerPosition | undefined {
 }
 
 /**
- * Checks in this order: stream, expected epoch, fencing token, producer, expected next seq, producer limit, checkpoint.
+ * Checks in this order: stream, id, expected epoch, fencing token, producer, expected next seq, producer limit, checkpoint.
  * The producer comes before the expected next seq, so that a conditional append that is retried after a lost response
  * is recognized as a duplicate instead of failing its condition.
  */
 export function applyAppend(command: AppendCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
+  const { id } = command;
+  if (id === undefined) return appendTo(stream, command, context);
+  const receipts = receiptsOf(context.transaction, stream.id);
+  const result = judgeAppendId(stream, id, receipts) ?? appendTo(stream, command, context);
+  if (result.type === 'appended' && !result.repeated) keepReceipt(stream.id, id, result, receipts, context);
+  return result;
+}
+
+function appendTo(stream: StreamState, command: AppendCommand, context: ApplyContext): StreamsResult {
   const unmet = unmetCondition(stream, command);
   if (unmet !== undefined) return unmet;
   const verdict = judgeProducer(stream, command, context);

@@ -10,6 +10,7 @@ import {
   fourthFeatureLevel,
   requireFeatureLevel,
   secondFeatureLevel,
+  sixthFeatureLevel,
   thirdFeatureLevel,
 } from '../../../lib/base/feature-level.js';
 import { readCommandHeader, type HeaderField, type HeaderReader } from '../../../lib/base/header-reader.js';
@@ -71,6 +72,8 @@ export function encodeCommand(
   }
   if (command.type === 'append' && command.isKeyed)
     requireFeatureLevel('the mark of a keyed writer', fifthFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
+  if (command.type === 'append' && command.id !== undefined)
+    requireFeatureLevel('the id of an append', sixthFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
   if (isAboutSealed(command))
     requireFeatureLevel('sealed history', thirdFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
   if (command.type === 'set-first-seq' && command.unlessProtected)

@@ -1,7 +1,7 @@
 /** The commands that a stream partition replicates. Every number is a safe non-negative integer. */
 import type { Codec } from '../../../lib/base/ports/compressor.js';
 import type { TopicSettings } from '../../../lib/base/topic-settings.js';
-import type { ProducerPosition, SealedSegment, Sharding, StreamConfig } from '../common/types.js';
+import type { AppendId, ProducerPosition, SealedSegment, Sharding, StreamConfig } from '../common/types.js';
 
 export interface CreateStreamCommand {
   readonly type: 'create-stream';
@@ -93,6 +93,8 @@ export interface AppendCommand {
   readonly repeat?: SealedRepeat | undefined;
   /** The stream is marked as keyed if the records are stored. The field needs feature level 5. */
   readonly isKeyed?: true;
+  /** The field needs feature level 6. */
+  readonly id?: AppendId | undefined;
 }
 
 /**

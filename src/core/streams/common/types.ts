@@ -129,6 +129,16 @@ export interface ProducerPosition {
   readonly firstRecordNumber: number;
 }
 
+/** Names an append that a node may send again. `AppendId` in proto/logboom/v1/streams.proto explains the fields. */
+export interface AppendId {
+  readonly sender: number;
+  readonly slot: number;
+  readonly number: number;
+  readonly oldestOpen: number;
+  readonly sentMs: number;
+  readonly isRetry: boolean;
+}
+
 /** The result of applying a command. A rejected command has changed nothing. */
 export type StreamsResult =
   | AppendedResult

@@ -16,6 +16,7 @@
  *     0x1b | segment id u64                                            segment that is begun
  *     0x1c | stream id u64 | LSN u64                                   mark of an erasure
  *     0x1d | stream id u64                                             LSN of the stream's last erasure
+ *     0x1e | stream id u64                                             receipts of appends that a node may send again
  *     0x30                                                             local: LSN at which the segment directory is current
  *     0x31 | stream id u64 | first seq u64                             local: run of segments
  *     0x32 | stream id u64 | first seq u64                             local: page of that run
@@ -40,6 +41,7 @@ export const Keyspace = {
   begunSegment: 0x1b,
   erasureMark: 0x1c,
   lastErasure: 0x1d,
+  receipts: 0x1e,
   directoryStamp: 0x30,
   run: 0x31,
   runPage: 0x32,
@@ -68,6 +70,7 @@ export const begunSegmentKey = (id: number): Uint8Array => integerKey(Keyspace.b
 export const erasureMarkKey = (streamId: number, lsn: number): Uint8Array =>
   integerKey(Keyspace.erasureMark, streamId, lsn);
 export const lastErasureKey = (streamId: number): Uint8Array => integerKey(Keyspace.lastErasure, streamId);
+export const receiptsKey = (streamId: number): Uint8Array => integerKey(Keyspace.receipts, streamId);
 export const directoryStampKey: Uint8Array = new Uint8Array([Keyspace.directoryStamp]);
 export const runKey = (streamId: number, fromSeq: number): Uint8Array => integerKey(Keyspace.run, streamId, fromSeq);
 export const runPageKey = (streamId: number, fromSeq: number): Uint8Array =>

@@ -117,7 +117,7 @@ async function retentionStep(
   };
 }
 
-/** Deletes the batches first, then the checkpoints and producers, and the stream's tombstone last. */
+/** Deletes the batches first, then the checkpoints, producers and receipts, and the stream's tombstone last. */
 async function deletedStreamStep(
   clearing: ClearingWork,
   reader: StateReader,
@@ -135,7 +135,7 @@ async function deletedStreamStep(
     };
   }
   const index: IndexWrite[] = [];
-  for (const keyspace of [Keyspace.checkpointPiece, Keyspace.producer]) {
+  for (const keyspace of [Keyspace.checkpointPiece, Keyspace.producer, Keyspace.receipts]) {
     if (index.length === batchesMax) break;
     const found = await reader.scanIndex({ ...streamRange(keyspace, streamId), limit: batchesMax - index.length });
     index.push(...found.map(({ key }) => remove(key)));

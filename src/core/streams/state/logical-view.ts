@@ -65,6 +65,7 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
         case Keyspace.segment:
           return keyEndSeq(key) > (firstSeqOf(key) ?? Infinity);
         case Keyspace.producer:
+        case Keyspace.receipts:
           return firstSeqOf(key) !== undefined;
         case Keyspace.checkpointPiece:
           return firstSeqOf(key) !== undefined && !dropped.has(keyProducerLsn(key));

@@ -1,6 +1,6 @@
 /** The path of an append on this node. `AppendHandler.append` has its stages in order. */
 import { LogboomError, isLogboomError } from '../../../lib/base/errors.js';
-import { fifthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
+import { fifthFeatureLevel, sixthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asSeq, type PartitionId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
@@ -17,7 +17,9 @@ import {
   findSealedRepeat,
   getProducer,
   historyReader,
+  judgeAppendId,
   parseRecordBatch,
+  receiptsOf,
   requireCheckpointsLevel,
   requireStream,
   updateProducerCommand,
@@ -25,6 +27,7 @@ import {
   verifyCheckpointChange,
   type AppendCommand,
   type AppendedResult,
+  type AppendId,
   type RecordBatch,
   type StreamsLimits,
   type StreamsResult,
@@ -81,7 +84,7 @@ export interface AppendOrigin extends Pick<CallContext, 'isLocal' | 'ownAppendPr
 }
 
 /** An append of a batch that this node has made. It has the fields of an AppendRequest, and needs no decoding. */
-export interface OwnAppend extends Pick<AppendRequest, 'stream' | 'producer' | 'paced' | 'fromIngest'> {
+export interface OwnAppend extends Pick<AppendRequest, 'stream' | 'producer' | 'paced' | 'fromIngest' | 'id'> {
   readonly keyed?: true;
   readonly batch: Omit<RecordBatch, 'payload'> & { readonly compressed: Buffer };
 }
@@ -148,10 +151,12 @@ export class AppendHandler {
     let release: (() => void) | undefined;
     let charge: Charge | undefined;
     try {
-      // 1. Admit the append to the node's memory, parse it in place, and charge the rate limits.
+      // 1. Admit the append to the node's memory, parse it in place, answer a node's retry, and charge the rate limits.
       const isEncoded = message instanceof Uint8Array;
       release = admission.admit(isEncoded ? message.length : message.batch.compressed.length);
       const { request, parsed } = isEncoded ? this.#decode(message) : parseOwnAppend(message);
+      const earlier = request.id && this.#storedEarlier(request.stream, request.id);
+      if (earlier !== undefined) return earlier;
       charge = parsed && this.#charge(request, parsed, origin.caller);
 
       // 2. Verify the batch. An append that only changes a checkpoint has none.
@@ -240,6 +245,20 @@ export class AppendHandler {
     if (request.checkpoint !== undefined) requireCheckpointsLevel(this.#parts.featureLevel());
     else if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
     return { request, parsed: request.batch && parseRecordBatch(request.batch) };
+  }
+
+  /** Apply would give the same answer. But the batch need not be replicated again, and no limit may refuse what is stored. */
+  #storedEarlier(name: string, id: AppendId): AppendedResult | undefined {
+    if (this.#parts.featureLevel() < sixthFeatureLevel) {
+      const message =
+        'the id of an append needs feature level 6, which this node does not know the cluster to have; try again';
+      throw new LogboomError('NOT_LEADER', message, { retryAfterMs: 100 });
+    }
+    if (!id.isRetry) return undefined;
+    const { machine, reader } = this.#parts.router.replicaOfStream(name);
+    const stream = machine.streamByName(name);
+    const result = stream && judgeAppendId(stream, id, receiptsOf(reader, stream.id));
+    return result?.type === 'appended' ? result : undefined;
   }
 
   /**

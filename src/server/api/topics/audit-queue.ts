@@ -1,11 +1,13 @@
-/** Stores events in one audit topic, in order, and tries again for as long as the node runs. */
+/** Stores events in one audit topic, in order and once, and tries again for as long as the node runs. */
 import { setMaxListeners } from 'node:events';
 import { orAborted } from '../../../lib/async/abort.js';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Counter } from '../../../lib/base/ports/metrics.js';
-import type { OwnRecord, OwnRecords, OwnTopics } from './own-topics.js';
+import { nextIdentity } from '../../../lib/base/ports/random.js';
+import { isReceiptExpired } from '../common/append-ids.js';
+import type { OwnRecord, OwnRecords, OwnTopics, RecordIds } from './own-topics.js';
 
 export interface AuditQueueParts {
   readonly environment: Environment;
@@ -25,6 +27,8 @@ export class AuditQueue {
   readonly #stopping = new AbortController();
   readonly #waiting: OwnRecord[] = [];
   #characters = 0;
+  #sender: number | undefined;
+  #storedCount = 0;
   #storing: Promise<void> | undefined;
   #isFailing = false;
 
@@ -67,17 +71,25 @@ export class AuditQueue {
     const { clock, logger } = this.#parts.environment;
     const { signal } = this.#stopping;
     const topic = this.#topic;
+    /** The time of the first attempt that may have stored the oldest waiting events. */
+    let uncertainSinceMs: number | undefined;
     while (this.#waiting.length > 0 && !signal.aborted) {
       const records = this.#waiting.slice(0, 100);
+      const sentMs = uncertainSinceMs ?? Math.floor(clock.wallMs());
+      const ids = this.#ids(sentMs, uncertainSinceMs !== undefined);
       let error: unknown = 'no answer';
       const isStored = await ifInTime(clock, { ms: attemptMs, signal }, (limited) =>
-        orAborted(this.#parts.ownTopics.append({ topic, records }, limited), limited).then(
+        orAborted(this.#parts.ownTopics.append({ topic, records }, ids, limited), limited).then(
           () => true,
           (failure: unknown) => void (error = failure),
         ),
       ).catch(() => false);
-      if (isStored) for (const { line } of this.#waiting.splice(0, records.length)) this.#characters -= line.length;
-      else {
+      uncertainSinceMs = isStored || isReceiptExpired(error) ? undefined : sentMs;
+      if (isStored) {
+        for (const { line } of this.#waiting.splice(0, records.length)) this.#characters -= line.length;
+        this.#storedCount += records.length;
+      } else {
+        if (isReceiptExpired(error)) logger.warn(`events are sent again, and may be twice in ${topic}`, { error });
         this.#failures.add(1);
         if (!this.#isFailing && !signal.aborted) {
           logger.warn(`events cannot be stored in ${topic} now; they are tried again`, { error });
@@ -89,6 +101,14 @@ export class AuditQueue {
     }
     for (const { line } of this.#waiting.splice(0)) this.#reportMissing(line);
     this.#storing = undefined;
+  }
+
+  #ids(sentMs: number, isRetry: boolean): RecordIds {
+    const first = this.#storedCount;
+    return (index) => {
+      const sender = (this.#sender ??= nextIdentity(this.#parts.environment.random));
+      return { sender, slot: 0, number: first + index, oldestOpen: 0, sentMs, isRetry };
+    };
   }
 
   /** An event may wait for as long as an outage lasts, and a crash in that time would leave no trace of it. */

@@ -9,7 +9,8 @@
 import { invalidField, LogboomError } from '../../../lib/base/errors.js';
 import { ProtobufError, ProtobufReader, skipVarint, WireType } from '../../../lib/base/protobuf.js';
 import { decodeReadBound, readBoundField, type MinLsn } from './read-bound.js';
-import type { Direction, ProducerPosition, ReadStart } from '../../../core/streams/index.js';
+import { appendId } from '../../../lib/proto/hot-messages.js';
+import type { AppendId, Direction, ProducerPosition, ReadStart } from '../../../core/streams/index.js';
 
 export interface AppendRequest {
   readonly stream: string;
@@ -25,6 +26,7 @@ export interface AppendRequest {
   readonly paced: boolean;
   readonly fromIngest: boolean;
   readonly keyed: boolean;
+  readonly id: AppendId | undefined;
 }
 
 /** One append of a session: an AppendSessionRequest, or a SessionAppend in one, which is encoded alike. */
@@ -99,6 +101,7 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
     let paced = false;
     let fromIngest = false;
     let keyed = false;
+    let id: AppendId | undefined;
     while (reader.next()) {
       switch (reader.field) {
         case 1:
@@ -139,6 +142,10 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
         case 12:
           keyed = reader.bool();
           break;
+        case 13:
+          once(id, 'id');
+          id = appendId.read(reader.message());
+          break;
         default:
           reader.skip();
       }
@@ -158,6 +165,7 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
       paced,
       fromIngest,
       keyed,
+      id,
     };
   });
 }

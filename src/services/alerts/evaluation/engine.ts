@@ -65,11 +65,11 @@ export class AlertEngine {
         (entries) => logRules.round(entries),
       ),
       ...this.senders.map((sender) => this.#repeat(quickMs, () => sender.round())),
-      this.#repeat(tickMs, (entries) => this.sampleSender.append(entries)),
+      this.#repeat(tickMs, (entries, epoch) => this.sampleSender.append(entries, epoch)),
       this.#repeat(tickMs, (entries) => this.sampleSender.send(entries)),
       this.#repeat(upkeepMs, (entries) => sweepSeries(parts, entries)),
       this.#repeat(upkeepMs, (entries) => sweepSilences(parts, entries)),
-      this.#repeat(upkeepMs, (entries) => recordChanges(parts, entries)),
+      this.#repeat(upkeepMs, (entries, epoch) => recordChanges(parts, entries, epoch)),
       this.#repeat(upkeepMs, (entries) => metricRules.storeProgress(entries)),
       this.#repeat(upkeepMs, (entries) => this.warnings.round(entries)),
       this.#repeat(reviewMs, (entries) => this.withdrawals.round(entries)),
@@ -90,15 +90,15 @@ export class AlertEngine {
 
   async #repeat(
     pauseMs: number | (() => number),
-    work: (entries: AlertEntries) => Promise<void> | void,
+    work: (entries: AlertEntries, epoch: number) => Promise<void> | void,
   ): Promise<void> {
     const { environment, table, signal } = this.parts;
     while (!signal.aborted) {
       let leastMs = 0;
       try {
-        const { entries } = await table.readApplied();
+        const { entries, epoch } = await table.readApplied();
         signal.throwIfAborted();
-        await orAborted(Promise.resolve(work(entries)), signal);
+        await orAborted(Promise.resolve(work(entries, epoch)), signal);
       } catch (error) {
         this.parts.stopIfBroken(error);
         leastMs = upkeepMs;

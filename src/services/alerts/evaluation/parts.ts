@@ -1,4 +1,5 @@
 /** The dependencies and helpers that the components of the engine share. */
+import type { RecordIds } from '../../../server/api/index.js';
 import type { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { fourthFeatureLevel } from '../../../lib/base/feature-level.js';
@@ -19,7 +20,7 @@ export interface SamplePage extends RulePosition {
 
 export interface SampleTopic {
   /** After a failure, the first few records may be stored. */
-  append(records: readonly SampleRecord[], signal: AbortSignal): Promise<void>;
+  append(records: readonly SampleRecord[], ids: RecordIds, signal: AbortSignal): Promise<void>;
   /** Begins at the oldest record if the position is gone. A page is empty only at the end of all acknowledged records. */
   read(from: RulePosition, signal: AbortSignal): Promise<SamplePage>;
 }
@@ -40,7 +41,7 @@ export interface EngineParts {
    */
   readonly rightsOf: (author: string) => (topic: string) => boolean;
   /** Appends to the change topic. */
-  readonly record: (changes: readonly StateChange[], signal: AbortSignal) => Promise<void>;
+  readonly record: (changes: readonly StateChange[], ids: RecordIds, signal: AbortSignal) => Promise<void>;
   /** See `LeaderTerm.stopIfBroken`. */
   readonly stopIfBroken: (error: unknown) => void;
 }

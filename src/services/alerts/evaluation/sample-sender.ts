@@ -2,11 +2,12 @@
 import { orAborted } from '../../../lib/async/abort.js';
 import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
 import { sampleTopic } from '../../../lib/base/shards.js';
+import type { RecordIds } from '../../../server/api/index.js';
 import { bytesOfLabels } from '../common/labels.js';
 import type { MetricSample, SampleDestination } from '../common/ports.js';
 import { problemOf } from '../common/problems.js';
 import type { AlertEntries, AlertsState } from '../state/entries.js';
-import { recordingKeys, type Recordings, type SendCheckpoint } from '../state/recordings.js';
+import { recordingKeys, type Recordings, type SampleRecord, type SendCheckpoint } from '../state/recordings.js';
 import { change, nowMsOf, type SamplePage, type TermParts } from './parts.js';
 
 /** A request of this size takes no further record. It is encoded on the thread that runs consensus. */
@@ -80,10 +81,13 @@ export class SampleSender {
   }
 
   /** Appends oldest first, so the first copies of the records are in order, whichever nodes believe that they lead. */
-  async append({ recordings }: AlertEntries): Promise<void> {
+  async append({ recordings }: AlertEntries, epoch: number): Promise<void> {
     const records = [...recordings.outbox.values()].sort((a, b) => a.first - b.first).slice(0, appendedAtOnce);
     if (records.length === 0) return;
-    await this.#parts.samples.append(records, this.#parts.signal).catch((error: unknown) => {
+    // The ids come from the table, so that the next leader has the same. A restore begins a new epoch, and reuses numbers.
+    const id = { sender: epoch, slot: 0, oldestOpen: 0, sentMs: nowMsOf(this.#parts), isRetry: false };
+    const ids: RecordIds = (index) => ({ ...id, number: (records[index] as SampleRecord).first });
+    await this.#parts.samples.append(records, ids, this.#parts.signal).catch((error: unknown) => {
       this.#problems.topic = `${sampleTopic} cannot be written: ${problemOf(error)}`;
       throw error;
     });

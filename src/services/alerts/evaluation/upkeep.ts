@@ -4,7 +4,6 @@ import {
   isActive,
   keys,
   type AlertEntries,
-  type StateChange,
   type StoredAlert,
   type StoredSilence,
   type Taken,
@@ -102,18 +101,21 @@ export async function sweepSilences(parts: TermParts, entries: AlertEntries): Pr
   }
 }
 
-/** Moves the changes of state from the table to their topic, at least once. */
-export async function recordChanges(parts: TermParts, entries: AlertEntries): Promise<void> {
+/** Moves the changes of state from the table to their topic. */
+export async function recordChanges(parts: TermParts, entries: AlertEntries, epoch: number): Promise<void> {
   while (entries.changes.size > 0) {
     const taken: string[] = [];
-    const changes: StateChange[] = [];
+    let count = 0;
     const oldestFirst = [...entries.changes].sort(([a], [b]) => a.length - b.length || (a < b ? -1 : 1));
-    for (const [key, some] of oldestFirst) {
-      if (changes.length >= recordedAtOnce) break;
+    for (const [key, changes] of oldestFirst) {
+      if (count >= recordedAtOnce) break;
+      // The ids come from the table, so that the next leader has the same. A key ends with the revision that has made it.
+      const number = Number(key.slice(key.indexOf('/') + 1));
+      const id = { sender: epoch, number, oldestOpen: number, sentMs: nowMsOf(parts), isRetry: false };
+      await parts.record(changes, (slot) => ({ ...id, slot }), parts.signal);
       taken.push(key);
-      changes.push(...some);
+      count += changes.length;
     }
-    await parts.record(changes, parts.signal);
     // After a compaction by another node the table reloads, and `entries` is no longer updated.
     const isSame = await change(parts, (draft) => {
       for (const key of taken) draft.set(key, undefined);

@@ -12,6 +12,8 @@ export function nodeReceiver(
 ): Listener {
   const { environment, configuration, sink, workers } = parts;
   const identity = new ConfiguredIdentity(parts, protocol);
+  // Only syslog has no acknowledgements, whose absence would make a sender try again.
+  const holder = protocol === 'syslog' ? identity : undefined;
   const receiverSink: ReceiverSink = {
     bodyBytes: sink.limits.bodyBytes,
     get isMemoryAwaited() {
@@ -19,7 +21,7 @@ export function nodeReceiver(
     },
     reserve: (bytes, signal) => sink.reserve(bytes, signal),
     write: (format, options, body) =>
-      sink.write({ protocol, topic: identity.topic, format, options, body, isPaced: true }, identity.context),
+      sink.write({ protocol, topic: identity.topic, format, options, body, holder, isPaced: true }, identity.context),
     waitForRateLimit: (signal) => sink.waitForRateLimit(identity.topic, { ...identity.context, signal }),
     refused: (error, peer) => sink.refused(protocol, withPeer(error, peer)),
     dropped: (messages, _bytes, error) => sink.dropped(protocol, messages, error),

@@ -60,6 +60,16 @@ const append = fc.record({
   paced: optional(fc.boolean()),
   fromIngest: optional(fc.boolean()),
   keyed: optional(fc.boolean()),
+  id: optional(
+    fc.record({
+      sender: uint53,
+      slot: uint53,
+      number: uint53,
+      oldestOpen: uint53,
+      sentMs: uint53,
+      isRetry: fc.boolean(),
+    }),
+  ),
 });
 const checkpointedAppend = fc
   .tuple(append, fc.record({ version: uint53, remove: fc.array(text, { maxLength: 2 }) }))
@@ -144,6 +154,7 @@ function minLsnOf(message: Message): number | undefined {
 const shapes: Readonly<Record<string, (message: Message) => unknown>> = {
   Append: (message) => {
     const producer = message['producer'] as Message | null;
+    const id = message['id'] as Message | null;
     return {
       stream: message['stream'],
       producer: producer
@@ -161,6 +172,14 @@ const shapes: Readonly<Record<string, (message: Message) => unknown>> = {
       paced: message['paced'] ?? false,
       fromIngest: message['fromIngest'] ?? false,
       keyed: message['keyed'] ?? false,
+      id: id
+        ? {
+            ...Object.fromEntries(
+              ['sender', 'slot', 'number', 'oldestOpen', 'sentMs'].map((name) => [name, Number(id[name])]),
+            ),
+            isRetry: id['isRetry'],
+          }
+        : undefined,
     };
   },
   Read: (message) => ({

@@ -163,10 +163,11 @@ export class FluentListener implements Listener {
     const { records, bodyBytes } = this.#sink.limits;
     // A held line must fit into one body together with its next part.
     const options = { ...given, lineBytesMax: Math.min(records.recordBytesMax, bodyBytes / 2) };
-    const request = { protocol, topic: this.#identity.topic, format: fluentFormat, options, body, isPaced: true };
+    const holder = this.#identity;
+    const request = { protocol, topic: holder.topic, format: fluentFormat, options, body, holder, isPaced: true };
     let report: ForwardReport | undefined;
     const fault = await persist(this.#parts.clock, this.#stopping.signal, async () => {
-      ({ report } = await this.#sink.write(request, this.#identity.context));
+      ({ report } = await this.#sink.write(request, holder.context));
     });
     return report ?? fault ?? shuttingDown();
   }

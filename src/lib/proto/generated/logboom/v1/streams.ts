@@ -511,7 +511,27 @@ export interface AppendRequest {
    * The sender has given keys, so the topic must not grow by itself. The leader assumes this of every append
    * without `from_ingest` or a checkpoint.
    */
-  readonly keyed?: boolean | undefined;
+  readonly keyed?:
+    | boolean
+    | undefined;
+  /** A node sets this on an append that it may send again, from feature level 6 on. Clients use `producer`. */
+  readonly id: AppendId | undefined;
+}
+
+/** Names an append within its stream. An attempt whose id is stored gets the positions of the stored one. */
+export interface AppendId {
+  /** A random number that stands for the sending process. */
+  readonly sender: number;
+  /** No other open append of the sender to this stream has this slot. */
+  readonly slot: number;
+  /** The sender numbers its appends in ascending order. */
+  readonly number: number;
+  /** The sender makes no further attempt of its appends to this stream that have a lower number than this. */
+  readonly oldestOpen: number;
+  /** The sender's time at the first attempt, in ms since the Unix epoch. */
+  readonly sentMs: number;
+  /** An earlier attempt may have been stored. */
+  readonly isRetry: boolean;
 }
 
 /** For a checkpoint change without records, the positions are 0. */
@@ -3536,6 +3556,7 @@ function createBaseAppendRequest(): AppendRequest {
     paced: undefined,
     fromIngest: undefined,
     keyed: undefined,
+    id: undefined,
   };
 }
 
@@ -3576,6 +3597,9 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     }
     if (message.keyed !== undefined) {
       writer.uint32(96).bool(message.keyed);
+    }
+    if (message.id !== undefined) {
+      AppendId.encode(message.id, writer.uint32(106).fork()).join();
     }
     return writer;
   },
@@ -3689,6 +3713,14 @@ export const AppendRequest: MessageFns<AppendRequest> = {
             message.keyed = reader.bool();
             continue;
           }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.id = AppendId.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3726,6 +3758,122 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     message.paced = object.paced ?? undefined;
     message.fromIngest = object.fromIngest ?? undefined;
     message.keyed = object.keyed ?? undefined;
+    message.id = (object.id !== undefined && object.id !== null) ? AppendId.fromPartial(object.id) : undefined;
+    return message;
+  },
+};
+
+function createBaseAppendId(): AppendId {
+  return { sender: 0, slot: 0, number: 0, oldestOpen: 0, sentMs: 0, isRetry: false };
+}
+
+export const AppendId: MessageFns<AppendId> = {
+  encode(message: AppendId, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.sender !== 0) {
+      writer.uint32(8).uint64(message.sender);
+    }
+    if (message.slot !== 0) {
+      writer.uint32(16).uint64(message.slot);
+    }
+    if (message.number !== 0) {
+      writer.uint32(24).uint64(message.number);
+    }
+    if (message.oldestOpen !== 0) {
+      writer.uint32(32).uint64(message.oldestOpen);
+    }
+    if (message.sentMs !== 0) {
+      writer.uint32(40).uint64(message.sentMs);
+    }
+    if (message.isRetry !== false) {
+      writer.uint32(48).bool(message.isRetry);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AppendId {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAppendId() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.sender = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.slot = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.number = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.oldestOpen = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.sentMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.isRetry = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<AppendId>): AppendId {
+    return AppendId.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AppendId>): AppendId {
+    const message = createBaseAppendId() as any;
+    message.sender = object.sender ?? 0;
+    message.slot = object.slot ?? 0;
+    message.number = object.number ?? 0;
+    message.oldestOpen = object.oldestOpen ?? 0;
+    message.sentMs = object.sentMs ?? 0;
+    message.isRetry = object.isRetry ?? false;
     return message;
   },
 };
