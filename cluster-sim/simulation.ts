@@ -8,7 +8,7 @@ import { StreamBooks } from './checkers/stream-books.js';
 import type { Violation } from './checkers/verdict.js';
 import { checkHistory } from './checkers/check-history.js';
 import { ApplicationGroup } from './clients/application-group.js';
-import { ConditionalAppender, Producer } from './clients/appenders.js';
+import { ConditionalAppender, Producer, RetryingNode } from './clients/appenders.js';
 import { BoundedReader } from './clients/bounded-readers.js';
 import type { Client } from './clients/client.js';
 import { ContractProbe } from './clients/contract-probe.js';
@@ -258,6 +258,7 @@ class Simulation {
       for (let index = 0; index < 2; index += 1) made.push(new Rival({ ...part(kind), ...own, book }));
     }
     made.push(new LabelWriter({ ...part('label writer'), ...labelled }));
+    made.push(new RetryingNode({ ...part('retrying node'), stream: 0, intervalMs: 2 * intervalMs }));
     return made;
   }
 }

@@ -208,7 +208,9 @@ export class HistoryBook {
     const number = `${producer?.id}/${producer?.firstRecordNumber}`;
     const original = stream.numbered.get(number);
     if (original !== undefined && original.firstSeq >= stream.firstSeq) this.#repeated(command, original, step);
-    else this.#require(result.type !== 'appended' || !result.repeated, step, () => 'it repeats no retained batch');
+    // A receipt outlasts the retention of its batch.
+    else if (command.id === undefined)
+      this.#require(result.type !== 'appended' || !result.repeated, step, () => 'it repeats no retained batch');
     if (result.type !== 'appended') return;
     if (producer !== undefined) {
       const epoch = stream.epochs.get(producer.id) ?? 0;

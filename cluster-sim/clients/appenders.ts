@@ -1,5 +1,6 @@
 /** Clients that write: producers with numbers, which repeat what was not answered, and appenders on a condition. */
 import { isLogboomError } from '../../src/lib/base/errors.js';
+import type { AppendConditions } from '../../src/core/streams/index.js';
 import type { StreamPlan } from '../plan.js';
 import { Client, type ClientParts } from './client.js';
 import type { StreamOperation } from './history.js';
@@ -71,13 +72,14 @@ export class Producer extends Appender {
     const expectedEpoch = this.#streamEpoch;
     const call = { type: 'append', count: values.length, expectedNextSeq: undefined, expectedEpoch } as const;
     const operation = this.history.invoke(this.id, this.streamIndex, call);
-    const producer = { id: `${this.kind}-${this.id}`, epoch: 0, firstRecordNumber: this.#nextNumber };
+    const identity = this.identify(this.#nextNumber);
     let isUnknown = false;
     for (let attempt = 0; this.isRunning; attempt += 1) {
+      const conditions = { ...identity(isUnknown), expectedEpoch };
       try {
         const result = await this.callLeader(
           this.stream,
-          (node) => node.append(this.stream, batch, { producer, expectedEpoch }),
+          (node) => node.append(this.stream, batch, conditions),
           operation,
         );
         if (result.repeated) this.cluster.count('repeats answered with the original position');
@@ -95,6 +97,11 @@ export class Producer extends Appender {
         await this.pause(Math.min(2000, 50 * 2 ** Math.min(attempt, 6)));
       }
     }
+  }
+
+  /** Returns what makes the attempts of the next batch recognizable. */
+  protected identify(firstRecordNumber: number): (isRetry: boolean) => AppendConditions {
+    return () => ({ producer: { id: `${this.kind}-${this.id}`, epoch: 0, firstRecordNumber } });
   }
 
   /** Whether the batch is not to be sent any more: its stream, or what retention has left of it, is gone. */
@@ -125,6 +132,17 @@ export class Producer extends Appender {
     const view = await this.callLeader(this.stream, (node) => node.getStream(this.stream));
     this.#streamEpoch = view?.epoch;
     this.#nextNumber = 0;
+  }
+}
+
+/** Stands for a node's sink, which the simulator does not run: it repeats a batch under an append id, and is no producer. */
+export class RetryingNode extends Producer {
+  #number = 0;
+
+  protected override identify(): (isRetry: boolean) => AppendConditions {
+    const number = ++this.#number;
+    const sentMs = Math.floor(this.cluster.world.nowMs) + 1;
+    return (isRetry) => ({ id: { sender: this.id, slot: number % 3, number, oldestOpen: number, sentMs, isRetry } });
   }
 }
 

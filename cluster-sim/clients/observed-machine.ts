@@ -8,6 +8,7 @@ import { StreamsStateMachine, type StreamsResult } from '../../src/core/streams/
 import { ClearingWork } from '../../src/core/streams/state/clearing-work.js';
 import type { AppliedEntry } from '../checkers/history-book.js';
 import type { ClockChecker } from '../checkers/clock-checker.js';
+import { DuplicateChecker } from '../checkers/duplicate-checker.js';
 import { TimeChecker } from '../checkers/time-checker.js';
 import type { Verdict } from '../checkers/verdict.js';
 import { valuesOf } from './records.js';
@@ -26,10 +27,12 @@ export class AppliedCommands {
   readonly #recordsChecksums = new Map<number, Map<number, number>>();
   readonly #times: TimeChecker;
   readonly #clocks: ClockChecker;
+  readonly #duplicates: DuplicateChecker;
 
   constructor(verdict: Verdict, clocks: ClockChecker) {
     this.#clocks = clocks;
     this.#times = new TimeChecker(verdict);
+    this.#duplicates = new DuplicateChecker(verdict);
   }
 
   isApplied(partitionId: number, lsn: number): boolean {
@@ -55,6 +58,7 @@ export class AppliedCommands {
     this.#appliedLsn.set(partitionId, lsn);
     this.#times.applied(partitionId, command, result);
     this.#clocks.applied(partitionId, command, result);
+    this.#duplicates.applied(command, result);
     this.#results.set(AppliedCommands.keyOf(command), result);
     if (result.type !== 'stream-created' || !result.created) return;
     const { name } = result.stream;

@@ -24,6 +24,7 @@ import type { StreamOperation } from './history.js';
 import type { Appended, Batch, NodeCalls, PageRequest, SeenPage, SeenProducer, StreamBounds } from './node-calls.js';
 import { labelsOf, pairsText, type ReadRecord } from './records.js';
 import type { Init } from '../../src/lib/proto/codec.js';
+import { recordBatch } from '../../src/lib/proto/hot-messages.js';
 import { methods, type Method } from '../../src/lib/proto/methods.js';
 
 /** All of them are on one machine, outside of the cluster. */
@@ -119,6 +120,12 @@ class ServedNode implements NodeCalls {
 
   async append(stream: StreamPlan, batch: Batch, conditions: AppendConditions): Promise<Appended> {
     if (this.#operation !== undefined) this.#operation.content = batch.values[0];
+    if (conditions.id !== undefined) {
+      // The product's client sends no ids.
+      const request = { stream: stream.name, batch: recordBatch.decode(Buffer.from(batch.bytes)), ...conditions };
+      const appended = await this.#connection.unary(methods.Append, request, { idempotent: false });
+      return { ...appended, appendTimeMs: appended.appendTimeUnixMs };
+    }
     const codec = batch.isCompressed ? Codec.zstd : Codec.none;
     const takes = async (): Promise<boolean> => true;
     const setup = {

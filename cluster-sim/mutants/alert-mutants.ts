@@ -27,6 +27,13 @@ export const alertMutants = {
       ),
     ],
   },
+  'samples-get-new-ids': {
+    description: 'each attempt to append samples has an id of its own',
+    provenBy: 'nodes-add-no-duplicate',
+    patches: [
+      replace('src/services/alerts/evaluation/sample-sender.ts', 'sender: epoch', 'sender: nowMsOf(this.#parts)'),
+    ],
+  },
   'failover-resolves-alerts': {
     description: "a node ends a metric rule's alerts before it evaluates the rule for the first time",
     provenBy: 'alerts-outlast-failovers',
