@@ -1,4 +1,5 @@
 import type { Http2Session } from 'node:http2';
+import { watchProgress } from '../../../lib/async/signs-of-life.js';
 import { untilNextRoundMs, type Clock, type Timer } from '../../../lib/base/ports/clock.js';
 import type { LinkOptions } from '../common/options.js';
 
@@ -22,7 +23,7 @@ export interface SessionWatchExtras {
 }
 
 /**
- * Distinguishes a dead session from a slow one, by pinging it and checking that writes make progress. Arriving bytes
+ * Distinguishes a dead session from a slow one, by pinging it and checking that writes make progress. Bytes that move
  * count as an answer, because the ping or its answer may wait behind others. Counts its own ticks rather than time, so
  * that a process that was suspended does not declare all its peers dead.
  */
@@ -40,7 +41,8 @@ export class SessionWatch {
   #ticksUnanswered = -1;
   #ticksStalled = 0;
   #writesSeen = 0;
-  #receivedSeen = 0;
+  /** Says whether the session has advanced since the last tick. */
+  #hasAdvanced = (): boolean => false;
   #isPinging = false;
 
   constructor(
@@ -58,7 +60,6 @@ export class SessionWatch {
   }
 
   run(): void {
-    this.#hasHeard();
     this.#ping();
     this.#schedule();
   }
@@ -68,13 +69,14 @@ export class SessionWatch {
   }
 
   #schedule(): void {
+    this.#hasAdvanced = watchProgress(this.#session);
     const delayMs = untilNextRoundMs(this.#clock, this.#options.pingIntervalMs);
     this.#timer = this.#clock.setTimer(delayMs, () => this.#tick());
   }
 
   #tick(): void {
     const { pingIntervalMs, pingTimeoutMs, stallTimeoutMs } = this.#options;
-    const hasHeard = this.#hasHeard();
+    const hasHeard = this.#hasAdvanced();
     this.#ticksUnanswered = this.#isPinging && !hasHeard ? this.#ticksUnanswered + 1 : 0;
     const { pendingBytes, writesDone } = this.#extras.outflow ?? { pendingBytes: 0, writesDone: 0 };
     const isStalled = pendingBytes > 0 && writesDone === this.#writesSeen;
@@ -88,15 +90,6 @@ export class SessionWatch {
       if (!hasHeard || this.#extras.measuresRoundTrip === true) this.#ping();
       this.#schedule();
     }
-  }
-
-  /** Whether bytes have arrived since the previous call. */
-  #hasHeard(): boolean {
-    // A destroyed session no longer has a socket.
-    const received = this.#session.destroyed ? 0 : this.#session.socket.bytesRead;
-    const hasHeard = received > this.#receivedSeen;
-    this.#receivedSeen = received;
-    return hasHeard;
   }
 
   #ping(): void {
