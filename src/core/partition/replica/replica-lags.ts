@@ -3,7 +3,7 @@ import { SingleFlight, type BackgroundJobs } from '../../../lib/async/background
 import { asLsn, type Lsn, type ReplicaId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
-import type { ProgressStatus, RaftStatus } from '../../raft/types.js';
+import type { ProgressStatus, RaftEntry, RaftStatus } from '../../raft/types.js';
 import type { SnapshotProgress } from '../../snapshot/index.js';
 import type { PartitionLog } from '../../wal/index.js';
 import { isMachineCommand } from '../common/partition-command.js';
@@ -20,9 +20,10 @@ interface Sample {
 }
 
 interface Follower {
+  state: ProgressStatus['state'];
   readonly backlog: Sample[];
-  /** The leader's timestamp of the first command after an LSN, if the log has one. */
-  oldest: { readonly afterLsn: Lsn; readonly unixMs: number | undefined } | undefined;
+  /** The leader's timestamp of the first command after an LSN. */
+  oldest: { readonly afterLsn: Lsn; readonly unixMs: number } | undefined;
   readonly reading: SingleFlight;
 }
 
@@ -58,6 +59,7 @@ export class ReplicaLags {
       .filter(({ replica }) => replica !== id)
       .map((shown) => {
         const follower = known.get(shown.replica) ?? {
+          state: shown.state,
           backlog: [],
           oldest: undefined,
           reading: new SingleFlight(jobs),
@@ -79,8 +81,9 @@ export class ReplicaLags {
     const storedLsn = state === 'probe' ? asLsn(next - 1) : match;
     const { log, archivedLsn } = this.#parts;
     const bytes = log.bytesAfter(state === 'snapshot' ? asLsn(Math.max(next - 1, archivedLsn())) : storedLsn, commit);
-    // An outage says nothing about the pace after it.
-    if (state === 'probe') follower.backlog.length = 0;
+    // An outage says nothing about the pace after it, and entries that a snapshot replaces were not caught up.
+    if (state === 'probe' || state !== follower.state) follower.backlog.length = 0;
+    follower.state = state;
     record(follower.backlog, { atMs, value: bytes });
     const ageMs = Math.round(this.#ageAfter(follower, storedLsn, atMs));
     return { replicaId: replica, ageMs, bytes, gainBytesPerSecond: gainOf(follower.backlog) };
@@ -97,18 +100,24 @@ export class ReplicaLags {
       follower.oldest = undefined;
       return sampledMs;
     }
-    if (follower.oldest?.afterLsn !== storedLsn) void follower.reading.run(() => this.#readOldest(follower, storedLsn));
     const wallMs = this.#parts.clock.wallMs();
+    if (follower.oldest?.afterLsn !== storedLsn)
+      void follower.reading.run(() => this.#readOldest(follower, storedLsn, wallMs - sampledMs));
     return Math.max(sampledMs, wallMs - (follower.oldest?.unixMs ?? wallMs));
   }
 
-  async #readOldest(follower: Follower, afterLsn: Lsn): Promise<void> {
+  /** @param sampledUnixMs stands in for the timestamp if the log has no command left, so that the age still grows */
+  async #readOldest(follower: Follower, afterLsn: Lsn, sampledUnixMs: number): Promise<void> {
     const { log, machine } = this.#parts;
-    const from = asLsn(Math.max(afterLsn + 1, log.oldestLsn));
-    // Replication reads the same entries, and reports it if that fails.
-    const entries = await log.read(from, asLsn(Number.MAX_SAFE_INTEGER), readBytesMax).catch(() => []);
-    const command = entries.find(isMachineCommand);
-    follower.oldest = { afterLsn, unixMs: command && machine.timeOf?.(command.data) };
+    let command: RaftEntry | undefined;
+    for (let from = Math.max(afterLsn + 1, log.oldestLsn); command === undefined;) {
+      // Replication reads the same entries, and reports it if that fails.
+      const entries = await log.read(asLsn(from), asLsn(Number.MAX_SAFE_INTEGER), readBytesMax).catch(() => []);
+      if (entries.length === 0) break;
+      command = entries.find(isMachineCommand);
+      from += entries.length;
+    }
+    follower.oldest = { afterLsn, unixMs: (command && machine.timeOf?.(command.data)) ?? sampledUnixMs };
   }
 }
 

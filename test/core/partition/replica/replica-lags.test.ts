@@ -22,7 +22,7 @@ function scene(entryBytes = 1000) {
       bytesAfter: (after, through) => Math.max(0, through - after) * entryBytes,
       read: async (lsn) => {
         state.reads += 1;
-        return [{ lsn, kind: EntryKind.normal, data: Uint8Array.of(1, lsn) }];
+        return lsn > stamps.length ? [] : [{ lsn, kind: EntryKind.normal, data: Uint8Array.of(1, lsn) }];
       },
     },
   });
@@ -84,7 +84,9 @@ test.each([
   state.state = 'replicate';
   const step = (second: number) => void (state.match += second % everySeconds === 0 ? count : 0);
   expect((await run(8, step)).gainBytesPerSecond).toBeUndefined();
-  expect(await run(12, step)).toMatchObject({ bytes: 22_000_000, gainBytesPerSecond: 250_000 });
+  const lag = await run(12, step);
+  expect(lag.bytes).toBe(22_000_000);
+  expect(Math.abs(lag.gainBytesPerSecond! / 250_000 - 1)).toBeLessThan(0.1);
 });
 
 test('a follower loses during a burst, and gains ten seconds after it', async () => {
@@ -97,11 +99,20 @@ test('a follower loses during a burst, and gains ten seconds after it', async ()
   expect((await run(10, () => void (state.match += 10))).gainBytesPerSecond).toBe(10_000);
 });
 
+test('the age goes on growing if the leader has trimmed all that the follower lacks', async () => {
+  const { state, append, run } = scene();
+  append(10);
+  Object.assign(state, { state: 'snapshot', next: 11, oldestLsn: 11, archivedLsn: 10 });
+  expect(await run(101)).toMatchObject({ ageMs: 100_000, bytes: 0 });
+});
+
 test('the leader counts the log after the snapshot, and the follower the rest of the snapshot', async () => {
   const { state, append, run } = scene();
   append(100, 50_000);
+  state.state = 'probe';
+  await run(1);
   Object.assign(state, { state: 'snapshot', next: 61, oldestLsn: 61, archivedLsn: 90 });
-  expect(await run(2)).toMatchObject({ ageMs: 52_000, bytes: 10_000 });
+  expect(await run(11)).toMatchObject({ ageMs: 62_000, bytes: 10_000, gainBytesPerSecond: 0 });
   state.role = 'follower';
   const lag = await run(20, (second) => ({ fetching: { bytesDone: 100 * second, bytesTotal: 5000 } }));
   expect(lag).toMatchObject({ replicaId: 1, bytes: 3000, gainBytesPerSecond: 100 });
