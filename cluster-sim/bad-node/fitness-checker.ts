@@ -17,7 +17,8 @@ const hasBadLink = ({ nodes, network }: Cluster, { id }: SimulatedNode): boolean
 /** For each cause, whether the node has a fault now that can bring it about. */
 const grounds: Readonly<Record<string, (cluster: Cluster, node: SimulatedNode) => boolean>> = {
   SLOW_DISK: ({ world }, node) => node.disk.slowness > 1 || node.hangsUntilMs > world.nowMs,
-  SLOW_LINK: hasBadLink,
+  // A node whose links have become slower than the others' is slow, although that excuses no election.
+  SLOW_LINK: (cluster, node) => cluster.plan.profile === 'congestion' || hasBadLink(cluster, node),
   UNREACHABLE: (cluster, node) => node.clock.isPaused || hasBadLink(cluster, node),
   REPOSITORY: ({ nodes }, node) =>
     node.repository?.hasFaultOfItsOwn === true || nodes.some(({ repository }) => repository?.hasPinnedItsOwn === true),

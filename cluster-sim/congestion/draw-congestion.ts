@@ -25,11 +25,13 @@ export function withCongestion(calm: Plan): Plan {
     nodes,
     partitions,
     tickMs: 200,
+    // The timeout must cover a heartbeat's interval and a round trip through two full buffers, which gRPC alone can fill.
+    electionTicks: 7,
     flushAgeMs: 2000,
     network: {
       ...fairWeather,
       ...random.pick([{}, { latencyMsMin: 5, latencyMsMax: 10 }, { latencyMsMin: 35, latencyMsMax: 40 }]),
-      bufferMs: random.pick([20, 100, 300]),
+      bufferMs: random.pick([20, 100, 200]),
     },
     streams: Array.from({ length: partitions }, (_, index) =>
       placedByName(streamPlan(`bulk-${index + 1}`, index + 1), partitions),

@@ -20,6 +20,7 @@ export interface DataConnectionParts {
   readonly from: NodeId;
   /** Whether the server still has the control connection that this one belongs to. */
   readonly isAccepted: () => boolean;
+  readonly onSent: (bytes: number) => void;
   /** The server's machine knows nothing of the connection, and says so. */
   readonly onRefused: () => void;
 }
@@ -40,7 +41,7 @@ export class DataConnection {
     const { client, server, isAccepted } = parts;
     const { network, world } = client.parts.fabric;
     this.#parts = parts;
-    this.sender = new DataSender(client.parts, () => {});
+    this.sender = new DataSender(client.parts, (_messages, bytes) => parts.onSent(bytes));
     this.#pieces = new PieceAssembler(server.parts.environment.crc32, server.parts.options.frameBytesMax);
     this.#channel = network.open(client.machine, server.machine);
     const isOver = (): boolean => this.#isClosed || !isAccepted();

@@ -225,9 +225,11 @@ export class SimulatedLinks implements NodeLinks {
 
   get status(): NodeLinks['status'] {
     return [...this.#peers.values()]
-      .map(({ nodeId, state, hello, roundTripMs }) => ({
+      .map(({ nodeId, state, hello, roundTripMs, sentBytes, receivedBytes }) => ({
         nodeId,
         state,
+        sentBytes,
+        receivedBytes,
         hello: state === 'connected' ? hello : undefined,
         roundTripMs: state === 'connected' ? roundTripMs : undefined,
       }))
@@ -311,6 +313,8 @@ export class SimulatedLinks implements NodeLinks {
   }
 
   take(from: NodeId, deliveries: readonly PartitionMessage[]): void {
+    const peer = this.#peers.get(from);
+    if (peer !== undefined) for (const { message } of deliveries) peer.receivedBytes += raftMessageBytes(message);
     for (const partitionId of new Set(deliveries.map((delivery) => delivery.partitionId))) {
       if (!this.isRunning) return;
       const own = deliveries.filter((delivery) => delivery.partitionId === partitionId);
@@ -380,6 +384,9 @@ class Peer {
   hello: MemberHello | undefined;
   roundTripMs: number | undefined;
   data: DataConnection | undefined;
+  /** These count Raft messages only, as the server does. */
+  sentBytes = 0;
+  receivedBytes = 0;
   readonly #links: SimulatedLinks;
   #session: Session | undefined;
   #queue: { readonly partitionId: PartitionId; readonly messages: readonly WireMessage[] }[] = [];
@@ -516,8 +523,14 @@ class Peer {
   #openData(session: Session): void {
     const { server, from } = session;
     if (server === undefined || this.hello?.takesData !== true) return;
-    const events = { isAccepted: () => session.isOpen, onRefused: () => this.#reset(session) };
-    this.data = new DataConnection({ client: this.#links, server, from, ...events });
+    this.data = new DataConnection({
+      client: this.#links,
+      server,
+      from,
+      isAccepted: () => session.isOpen,
+      onSent: (bytes) => (this.sentBytes += bytes),
+      onRefused: () => this.#reset(session),
+    });
     this.#stall = { writesDone: 0, pings: 0 };
   }
 
@@ -537,6 +550,7 @@ class Peer {
       else isDropped = true;
     }
     if (frames.length > 0) {
+      this.sentBytes += bytesOf(frames);
       const decode = (bytes: Uint8Array): PartitionMessage => ({ partitionId, message: decodeMessage(bytes) });
       this.#transmit(bytesOf(frames), (target, { from }) => target.take(from, frames.map(decode)));
     }
