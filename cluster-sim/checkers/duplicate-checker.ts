@@ -4,6 +4,9 @@ import type { StreamsResult } from '../../src/core/streams/index.js';
 import { valuesOf } from '../clients/records.js';
 import type { Verdict } from './verdict.js';
 
+/** Two calls of the same millisecond leave events that are alike, so only their sender's numbers tell them apart. */
+const isAuditEvent = (value: string): boolean => /^\{"time":"[^"]*","action":/.test(value);
+
 export class DuplicateChecker {
   readonly #verdict: Verdict;
   /** The key is the stream's epoch and the record, because a restore may take back what its writer knew. */
@@ -19,7 +22,8 @@ export class DuplicateChecker {
     const { command } = decodeCommand(entry);
     if (command.type !== 'append' || command.id === undefined) return;
     for (const [index, value] of valuesOf(command).entries()) {
-      const key = `${result.streamEpoch} ${value}`;
+      const event = isAuditEvent(value) ? `${command.id.sender} ${command.id.number + index}` : '';
+      const key = `${result.streamEpoch} ${event} ${value}`;
       const [first, seq] = [this.#seqs.get(key), result.firstSeq + index];
       // Two events of one batch may be alike.
       const holds = first === undefined || first >= result.firstSeq;
