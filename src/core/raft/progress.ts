@@ -118,7 +118,7 @@ export class ReplicaProgress {
     this.match = lsn;
     this.next = higher(this.next, asLsn(lsn + 1));
     this.paused = false;
-    this.#isOnTrial = false;
+    if (this.state === 'replicate') this.#isOnTrial = false;
     return true;
   }
 

@@ -54,7 +54,8 @@ export class Replication {
   /** Sends at most one message, and an append without entries only if `evenIfEmpty`. Returns whether one was sent. */
   sendAppend(to: ReplicaId, evenIfEmpty: boolean): boolean {
     const progress = this.#tracker.get(to);
-    if (progress === undefined || progress.blocked || this.#linkTakes?.(to) === false) return false;
+    if (progress === undefined || progress.blocked) return false;
+    if (this.#linkTakes?.(to, progress.next <= this.#log.commit) === false) return false;
     const previousLsn = asLsn(progress.next - 1);
     const previousTerm = this.#log.termAt(previousLsn);
     if (previousTerm === undefined) return this.#sendSnapshot(to, progress);

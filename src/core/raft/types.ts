@@ -459,8 +459,11 @@ export interface RaftOptions {
    * trim point.
    */
   readonly snapshotPoint?: () => LogStart | undefined;
-  /** Whether the link to a follower takes more appends now; by default it always does. It is asked again at each response. */
-  readonly linkTakes?: (replica: ReplicaId) => boolean;
+  /**
+   * Whether the link to a follower takes more appends now; by default it always does. It is asked again at each response.
+   * `isCommitted` says that the follower is catching up: its next entry is committed already.
+   */
+  readonly linkTakes?: (replica: ReplicaId, isCommitted: boolean) => boolean;
   readonly limits?: Partial<RaftLimits>;
   /** Whether an election begins with a pre-vote (dissertation 9.6). The default is true. */
   readonly preVote?: boolean;

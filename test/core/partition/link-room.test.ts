@@ -7,6 +7,7 @@ const link = (roomBytes: number, more = {}): LinkBacklog => ({
   roomBytes,
   passingBytes: 1000,
   takesEntries: true,
+  takesCommitted: true,
   isCatchingUp: false,
   ...more,
 });

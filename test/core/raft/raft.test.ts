@@ -244,6 +244,19 @@ describe('flow control', () => {
     }
   });
 
+  it('does so too as a new leader, whose probe moves the match', () => {
+    const hosts = probed();
+    const [first, second] = hosts;
+    let dropped = 0;
+    first.core.transferLeader(asReplicaId(2));
+    settleAll(
+      hosts,
+      (message) =>
+        message.to === 3 && message.type === 'append' && message.entries[0]?.data.length === 10_000 && ++dropped > 0,
+    );
+    expect([second.core.leader, dropped]).toEqual([2, 1]);
+  });
+
   it('waits for entries that have to be loaded from disk', () => {
     const [leader, second, third] = ledGroup();
     const toThird = (message: RaftMessage): boolean => message.to === 3;

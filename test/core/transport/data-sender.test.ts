@@ -272,3 +272,18 @@ it('the backlog stops Raft at a bound, but not a partition that has nothing queu
   expect(sender.backlog(p2).takesEntries).toBe(true);
   expect(sender.backlog(p2).roomBytes).toBeLessThan(0);
 });
+
+it('catching up has a bound over all partitions, which holds up no new entries', () => {
+  const { sender } = new Flow(new Path(10, 1));
+  const partitions = Array.from({ length: 200 }, (_, index) => asPartitionId(index));
+  for (const partition of partitions)
+    if (sender.backlog(partition)?.takesCommitted !== false) sender.offer(partition, committed(appendOf(payload)));
+  expect(sender.queuedMessages).toBe(64);
+  expect(sender.backlog(partitions[199]).takesEntries).toBe(true);
+});
+
+it('an entry that is larger than the bound is not dropped', () => {
+  const { sender } = new Flow(new Path(10, 1));
+  for (const data of [payload, new Uint8Array(33 * mib)])
+    expect(sender.offer(asPartitionId(1), appendOf(data))).toBe(true);
+});

@@ -61,7 +61,7 @@ export function makeCore(
     heartbeatTicks: options.heartbeatTicks,
     random: environment.random,
     limits: options.raftLimits,
-    linkTakes: (to) => host.backlogTo(to)?.takesEntries ?? true,
+    linkTakes: (to, isCommitted) => host.backlogTo(to)?.[isCommitted ? 'takesCommitted' : 'takesEntries'] ?? true,
     ...options.reads,
     ...(quiet === undefined ? {} : { quiet }),
   });

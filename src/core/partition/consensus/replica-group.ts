@@ -195,7 +195,9 @@ export class ReplicaGroup {
   linkRoom(bytes: number): number {
     const { backlogTo } = this.#parts.host;
     const hasBacklog = this.#confHistory.latest.voters.some((voter) => backlogTo(voter) !== undefined);
-    return hasBacklog ? linkRoom(this.#core.status(), backlogTo, bytes) : Infinity;
+    // A stopped replica refuses the append, which the sender must not wait for.
+    if (!hasBacklog || this.#parts.fault() !== undefined) return Infinity;
+    return linkRoom(this.#core.status(), backlogTo, bytes);
   }
 
   /** Runs an event that may cause the core to produce output. See `CoreDriver.report`. */

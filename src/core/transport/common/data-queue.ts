@@ -63,9 +63,10 @@ export class DataQueue {
     return this.#lanes.get(partitionLane(partitionId));
   }
 
-  addMessage(partitionId: PartitionId, message: WireMessage, size = raftMessageBytes(message)): void {
+  addMessage(partitionId: PartitionId, message: WireMessage): void {
+    const size = raftMessageBytes(message);
     const bytes = deliveryBytes(partitionId, size);
-    // No sender waits for entries that are committed already: their receiver is catching up.
+    // The receiver of entries that are committed already is catching up.
     const isCommitted = message.type === 'append' && message.previousLsn + message.entries.length <= message.commit;
     const item = { delivery: { partitionId, message }, size, bytes, isBackground: isCommitted && bytes > smallBytes };
     this.length += 1;

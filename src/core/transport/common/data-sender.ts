@@ -2,7 +2,7 @@
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { LinkBacklog } from '../../../lib/base/link-backlog.js';
-import { raftMessageBytes, type WireMessage } from '../../raft/index.js';
+import type { WireMessage } from '../../raft/index.js';
 import { DataQueue, smallBytes, type Lane, type QueuedMessage } from './data-queue.js';
 import {
   decodeNumber,
@@ -74,12 +74,10 @@ export class DataSender {
 
   /** Returns false if the message is dropped. That does not happen to a partition that heeds `backlog`. */
   offer(partitionId: PartitionId, message: WireMessage): boolean {
-    const size = raftMessageBytes(message);
     const lane = this.#queue.laneOf(partitionId);
     const { queueMessagesMax, queueBytesMax } = this.#parts.options;
-    if (lane !== undefined && (lane.items.length >= queueMessagesMax || lane.bytes + size > queueBytesMax))
-      return false;
-    this.#queue.addMessage(partitionId, message, size);
+    if (lane !== undefined && (lane.items.length >= queueMessagesMax || lane.bytes > queueBytesMax)) return false;
+    this.#queue.addMessage(partitionId, message);
     return true;
   }
 
@@ -96,8 +94,11 @@ export class DataSender {
     const { live, background } = this.#queue.bytes;
     const lane = this.#queue.laneOf(partitionId);
     const classBytes = lane?.items.at(-1)?.isBackground === true ? background : live;
+    const { queueBytesMax } = this.#parts.options;
+    const takesEntries = lane === undefined || 2 * classBytes < queueBytesMax;
     return {
-      takesEntries: lane === undefined || 2 * classBytes < this.#parts.options.queueBytesMax,
+      takesEntries,
+      takesCommitted: takesEntries && background < 2 * queueBytesMax,
       roomBytes: this.#window.bytes - live,
       passingBytes: smallBytes - (lane?.bytes ?? 0),
       isCatchingUp: background > 0,

@@ -50,7 +50,9 @@ export class PeerLink {
   #droppedReported = 0;
   /** The background calls in flight, by the id under which their response may come over the peer's data connection. */
   readonly #expected = new Map<number, (body: Uint8Array) => void>();
-  #lastAnswerId = 0;
+  #lastAnswerId: number;
+  /** The wait after a stall of the data connection is not cut short. */
+  #isPaused = false;
   /** Calls that wait for the current connection attempt. */
   #waiting: ((failure: LogboomError | undefined) => void)[] = [];
 
@@ -61,6 +63,8 @@ export class PeerLink {
     this.#address = address;
     this.#labels = { peer: String(nodeId) };
     this.#queue = new OutgoingQueue({ messagesMax: queueMessagesMax, bytesMax: queueBytesMax });
+    // An answer to a call of this node's previous process may still wait at the peer.
+    this.#lastAnswerId = parts.environment.random.nextUint32();
     this.#budget = new CallBudget(parts.options);
     this.#refusalLog = new LogRate(refusalLogIntervalMs);
     this.#failureLog = new LogRate(refusalLogIntervalMs);
@@ -72,7 +76,7 @@ export class PeerLink {
 
   /** Skips the backoff: the peer has just connected to this node, so it is up. */
   wake(): void {
-    if (this.#state !== 'waiting' || this.#retryTimer === undefined) return;
+    if (this.#state !== 'waiting' || this.#retryTimer === undefined || this.#isPaused) return;
     this.#retryTimer.cancel();
     this.#connect();
   }
@@ -227,6 +231,7 @@ export class PeerLink {
     this.#close();
     this.#retryTimer?.cancel();
     this.#state = 'waiting';
+    this.#isPaused = delayMs !== undefined;
     this.#failedAttempts += 1;
     this.#lastFailure = { error, atUnixMs: clock.wallMs() };
     if (isRefusal(error)) this.#lastRefusal = this.#lastFailure;

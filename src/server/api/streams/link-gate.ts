@@ -27,6 +27,8 @@ export class LinkGate {
   readonly #streams = new Map<string, Waiter[]>();
   /** The first of each stream. */
   readonly #turns = new FairTurns<Waiter>();
+  /** The bytes of the small appends that have passed a full link since a waiter was last released. */
+  #overtaken = 0;
   #isPolling = false;
 
   constructor(clock: Clock) {
@@ -37,41 +39,51 @@ export class LinkGate {
   pass(append: GatedAppend): Promise<void> | undefined {
     const { stream, bytes, replica } = append;
     const earlier = this.#streams.get(stream);
-    if (earlier === undefined && replica.linkRoom(bytes) > 0) return undefined;
+    if (earlier === undefined && replica.linkRoom(bytes) > 0) {
+      if (this.#isPolling && replica.linkRoom(Infinity) <= 0) this.#overtaken += bytes;
+      return undefined;
+    }
     return new Promise((release) => {
       const waiter = { release, ...append };
       if (earlier !== undefined) return void earlier.push(waiter);
       this.#streams.set(stream, [waiter]);
       this.#turns.add(waiter, bytes);
-      if (!this.#isPolling) this.#pollSoon();
+      if (!this.#isPolling) this.#pollIn(pollMs);
     });
   }
 
-  #pollSoon(): void {
+  #pollIn(delayMs: number): void {
     this.#isPolling = this.#turns.length > 0;
-    if (this.#isPolling) this.#clock.setTimer(pollMs, () => this.#poll());
+    if (this.#isPolling) this.#clock.setTimer(delayMs, () => this.#poll());
   }
 
   #poll(): void {
     // The links learn of these bytes only after this turn.
     let released = 0;
+    let hasRoomLeft = false;
     const turns = this.#turns.items;
     for (const waiter of turns) {
       const { bytes, replica, signal } = waiter;
       // Only the first may be larger than the room. A session's next small append comes here just after its previous one,
       // and would otherwise find the link full again each time.
       const needed = released === 0 ? 1 : released + bytes;
-      if (!signal.aborted && needed > Math.min(replica.linkRoom(bytes), releasedBytesMax)) continue;
+      // Small appends alone can keep a link full, so a waiter that they have overtaken by its size has its turn too.
+      if (!signal.aborted && this.#overtaken < bytes) {
+        if (needed > replica.linkRoom(bytes)) continue;
+        hasRoomLeft ||= needed > releasedBytesMax;
+        if (needed > releasedBytesMax) continue;
+      }
       if (!signal.aborted) released += bytes;
       const next = this.#release(waiter);
       if (next !== undefined) turns.push(next);
     }
-    this.#pollSoon();
+    this.#pollIn(hasRoomLeft ? 0 : pollMs);
   }
 
   /** Returns the next append of the same stream. */
   #release(waiter: Waiter): Waiter | undefined {
     const waiting = this.#streams.get(waiter.stream) ?? [];
+    this.#overtaken = 0;
     this.#turns.served(waiter.bytes);
     this.#turns.delete(waiter);
     waiter.release();

@@ -61,3 +61,23 @@ test('an append waits neither after its sender has gone, nor for the links of an
   await clock.advance(10);
   expect(passed).toEqual(['b1', 'c1']);
 });
+
+test('a large append has its turn although small ones keep the link full', async () => {
+  const { clock, passed, append } = gateOver();
+  const full = { room: 0, linkRoom: (bytes: number) => (bytes <= 20_000 ? Infinity : 0) };
+  void append('a1', 100_000, undefined, full);
+  for (let count = 0; count < 8; count++) {
+    await append('b', 20_000, undefined, full);
+    await clock.advance(10);
+  }
+  expect(passed.indexOf('a1')).toBe(5);
+});
+
+test('a queue drains without pauses once the link has room', async () => {
+  const { clock, link, passed, append } = gateOver();
+  for (let count = 0; count < 10; count++) void append('a', large);
+  link.room = Infinity;
+  await clock.advance(4);
+  for (let turn = 0; turn < 10; turn++) await clock.advance(0);
+  expect(passed).toHaveLength(10);
+});
