@@ -1,13 +1,16 @@
 /** Checks that a fault explains each lost leadership and each broken peer connection. A full or slow link is no fault. */
 import type { WireMessage } from '../../src/core/raft/types.js';
 import { electionTicksMax } from '../node-settings.js';
-import type { Cluster } from '../nodes/cluster.js';
+import type { SimulatedNode } from '../nodes/simulated-node.js';
+import type { Surroundings } from '../nodes/surroundings.js';
 import { isQuorum, votersOf } from './quorums.js';
 
 /** By then a dead connection has missed its pings, or a failed attempt to connect has been followed by one that works. */
 const noticeMs = 7000;
 /** A follower waits for up to two election timeouts, and its clock may be slow. */
 const electionTimeouts = 3;
+
+type Cluster = Omit<Surroundings, 'nodes'> & { readonly nodes: readonly SimulatedNode[] };
 
 interface Reign {
   readonly term: number;

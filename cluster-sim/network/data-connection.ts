@@ -12,11 +12,11 @@ import {
 import { PieceAssembler } from '../../src/core/transport/common/pieces.js';
 import type { Channel } from './network.js';
 import { OrderedFlow } from './ordered-flow.js';
-import type { SimulatedLinks } from './simulated-links.js';
+import type { LinkEnd } from './link-end.js';
 
 export interface DataConnectionParts {
-  readonly client: SimulatedLinks;
-  readonly server: SimulatedLinks;
+  readonly client: LinkEnd;
+  readonly server: LinkEnd;
   readonly from: NodeId;
   /** Whether the server still has the control connection that this one belongs to. */
   readonly isAccepted: () => boolean;
@@ -79,7 +79,7 @@ export class DataConnection {
       this.#send(this.#forth, frame, server, (arrived) => isAccepted() && this.#handOn(arrived));
   }
 
-  #send(flow: OrderedFlow, { chunks }: EncodedFrame, to: SimulatedLinks, take: (frame: LinkFrame) => void): void {
+  #send(flow: OrderedFlow, { chunks }: EncodedFrame, to: LinkEnd, take: (frame: LinkFrame) => void): void {
     const { clock, environment, options } = to.parts;
     const bytes = Buffer.concat(chunks);
     const read = (): void => new FrameAssembler(environment.crc32, options.frameBytesMax).push(bytes).forEach(take);

@@ -6,7 +6,7 @@ import { decodeError, encodeError } from '../../src/core/transport/common/error-
 import { nodeUnreachable } from '../../src/core/transport/common/failures.js';
 import type { Hello } from '../../src/core/transport/common/identity.js';
 import type { PeerCallOptions } from '../../src/core/transport/common/types.js';
-import type { SimulatedLinks } from './simulated-links.js';
+import type { LinkEnd } from './link-end.js';
 
 export interface CallRequest extends PeerCallOptions {
   readonly machine: number;
@@ -19,7 +19,7 @@ export interface CallRequest extends PeerCallOptions {
 
 export class SimulatedCall {
   readonly response: Promise<Uint8Array>;
-  readonly #caller: SimulatedLinks;
+  readonly #caller: LinkEnd;
   readonly #request: CallRequest;
   readonly #hello: Hello;
   readonly #timeoutMs: number;
@@ -31,7 +31,7 @@ export class SimulatedCall {
   #isTaken = false;
   #isOver = false;
 
-  constructor(caller: SimulatedLinks, request: CallRequest) {
+  constructor(caller: LinkEnd, request: CallRequest) {
     const { clock, options } = caller.parts;
     const { machine, method, signal, timeoutMs = options.callDeadlineMs } = request;
     this.#caller = caller;
@@ -81,7 +81,7 @@ export class SimulatedCall {
     );
   };
 
-  #serve(target: SimulatedLinks | undefined): void {
+  #serve(target: LinkEnd | undefined): void {
     // A connection repeats nothing: only the network of the simulation does.
     if (this.#isTaken) return;
     this.#isTaken = true;
@@ -100,7 +100,7 @@ export class SimulatedCall {
   }
 
   /** Returns false if the response must take the control connection. */
-  #defer(target: SimulatedLinks, body: Uint8Array): boolean {
+  #defer(target: LinkEnd, body: Uint8Array): boolean {
     const caller = this.#caller;
     const data = target.dataTo(this.#hello.nodeId);
     const isLarge = this.#request.isBackground === true && body.length > target.parts.undeferredBytesMax;

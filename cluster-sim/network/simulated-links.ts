@@ -11,7 +11,6 @@ import type { NodeId, PartitionId } from '../../src/lib/base/ids.js';
 import type { LinkBacklog } from '../../src/lib/base/link-backlog.js';
 import { isDiskError } from '../../src/lib/base/ports/disk.js';
 import type { Timer } from '../../src/lib/base/ports/clock.js';
-import type { Environment } from '../../src/lib/base/ports/environment.js';
 import { decodeMessage, encodeMessage, raftMessageBytes } from '../../src/core/raft/index.js';
 import type { WireMessage } from '../../src/core/raft/types.js';
 import { isData } from '../../src/core/transport/common/data-queue.js';
@@ -26,7 +25,6 @@ import {
   type LinkIdentity,
   type MemberHello,
 } from '../../src/core/transport/common/identity.js';
-import type { LinkOptions } from '../../src/core/transport/common/options.js';
 import type {
   CallMethod,
   PeerCallOptions,
@@ -36,8 +34,8 @@ import type {
   PeerStatus,
 } from '../../src/core/transport/common/types.js';
 import type { World } from '../engine/world.js';
-import type { NodeClock } from '../nodes/node-clock.js';
 import { DataConnection } from './data-connection.js';
+import type { LinkEnd, LinkEndParts } from './link-end.js';
 import type { Channel, Network } from './network.js';
 import { SimulatedCall, type CallRequest } from './simulated-call.js';
 
@@ -81,16 +79,11 @@ export class LinkFabric {
   }
 }
 
-export interface SimulatedLinksParts {
+export interface SimulatedLinksParts extends LinkEndParts {
   readonly fabric: LinkFabric;
   readonly machine: number;
-  readonly environment: Pick<Environment, 'random' | 'clock' | 'crc32'>;
-  readonly options: LinkOptions;
-  /** A larger response to a background call takes the data connection. */
-  readonly undeferredBytesMax: number;
   /** Without this, peers send it everything over one connection, as they do to release 0.5.0. */
   readonly takesData: boolean;
-  readonly clock: NodeClock;
   readonly host: LinkHost;
   /** This is told each address that the node is about to connect to. */
   readonly onAddress?: (address: NodeAddress) => void;
@@ -126,7 +119,7 @@ class Session {
   }
 }
 
-export class SimulatedLinks implements NodeLinks {
+export class SimulatedLinks implements NodeLinks, LinkEnd {
   readonly machine: number;
   readonly parts: SimulatedLinksParts;
   /** The calls that wait for a response on a data connection, by the id of the response. */

@@ -11,7 +11,6 @@ import type {
 import type { WireMessage } from '../../src/core/raft/types.js';
 import type { StreamsResult } from '../../src/core/streams/index.js';
 import type { ClusterChecker } from '../checkers/cluster-checker.js';
-import type { FailoverChecker } from '../checkers/failover-checker.js';
 import type { TableChecker } from '../checkers/table-checker.js';
 import type { Verdict } from '../checkers/verdict.js';
 import type { ObservedMachine } from '../clients/observed-machine.js';
@@ -89,7 +88,10 @@ export interface Surroundings {
   readonly staleMessages: StaleMessages | undefined;
   readonly verdict: Verdict;
   readonly checker: ClusterChecker;
-  readonly failovers: Pick<FailoverChecker, 'fault' | 'connectionBroke'>;
+  readonly failovers: {
+    fault(forMs?: number): void;
+    connectionBroke(from: number, to: number, why: string): void;
+  };
   readonly mutant: SimulationMutant | undefined;
   readonly faultsOn: boolean;
   /** That have happened. */

@@ -5,6 +5,7 @@ import { clockMutants } from '../../../cluster-sim/mutants/clock-mutants.js';
 import { fitnessMutants } from '../../../cluster-sim/mutants/fitness-mutants.js';
 import { erasureMutants } from '../../../cluster-sim/mutants/erasure-mutants.js';
 import { growthMutants } from '../../../cluster-sim/mutants/growth-mutants.js';
+import { linkMutants } from '../../../cluster-sim/mutants/link-mutants.js';
 import { mergingMutants } from '../../../cluster-sim/mutants/merging-mutants.js';
 import { operatorMutants } from '../../../cluster-sim/mutants/operator-mutants.js';
 import { sealingMutants } from '../../../cluster-sim/mutants/sealing-mutants.js';
@@ -114,6 +115,7 @@ describe('consensus under random schedules', () => {
           ...fitnessMutants,
           ...erasureMutants,
           ...growthMutants,
+          ...linkMutants,
           ...mergingMutants,
           ...operatorMutants,
           ...sealingMutants,
