@@ -60,7 +60,7 @@ export const quickExamples = ['integration/snapshots/append-to-bootstrap', 'inte
 /** CI runs `npm test` on Node.js 20, and the rest on the image's version. These files depend on the version, so both run them. */
 export const inBothSuites = [
   'integration/third-party/curl',
-  'lib/{async/{read-ahead,session-linger},parsers/regexp-engines,platform/{outgoing/proxy,sizing-by-load},zstd/bindings}',
+  'lib/{async/{read-ahead,session-linger,signs-of-life},parsers/regexp-engines,platform/{outgoing/proxy,sizing-by-load},zstd/bindings}',
   'core/{state-store/leveldb/leveldb-scans,transport/sessions}',
   'services/protocols/{grpc/{flow-control,goaway,long-timeouts,private-parts},http/web-socket}',
   'services/{ingest/content-encoding,query/pipeline/regexp-{captures,dfa}}',
