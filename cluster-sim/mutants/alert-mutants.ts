@@ -31,7 +31,11 @@ export const alertMutants = {
     description: 'each attempt to append samples has an id of its own',
     provenBy: 'nodes-add-no-duplicate',
     patches: [
-      replace('src/services/alerts/evaluation/sample-sender.ts', 'sender: epoch', 'sender: nowMsOf(this.#parts)'),
+      replace(
+        'src/services/alerts/evaluation/sample-sender.ts',
+        'sender: oldest.sender ?? epoch',
+        'sender: nowMsOf(this.#parts)',
+      ),
     ],
   },
   'failover-resolves-alerts': {

@@ -242,6 +242,7 @@ function recordOf({ timeMs, ...change }: StateChange): OwnRecord {
     level,
     message: `${change.labels['alertname']} is ${state}`,
     ...change,
+    sender: undefined,
   };
   return { line: JSON.stringify(line), attributes: { state, rule, rule_namespace: namespace, rule_group: group } };
 }

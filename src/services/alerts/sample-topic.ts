@@ -23,7 +23,10 @@ const recordSchema = z.object({
 export function sampleTopicOf(ownTopics: OwnTopics, { api, authorization }: PageParts): SampleTopic {
   return {
     append(all, ids, signal) {
-      const records = all.map((record) => ({ line: JSON.stringify(record), attributes: { metric: record.metric } }));
+      const records = all.map((record) => ({
+        line: JSON.stringify({ ...record, sender: undefined }),
+        attributes: { metric: record.metric },
+      }));
       return ownTopics.append({ topic: sampleTopic, records }, ids, signal);
     },
     async read(from, signal) {

@@ -1,6 +1,7 @@
 /** Recording rules on a clock that the test moves. */
 import { expect, test } from 'vitest';
 import type { MetricSample } from '../../../src/services/alerts/common/ports.js';
+import { AlertEntries } from '../../../src/services/alerts/state/entries.js';
 import { AlertWorld } from './world.js';
 
 const rule = { record: 'a:count', expr: 'sum by (host) (count_over_time({topic="t"} [1m]))' };
@@ -97,6 +98,38 @@ test('after a restore, the records that the table does not know are not sent', a
   world.table.state = { ...world.table.state, epoch: 2 };
   await world.pass(20);
   expect([stepsOf(world), samplesOf(world, 'a').length]).toEqual([[10], 4]);
+});
+
+test.each([
+  ['samples', rule],
+  ['changes', { alert: 'A', expr: rule.expr }],
+])('%s keep their append ids in a failover, and get new ones after their table has gone back', async (_, each) => {
+  const world = new AlertWorld();
+  world.featureLevel = 6;
+  world.seriesAt = () => [{ host: 'a' }];
+  await world.apply([each]);
+  const { state } = world.table;
+  const entries = new AlertEntries();
+  for (const key of state.entries.keys()) entries.set(key, state.entries.get(key)!);
+  world.sampleTopic.losesAnswers = true;
+  await world.pass(21);
+  await world.failOver(1);
+  await world.pass(5);
+  world.sampleTopic.losesAnswers = false;
+  await world.pass(5);
+  const before = world.appended.length;
+  world.seriesAt = () => [{ host: 'b' }, { host: 'c' }];
+  await world.failOver(1, () => void (world.table.state = { ...state, entries }));
+  // Samples wait for the senders, for twice as long as the rule was not evaluated.
+  await world.pass(90);
+  expect([before > 0, world.appended.length > before]).toEqual([true, true]);
+  // The stream also refuses a number that is lower than one which it has from that sender.
+  const senders = world.appended.map(({ id }) => id.split(' ')[1]);
+  expect(senders.slice(before).filter((sender) => senders.indexOf(sender) < before)).toEqual([]);
+  const distinct = (keyOf: (attempt: { id: string; record: string }) => string) =>
+    new Set(world.appended.map(keyOf)).size;
+  const pairs = distinct(({ id, record }) => id + record);
+  expect([distinct(({ id }) => id), distinct(({ record }) => record)]).toEqual([pairs, pairs]);
 });
 
 test('an erasure takes the unsent samples of its own series, and no others', async () => {

@@ -13,6 +13,7 @@ import type { Init } from '../../../src/lib/proto/codec.js';
 import type { AlertRule, RuleGroup, RuleStatus } from '../../../src/lib/proto/generated/logboom/v1/alerts.js';
 import { methods } from '../../../src/lib/proto/methods.js';
 import type { CallContext } from '../../../src/server/api/common/context.js';
+import type { RecordIds } from '../../../src/server/api/index.js';
 import { openAuthenticator } from '../../../src/server/auth/authenticator.js';
 import type { LabelSet, AlertNotification, MetricSample, Receiver } from '../../../src/services/alerts/common/ports.js';
 import type { AlertQueries, RuleMatches, ScannedRule } from '../../../src/services/alerts/common/queries.js';
@@ -94,6 +95,8 @@ export class AlertWorld {
   readonly named: readonly TestReceiver[];
   readonly changes: StateChange[] = [];
   readonly sampleTopic = { firstSeq: 0, records: [] as SampleRecord[], losesAnswers: false };
+  /** This list has every attempt to append a record to one of the two topics. */
+  readonly appended: { id: string; record: string }[] = [];
   readonly destination = { isAway: false, taken: [] as MetricSample[] };
   readonly shards = new Map<string, { firstSeq: number; lines: string[]; isAway?: boolean; erasedLsn?: number }>();
   /** The result of every metric query. One with the word `slow` takes 20 seconds. */
@@ -133,7 +136,8 @@ export class AlertWorld {
       receivers: [...this.receivers, ...this.named],
       queries: this.queries,
       samples: {
-        append: async (records) => {
+        append: async (records, ids) => {
+          this.#noteIds('samples', records, ids);
           this.sampleTopic.records.push(...records);
           if (this.sampleTopic.losesAnswers) throw new LogboomError('LEADERSHIP_LOST', 'the outcome is unknown');
         },
@@ -159,7 +163,10 @@ export class AlertWorld {
         expand: async (templates, data) => expandTask.run({ templates, data, ...surroundings }),
       },
       rightsOf: (author) => (topic) => this.mayRead(author, topic),
-      record: async (changes) => void this.changes.push(...changes),
+      record: async (changes, ids) => {
+        this.#noteIds('changes', changes, ids);
+        this.changes.push(...changes);
+      },
     };
     this.#term = this.#lead();
     onTestFinished(() => this.#term.end(new Error('the test has ended')));
@@ -237,6 +244,13 @@ export class AlertWorld {
 
   findings(): string[] {
     return alertFindings(this.#term, this.table.state.entries).map(({ code }) => code);
+  }
+
+  #noteIds(topic: string, records: readonly object[], ids: RecordIds): void {
+    for (const [index, record] of records.entries()) {
+      const { sender, slot, number } = ids(index);
+      this.appended.push({ id: `${topic} ${sender} ${slot} ${number}`, record: JSON.stringify(record) });
+    }
   }
 
   #lead(): AlertEngine {

@@ -5,6 +5,7 @@ import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
+import { nextIdentity } from '../../../lib/base/ports/random.js';
 import { AlertEntries, stateOf } from '../state/entries.js';
 import { RuleHealthTracker } from './health.js';
 import { LogRules } from './log-rules.js';
@@ -38,7 +39,7 @@ export class AlertEngine {
   constructor(engine: EngineParts) {
     const inFlight = new BackgroundJobs();
     setMaxListeners(0, inFlight.signal);
-    this.parts = { ...engine, signal: inFlight.signal, inFlight };
+    this.parts = { ...engine, signal: inFlight.signal, inFlight, sender: nextIdentity(engine.environment.random) };
     this.presenter = new Presenter(engine);
     this.withdrawals = new Withdrawals(this.parts);
     this.warnings = new RuleWarnings(this.parts);

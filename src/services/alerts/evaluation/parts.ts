@@ -2,7 +2,7 @@
 import type { RecordIds } from '../../../server/api/index.js';
 import type { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { fourthFeatureLevel } from '../../../lib/base/feature-level.js';
+import { fourthFeatureLevel, sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { hasTemplates } from '../common/labels.js';
 import type { LabelSet, Receiver, RuleLanguage, SampleDestination, TemplateData } from '../common/ports.js';
@@ -51,6 +51,11 @@ export interface TermParts extends EngineParts {
   readonly signal: AbortSignal;
   /** Tracks the work that has read records and may yet store their text, so that an erasure can wait for it. */
   readonly inFlight: BackgroundJobs;
+  /**
+   * This random number is stored with what the term makes for the topics, and is the sender of its append ids. So the next leader
+   * repeats those ids, and a table that has gone back in time gives no old id to a new record.
+   */
+  readonly sender: number;
 }
 
 export const nowMsOf = ({ environment }: Pick<EngineParts, 'environment'>): number =>
@@ -58,11 +63,12 @@ export const nowMsOf = ({ environment }: Pick<EngineParts, 'environment'>): numb
 
 /** Runs `plan` on the newest state, and stores its edits atomically. */
 export function change<Result>(
-  parts: Omit<TermParts, 'inFlight'>,
+  parts: EngineParts & Pick<TermParts, 'signal'> & Partial<Pick<TermParts, 'sender'>>,
   plan: (draft: AlertDraft) => Result,
 ): Promise<Result> {
   return parts.table.change(parts.signal, (state) => {
-    const draft = new AlertDraft(state, nowMsOf(parts), parts.receivers);
+    const sender = parts.featureLevel() >= sixthFeatureLevel ? parts.sender : undefined;
+    const draft = new AlertDraft(state, nowMsOf(parts), parts.receivers, sender);
     const result = plan(draft);
     return { edits: draft.finish(), result };
   });

@@ -82,10 +82,13 @@ export class SampleSender {
 
   /** Appends oldest first, so the first copies of the records are in order, whichever nodes believe that they lead. */
   async append({ recordings }: AlertEntries, epoch: number): Promise<void> {
-    const records = [...recordings.outbox.values()].sort((a, b) => a.first - b.first).slice(0, appendedAtOnce);
-    if (records.length === 0) return;
-    // The ids come from the table, so that the next leader has the same. A restore begins a new epoch, and reuses numbers.
-    const id = { sender: epoch, slot: 0, oldestOpen: 0, sentMs: nowMsOf(this.#parts), isRetry: false };
+    const waiting = [...recordings.outbox.values()].sort((a, b) => a.first - b.first).slice(0, appendedAtOnce);
+    const [oldest] = waiting;
+    if (oldest === undefined) return;
+    // The ids come from the table, so that the next leader has the same. A receipt vouches only for the records of its own sender.
+    const end = waiting.findIndex(({ sender }) => sender !== oldest.sender);
+    const records = end === -1 ? waiting : waiting.slice(0, end);
+    const id = { sender: oldest.sender ?? epoch, slot: 0, oldestOpen: 0, sentMs: nowMsOf(this.#parts), isRetry: false };
     const ids: RecordIds = (index) => ({ ...id, number: (records[index] as SampleRecord).first });
     await this.#parts.samples.append(records, ids, this.#parts.signal).catch((error: unknown) => {
       this.#problems.topic = `${sampleTopic} cannot be written: ${problemOf(error)}`;

@@ -111,7 +111,13 @@ export async function recordChanges(parts: TermParts, entries: AlertEntries, epo
       if (count >= recordedAtOnce) break;
       // The ids come from the table, so that the next leader has the same. A key ends with the revision that has made it.
       const number = Number(key.slice(key.indexOf('/') + 1));
-      const id = { sender: epoch, number, oldestOpen: number, sentMs: nowMsOf(parts), isRetry: false };
+      const id = {
+        sender: changes[0]?.sender ?? epoch,
+        number,
+        oldestOpen: number,
+        sentMs: nowMsOf(parts),
+        isRetry: false,
+      };
       await parts.record(changes, (slot) => ({ ...id, slot }), parts.signal);
       taken.push(key);
       count += changes.length;

@@ -22,17 +22,24 @@ export class AlertDraft {
   readonly epoch: number;
   readonly revision: number;
   readonly nowMs: number;
+  readonly sender: number | undefined;
   readonly #receivers: readonly Addressee[];
   readonly #edits = new Map<string, AlertTableValue | undefined>();
   readonly #alerts = new Map<number, Map<string, StoredAlert>>();
   readonly #changes: StateChange[] = [];
   #activeCount: number;
 
-  constructor({ entries, epoch, revision }: AlertsState, nowMs: number, receivers: readonly Addressee[]) {
+  constructor(
+    { entries, epoch, revision }: AlertsState,
+    nowMs: number,
+    receivers: readonly Addressee[],
+    sender?: number,
+  ) {
     this.entries = entries;
     this.epoch = epoch;
     this.revision = revision;
     this.nowMs = nowMs;
+    this.sender = sender;
     this.#receivers = receivers;
     this.#activeCount = entries.activeCount;
   }
@@ -161,6 +168,7 @@ export class AlertDraft {
     if (readsChanges(rule)) return;
     const { namespace, group, name } = rule;
     const labels = { ...fixedLabels(rule.labels), alertname: all['alertname'] ?? name };
-    this.#changes.push({ timeMs: this.nowMs, namespace, group, rule: name, fingerprint, state, labels });
+    const { nowMs: timeMs, sender } = this;
+    this.#changes.push({ timeMs, namespace, group, rule: name, fingerprint, state, labels, sender });
   }
 }

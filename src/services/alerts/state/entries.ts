@@ -86,6 +86,8 @@ export interface StateChange {
   readonly fingerprint: string;
   readonly state: 'pending' | 'firing' | 'resolved' | 'inactive';
   readonly labels: LabelSet;
+  /** See `TermParts.sender`. It stays in the table. */
+  readonly sender?: number | undefined;
 }
 
 export type AlertTableValue =

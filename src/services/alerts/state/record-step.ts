@@ -91,7 +91,7 @@ function emit(
   }
   for (let at = 0; at < samples.length; at += samplesPerRecord) {
     const record = { metric, timeMs, epoch, first: next + at, samples: samples.slice(at, at + samplesPerRecord) };
-    draft.set(recordingKeys.record(record.first), record);
+    draft.set(recordingKeys.record(record.first), { ...record, sender: draft.sender });
   }
   if (samples.length > 0) draft.set(recordingKeys.count, { next: next + samples.length, epoch, fork });
 }

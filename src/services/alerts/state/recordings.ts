@@ -29,6 +29,8 @@ export interface SampleRecord {
   readonly first: number;
   /** A value is text, because JSON has no infinity. Null is a stale marker. */
   readonly samples: readonly (readonly [seriesId: number, value: string | null])[];
+  /** See `TermParts.sender`. It stays in the table. */
+  readonly sender?: number | undefined;
 }
 
 export interface SampleCount {
