@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ProtobufWriter } from '../../../src/lib/base/protobuf.js';
+import { encodeRecordSet, textRecord } from '../../core/streams/support/records.js';
 import { freePorts } from '../../integration/support/free-ports.js';
 import { eventually } from '../../support/patience.js';
 import { authorizationOf, RawClient, tokensFileOf } from '../../support/secured-node.js';
@@ -180,6 +181,32 @@ test('only a node is believed when it says that the rules have seen its records'
   }
   const claimed = (await textsOf(one, 'logs')).filter((text) => text.startsWith('claimed'));
   expect(claimed).toEqual(Array.from({ length: 7 }, () => 'claimed password=***'));
+});
+
+test('only a node is believed when it gives an append an id', async () => {
+  const id = { sender: 7, slot: 0, number: 1, oldestOpen: 1, sentMs: Date.now(), isRetry: true };
+  const append = { stream: 'logs', batch: batchOf(['with id']), id };
+  const ofNode = { ...append, batch: { records: encodeRecordSet([textRecord('with id')]) } };
+  const count = async (): Promise<number> => (await textsOf(one, 'logs')).filter((text) => text === 'with id').length;
+  for (const { node } of nodes) await node.api.call('Append', ofNode, { authorization: 'Bearer admin' });
+  expect(await count()).toBe(1);
+
+  const headers = authorizationOf('admin');
+  const asNode = authorizationOf('admin');
+  asNode.set('logboom-forwarded-by', '1');
+  asNode.set('logboom-made-by', '1 wrong');
+  for (const { node } of nodes) {
+    const client = new RawClient(node.addresses.grpc);
+    expect(await client.open('Append', append, headers).ended).toBeUndefined();
+    const session = client.open('AppendSession', { requestId: 1, append }, headers);
+    await session.until(1);
+    session.end();
+    expect(await client.open('Append', append, asNode).ended).toBeDefined();
+    const own = node.api.openAppendSession({ authorization: 'Bearer admin' });
+    expect(await own.append(ofNode)).toMatchObject({ repeated: true });
+    await own.close();
+  }
+  expect(await count()).toBe(7);
 });
 
 test('no file of any node holds the masked text', async () => {

@@ -154,7 +154,8 @@ export class AppendHandler {
       // 1. Admit the append to the node's memory, parse it in place, answer a node's retry, and charge the rate limits.
       const isEncoded = message instanceof Uint8Array;
       release = admission.admit(isEncoded ? message.length : message.batch.compressed.length);
-      const { request, parsed } = isEncoded ? this.#decode(message) : parseOwnAppend(message);
+      const { request: given, parsed } = isEncoded ? this.#decode(message) : parseOwnAppend(message);
+      const request = given.id && !origin.isLocal ? await this.#withProvenId(given, origin.ownAppendProof) : given;
       const earlier = request.id && this.#storedEarlier(request.stream, request.id);
       if (earlier !== undefined) return earlier;
       charge = parsed && this.#charge(request, parsed, origin.caller);
@@ -245,6 +246,15 @@ export class AppendHandler {
     if (request.checkpoint !== undefined) requireCheckpointsLevel(this.#parts.featureLevel());
     else if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
     return { request, parsed: request.batch && parseRecordBatch(request.batch) };
+  }
+
+  /** A client's id is ignored, because it could take the receipt of a node's append. */
+  async #withProvenId(request: AppendOptions, proof: string | undefined): Promise<AppendOptions> {
+    if (proof === undefined) return { ...request, id: undefined };
+    if (await this.#parts.proofs?.isValid(proof)) return request;
+    // The sender may be a node that cannot be asked just now. Without its id, its retry would be stored twice.
+    const message = 'the leader cannot confirm that a node has made this append; try again';
+    throw new LogboomError('NOT_LEADER', message, { retryAfterMs: 100 });
   }
 
   /** Apply would give the same answer. But the batch need not be replicated again, and no limit may refuse what is stored. */

@@ -514,7 +514,7 @@ export interface AppendRequest {
   readonly keyed?:
     | boolean
     | undefined;
-  /** A node sets this on an append that it may send again, from feature level 6 on. Clients use `producer`. */
+  /** A node sets this on an append that it may send again, from feature level 6 on. The leader ignores a client's id: clients use `producer`. */
   readonly id: AppendId | undefined;
 }
 
