@@ -1,5 +1,5 @@
 /** Refusals that all protocols share. */
-import { GrpcStatus, isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import { GrpcStatus, isLogboomError, LogboomError, type Reason } from '../../lib/base/errors.js';
 
 /**
  * Whether the node is to blame and not the request, so that the sender must be told to keep its records and send them
@@ -9,6 +9,22 @@ export function isTransient(error: unknown): boolean {
   if (!isLogboomError(error)) return true;
   const { retryable, status, reason } = error;
   return retryable || status === GrpcStatus.unavailable || reason === 'INTERNAL' || reason === 'CANCELLED';
+}
+
+const batchFaults: readonly Reason[] = [
+  'WORKER_FAILED',
+  'REQUEST_TOO_LARGE',
+  'BATCH_TOO_LARGE',
+  'RECORD_TOO_LARGE',
+  'CODEC_NOT_SUPPORTED',
+];
+
+/**
+ * Whether the batch itself may be the cause, and would block every sender for ever if it waited. All other failures (no
+ * leader, a full disk, an expired token) are transient or can be repaired.
+ */
+export function isBatchFault(error: unknown): error is LogboomError {
+  return isLogboomError(error) && batchFaults.includes(error.reason);
 }
 
 export function isRateLimited(error: unknown): error is LogboomError {

@@ -1,12 +1,12 @@
 /** Appends the batches of one group, and tries each again through elections and lost connections without storing it twice. */
-import { GrpcStatus, isLogboomError, outcomeUnknown, type LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, outcomeUnknown } from '../../lib/base/errors.js';
 import { asBuffer } from '../../lib/base/byte-buffer.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import { Codec } from '../../lib/base/ports/compressor.js';
 import { sixthFeatureLevel } from '../../lib/base/feature-level.js';
 import { shardName } from '../../lib/base/shards.js';
 import { isReceiptExpired, mayBeStored } from '../../server/api/for-protocols.js';
-import { isRateLimited, isTransient } from './errors.js';
+import { isBatchFault, isRateLimited, isTransient } from './errors.js';
 import { retrying, type RetryParts } from './retrying.js';
 import { streamOf, type RulePlan } from './rules.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
@@ -85,6 +85,8 @@ export class GroupAppends {
           if (!this.#holdsOn(write, error)) throw finalError(append, error);
           write.onDelayed(error);
           await sleep(environment.clock, heldPauseMs, this.#signal);
+          // The rules may find another topic by now.
+          append.isRerouted = false;
           // Nobody else has these records, so a second copy is better than their loss.
           if (append.isUnrepeatable) this.#beginAgain(append, request.stream);
         }
@@ -138,9 +140,9 @@ export class GroupAppends {
   /** A holder writes all its records again after a failure. So its write may fail only while none of them can be stored. */
   #holdsOn({ holder, plan }: Write, error: unknown): boolean {
     if (holder === undefined || this.#signal.aborted) return false;
-    // The rules find another topic for records that may not go to their target.
-    const isOfToken = isLogboomError(error) && isTokenRefused(error, plan === undefined);
-    if (!isTransient(error) && !isOfToken) return false;
+    // The sink creates a deleted topic again, and what was stored has gone with it.
+    if (isLogboomError(error, 'STREAM_NOT_FOUND') && !plan?.targets.size) return false;
+    if (!isTransient(error) && isBatchFault(error)) return false;
     return !this.#givesUp(error);
   }
 
@@ -169,9 +171,6 @@ export class GroupAppends {
 /** A refusal says nothing of an earlier attempt, so the group must not take it as a proof that the batch is not stored. */
 const finalError = ({ isUncertain }: Append, error: unknown): unknown =>
   isUncertain && isLogboomError(error) && !isTransient(error) ? outcomeUnknown(error) : error;
-
-const isTokenRefused = ({ status, reason }: LogboomError, countsRights: boolean): boolean =>
-  status === GrpcStatus.unauthenticated || (countsRights && reason === 'PERMISSION_DENIED');
 
 function requestOf(
   { topic, routing, plan, isKeyed }: Write,

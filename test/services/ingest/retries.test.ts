@@ -166,6 +166,7 @@ test.each([
   new LogboomError('NOT_LEADER', 'there is no majority'),
   new LogboomError('DISK_FULL', 'the disk is full'),
   new LogboomError('TOKEN_EXPIRED', 'the token has expired'),
+  new LogboomError('FENCING_TOKEN_MISMATCH', 'the shard has a fencing token'),
 ])("a holder's write outlasts $reason of one shard, and goes on with the holder's new token", async (error) => {
   const renewing = { context: { authorization: 'old' } };
   const way: Way = (store, { stream }, authorization) => {
@@ -182,4 +183,10 @@ test("a holder's write fails if nothing of it can be stored", async () => {
   const full = new LogboomError('DISK_FULL', 'the disk is full');
   const { write } = await world(refusing(full));
   await expect(write('a', { holder })).rejects.toBe(full);
+});
+
+test("a holder's write does not wait for a batch that can never be stored", async () => {
+  const large = new LogboomError('BATCH_TOO_LARGE', 'it is too large');
+  const { write } = await world((store, { stream }) => (stream === 't' ? store() : Promise.reject(large)), {}, 2);
+  await expect(write(letters.join(' '), { holder })).rejects.toBe(large);
 });
