@@ -73,7 +73,8 @@ function cutFinding(node: Node, peers: readonly Node[], blamed: readonly Node[],
       `This passes within seconds after a start. Otherwise check that routes and firewalls let them reach each other’s ${ports} ` +
       'in both directions, and see their logs. Meanwhile requests and replication that need this path fail.' +
       (unheard.length > 0 ? ` Ask another node for the report of ${namesOf(unheard)}.` : ''),
-    nodes: blamed.map(({ id }) => id).toSorted((left, right) => left - right),
+    // Programs take the first node for the one that has lost `peers`.
+    nodes: blamed.map(({ id }) => id),
     details: { peers: peers.map(({ id }) => id).join(',') },
   });
 }

@@ -66,7 +66,7 @@ export function lagFindings(nodes: readonly Node[], partitions: readonly Partiti
       if (nodes.some((other) => other.id === leader?.nodeId && areDisconnected(node, other))) return [];
       return { partition, replica, entries: replicaLag(replica, leader) ?? 0 };
     });
-    const behind = followers.filter(({ replica, entries }) => isLate(replica) || unmeasured(replica, entries) > lagMax);
+    const behind = followers.filter(({ replica, entries }) => isLate(replica) || entries > lagMax);
     if (behind.length === 0) return [];
     const some = behind.map(({ partition }) => partition);
     const entries = Math.max(...behind.map((follower) => follower.entries));
@@ -89,10 +89,6 @@ export function lagFindings(nodes: readonly Node[], partitions: readonly Partiti
 }
 
 const isLate = ({ lag }: Replica): boolean => (lag?.ageMs ?? 0) >= lagMsMax;
-
-/** A leader does not see stored entries that wait to be applied, and one of release 0.5.0 measures nothing. */
-const unmeasured = ({ lag, commitLsn, appliedLsn }: Replica, entries: number): number =>
-  lag === undefined ? entries : commitLsn - appliedLsn;
 
 /** Where a majority agrees at the replica's LSN, the one that differs from it is at fault, even if that is the leader. */
 function divergenceOf(replica: Replica, partition: Partition): Trouble | undefined {

@@ -35,6 +35,7 @@ describe('cuts', () => {
     ['the gRPC port in one direction', 3, { grpc: '32' }, ['2,3']],
     ['two pairs', 5, both('12 21 34 43'), ['1,2', '3,4']],
     ['a triangle', 5, both('12 21 13 31 23 32'), ['1,2,3', '2,3']],
+    ['one node from two', 5, both('41 14 42 24'), ['4,1,2']],
     ['one node from all', 5, { peer: '31 32 34 35 13 23 43 53' }, ['3']],
     ['nothing', 5, {}, []],
   ])('of %s are the same findings at every node', (_name, count, cuts, ends) => {
@@ -108,9 +109,10 @@ describe('lag', () => {
     expect(details).not.toHaveProperty('catch_up_ms');
   });
 
-  test('many entries count only if they are not on their way, or the leader measures nothing', () => {
+  test('many entries count however young they are, and if the leader measures nothing', () => {
     const lag = { ageMs: 1000, bytes: 50 << 20 };
-    expect(findingsOf({ commitLsn: 1, appliedLsn: 1, lag })).toEqual([]);
+    expect(findingsOf({ commitLsn: 1, appliedLsn: 1, lag })).toMatchObject([{ details: { lag_entries: '49999' } }]);
+    expect(findingsOf({ commitLsn: 40_000, appliedLsn: 40_000, lag })).toEqual([]);
     expect(findingsOf({ appliedLsn: 1, lag })).toMatchObject([{ details: { lag_entries: '49999' } }]);
     expect(findingsOf({ commitLsn: 1, appliedLsn: 1 })).toMatchObject([{ details: { lag_entries: '49999' } }]);
   });
