@@ -108,8 +108,7 @@ const unfitActions: Readonly<Record<string, string>> = {
 /** Reports the nodes that are unfit to lead. */
 export function fitnessFindings(nodes: readonly Node[]): Finding[] {
   return nodes.flatMap(({ id, name, unfitCauses }) => {
-    const mayBeFar = unfitCauses.some(({ code }) => code === 'OTHER_ZONE');
-    const causes = unfitCauses.filter(({ code }) => code in unfitActions && !(mayBeFar && code === 'SLOW_LINK'));
+    const causes = unfitCauses.filter(({ code }) => code in unfitActions);
     if (causes.length === 0) return [];
     const codes = [...new Set(causes.map(({ code }) => code))];
     return finding({

@@ -14,6 +14,7 @@ export interface NodeFitnessParts {
   readonly clockProblem?: () => string | undefined;
   /** Returns what each peer says of this node's outages. */
   readonly complaints: () => readonly (string | undefined)[];
+  readonly isConnected: (peer: NodeId) => boolean;
   readonly leaderZoneNodes: () => ReadonlySet<NodeId>;
   readonly onChange: () => void;
 }
@@ -70,20 +71,23 @@ export class NodeFitness {
   }
 
   #gather(): UnfitCause[] {
-    const { environment, nodeId, replicas, clockProblem, complaints, leaderZoneNodes } = this.#parts;
+    const { environment, nodeId, replicas, clockProblem, complaints, isConnected, leaderZoneNodes } = this.#parts;
     const message = clockProblem?.();
     const clock: UnfitCause[] = message === undefined ? [] : [{ code: 'CLOCK', message }];
     const leading = leaderZoneNodes();
-    // The only node in the leader zones is meant to lead, however far away the others are.
-    const isChosen = leading.size === 1 && leading.has(nodeId);
-    const foundWithPeers = this.#foundWithPeers.filter(({ code }) => !isChosen || code !== 'SLOW_LINK');
+    const isOutside = leading.size > 0 && !leading.has(nodeId);
+    // The only running node in the leader zones is meant to lead, however far away the others are.
+    const isChosen = leading.has(nodeId) && ![...leading].some((id) => id !== nodeId && isConnected(id));
+    const mayBeFar = isOutside || isChosen;
+    if (mayBeFar) this.#probation.forget('SLOW_LINK');
+    const foundWithPeers = this.#foundWithPeers.filter(({ code }) => !mayBeFar || code !== 'SLOW_LINK');
     const wasUnsteady = this.#causes.some(({ code }) => code === 'UNSTEADY');
     return [
       ...(this.#isStopping ? [stopping] : []),
       ...(replicas.isShortOfSpace ? [diskFull] : []),
       ...this.#probation.apply([...clock, ...foundWithPeers], environment.clock.monotonicMs()),
       ...unsteadiness(complaints(), wasUnsteady),
-      ...(leading.size === 0 || leading.has(nodeId) ? [] : [otherZone]),
+      ...(isOutside ? [otherZone] : []),
       ...this.#damage,
     ];
   }

@@ -30,7 +30,7 @@ interface Peer {
   readonly probation: Probation;
   epoch: number;
   heardMs: number;
-  /** The time since which its heartbeats have arrived without an outage. */
+  /** The time since which its heartbeats have arrived without a gap. */
   steadySinceMs: number;
   countedMs: number;
 }
@@ -38,11 +38,14 @@ interface Peer {
 export class PeerOutages {
   readonly #parts: PeerOutagesParts;
   readonly #outageMs: number;
+  /** A stall of this node may leave one peer just above `outageMs` and another just below, so a witness must stay well below. */
+  readonly #gapMs: number;
   readonly #peers = new Map<NodeId, Peer>();
 
   constructor(parts: PeerOutagesParts) {
     this.#parts = parts;
     this.#outageMs = outageTimeouts * parts.electionTimeoutMs;
+    this.#gapMs = this.#outageMs / 2;
   }
 
   /** The peers that have not been steady for long enough, each with a clause that says so. */
@@ -64,6 +67,7 @@ export class PeerOutages {
       return;
     }
     if (nowMs - peer.heardMs >= this.#outageMs || !isSameProcess(peer.epoch, epoch)) this.#returned(peer, nowMs);
+    if (nowMs - peer.heardMs >= this.#gapMs) peer.steadySinceMs = nowMs;
     peer.epoch = epoch;
     peer.heardMs = nowMs;
   }
@@ -76,7 +80,7 @@ export class PeerOutages {
   #returned(peer: Peer, nowMs: number): void {
     peer.steadySinceMs = nowMs;
     const heardThroughout = [...this.#peers.values()].filter(
-      (other) => other !== peer && other.steadySinceMs <= peer.heardMs && nowMs - other.heardMs < this.#outageMs,
+      (other) => other !== peer && other.steadySinceMs <= peer.heardMs && nowMs - other.heardMs < this.#gapMs,
     );
     const hadMajority = 2 * (heardThroughout.length + 1) > this.#parts.memberCount();
     if (!hadMajority || nowMs - peer.countedMs < sameOutageMs) return;

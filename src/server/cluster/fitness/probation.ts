@@ -30,6 +30,12 @@ export class Probation {
     return [...this.#waits.values()].filter(({ untilMs }) => nowMs < untilMs).map(({ cause }) => cause);
   }
 
+  /** Drops a cause that has turned out to be no fault, so that no wait follows it. */
+  forget(code: UnfitCode): void {
+    this.#before = this.#before.filter((cause) => cause.code !== code);
+    this.#waits.delete(code);
+  }
+
   /** Begins the wait after a cause that has just gone. */
   begin({ code, message }: UnfitCause, nowMs: number): void {
     const steps = code === 'SLOW_DISK' || code === 'SLOW_LINK' ? afterSlownessMs : afterFaultMs;

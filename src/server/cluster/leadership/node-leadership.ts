@@ -78,7 +78,10 @@ export class NodeLeadership {
     this.fitness = new NodeFitness({
       ...parts,
       clockProblem: () => parts.clocks.problem,
-      complaints: () => links.peers.map((peer) => this.gossip.complaintOf(peer, nodeId)),
+      // A peer that is gone cannot take its complaint back. It still counts as a peer, so that one bad link makes no majority.
+      complaints: () =>
+        links.peers.map((peer) => (links.hellos.has(peer) ? this.gossip.complaintOf(peer, nodeId) : undefined)),
+      isConnected: (peer) => links.hellos.has(peer),
       leaderZoneNodes: () => {
         const { state } = parts.view();
         return state === undefined ? new Set() : leaderZoneNodes(state);

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { asNodeId } from '../../../../src/lib/base/ids.js';
+import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import {
   compareWithPeers,
   type OwnReport,
@@ -7,6 +8,8 @@ import {
 } from '../../../../src/server/cluster/fitness/comparison.js';
 import { handicapOf, type UnfitCode } from '../../../../src/server/cluster/fitness/fitness.js';
 import { Latencies } from '../../../../src/server/cluster/fitness/latencies.js';
+import { NodeFitness } from '../../../../src/server/cluster/fitness/node-fitness.js';
+import { PeerOutages } from '../../../../src/server/cluster/fitness/peer-outages.js';
 import { Probation } from '../../../../src/server/cluster/fitness/probation.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
@@ -102,4 +105,47 @@ test.for<[UnfitCode, number[]]>([
   nowMs += 7_200_000;
   probation.apply([], nowMs);
   expect(minutesAfterRelapse()).toBe(minutes[0]);
+});
+
+test.for<[string, number[], number[], UnfitCode[]]>([
+  ['outside the leader zones', [2, 3], [2, 3], ['OTHER_ZONE']],
+  ['alone in the leader zones', [1], [2, 3], []],
+  ['the only running one in the leader zones', [1, 2], [3], []],
+  ['one of two in the leader zones', [1, 2], [2, 3], ['SLOW_LINK']],
+])('the causes of a distant node that becomes %s', ([, inZones, connected, expected]) => {
+  let leading: number[] = [];
+  const fitness = new NodeFitness({
+    environment: { clock: new ManualClock(), logger: noLogger },
+    nodeId: asNodeId(1),
+    replicas: { all: [], isShortOfSpace: false },
+    complaints: () => [],
+    isConnected: (id) => connected.includes(id),
+    leaderZoneNodes: () => new Set(leading.map(asNodeId)),
+    onChange: () => {},
+  });
+  fitness.notePeerChecks([{ code: 'SLOW_LINK', message: 'it is far' }]);
+  leading = inZones;
+  fitness.review();
+  expect(fitness.causes.map(({ code }) => code)).toEqual(expected);
+});
+
+test.for<[string, string, number]>([
+  ['a stall of this node is no outage of the peer that is heard first', '2@0 3@90 2@790 3@790', 0],
+  ['a stall of this node is no outage of the peer that is heard last', '2@0 3@90 3@790 2@790', 0],
+  ['a silence is an outage while another peer is heard', '2@0 3@0 3@300 3@600 2@790', 1],
+])('%s', ([, heartbeats, expected]) => {
+  let nowMs = 0;
+  let count = 0;
+  const outages = new PeerOutages({
+    clock: { monotonicMs: () => nowMs },
+    electionTimeoutMs: 500,
+    memberCount: () => 3,
+    onOutage: () => void (count += 1),
+  });
+  for (const heartbeat of `3@-10 ${heartbeats}`.split(' ')) {
+    const [id, atMs] = heartbeat.split('@').map(Number) as [number, number];
+    nowMs = atMs;
+    outages.hear(asNodeId(id), 1);
+  }
+  expect(count).toBe(expected);
 });

@@ -116,3 +116,16 @@ test('two unsteady nodes do not outvote the steady one, and lead once it is gone
     await world.sleep(5000);
     for (const partition of [0, 1]) expect(odd).toContain(cluster.leaderOf(partition));
   }));
+
+test('the complaint of a peer that has died keeps no node unsteady', () =>
+  simulate(async (cluster, world) => {
+    const [odd, dying] = cluster.nodes as [SimulatedNode, SimulatedNode];
+    for (let outage = 0; outage < 2; outage++) {
+      await cutOff(cluster, world, odd, 3000);
+      await world.sleep(5000);
+    }
+    expect(unsteady(cluster)).toEqual([odd.id]);
+    dying.crash('process', 600_000);
+    await world.sleep(45_000);
+    expect(unsteady(cluster)).toEqual([]);
+  }));

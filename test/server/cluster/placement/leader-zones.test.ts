@@ -29,9 +29,12 @@ test('the named zones share the leaderships, and a distant node is no finding', 
       expect(leaders(cluster)[0]).not.toBe(1);
       expect(leaders(cluster).slice(1).toSorted()).toEqual([2, 2, 2, 3, 3, 3]);
       expect((await findingsOf(cluster)).map(({ code }) => code)).not.toContain('NODE_UNFIT');
+      await transfer(cluster, 1, 1);
+      await world.sleep(5000);
+      expect(leaders(cluster)[1]).toBe(1);
 
       await setZones(cluster, 'far');
-      await world.sleep(150_000);
+      await world.sleep(60_000);
       expect(new Set(leaders(cluster))).toEqual(new Set([1]));
     },
     inZones(['far', 'b', 'c'], 6),
