@@ -8,6 +8,11 @@ import type { World } from '../engine/world.js';
 /** A connection's turn takes this much of the link's time. Real packets would only take more events. */
 const turnMs = 10;
 
+export interface Sender {
+  /** The bytes that have left ahead of the last ones of their message, which arrives only with those. */
+  partialBytes: number;
+}
+
 interface Waiting {
   bytes: number;
   /** This is given the message's last bytes, and is to put them into the buffer. */
@@ -17,7 +22,7 @@ interface Waiting {
 export class Bottleneck {
   readonly #world: World;
   /** By connection, in the order of their turns. */
-  readonly #waiting = new Map<object, Waiting[]>();
+  readonly #waiting = new Map<Sender, Waiting[]>();
   #bytesPerMs = 0;
   #bufferMs = 0;
   #busyUntilMs = 0;
@@ -54,7 +59,7 @@ export class Bottleneck {
   }
 
   /** Returns whether the message has to wait in its connection. */
-  offer(connection: object, bytes: number, onLast: Waiting['onLast']): boolean {
+  offer(connection: Sender, bytes: number, onLast: Waiting['onLast']): boolean {
     if (!this.isLimited && this.#timer === undefined) {
       onLast(bytes);
       return false;
@@ -67,7 +72,7 @@ export class Bottleneck {
   }
 
   /** Drops what waits in a connection that has ended. */
-  forget(connection: object): void {
+  forget(connection: Sender): void {
     this.#waiting.delete(connection);
   }
 
@@ -80,16 +85,17 @@ export class Bottleneck {
         return;
       }
       this.#waiting.delete(connection);
-      this.#takeTurn(waiting);
+      this.#takeTurn(connection, waiting);
       if (waiting.length > 0) this.#waiting.set(connection, waiting);
     }
   }
 
-  #takeTurn(waiting: Waiting[]): void {
+  #takeTurn(connection: Sender, waiting: Waiting[]): void {
     let roomBytes = this.isLimited ? turnMs * this.#bytesPerMs : Infinity;
     for (let next = waiting[0]; next !== undefined && roomBytes > 0; next = waiting[0]) {
       if (next.bytes > roomBytes) {
         next.bytes -= roomBytes;
+        connection.partialBytes += roomBytes;
         this.put(roomBytes);
         return;
       }

@@ -4,6 +4,7 @@
  */
 import { connectivityState, Metadata, status as grpcStatus } from '@grpc/grpc-js';
 import type { ChannelInterface, ChannelOptions, InterceptingListener, StatusObject } from '@grpc/grpc-js';
+import { watchProgress, type WatchedSession } from '../../src/lib/async/signs-of-life.js';
 import type { Clock, Timer } from '../../src/lib/base/ports/clock.js';
 import { CallReader, CallSender, FrameSender, type Frame } from './grpc-frames.js';
 import type { Endpoint, SocketEnd, Sockets } from './sockets.js';
@@ -28,7 +29,8 @@ const machineAt = (address: string): number => Number(/^node-(\d+):/.exec(addres
 
 const statusOf = (code: number, details: string): StatusObject => ({ code, details, metadata: new Metadata() });
 
-export class SimulatedChannel implements ChannelInterface {
+export class SimulatedChannel implements ChannelInterface, WatchedSession {
+  readonly destroyed = false;
   readonly #parts: ChannelParts;
   #connection: ClientConnection | undefined;
   #state: connectivityState = connectivityState.IDLE;
@@ -44,6 +46,10 @@ export class SimulatedChannel implements ChannelInterface {
 
   get clock(): Clock {
     return this.#parts.clock;
+  }
+
+  get socket(): object | undefined {
+    return this.#connection?.socket;
   }
 
   get onRequest(): ChannelParts['onRequest'] {
@@ -150,7 +156,8 @@ export class SimulatedChannel implements ChannelInterface {
 }
 
 /** One connection of a channel, with the calls on it. */
-class ClientConnection {
+class ClientConnection implements WatchedSession {
+  readonly destroyed = false;
   readonly sender: FrameSender;
   isOpen = false;
   readonly #channel: SimulatedChannel;
@@ -159,6 +166,7 @@ class ClientConnection {
   #nextCall = 1;
   #isLeaving = false;
   #ping: Timer | undefined;
+  #framesRead = 0;
 
   constructor(channel: SimulatedChannel, end: SocketEnd) {
     this.#channel = channel;
@@ -168,6 +176,11 @@ class ClientConnection {
       for (const frame of frames as readonly Frame[]) this.#take(frame);
     };
     end.onClosed = () => this.#dropped();
+  }
+
+  /** The product only asks whether `bytesRead` has grown, so each frame counts as one byte. */
+  get socket(): object {
+    return { bytesRead: this.#framesRead + this.#end.partialBytes };
   }
 
   begin(call: ClientCall): void {
@@ -194,6 +207,7 @@ class ClientConnection {
   }
 
   #take(frame: Frame): void {
+    this.#framesRead += 1;
     switch (frame.type) {
       case 'farewell':
         return this.leave();
@@ -217,8 +231,11 @@ class ClientConnection {
     const { clock } = this.#channel;
     this.#ping?.cancel();
     this.#ping = clock.setTimer(pingEveryMs, () => {
+      const hasAdvanced = watchProgress(this);
       this.sender.send({ type: 'ping', isAnswer: false });
       this.#ping = clock.setTimer(pingTimeoutMs, () => {
+        // Progress counts as the answer, as in `answerPingsByProgress`.
+        if (hasAdvanced()) return this.#pingLater();
         this.#end.close();
         this.#dropped();
       });

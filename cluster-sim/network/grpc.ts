@@ -1,6 +1,6 @@
 /** gRPC of a simulated process, with which it calls others and is called. */
 import { Client, InterceptingCall, type Interceptor } from '@grpc/grpc-js';
-import type { MakeGrpcClient } from '../../src/client/common/channels.js';
+import { sessions, type MakeGrpcClient } from '../../src/client/common/channels.js';
 import { SimulatedChannel } from './grpc-channel.js';
 import type { GrpcMachine } from './grpc-server.js';
 
@@ -33,8 +33,12 @@ export const grpcClientsOf =
     onRequest: (path: string, message: Buffer) => void = () => {},
     watch?: CallWatcher,
   ): MakeGrpcClient =>
-  (address, credentials, options) =>
-    new Client(address, credentials, {
-      channelOverride: new SimulatedChannel({ ...machine, address, options, onRequest }),
+  (address, credentials, options) => {
+    const channel = new SimulatedChannel({ ...machine, address, options, onRequest });
+    const client = new Client(address, credentials, {
+      channelOverride: channel,
       ...(watch && { interceptors: [interceptorOf(watch)] }),
     });
+    sessions.set(client, channel);
+    return client;
+  };

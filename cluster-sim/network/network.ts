@@ -50,6 +50,8 @@ export interface NetworkCounts {
 /** One direction of a connection; see `Network.open`. */
 export interface Channel {
   send(bytes: number, deliver: () => void, onLost?: (why: string) => void): void;
+  /** This grows while a large message is on its way. */
+  partialBytes(): number;
   /** Drops what has not reached the link's buffer. */
   close(): void;
 }
@@ -137,7 +139,7 @@ export class Network {
   /** One direction of a connection. Its messages wait for room in the link's buffer, and other connections may overtake them. */
   open(from: number, to: number): Channel {
     const link = this.#link(from, to);
-    const order = { lastDeliveryMs: 0 };
+    const order = { lastDeliveryMs: 0, partialBytes: 0 };
     return {
       send: (bytes, deliver, onLost) => {
         this.counts.sent += 1;
@@ -145,6 +147,7 @@ export class Network {
         const transmit = (last: number): void => this.#transmit(link, { bytes: last, order, deliver, onLost });
         if (link.bottleneck.offer(order, bytes, transmit)) this.counts.heldInConnection += 1;
       },
+      partialBytes: () => order.partialBytes,
       close: () => link.bottleneck.forget(order),
     };
   }

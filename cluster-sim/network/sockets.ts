@@ -45,6 +45,11 @@ export class SocketEnd {
     return this.#connection.otherOf(this);
   }
 
+  /** This grows while a large message is on its way in either direction, as a real socket would show. */
+  get partialBytes(): number {
+    return this.#channel.partialBytes() + this.peer.#channel.partialBytes();
+  }
+
   send(bytes: number, message: unknown): void {
     const { peer } = this;
     this.#flow.send(bytes, () => peer.run(() => peer.onMessage(message)));

@@ -40,8 +40,8 @@ export type MakeGrpcClient = (address: string, credentials: ChannelCredentials, 
 /** The option for a function that gets the HTTP/2 session of each new connection. */
 export const onSessionOption = 'logboom.on_session';
 
-/** The newest connection of each client. */
-const sessions = new WeakMap<Client, WatchedSession>();
+/** The newest connection of each client. Whoever makes a client keeps its entry current. */
+export const sessions: WeakMap<Client, WatchedSession> = new WeakMap();
 
 export const makeGrpcClient: MakeGrpcClient = (address, credentials, options) => {
   // Connections belong to this client and are gone when it is closed.

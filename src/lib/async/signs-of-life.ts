@@ -1,9 +1,12 @@
 /** Tells a busy connection from a dead one. On a full link, a question and its answer wait behind all data sent before. */
 
-/** The part of Node's HTTP/2 session that this file uses. */
+/** The part of Node's HTTP/2 session that shows its progress. */
 export interface WatchedSession {
   readonly destroyed: boolean;
   readonly socket: object | undefined;
+}
+
+interface PingingSession extends WatchedSession {
   ping(onAnswer: (error: Error | null) => void): boolean;
 }
 
@@ -35,7 +38,7 @@ export function watchProgress(session: WatchedSession): () => boolean {
 }
 
 /** Makes any progress of the connection count as the answer to a keepalive ping. grpc-js would accept only the answer. */
-export function answerPingsByProgress(session: WatchedSession): void {
+export function answerPingsByProgress(session: PingingSession): void {
   const ping = session.ping.bind(session);
   const waiting = new Set<(error: Error | null) => void>();
   let isUnderWay = false;

@@ -20,6 +20,7 @@ function streamWithLimit(producersPerStreamMax: number) {
   const replica = {
     machine: partition.machine,
     reader: partition.store,
+    linkRoom: () => Infinity,
     propose: async (command: Uint8Array) => ({ result: partition.applyEntries([command])[0] }),
   };
   const appender = new AppendHandler({

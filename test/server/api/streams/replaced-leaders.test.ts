@@ -26,6 +26,7 @@ function servicesOf(partition: TestPartition, confirm: () => void) {
       return partition.machine;
     },
     propose: async (command: Uint8Array) => ({ result: partition.applyEntries([command])[0] }),
+    linkRoom: () => Infinity,
     awaitLinearizable: async () => {
       confirmations += 1;
       confirm();
