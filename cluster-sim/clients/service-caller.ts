@@ -2,7 +2,7 @@
  * Calls to the services of a node, in the product's own messages. They stay at the node that they are made to, which the product's
  * client would not do: whatever a node is asked, it has to carry out, to pass on, or to refuse.
  */
-import { credentials, type Client as GrpcClient, type ServiceError } from '@grpc/grpc-js';
+import { credentials, Metadata, type Client as GrpcClient, type ServiceError } from '@grpc/grpc-js';
 import { isLogboomError, LogboomError } from '../../src/lib/base/errors.js';
 import { appendBatch } from '../../src/client/append/append.js';
 import type { Connection, UnaryOptions } from '../../src/client/routing/connection.js';
@@ -13,7 +13,8 @@ import { Streams, type StreamInfo } from '../../src/client/admin/streams.js';
 import type { LogRecord } from '../../src/client/wire/records.js';
 import { Codec } from '../../src/lib/base/ports/compressor.js';
 import type { AppendConditions } from '../../src/core/streams/index.js';
-import { clientAddressOf } from '../network/addresses.js';
+import { forwardedHeader, ownAppendHeader } from '../../src/server/api/forwarding/index.js';
+import { clientAddressOf, proofSecretOf } from '../network/addresses.js';
 import { grpcClientsOf } from '../network/grpc.js';
 import type { Cluster } from '../nodes/cluster.js';
 import { NodeClock } from '../nodes/node-clock.js';
@@ -38,8 +39,11 @@ export class ServiceCaller implements Caller {
   readonly #makeClient: (nodeId: number) => GrpcClient;
   readonly #timeoutMs: number;
   readonly #clients = new Map<number, GrpcClient>();
+  readonly #nodes: number;
+  #proofs = 0;
 
   constructor({ world, sockets, plan }: Cluster) {
+    this.#nodes = plan.nodes;
     this.#timeoutMs = plan.clients.timeoutMs ?? callTimeoutMs;
     this.#clock = new NodeClock(world, 0, 0);
     const { inProcess } = this.#clock;
@@ -60,12 +64,21 @@ export class ServiceCaller implements Caller {
     }
     try {
       const connection = new PinnedConnection(client, this.#clock, this.#timeoutMs);
-      return await work(new ServedNode(connection, this.#clock, operation));
+      return await work(new ServedNode(connection, this.#clock, operation, () => this.#headersOfNode()));
     } catch (error) {
       const isCertain = isClientError(error, 'UNREACHABLE') || (isLogboomError(error) && isCertainlyNotDone(error));
       if (operation !== undefined && !isCertain) operation.isOpaque = true;
       throw asSeen(error, nodeId);
     }
+  }
+
+  /** The nodes take turns, because the receiver believes a proof only when it has reached the node that it names. */
+  #headersOfNode(): Metadata {
+    const sender = 1 + (this.#proofs++ % this.#nodes);
+    const headers = new Metadata();
+    headers.set(forwardedHeader, String(sender));
+    headers.set(ownAppendHeader, `${sender} ${proofSecretOf(sender)}`);
+    return headers;
   }
 }
 
@@ -97,12 +110,12 @@ class PinnedConnection {
     return method.response.decode(await this.unaryBytes(method, method.request.encode(request), options));
   }
 
-  unaryBytes({ path }: Method, request: Buffer, _options: UnaryOptions): Promise<Buffer> {
+  unaryBytes({ path }: Method, request: Buffer, _options: UnaryOptions, headers = new Metadata()): Promise<Buffer> {
     const deadline = this.clock.wallMs() + this.#timeoutMs;
     return new Promise((resolve, reject) => {
       const settle = (error: ServiceError | null, answer?: Buffer): void =>
         error === null ? resolve(answer as Buffer) : reject(errorOfCall(error));
-      this.#client.makeUnaryRequest(path, asIs, asIs, request, { deadline }, settle);
+      this.#client.makeUnaryRequest(path, asIs, asIs, request, headers, { deadline }, settle);
     });
   }
 }
@@ -111,8 +124,16 @@ class ServedNode implements NodeCalls {
   readonly #connection: Connection;
   readonly #compressor: SimulatedCompressor;
   readonly #operation: StreamOperation | undefined;
+  readonly #appendAsNode: (request: Buffer) => Promise<Buffer>;
 
-  constructor(connection: PinnedConnection, clock: NodeClock, operation: StreamOperation | undefined) {
+  constructor(
+    connection: PinnedConnection,
+    clock: NodeClock,
+    operation: StreamOperation | undefined,
+    headersOfNode: () => Metadata,
+  ) {
+    this.#appendAsNode = (request) =>
+      connection.unaryBytes(methods.Append, request, { idempotent: false }, headersOfNode());
     this.#connection = connection as unknown as Connection;
     this.#compressor = new SimulatedCompressor(clock);
     this.#operation = operation;
@@ -121,9 +142,9 @@ class ServedNode implements NodeCalls {
   async append(stream: StreamPlan, batch: Batch, conditions: AppendConditions): Promise<Appended> {
     if (this.#operation !== undefined) this.#operation.content = batch.values[0];
     if (conditions.id !== undefined) {
-      // The product's client sends no ids.
+      // The product's client sends no ids, and a leader believes only a node's.
       const request = { stream: stream.name, batch: recordBatch.decode(Buffer.from(batch.bytes)), ...conditions };
-      const appended = await this.#connection.unary(methods.Append, request, { idempotent: false });
+      const appended = methods.Append.response.decode(await this.#appendAsNode(methods.Append.request.encode(request)));
       return { ...appended, appendTimeMs: appended.appendTimeUnixMs };
     }
     const codec = batch.isCompressed ? Codec.zstd : Codec.none;

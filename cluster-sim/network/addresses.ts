@@ -22,3 +22,6 @@ export const installationAt = (address: string): number =>
 export const wrongAddressOf = (machine: number): string => `node-${machine}:${wrongPort}`;
 
 export const isWrongAddress = (address: string): boolean => portOf(address) === wrongPort;
+
+/** A node proves with this that a call is its own. A real node draws a new one at each start. */
+export const proofSecretOf = (node: number): string => `secret-of-node-${node}`;

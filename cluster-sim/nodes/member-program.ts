@@ -23,7 +23,7 @@ import { smallRecordLimits } from '../state/draw-state.js';
 import { startShardSearch } from '../erasure/shard-search.js';
 import { simulatedSearch } from '../erasure/simulated-search.js';
 import { exportsLocation } from '../exports/export-world.js';
-import { clientAddressOf, clientPortOf, linkAddressOf } from '../network/addresses.js';
+import { clientAddressOf, clientPortOf, linkAddressOf, proofSecretOf } from '../network/addresses.js';
 import { ReceiverChecker } from '../network/receiver-checker.js';
 import { SimulatedGrpcServer } from '../network/grpc-server.js';
 import { SimulatedLinks } from '../network/simulated-links.js';
@@ -126,7 +126,7 @@ export class MemberProgram implements ServerProgram {
       environment: { ...serverEnvironment, disk: forgettingRemovals(disk, mutant) },
       configuration: this.#configuration(),
       security: { ...noSecurity, ...(authenticator && { authenticator }) },
-      proofSecret: `secret-of-node-${id}`,
+      proofSecret: proofSecretOf(id),
       makeLinks: (_environment, { host }) =>
         new SimulatedLinks({
           fabric,

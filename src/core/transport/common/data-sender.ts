@@ -2,7 +2,7 @@
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { LinkBacklog } from '../../../lib/base/link-backlog.js';
-import type { WireMessage } from '../../raft/index.js';
+import { raftMessageBytes, type WireMessage } from '../../raft/index.js';
 import { DataQueue, smallBytes, type Lane, type QueuedMessage } from './data-queue.js';
 import {
   decodeNumber,
@@ -76,7 +76,10 @@ export class DataSender {
   offer(partitionId: PartitionId, message: WireMessage): boolean {
     const lane = this.#queue.laneOf(partitionId);
     const { queueMessagesMax, queueBytesMax } = this.#parts.options;
-    if (lane !== undefined && (lane.items.length >= queueMessagesMax || lane.bytes > queueBytesMax)) return false;
+    // A lane that `backlog` still invites to send takes an entry of any size.
+    const isFull =
+      lane !== undefined && 2 * lane.bytes >= queueBytesMax && lane.bytes + raftMessageBytes(message) > queueBytesMax;
+    if (isFull || (lane?.items.length ?? 0) >= queueMessagesMax) return false;
     this.#queue.addMessage(partitionId, message);
     return true;
   }

@@ -5,7 +5,7 @@ import { mib } from '../../../lib/base/units.js';
 export interface LinkOptions {
   /** The limit on Raft messages queued for a control connection, or for one partition on a data connection. More are dropped. */
   readonly queueMessagesMax: number;
-  /** The limit on the encoded bytes of those messages. A single message may exceed it if the queue is empty. */
+  /** The limit on the encoded bytes of those messages. A single message may exceed it if the queue is empty, or on a data connection less than half full. */
   readonly queueBytesMax: number;
   /** On a control connection, a frame of messages ends at about this size; a larger message has a frame of its own. */
   readonly frameBytesTarget: number;
