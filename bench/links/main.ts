@@ -83,7 +83,8 @@ function describeSmall(where: string, { timesMs, failures }: SmallAppends): stri
   if (timesMs.length === 0) return [];
   const { p50Ms, p99Ms, maxMs } = latencies(timesMs);
   const times = `p50 ${p50Ms.toFixed()} ms, p99 ${p99Ms.toFixed()} ms, max ${maxMs.toFixed()} ms`;
-  return [`small appends to ${where}: ${times}; ${failures.length} of ${timesMs.length} failed`];
+  const reason = failures.length === 0 ? '' : `, the first with: ${failures[0]}`;
+  return [`small appends to ${where}: ${times}; ${failures.length} of ${timesMs.length} failed${reason}`];
 }
 
 async function bulkRow(cluster: LinkedCluster, options: SceneOptions): Promise<string[]> {
