@@ -69,6 +69,7 @@ export function zonesIn(list: string): string[] {
 
 function checkZones(list: string, zones: readonly string[]): string | undefined {
   if (list.length > zoneListLengthMax) return `it must have at most ${zoneListLengthMax} characters`;
+  if (list !== '' && zonesIn(list).length === 0) return 'it names no zone; --default clears the setting';
   const unknown = zonesIn(list).find((zone) => !zones.includes(zone));
   if (unknown === undefined) return undefined;
   const known = [...new Set(zones)].filter((zone) => zone !== '').toSorted();

@@ -44,6 +44,7 @@ test('others lead while the leader zone cannot or an operator says so, and again
   simulate(
     async (cluster, world) => {
       expect(await setZones(cluster, 'c,d').catch(String)).toContain('zone "d"; the zones are a, b, c');
+      expect(await setZones(cluster, ' , ').catch(String)).toContain('it names no zone');
       await setZones(cluster, 'c');
       await world.sleep(10_000);
       expect(leaders(cluster)).toEqual([3, 3, 3, 3]);
