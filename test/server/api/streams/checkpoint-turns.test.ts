@@ -22,7 +22,9 @@ test('a burst of large changes is not verified in one turn, which cost the leade
   const appender = new AppendHandler({
     featureLevel: () => 2,
     environment: { clock, crc32: crc, metrics: noMetrics } as unknown as Environment,
-    router: { replicaOfStream: () => ({ machine: partition.machine, propose, linkRoom: () => Infinity }) } as unknown as Router,
+    router: {
+      replicaOfStream: () => ({ machine: partition.machine, propose, linkRoom: () => Infinity }),
+    } as unknown as Router,
     admission: new AppendAdmission({ inFlightBytesMax: 1 << 20, inFlightItemsMax: 10 }),
     limits: defaultStreamsLimits,
   });
