@@ -42,9 +42,10 @@ export class Committer {
 
   async #send(leases: readonly Lease[]): Promise<void> {
     const { connection, group } = this.#parts;
-    const commits = leases.map(({ topic, shard, generation, processedSeq: nextSeq, streamEpoch }) => ({
+    const commits = leases.map(({ topic, shard, generation, processedSeq: nextSeq, streamEpoch, pageToken }) => ({
       checkpoint: { topic, shard, nextSeq, streamEpoch },
       generation,
+      pageToken,
     }));
     const request = { group, memberId: this.#parts.memberId(), commits };
     const { results } = await coordinatorCall(connection)(methods.CommitCheckpoints, request, {});

@@ -35,6 +35,8 @@ export class Lease {
   streamEpoch: number;
   /** Whether the shard has responded to a read, so the positions are known to be its own. */
   isConfirmed = false;
+  /** The token after the last prefetched record. With it, the server notices if the shard has gone back. */
+  pageToken: string | undefined;
   deliveredSeq: number;
   processedSeq: number;
   committedSeq: number;

@@ -1,7 +1,14 @@
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { isTransient } from '../common/errors.js';
 import { pause, retryDelayMs } from '../common/retry.js';
-import { fetchPage, pageRecordsMax, type ReaderSetup } from '../read/reader.js';
+import {
+  checkPosition,
+  continuing,
+  fetchPage,
+  pageRecordsMax,
+  type ReaderSetup,
+  type ReadPageOptions,
+} from '../read/reader.js';
 import { resuming } from '../read/resuming.js';
 import { tailResponses } from '../read/tail.js';
 import type { BatchSliceMessage } from '../../lib/proto/hot-messages.js';
@@ -24,6 +31,7 @@ export interface ShardReaderParts {
 interface Portion {
   readonly batches: readonly BatchSliceMessage[];
   readonly recordCount: number;
+  readonly nextPageToken: string;
   readonly streamEpoch: number;
 }
 
@@ -36,14 +44,18 @@ export class ShardReader {
   readonly #lease: Lease;
   /** The first seq that is not queued yet. */
   #nextSeq: number;
+  /** Where the consumer's last lease of the shard had got to, until that is checked. */
+  #earlierToken: string | undefined;
   #failures = 0;
 
   constructor(parts: ShardReaderParts, lease: Lease) {
     this.#parts = parts;
     this.#lease = lease;
     this.#nextSeq = lease.deliveredSeq;
-    // The coordinator may notice a new epoch before the reader does, and the consumer must be notified either way.
-    lease.streamEpoch = parts.lastRead.get(lease.stream)?.streamEpoch ?? lease.streamEpoch;
+    // The checkpoint goes back with the server, so a new lease would hide the loss of records that the consumer has seen.
+    const earlier = parts.lastRead.get(lease.stream);
+    lease.streamEpoch = earlier?.streamEpoch ?? lease.streamEpoch;
+    this.#earlierToken = earlier?.pageToken;
   }
 
   /** Never rejects: an error is queued behind the records before it. */
@@ -65,10 +77,12 @@ export class ShardReader {
     const { setup } = this.#parts;
     const source = { name: stream, isTopic: false };
     const maxBytes = this.#parts.pageBytes();
-    const position = (): { fromSeq: number; expectedEpoch: number } => ({
-      fromSeq: this.#nextSeq,
+    const position = (): ReadPageOptions => ({
+      ...continuing(this.#nextSeq, lease.pageToken),
       expectedEpoch: lease.streamEpoch,
     });
+    if (this.#earlierToken !== undefined) await checkPosition(setup, stream, { pageToken: this.#earlierToken, signal });
+    this.#earlierToken = undefined;
     await lease.drainedBelow(maxBytes);
     const page = await fetchPage(setup, source, {
       ...position(),
@@ -88,10 +102,11 @@ export class ShardReader {
     }
   }
 
-  #queue({ batches, recordCount, streamEpoch }: Portion): void {
+  #queue({ batches, recordCount, nextPageToken, streamEpoch }: Portion): void {
     const lease = this.#lease;
     for (const slice of batches) lease.pushSlice(slice);
     this.#nextSeq += recordCount;
+    lease.pageToken = nextPageToken;
     lease.streamEpoch = streamEpoch;
     lease.isConfirmed = true;
     this.#parts.lastRead.set(lease.stream, lease);
@@ -119,6 +134,7 @@ export class ShardReader {
     if (!(nextSeq > this.#nextSeq)) throw error;
     this.#lease.pushNotice({ topic, shard, firstSeq: this.#nextSeq, nextSeq });
     this.#nextSeq = nextSeq;
+    this.#lease.pageToken = undefined;
     this.#parts.onQueued();
   }
 
@@ -130,6 +146,7 @@ export class ShardReader {
     const seq = earlier?.deliveredSeq ?? this.#nextSeq;
     if (seq <= Number(error.facts['fork_seq'])) {
       this.#lease.streamEpoch = Number(error.facts['stream_epoch']);
+      this.#earlierToken = undefined;
       return;
     }
     const message = `${error.message} This member of group ${group} was at seq ${seq}; a new member continues with the records that exist now.`;

@@ -1,5 +1,5 @@
 import { linkAbort } from '../../lib/async/abort.js';
-import { LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError, isUnknownMethod } from '../common/errors.js';
 import { boundMessage, isBounded, leaderNeeded, type ReadBound } from '../wire/read-bound.js';
@@ -151,6 +151,29 @@ export function checkStart(start: ReadStart): void {
 
 export async function readPage(setup: ReaderSetup, source: ReadTarget, options: ReadPageOptions): Promise<Page> {
   return pageOf(setup, await fetchPage(setup, source, options), options);
+}
+
+/**
+ * Has the server check a position, with a read that is as small as possible. Returns undefined if the position was trimmed.
+ *
+ * @throws LogboomError STREAM_EPOCH_MISMATCH or SEQ_BEYOND_END if the stream has gone back behind the position
+ */
+export async function checkPosition(
+  setup: ReaderSetup,
+  name: string,
+  options: ReadPageOptions,
+): Promise<ReadResponse | undefined> {
+  try {
+    return await fetchPage(setup, { name, isTopic: false }, { ...options, limit: 1 });
+  } catch (error) {
+    if (isLogboomError(error, 'RECORD_TRIMMED')) return undefined;
+    throw error;
+  }
+}
+
+/** Returns the start of a read that goes on at a position. Unlike a seq, a token also stands for the record before it. */
+export function continuing(nextSeq: number, pageToken: string | undefined): ReadStart {
+  return pageToken === undefined ? { fromSeq: nextSeq } : { pageToken };
 }
 
 /** Fetches a page without decompressing it. */

@@ -3,7 +3,7 @@ import { Semaphore } from '../../lib/async/semaphore.js';
 import { isLogboomError, LogboomError, messageOf } from '../../lib/base/errors.js';
 import { methods } from '../../lib/proto/methods.js';
 import { infoOf, type StreamInfo } from '../admin/streams.js';
-import { readPages } from '../read/reader.js';
+import { checkPosition, continuing, readPages, type ReadPageOptions } from '../read/reader.js';
 import type { CallOptions } from '../routing/connection.js';
 import type { LogRecord } from '../wire/records.js';
 import { checkedState, type ReplicatedStateOptions } from './options.js';
@@ -24,6 +24,9 @@ export class LocalCopy<State> {
   readonly #mutex = new Semaphore(1);
   #state: State;
   #nextSeq = 0;
+  #nextPage: string | undefined;
+  /** The stream's last append time when it ended at `#nextSeq`. While both stay the same, the position needs no check. */
+  #lastAppendMs: number | undefined;
   /** The furthest end of the stream that was seen. Callers see the state only here, and so never inside a batch. */
   #endSeq = 0;
   #failure: Error | undefined;
@@ -60,56 +63,115 @@ export class LocalCopy<State> {
     return this.#stream.epoch;
   }
 
-  readonly isInHistory = ({ epoch, nextSeq }: Position): boolean =>
-    epoch === this.epoch || this.#stream.epochs.some((earlier) => earlier.epoch === epoch && nextSeq <= earlier.endSeq);
+  get position(): Position {
+    return { epoch: this.epoch, nextSeq: this.#nextSeq, nextPage: this.#nextPage };
+  }
+
+  readonly isInHistory = async ({ epoch, nextSeq, nextPage }: Position, options: CallOptions): Promise<boolean> => {
+    const isBeforeCut = this.#stream.epochs.some((earlier) => earlier.epoch === epoch && nextSeq <= earlier.endSeq);
+    if (epoch !== this.epoch && !isBeforeCut) return false;
+    try {
+      await checkPosition(this.#parts.reader, this.#stream.name, this.#readFrom(nextSeq, nextPage, options));
+      return true;
+    } catch (error) {
+      const isDamaged = isLogboomError(error, 'PAGE_TOKEN_INVALID') || isLogboomError(error, 'PAGE_TOKEN_WRONG_STREAM');
+      if (isDamaged || this.saysWentBack(error)) return false;
+      throw error;
+    }
+  };
+
+  /** Returns whether a read has failed because the stream went back without a new epoch. */
+  saysWentBack(error: unknown): boolean {
+    if (isLogboomError(error, 'SEQ_BEYOND_END')) return true;
+    return isLogboomError(error, 'STREAM_EPOCH_MISMATCH') && Number(error.facts['stream_epoch']) === this.epoch;
+  }
 
   /** Calls `use` with a state that has every record that was acknowledged before this call. */
   async current<Result>(options: CallOptions, use: (state: State, nextSeq: number) => Result): Promise<Result> {
-    const { name, epoch, nextSeq } = await describe(this.#parts, this.#stream.name, options);
-    if (epoch !== this.epoch) {
-      const message = `${name} was created again or restored since this instance started: start a new instance`;
-      throw new LogboomError('STREAM_EPOCH_MISMATCH', message, { facts: { stream: name } });
-    }
+    const stream = await describe(this.#parts, this.#stream.name, options);
+    if (stream.epoch !== this.epoch) throw this.#outdated('was created again or restored');
     const release = await this.#mutex.acquire(1, options.signal);
     try {
       if (this.#failure !== undefined) throw this.#failure;
-      this.#endSeq = Math.max(this.#endSeq, nextSeq);
-      while (this.#nextSeq < this.#endSeq) {
-        const gap = await this.#applyRecords(options);
-        if (gap !== undefined && !(await this.#loadSnapshot(options))) throw gap;
-      }
+      await this.#catchUp(stream, options).catch((error: unknown) => {
+        throw this.saysWentBack(error) ? this.#stopAsLost() : error;
+      });
       return use(this.#state, this.#nextSeq);
     } finally {
       release();
     }
   }
 
-  /** Applies records up to the known end, or returns the error for the first one that is gone. */
+  async #catchUp({ firstSeq, nextSeq, lastAppendMs }: StreamInfo, options: CallOptions): Promise<void> {
+    this.#endSeq = Math.max(this.#endSeq, nextSeq);
+    const isUnchanged = nextSeq === this.#nextSeq && lastAppendMs === this.#lastAppendMs;
+    if (this.#nextSeq >= this.#endSeq && !isUnchanged) await this.#checkOwnPosition(options);
+    // The server cannot check a record that a trim has deleted, but the snapshot of that trim stands for it.
+    else if (firstSeq > 0 && firstSeq === this.#nextSeq && firstSeq < nextSeq) await this.#loadSnapshot(options);
+    while (this.#nextSeq < this.#endSeq) {
+      const gap = await this.#applyRecords(options);
+      if (gap !== undefined && !(await this.#loadSnapshot(options))) throw gap;
+    }
+    if (nextSeq === this.#nextSeq) this.#lastAppendMs = lastAppendMs;
+  }
+
+  async #checkOwnPosition(options: CallOptions): Promise<void> {
+    const start = this.#readFrom(this.#nextSeq, this.#nextPage, options);
+    const page = await checkPosition(this.#parts.reader, this.#stream.name, start);
+    if (page?.recordCount === 0) this.#nextPage = page.nextPageToken;
+  }
+
+  #readFrom(nextSeq: number, nextPage: string | undefined, options: CallOptions): ReadPageOptions {
+    return { ...options, ...continuing(nextSeq, nextPage), expectedEpoch: this.epoch };
+  }
+
+  /**
+   * Applies records up to the known end, or returns the error for the first one that is gone. It applies only whole pages,
+   * because only their ends have tokens.
+   */
   async #applyRecords(options: CallOptions): Promise<LogboomError | undefined> {
     const source = { name: this.#stream.name, isTopic: false };
-    const range = { fromSeq: this.#nextSeq, limit: this.#endSeq - this.#nextSeq, expectedEpoch: this.epoch };
+    const range = { ...this.#readFrom(this.#nextSeq, this.#nextPage, options), limit: this.#endSeq - this.#nextSeq };
     try {
-      for await (const page of readPages(this.#parts.reader, source, { ...options, ...range })) {
-        for (const record of page) {
-          if (!record.erased) this.#apply(record);
-          else if (!this.#options.skipErased)
-            return this.#gap('RECORDS_LOST', 'erased or lost', 'or accept the loss with the option skipErased');
-          this.#nextSeq = record.seq + 1;
-        }
+      for await (const page of readPages(this.#parts.reader, source, range)) {
+        if (page.nextSeq < this.#endSeq) throw this.#stopAsLost();
+        const records = [...page];
+        const erased = this.#options.skipErased ? undefined : records.find((record) => record.erased);
+        if (erased !== undefined)
+          return this.#gap(
+            'RECORDS_LOST',
+            erased.seq,
+            'erased or lost',
+            'or accept the loss with the option skipErased',
+          );
+        for (const record of records) if (!record.erased) this.#apply(record);
+        this.#nextSeq += page.recordCount;
+        this.#nextPage = page.nextPageToken;
       }
       return undefined;
     } catch (error) {
       if (!isLogboomError(error, 'RECORD_TRIMMED')) throw error;
-      return this.#gap('RECORD_TRIMMED', 'deleted', 'or check the option name');
+      return this.#gap('RECORD_TRIMMED', this.#nextSeq, 'deleted', 'or check the option name');
     }
   }
 
-  #gap(reason: 'RECORDS_LOST' | 'RECORD_TRIMMED', fate: string, otherwise: string): LogboomError {
+  #gap(reason: 'RECORDS_LOST' | 'RECORD_TRIMMED', seq: number, fate: string, otherwise: string): LogboomError {
     const { name } = this.#stream;
     const message =
-      `record ${this.#nextSeq} of ${name} was ${fate}, and no intact snapshot in ${this.#store.name} covers it: ` +
+      `record ${seq} of ${name} was ${fate}, and no intact snapshot in ${this.#store.name} covers it: ` +
       `call snapshot() on an instance that has applied it, ${otherwise}`;
-    return new LogboomError(reason, message, { facts: { stream: name, seq: this.#nextSeq } });
+    return new LogboomError(reason, message, { facts: { stream: name, seq } });
+  }
+
+  #outdated(fate: string): LogboomError {
+    const { name } = this.#stream;
+    const message = `${name} ${fate} since this instance started: start a new instance`;
+    return new LogboomError('STREAM_EPOCH_MISMATCH', message, { facts: { stream: name } });
+  }
+
+  /** The failure lasts, because a trim may soon delete the record that has shown the loss. */
+  #stopAsLost(): Error {
+    return (this.#failure = this.#outdated('has gone back, as when a backup is put back, and lost records'));
   }
 
   #apply(record: LogRecord): void {
@@ -123,13 +185,15 @@ export class LocalCopy<State> {
     }
   }
 
-  /** Returns whether there was a snapshot ahead of the state. */
+  /** Returns whether there was a snapshot ahead of the state, or one of other records at its position. */
   async #loadSnapshot(options: CallOptions): Promise<boolean> {
-    const wanted = { nextSeqMin: this.#nextSeq + 1, isInHistory: this.isInHistory };
-    const { snapshot } = await this.#store.newest(wanted, options);
+    const isRecent = ({ nextSeq, nextPage }: Position): boolean =>
+      nextSeq > this.#nextSeq || (nextSeq > 0 && nextSeq === this.#nextSeq && nextPage !== this.#nextPage);
+    const { snapshot } = await this.#store.newest({ isRecent, isInHistory: this.isInHistory }, options);
     if (snapshot === undefined) return false;
     this.#state = checkedState(this.#options.deserialize(snapshot.bytes), 'deserialize');
     this.#nextSeq = snapshot.nextSeq;
+    this.#nextPage = snapshot.nextPage;
     this.snapshotSeq = Math.max(this.snapshotSeq, snapshot.nextSeq);
     return true;
   }

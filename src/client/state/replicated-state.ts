@@ -11,7 +11,7 @@ import type { CallOptions, Connection } from '../routing/connection.js';
 import { LocalCopy } from './local-copy.js';
 import { checkedState, checkOptions, type ReplicatedStateOptions } from './options.js';
 import { requireNoRetention, SnapshotStore, snapshotStreamOf } from './snapshot-store.js';
-import type { Snapshot, StateParts } from './snapshot-store.js';
+import type { Position, Snapshot, StateParts } from './snapshot-store.js';
 
 const defaultSnapshotEvery = 10_000;
 /** The writer of an unfinished snapshot counts as dead if it appends nothing for this long. */
@@ -183,7 +183,7 @@ class Instance<State> implements ReplicatedState<State> {
       for await (const _ of tailPages(this.#parts.reader, { name: this.#stream, isTopic: false }, start)) break;
     } catch (error) {
       // The read that follows reports an abort of the caller, and deals with a position that is gone.
-      const isGone = isLogboomError(error, 'RECORD_TRIMMED') || isLogboomError(error, 'SEQ_BEYOND_END');
+      const isGone = isLogboomError(error, 'RECORD_TRIMMED') || this.#copy.saysWentBack(error);
       if (!waiting.signal.aborted && !isGone) throw error;
     } finally {
       timer.cancel();
@@ -212,13 +212,14 @@ class Instance<State> implements ReplicatedState<State> {
   #snapshotFrom(nextSeqMin: number, options: CallOptions): Promise<void> {
     return this.#snapshots.run(async () => {
       const { epoch, isInHistory } = this.#copy;
+      const isRecent = ({ nextSeq }: Position): boolean => nextSeq >= nextSeqMin;
       let unfinishedEndSeq: number | undefined;
       for (;;) {
         const {
           stream,
           snapshot: found,
           endsUnfinished,
-        } = await this.#store.newest({ nextSeqMin, isInHistory }, options);
+        } = await this.#store.newest({ isRecent, isInHistory }, options);
         if (stream === undefined) {
           await this.#store.create(options);
           continue;
@@ -241,11 +242,14 @@ class Instance<State> implements ReplicatedState<State> {
 
   /**
    * The state is taken after the search for snapshots, which proves that the stream still had this epoch then. So an
-   * instance of a deleted stream cannot supersede a snapshot of its successor.
+   * instance of a deleted stream cannot supersede a snapshot of its successor. Returns undefined if another instance has
+   * got in between, or the stream has gone back meanwhile.
    */
   async #write(stream: StreamInfo, options: CallOptions): Promise<Snapshot | undefined> {
-    const [bytes, nextSeq] = await this.#copy.current(options, (state, seq) => [this.#serialized(state), seq] as const);
-    return this.#store.write(stream, { epoch: this.#copy.epoch, nextSeq }, bytes, options);
+    const copy = this.#copy;
+    const [bytes, position] = await copy.current(options, (state) => [this.#serialized(state), copy.position] as const);
+    const snapshot = await this.#store.write(stream, position, bytes, options);
+    return snapshot && (await copy.isInHistory(snapshot, options)) ? snapshot : undefined;
   }
 
   /** Another program may have written the snapshot, and a trim relies on this one being able to start from it. */

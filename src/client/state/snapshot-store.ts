@@ -3,7 +3,8 @@
  * has a line of JSON, which is a `Header` with the number of the `part`, and then its part of the bytes.
  *
  * A writer appends conditionally, and only if every intact snapshot before it covers fewer records. So whatever precedes
- * an intact snapshot may be deleted, however many instances write at once.
+ * an intact snapshot may be deleted, however many instances write at once. A snapshot of records that the stream has lost
+ * counts as not intact: it is never used, and nothing is deleted for it.
  */
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
@@ -34,6 +35,8 @@ export interface StateParts {
 export interface Position {
   readonly epoch: number;
   readonly nextSeq: number;
+  /** The page token of the position. Release 0.5.0 stored none. */
+  readonly nextPage?: string | undefined;
 }
 
 export interface Snapshot extends Position {
@@ -57,9 +60,10 @@ export interface SnapshotSearch {
 }
 
 export interface WantedSnapshot {
-  readonly nextSeqMin: number;
-  /** Returns whether the position is in the history of the caller's stream, and not of another stream of that name. */
-  readonly isInHistory: (position: Position) => boolean;
+  /** The search ends at the first snapshot of the caller's history that is not recent enough. */
+  readonly isRecent: (position: Position) => boolean;
+  /** Returns whether the position is in the history of the caller's stream, and not in one that was deleted or lost. */
+  readonly isInHistory: (position: Position, options: CallOptions) => Promise<boolean>;
 }
 
 const format = 1;
@@ -129,7 +133,7 @@ export class SnapshotStore {
     const { recordBytes } = await this.#parts.cluster.limits(options);
     const partBytes = Math.min(recordBytes, partBytesMax) - headerBytesMax;
     const parts = Math.max(1, Math.ceil(bytes.length / partBytes));
-    const header: Header = { format, epoch: at.epoch, nextSeq: at.nextSeq, parts, sha256: digestOf(bytes) };
+    const header: Header = { format, ...at, parts, sha256: digestOf(bytes) };
     try {
       for (let part = 0; part < parts; part += 1) {
         const line = Buffer.from(`${JSON.stringify({ ...header, part })}\n`);
@@ -166,8 +170,8 @@ export class SnapshotStore {
       const isLastPart = header.part === header.parts - 1;
       if (seq === stream.nextSeq - 1) endsUnfinished = !isLastPart;
       seq -= header.part;
-      if (!isLastPart || seq < stream.firstSeq || !wanted.isInHistory(header)) continue;
-      if (header.nextSeq < wanted.nextSeqMin) break;
+      if (!isLastPart || seq < stream.firstSeq || !(await wanted.isInHistory(header, options))) continue;
+      if (!wanted.isRecent(header)) break;
       const snapshot = await this.#read(stream, seq, header, options);
       if (snapshot !== undefined) return { stream, snapshot, endsUnfinished };
     }
@@ -176,7 +180,7 @@ export class SnapshotStore {
 
   /** Returns undefined unless every part is as it was written. */
   async #read(stream: StreamInfo, from: number, header: Header, options: CallOptions): Promise<Snapshot | undefined> {
-    const { epoch, nextSeq, parts, sha256 } = header;
+    const { epoch, nextSeq, nextPage, parts, sha256 } = header;
     const range = { ...options, fromSeq: from, limit: parts, expectedEpoch: stream.epoch };
     const pieces: Buffer[] = [];
     for await (const page of readPages(this.#parts.reader, { name: this.name, isTopic: false }, range)) {
@@ -188,7 +192,7 @@ export class SnapshotStore {
       }
     }
     const bytes = Buffer.concat(pieces);
-    return digestOf(bytes) === sha256 ? { epoch, nextSeq, bytes, storedAt: from } : undefined;
+    return digestOf(bytes) === sha256 ? { epoch, nextSeq, nextPage, bytes, storedAt: from } : undefined;
   }
 
   /** Returns undefined for a record that was erased, or that is no part of a snapshot. */

@@ -12,6 +12,8 @@ export interface Commit {
   readonly checkpoint: GroupCheckpoint;
   /** The lease of a native member. Only such a commit is tied to a lease, and cannot move a checkpoint back. */
   readonly lease?: { readonly member: string; readonly generation: number };
+  /** The position up to which the member has read the shard. */
+  readonly pageToken?: string;
   /**
    * Kafka stores any offset. For other clients an offset beyond the end is a mistake, which would make the group skip
    * records that are yet to come.
@@ -42,7 +44,7 @@ export async function storeCommits(
   const topics = new Set(commits.map(({ checkpoint }) => checkpoint.topic));
   requireWithin('the number of topics', topics.size, 0, groupLimits.topicsOfGroup);
   const streams = commits.map(({ checkpoint }) => shardName(checkpoint.topic, checkpoint.shard));
-  const failures = await Promise.all(commits.map(({ checkpoint }) => lookUp(coordinator, checkpoint)));
+  const failures = await Promise.all(commits.map((commit) => lookUp(coordinator, group, commit)));
   return coordinator.change(group, signal, (draft) => {
     admit(draft);
     const results = commits.map((commit, index): CommitResult => {
@@ -64,8 +66,13 @@ export async function storeCommits(
  * Refreshes the cached state of the shard if the commit is ahead of it. Returns an error if the commit cannot be
  * validated.
  */
-async function lookUp({ shards }: NativeCoordinator, checkpoint: GroupCheckpoint): Promise<LogboomError | undefined> {
-  const { topic, shard, nextSeq, streamEpoch, metadata } = checkpoint;
+async function lookUp(
+  coordinator: NativeCoordinator,
+  group: string,
+  commit: Commit,
+): Promise<LogboomError | undefined> {
+  const { shards } = coordinator;
+  const { topic, shard, nextSeq, streamEpoch, metadata } = commit.checkpoint;
   try {
     requireTopicName(topic);
     if (!Number.isSafeInteger(nextSeq) || nextSeq < 0) throw invalid('next_seq', `cannot be ${nextSeq}`);
@@ -75,6 +82,7 @@ async function lookUp({ shards }: NativeCoordinator, checkpoint: GroupCheckpoint
       const message = `the metadata of a checkpoint has at most ${metadataBytesMax} bytes`;
       throw new LogboomError('CHECKPOINT_TOO_LARGE', message, { facts: { max: metadataBytesMax } });
     }
+    await requireReadRecordsKept(coordinator, group, stream, commit);
     const known = shards.get(stream);
     if (isReport(known) && known.epoch === streamEpoch && nextSeq <= known.endSeq) return undefined;
     const result = await shards.refresh(stream);
@@ -83,6 +91,27 @@ async function lookUp({ shards }: NativeCoordinator, checkpoint: GroupCheckpoint
     if (!isLogboomError(error)) throw error;
     return error;
   }
+}
+
+/**
+ * A lease can outlive a backup that is put back, and a commit of lost records would make the group skip those that now have
+ * their seqs. One check for each lease is enough: putting a backup back ends this coordinator's term, and the member's later
+ * reads check their own tokens.
+ */
+async function requireReadRecordsKept(
+  coordinator: NativeCoordinator,
+  group: string,
+  stream: string,
+  { lease, pageToken }: Commit,
+): Promise<void> {
+  if (lease === undefined || !pageToken) return;
+  const member = coordinator.member(group, lease.member);
+  if (member?.verified.get(stream) === lease.generation) return;
+  if (await coordinator.hasGoneBack(stream, pageToken)) {
+    const message = `${stream} has gone back, as when a backup is put back, and lost records that this member has read; a new member continues with the records that exist now`;
+    throw new LogboomError('STREAM_EPOCH_MISMATCH', message);
+  }
+  if (member?.held.has(stream)) member.verified.set(stream, lease.generation);
 }
 
 /** Drafts the checkpoint, or throws why it is refused. */

@@ -90,10 +90,11 @@ export class ConsumerMethods {
     context: CallContext,
   ): Promise<messages.CommitCheckpointsResponse> {
     const { group, memberId: member, allowBeyondEnd } = request;
-    const commits = request.commits.map(({ checkpoint, generation, remove }) => {
+    const commits = request.commits.map(({ checkpoint, generation, remove, pageToken }) => {
       if (checkpoint === undefined) throw invalid('commits.checkpoint', 'is missing');
       if (remove && member !== '') throw invalid('commits.remove', 'cannot be set by a member');
-      return member === '' ? { checkpoint, remove, allowBeyondEnd } : { checkpoint, lease: { member, generation } };
+      if (member === '') return { checkpoint, remove, allowBeyondEnd };
+      return { checkpoint, lease: { member, generation }, pageToken };
     });
     const admit = (): void => {
       if (member === '' && this.#coordination.hasMembers(group))

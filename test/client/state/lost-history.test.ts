@@ -1,6 +1,6 @@
 /** A replicated state whose stream has gone back. */
 import { createHash } from 'node:crypto';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { LogboomClient, ReplicatedState } from '../../../src/client/index.js';
 import { snapshotStreamOf } from '../../../src/client/state/snapshot-store.js';
 import { BackedUpNode } from '../../support/backed-up-node.js';
@@ -40,5 +40,70 @@ test('after a restore, a snapshot of the earlier epoch is used up to the cut, an
   await append(client, 's', 'cd');
   await storeSnapshot(client, 's', epoch, 'abX');
   expect(await client.streams.get('s')).toMatchObject({ firstSeq: 2 });
+  expect(await (await open(client, 's')).read()).toBe('abcd');
+});
+
+const wentBack = { reason: 'STREAM_EPOCH_MISMATCH', message: expect.stringContaining('has gone back') };
+
+test('after a backup is put back, an instance that applied lost records stops, and deletes nothing', async () => {
+  const node = await BackedUpNode.start();
+  const { client } = node;
+  // Each stream loses "XY", and then gets these records.
+  const later = { shorter: 'b', equal: 'bc', longer: 'bcd' };
+  const running = new Map<string, ReplicatedState<string>>();
+  for (const stream of [...Object.keys(later), 'trimmed']) {
+    await client.streams.create(stream);
+    await append(client, stream, 'a');
+    running.set(stream, await open(client, stream));
+  }
+  const idle = await open(client, 'longer');
+  await node.backUp();
+  for (const [stream, instance] of running) {
+    await append(client, stream, 'XY');
+    expect(await instance.read()).toBe('aXY');
+  }
+  const follower = (await open(client, 'equal')).follow();
+  await follower.next();
+  const followed = follower.next().catch((error: unknown) => error);
+  await node.putBack(async (other) => {
+    for (const [stream, letters] of Object.entries(later)) await append(other, stream, letters);
+    await append(other, 'trimmed', 'bc');
+    await (await open(other, 'trimmed')).snapshot();
+    await append(other, 'trimmed', 'd');
+  });
+  for (const [stream, letters] of Object.entries(later)) {
+    await expect(running.get(stream)?.snapshot()).rejects.toMatchObject(wentBack);
+    await expect(running.get(stream)?.update(() => ['Z'])).rejects.toMatchObject(wentBack);
+    expect(await client.streams.get(stream)).toMatchObject({ firstSeq: 0 });
+    expect(await (await open(client, stream)).read()).toBe(`a${letters}`);
+  }
+  expect(await followed).toMatchObject(wentBack);
+  expect(await idle.read()).toBe('abcd');
+  // Where a trim has deleted the record that would show the loss, its snapshot replaces the state.
+  expect(await running.get('trimmed')?.read()).toBe('abcd');
+});
+
+test('a snapshot of lost records that is stored after the backup was put back is not used, and replaces nothing', async () => {
+  const node = await BackedUpNode.start();
+  const { client } = node;
+  await client.streams.create('s');
+  await append(client, 's', 'a');
+  const appendNow = client.append.bind(client);
+  const appending = vi.spyOn(client, 'append');
+  const instance = await open(client, 's');
+  await instance.snapshot();
+  await node.backUp();
+  await append(client, 's', 'XY');
+  appending.mockImplementationOnce(async (...request) => {
+    await node.putBack((other) => append(other, 's', 'bcd'));
+    await client.streams.get('s');
+    return appendNow(...request);
+  });
+  await expect(instance.snapshot()).rejects.toMatchObject(wentBack);
+  expect(await client.streams.get(snapshotsOf('s'))).toMatchObject({ firstSeq: 0, nextSeq: 2 });
+  const { epoch, firstSeq } = await client.streams.get('s');
+  expect(firstSeq).toBe(1);
+  // That of an earlier release shows its loss only if it is beyond the end.
+  await storeSnapshot(client, 's', epoch, 'aVWXYZ');
   expect(await (await open(client, 's')).read()).toBe('abcd');
 });

@@ -217,6 +217,8 @@ export interface ReadPosition {
   readonly seq: Seq;
   /** The last record of a backward read, or 0 for the oldest. A forward read always has 0. */
   readonly boundSeq: Seq;
+  /** Identifies the record before a forward position, if that is known; see read/stamp.ts. */
+  readonly stamp?: number | undefined;
 }
 
 /** The records of one stored batch, as the API's `BatchSlice` carries them. */

@@ -5,7 +5,7 @@
  *      | version | direction | CRC-32 of name, u32  | name bytes u16|
  *      8  | stream epoch u64
  *     16  | position u64
- *     24  | bound u64
+ *     24  | bound u64, or forward the stamp
  *     32  | CRC-32 of bytes 0 to 31, u32            | 36
  *
  * The stream is identified by its name and epoch, which survive a move to another partition. A token from before a
@@ -18,6 +18,7 @@ import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import { decodeBase64url, encodeBase64url } from './base64url.js';
 import { encodeUtf8, readUint32, readUint64, writeUint32, writeUint64 } from '../../../lib/base/bytes.js';
 import { forkSeqOf } from '../common/fork.js';
+import { boundOrStamp } from './stamp.js';
 import { otherEpoch } from '../state/stream-table.js';
 import type { Direction, ReadPosition, StreamBounds, StreamView } from '../common/types.js';
 
@@ -37,7 +38,7 @@ export function encodePageToken(stream: TokenStream, position: ReadPosition, crc
   bytes[7] = name.length;
   writeUint64(bytes, 8, stream.epoch);
   writeUint64(bytes, 16, position.seq);
-  writeUint64(bytes, 24, position.boundSeq);
+  writeUint64(bytes, 24, position.stamp ?? position.boundSeq);
   writeUint32(bytes, checkedBytes, crc32(bytes.subarray(0, checkedBytes)));
   return encodeBase64url(bytes);
 }
@@ -49,14 +50,14 @@ export function encodePageToken(stream: TokenStream, position: ReadPosition, crc
  *   checked in this order
  */
 export function decodePageToken(token: string, stream: StreamBounds, direction: Direction, crc32: Crc32): ReadPosition {
-  const { epoch, seq, boundSeq, direction: made } = parsePageToken(token, stream.name, crc32);
+  const { epoch, seq, boundSeq, stamp, direction: made } = parsePageToken(token, stream.name, crc32);
   const seqMax = epoch === stream.epoch ? Number.MAX_SAFE_INTEGER : forkSeqOf(stream, epoch);
   if (seqMax === undefined || seq > seqMax) {
     throw otherEpoch(stream, `but the page token is for seq ${seq} of epoch ${epoch}`, epoch);
   }
   if (!Number.isSafeInteger(seq) || !Number.isSafeInteger(boundSeq)) throw invalid('its position is out of range');
   requireDirection(made, direction);
-  return { direction, seq: asSeq(seq), boundSeq: asSeq(boundSeq) };
+  return { direction, seq: asSeq(seq), boundSeq: asSeq(boundSeq), stamp };
 }
 
 /**
@@ -68,7 +69,7 @@ export function parsePageToken(
   token: string,
   streamName: string,
   crc32: Crc32,
-): { epoch: number; seq: number; boundSeq: number; direction: Direction | undefined } {
+): { epoch: number; seq: number; boundSeq: number; stamp?: number; direction: Direction | undefined } {
   const bytes = decodeBase64url(token, tokenBytes);
   if (bytes === undefined) throw invalid('it is malformed, and may have been truncated');
   if (crc32(bytes.subarray(0, checkedBytes)) !== readUint32(bytes, checkedBytes)) throw invalid('it was altered');
@@ -80,12 +81,9 @@ export function parsePageToken(
       `The page token belongs to another stream than ${JSON.stringify(streamName)}.`,
     );
   }
-  return {
-    epoch: readUint64(bytes, 8),
-    seq: readUint64(bytes, 16),
-    boundSeq: readUint64(bytes, 24),
-    direction: directionOf(bytes[1]),
-  };
+  const seq = readUint64(bytes, 16);
+  const direction = directionOf(bytes[1]);
+  return { epoch: readUint64(bytes, 8), seq, ...boundOrStamp(direction, seq, readUint64(bytes, 24)), direction };
 }
 
 /** @throws LogboomError PAGE_TOKEN_INVALID, PAGE_TOKEN_WRONG_DIRECTION */

@@ -13,6 +13,7 @@ import { acceptedCodecs, pageBytes, pageLimit } from './read-options.js';
 import { RemoteNeeded } from './remote-gates.js';
 import { resolveReadStart } from './read-start.js';
 import { sliceBytes, SliceCutter } from './slice-cutter.js';
+import { hasLostPrevious, stampAfter, stampAtEnd, wentBack } from './stamp.js';
 import { seqAtTime } from './batch-search.js';
 import { requireEpoch, requireStream, requireStreamById, type StreamLookup } from '../state/stream-table.js';
 import type {
@@ -92,7 +93,8 @@ export class PageReader {
   /**
    * Reads the page at a position. If there are no records (yet), the page is empty and its token continues from there.
    *
-   * @throws LogboomError STREAM_NOT_FOUND, RECORD_TRIMMED, SEQ_BEYOND_END, INVALID_ARGUMENT, DATA_CORRUPT
+   * @throws LogboomError STREAM_NOT_FOUND, STREAM_EPOCH_MISMATCH, RECORD_TRIMMED, SEQ_BEYOND_END, INVALID_ARGUMENT,
+   *   DATA_CORRUPT
    */
   async readPageAt(
     reader: HistoryReader,
@@ -103,6 +105,9 @@ export class PageReader {
     const limit = pageLimit(options.limit);
     const bytesMax = pageBytes(options.maxBytes);
     const stream = requireStreamById(this.#machine, streamId);
+    const isAwaited = options.mayLag === true && position.seq > stream.nextSeq;
+    if (position.stamp !== undefined && !isAwaited && (await hasLostPrevious(reader, stream, position)))
+      throw wentBack(stream, position.seq);
     requireReadable(position, stream, options.mayLag);
     const cutter = new SliceCutter(this.#compressor, acceptedCodecs(options.acceptCodecs));
     const page = new PageInProgress(stream, position, limit, bytesMax);
@@ -113,7 +118,7 @@ export class PageReader {
       // The slices read so far are valid, so return them. The next page hits the gap again.
       if (page.slices.length === 0) throw goneError(this.#machine, streamId, error.seq);
     }
-    const next = { ...position, seq: page.seq };
+    const next = { ...position, seq: page.seq, stamp: page.stamp };
     return {
       slices: page.slices,
       recordCount: limit - page.recordsLeft,
@@ -205,6 +210,7 @@ class PageInProgress {
   recordsLeft: number;
   bytesLeft: number;
   readonly #bytesMax: number;
+  readonly #startStamp: number | undefined;
   readonly #isBackward: boolean;
   /** The last record that belongs to a backward read. */
   readonly #lowest: number;
@@ -217,6 +223,7 @@ class PageInProgress {
     this.recordsLeft = limit;
     this.bytesLeft = bytesMax;
     this.#bytesMax = bytesMax;
+    this.#startStamp = position.stamp;
     this.#isBackward = position.direction === 'backward';
     this.#lowest = Math.max(position.boundSeq, stream.firstSeq);
     this.#stop = this.#isBackward ? this.#lowest : stream.nextSeq;
@@ -237,6 +244,13 @@ class PageInProgress {
 
   get isAtEnd(): boolean {
     return this.#isBackward ? this.seq <= this.#lowest : this.seq >= this.stream.nextSeq;
+  }
+
+  get stamp(): number | undefined {
+    if (this.#isBackward) return undefined;
+    const last = this.slices.at(-1);
+    if (last !== undefined) return stampAfter(this.seq, last.lsn, last.appendTimeMs);
+    return this.seq === this.stream.nextSeq ? stampAtEnd(this.stream) : this.#startStamp;
   }
 
   get budget(): { bytesLeft: number; bytesMax: number; fromEnd: boolean } {

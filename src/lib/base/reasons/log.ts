@@ -84,7 +84,8 @@ export const logReasons = {
   STREAM_EPOCH_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'The stream was deleted and re-created, or restored from a snapshot, since the caller last saw it.',
+    explanation:
+      'The stream was deleted and re-created, or restored from a snapshot or a backup, since the caller last saw it.',
   },
   ERASURE_PENDING: {
     status: GrpcStatus.failedPrecondition,

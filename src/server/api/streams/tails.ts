@@ -107,7 +107,8 @@ export class Tails {
       const isLarge = size.bytes > messageBytesMax;
       if (isLarge) release ??= budget.tryAcquire(size.bytes);
       if (isLarge && release === undefined) return { missingBytes: size.bytes };
-      read = readerAt(stream.id, next);
+      // A token's stamp is checked once, when this replica has reached its position.
+      if (next.seq <= stream.nextSeq) read = readerAt(stream.id, { ...next, stamp: undefined });
       watch ??= new StreamWatch(replica, stream.id);
       if (size.records === 0 && clock.monotonicMs() - writtenMs < keepaliveMs) return end;
       if (size.records === 0) await bounds.stillFollows(replica, signal);

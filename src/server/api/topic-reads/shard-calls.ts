@@ -121,9 +121,10 @@ export class ShardCalls {
   #pageOf(shard: number, answer: Answer, direction: Direction): ShardPage {
     const { batches, nextPageToken, firstSeq, nextSeq, appliedLsn } = answer;
     const name = shardName(this.#request.stream, shard);
-    const { epoch, seq, boundSeq } = parsePageToken(nextPageToken, name, this.#parts.crc32);
+    const { epoch, seq, boundSeq, stamp } = parsePageToken(nextPageToken, name, this.#parts.crc32);
     const startSeq = direction === 'forward' ? seq - recordsOf(batches) : seq + recordsOf(batches);
-    return { batches, start: { epoch, seq: startSeq, boundSeq }, firstSeq, nextSeq, appliedLsn };
+    const start = { epoch, seq: startSeq, boundSeq, stamp: startSeq === seq ? stamp : undefined };
+    return { batches, start, firstSeq, nextSeq, appliedLsn };
   }
 
   #failure(shard: number, error: unknown): unknown {

@@ -2,13 +2,14 @@
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { BatchSliceMessage } from '../../../lib/proto/hot-messages.js';
 import { recordOffsets, sliceRecords } from '../../../lib/records/windows.js';
-import type { Direction, ReadStart } from '../../../core/streams/index.js';
+import { stampAfter, type Direction, type ReadStart } from '../../../core/streams/index.js';
 
-/** A reader's position in one shard; `seq` and `boundSeq` are those of a stream's ReadPosition. */
+/** A reader's position in one shard; `seq`, `boundSeq` and `stamp` are those of a stream's ReadPosition. */
 export interface ShardPosition {
   readonly epoch: number;
   readonly seq: number;
   readonly boundSeq: number;
+  readonly stamp?: number | undefined;
   /** The shard has more, and none of it comes before this append time in reading order: until then it need not be read. */
   readonly nextTimeMs?: number | undefined;
 }
@@ -90,15 +91,19 @@ export class ShardQueue {
   /** Returns `start` as a position, and throws if it is not one yet. */
   get position(): ShardPosition {
     if (this.#start.type !== 'position') throw new Error(`shard ${this.shard} was not read yet`);
-    const { epoch, seq, boundSeq } = this.#start.position;
+    const { position } = this.#start;
     // A shard that was read back to its oldest record gets a bound there, so that retention cannot invalidate its
     // position.
-    return { epoch, seq, boundSeq: this.#isBackward && this.isDone ? seq : boundSeq, nextTimeMs: this.nextTimeMs };
+    const boundSeq = this.#isBackward && this.isDone ? position.seq : position.boundSeq;
+    return { ...position, boundSeq, nextTimeMs: this.nextTimeMs };
   }
 
   /** Takes the page that begins at `start`. */
   fill({ batches, start, firstSeq, nextSeq }: ShardPage): void {
-    this.#start = { type: 'position', position: start };
+    // A page with records has no stamp for its start.
+    const known = this.#start.type === 'position' ? this.#start.position : undefined;
+    const stamp = start.stamp ?? (known?.seq === start.seq ? known.stamp : undefined);
+    this.#start = { type: 'position', position: { ...start, stamp } };
     this.#slices = batches.map((slice) => ({ ...slice, shard: this.shard })).reverse();
     this.#bytes = batches.reduce((sum, slice) => sum + sliceMessageBytes(slice), 0);
     const count = recordsOf(batches);
@@ -123,7 +128,8 @@ export class ShardQueue {
     const count = Math.min(head.windowCount, recordsMax);
     // The seq comes from the slice, because the archive of a filtered export has holes between its slices.
     const seq = head.firstSeq + head.windowOffset + (this.#isBackward ? head.windowCount - count : count);
-    this.#start = { type: 'position', position: { epoch, boundSeq, seq } };
+    const stamp = this.#isBackward ? undefined : stampAfter(seq, head.lsn, head.appendTimeUnixMs);
+    this.#start = { type: 'position', position: { epoch, boundSeq, seq, stamp } };
     this.#nextTimeMs = head.appendTimeUnixMs;
     if (count < head.windowCount) {
       this.drop();

@@ -3,7 +3,7 @@
  *
  *      | 2 | direction | CRC-32 of the topic's name, u32 | shard ... | CRC-32 of all before it, u32 |
  *
- * where a shard is four varints: epoch, seq, bound, and 1 + the time of its next record, or 0 when that is not known.
+ * where a shard is four varints: epoch, seq, bound or stamp, and 1 + the time of its next record, or 0 when that is not known.
  */
 import { readUint32, writeUint32 } from '../../../lib/base/bytes.js';
 import { LogboomError } from '../../../lib/base/errors.js';
@@ -11,7 +11,8 @@ import { asSeq } from '../../../lib/base/ids.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import { topicShardsMax } from '../../../lib/base/shards.js';
 import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../../../lib/base/varint.js';
-import { encodePageToken, parsePageToken, requireDirection, type Direction } from '../../../core/streams/index.js';
+import { boundOrStamp, encodePageToken, parsePageToken, requireDirection } from '../../../core/streams/index.js';
+import type { Direction } from '../../../core/streams/index.js';
 import type { ShardPosition } from './shard-queue.js';
 
 /** Version 1 is the token of a stream. */
@@ -32,7 +33,7 @@ export const isOfSeveralShards = (token: string): boolean => Buffer.from(token.s
 export function encodeTopicToken({ name, direction, crc32 }: TokenScope, positions: readonly ShardPosition[]): string {
   const [first] = positions;
   if (first !== undefined && positions.length === 1) {
-    const position = { direction, seq: asSeq(first.seq), boundSeq: asSeq(first.boundSeq) };
+    const position = { direction, seq: asSeq(first.seq), boundSeq: asSeq(first.boundSeq), stamp: first.stamp };
     return encodePageToken({ name, epoch: first.epoch }, position, crc32);
   }
   const bytes = Buffer.alloc(headBytes + positions.length * 4 * varintBytesMax + checksumBytes);
@@ -40,8 +41,9 @@ export function encodeTopicToken({ name, direction, crc32 }: TokenScope, positio
   bytes[1] = directions.indexOf(direction);
   writeUint32(bytes, 2, crc32(Buffer.from(name)));
   let at = headBytes;
-  for (const { epoch, seq, boundSeq, nextTimeMs = -1 } of positions) {
-    for (const value of [epoch, seq, boundSeq, Math.max(0, nextTimeMs + 1)]) at = writeVarint(bytes, at, value);
+  for (const { epoch, seq, boundSeq, stamp, nextTimeMs = -1 } of positions) {
+    for (const value of [epoch, seq, stamp ?? boundSeq, Math.max(0, nextTimeMs + 1)])
+      at = writeVarint(bytes, at, value);
   }
   writeUint32(bytes, at, crc32(bytes.subarray(0, at)));
   return bytes.toString('base64url', 0, at + checksumBytes);
@@ -71,10 +73,10 @@ export function decodeTopicToken({ name, direction, crc32 }: TokenScope, token: 
     );
   }
   requireDirection(directions[bytes[1] ?? 0], direction);
-  return readPositions(checked);
+  return readPositions(checked, direction);
 }
 
-function readPositions(bytes: Buffer): ShardPosition[] {
+function readPositions(bytes: Buffer, direction: Direction): ShardPosition[] {
   let at = headBytes;
   const next = (): number => {
     const value = readVarint(bytes, at, invalid);
@@ -86,9 +88,9 @@ function readPositions(bytes: Buffer): ShardPosition[] {
     if (positions.length === topicShardsMax) throw invalid('it has more shards than a topic can have');
     const epoch = next();
     const seq = next();
-    const boundSeq = next();
+    const bound = boundOrStamp(direction, seq, next());
     const time = next();
-    positions.push({ epoch, seq, boundSeq, nextTimeMs: time === 0 ? undefined : time - 1 });
+    positions.push({ epoch, seq, ...bound, nextTimeMs: time === 0 ? undefined : time - 1 });
   }
   return positions;
 }

@@ -92,6 +92,11 @@ export class NativeCoordinator {
     return this.#running.get(group)?.group.members.get(id);
   }
 
+  /** See `ShardProbe.hasGoneBack`. */
+  hasGoneBack(stream: string, pageToken: string): Promise<boolean> {
+    return this.#parts.probe.hasGoneBack(stream, pageToken, this.signal);
+  }
+
   /** The read is linearizable. */
   async read(signal: AbortSignal): Promise<GroupsState> {
     return this.#adopted(await this.#parts.table.read(signal));

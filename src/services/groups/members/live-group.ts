@@ -32,6 +32,8 @@ export interface NativeMember {
    * since.
    */
   held: Map<string, number>;
+  /** The generations, by stream, in which the member is known to have read no record that a backup lacks. */
+  readonly verified: Map<string, number>;
   /** The limit that the member's topics would have exceeded, if it was removed for that reason. */
   refusal?: LogboomError;
 }
@@ -82,7 +84,7 @@ export class LiveGroup {
 
   add(id: string, timeoutMs: number, heardMs: number): NativeMember {
     const unknown = { clientId: '', topics: [], isFromNewest: false, heardUnixMs: 0, isReady: false };
-    const member: NativeMember = { id, timeoutMs, heardMs, held: new Map(), ...unknown };
+    const member: NativeMember = { id, timeoutMs, heardMs, held: new Map(), verified: new Map(), ...unknown };
     this.members.set(id, member);
     return member;
   }

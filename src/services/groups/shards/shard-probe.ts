@@ -10,7 +10,14 @@ import { asPartitionId, asSeq, type PartitionId } from '../../../lib/base/ids.js
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { StreamsReplica } from '../../../server/cluster/index.js';
-import { historyReader, batchNear, waitsBriefly, seqAtTime } from '../../../core/streams/index.js';
+import {
+  batchNear,
+  hasLostPrevious,
+  historyReader,
+  parsePageToken,
+  seqAtTime,
+  waitsBriefly,
+} from '../../../core/streams/index.js';
 import { seqIn } from './positions.js';
 
 export const positionSchema = z.object({ seq: z.int(), epoch: z.int() });
@@ -21,6 +28,8 @@ const questionSchema = z.object({
   lagOf: positionSchema.nullable().optional(),
   /** Asks for `seqSince`. */
   sinceUnixMs: z.number().optional(),
+  /** Asks for `hasGoneBack`: whether the record before this position of a page token is lost. */
+  seen: positionSchema.extend({ stamp: z.int() }).optional(),
 });
 
 /** The schema of `ShardFacts`. */
@@ -35,6 +44,7 @@ export const shardFactsSchema = z.object({
 const reportSchema = shardFactsSchema.extend({
   lagMs: z.number().optional(),
   seqSince: z.int().optional(),
+  hasGoneBack: z.boolean().optional(),
 });
 
 const requestSchema = z.object({
@@ -131,6 +141,15 @@ export class ShardProbe {
     return requests.map((request) => results.get(request) as ProbeResult);
   }
 
+  /** @throws LogboomError PAGE_TOKEN_INVALID, PAGE_TOKEN_WRONG_STREAM, or why the leader did not respond */
+  async hasGoneBack(stream: string, pageToken: string, signal: AbortSignal): Promise<boolean> {
+    const { epoch, seq, stamp } = parsePageToken(pageToken, stream, this.#parts.environment.crc32);
+    if (stamp === undefined) return false;
+    const [result] = await this.ask([{ stream, seen: { epoch, seq, stamp } }], signal);
+    if (isLogboomError(result)) throw result;
+    return isReport(result) && result.hasGoneBack === true;
+  }
+
   async #answer(replica: StreamsReplica, request: ProbeRequest): Promise<ShardReport | 'missing'> {
     const stream = replica.machine.streamByName(request.stream);
     if (stream === undefined || stream.sharding?.isDeleting === true) return 'missing';
@@ -138,9 +157,12 @@ export class ShardProbe {
     const report: ShardReport = { epoch, forks, firstSeq, endSeq, shardCount: stream.sharding?.shardCount ?? 1 };
     if (request.sinceUnixMs !== undefined)
       report.seqSince = await seqAtTime(historyReader(replica), stream, request.sinceUnixMs);
+    const history = historyReader(replica, { gate: waitsBriefly(this.#parts.environment.clock) });
+    // Where an epoch has ended before the position, its fork says more exactly what is left.
+    if (request.seen !== undefined && seqIn(stream, request.seen) === request.seen.seq)
+      report.hasGoneBack = await hasLostPrevious(history, stream, request.seen);
     if (request.lagOf !== undefined) {
       const seq = Math.max(firstSeq, seqIn(stream, request.lagOf ?? undefined) ?? 0);
-      const history = historyReader(replica, { gate: waitsBriefly(this.#parts.environment.clock) });
       const batch = seq < endSeq ? await batchNear(history, stream, seq) : undefined;
       report.lagMs = batch ? Math.max(0, Math.floor(this.#parts.environment.clock.wallMs()) - batch.appendTimeMs) : 0;
     }

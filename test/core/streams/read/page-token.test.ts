@@ -33,9 +33,10 @@ describe('page tokens', () => {
         fc.maxSafeNat(),
         fc.constantFrom<Direction>('forward', 'backward'),
         (seq, bound, direction) => {
-          const token = encodePageToken(stream, position(seq, bound, direction), crc);
+          const boundSeq = direction === 'backward' ? bound : 0;
+          const token = encodePageToken(stream, position(seq, boundSeq, direction), crc);
           expect(token).toMatch(/^[A-Za-z0-9_-]{48}$/);
-          expect(decode(token, direction)).toEqual({ direction, seq, boundSeq: bound });
+          expect(decode(token, direction)).toEqual({ direction, seq, boundSeq });
         },
       ),
     );

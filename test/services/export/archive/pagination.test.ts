@@ -3,10 +3,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { crc32 } from 'node:zlib';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { shardName, topicOfStream } from '../../../../src/lib/base/shards.js';
+import { decodeTopicToken, encodeTopicToken } from '../../../../src/server/api/topic-reads/topic-token.js';
 import type { FileFormat } from '../../../../src/services/export/files/types.js';
 import { loadConfiguration, startNode, type RunningNode } from '../../../../src/node/index.js';
 import type { QueryBatch } from '../../../../src/services/query/common/records.js';
@@ -116,12 +118,18 @@ const reads = [{ topic: 'three' }, { topic: 'one' }, { topic: 'three#1', oneShar
   [0, 1].map((direction) => ({ ...source, direction })),
 );
 
-test.each(reads)('an archive gives the very tokens of the live store: %j', async (source) => {
+test.each(reads)('an archive gives the tokens of the live store, without stamps: %j', async (source) => {
   const sinceUnixMs = recordsOf('one')[60]!.appendTimeMs;
+  const scope = { name: source.topic, direction: source.direction === 0 ? 'forward' : 'backward', crc32 } as const;
+  const withoutStamps = (token: string): string =>
+    encodeTopicToken(
+      scope,
+      decodeTopicToken(scope, token).map((position) => ({ ...position, stamp: undefined })),
+    );
   for (const start of [{ limit: 9 }, { limit: 100 }, { last: 70, limit: 33 }, { sinceUnixMs, limit: 40 }]) {
     const tokensOf = async (read: ReadPage): Promise<string[]> =>
       (await pagesFrom(read, { ...source, ...start })).map(({ nextPageToken }) => nextPageToken);
-    expect(await tokensOf(archived('parquet'))).toEqual(await tokensOf(live));
+    expect(await tokensOf(archived('parquet'))).toEqual((await tokensOf(live)).map(withoutStamps));
   }
 });
 

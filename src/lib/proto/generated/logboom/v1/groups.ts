@@ -101,6 +101,11 @@ export interface CheckpointCommit {
   readonly generation: number;
   /** Without a member: the group forgets its checkpoint of this shard. */
   readonly remove: boolean;
+  /**
+   * With a member: the last next_page_token that it got from the shard. The commit is refused with STREAM_EPOCH_MISMATCH if the
+   * shard has gone back behind it, as when a backup is put back. Releases up to 0.5.0 ignore it.
+   */
+  readonly pageToken: string;
 }
 
 export interface CommitCheckpointsRequest {
@@ -853,7 +858,7 @@ export const LeaveGroupResponse: MessageFns<LeaveGroupResponse> = {
 };
 
 function createBaseCheckpointCommit(): CheckpointCommit {
-  return { checkpoint: undefined, generation: 0, remove: false };
+  return { checkpoint: undefined, generation: 0, remove: false, pageToken: "" };
 }
 
 export const CheckpointCommit: MessageFns<CheckpointCommit> = {
@@ -866,6 +871,9 @@ export const CheckpointCommit: MessageFns<CheckpointCommit> = {
     }
     if (message.remove !== false) {
       writer.uint32(24).bool(message.remove);
+    }
+    if (message.pageToken !== "") {
+      writer.uint32(34).string(message.pageToken);
     }
     return writer;
   },
@@ -907,6 +915,14 @@ export const CheckpointCommit: MessageFns<CheckpointCommit> = {
             message.remove = reader.bool();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.pageToken = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -929,6 +945,7 @@ export const CheckpointCommit: MessageFns<CheckpointCommit> = {
       : undefined;
     message.generation = object.generation ?? 0;
     message.remove = object.remove ?? false;
+    message.pageToken = object.pageToken ?? "";
     return message;
   },
 };
