@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { LogboomClient, LogRecord } from '../../../src/client/index.js';
 import { BackedUpNode } from '../../support/backed-up-node.js';
 
-const wentBack = { reason: 'STREAM_EPOCH_MISMATCH', message: expect.stringContaining('has gone back') };
+const wentBack = { reason: 'STREAM_EPOCH_MISMATCH', message: expect.stringContaining('has gone back') as unknown };
 
 async function append(client: LogboomClient, stream: string, letters: string): Promise<void> {
   for (const letter of letters) await client.append(stream, [letter]);

@@ -43,7 +43,7 @@ test('after a restore, a snapshot of the earlier epoch is used up to the cut, an
   expect(await (await open(client, 's')).read()).toBe('abcd');
 });
 
-const wentBack = { reason: 'STREAM_EPOCH_MISMATCH', message: expect.stringContaining('has gone back') };
+const wentBack = { reason: 'STREAM_EPOCH_MISMATCH', message: expect.stringContaining('has gone back') as unknown };
 
 test('after a backup is put back, an instance that applied lost records stops, and deletes nothing', async () => {
   const node = await BackedUpNode.start();

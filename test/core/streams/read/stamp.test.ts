@@ -38,7 +38,7 @@ async function expectToPass(partition: SealedPartition, tokens: readonly string[
 const tokensOf = (partition: SealedPartition): Promise<string[]> =>
   Promise.all(Array.from({ length: partition.view('s').nextSeq }, (_, seq) => tokenAt(partition, seq + 1)));
 
-const wentBack = { reason: 'STREAM_EPOCH_MISMATCH', message: expect.stringContaining('has gone back') };
+const wentBack = { reason: 'STREAM_EPOCH_MISMATCH', message: expect.stringContaining('has gone back') as unknown };
 
 test('a token is refused beyond the backup, wherever the stream ends now and wherever its records are', async () => {
   const tokens = await tokensOf(await partitionWith(1, 2, 3));
