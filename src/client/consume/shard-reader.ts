@@ -55,7 +55,8 @@ export class ShardReader {
     // The checkpoint goes back with the server, so a new lease would hide the loss of records that the consumer has seen.
     const earlier = parts.lastRead.get(lease.stream);
     lease.streamEpoch = earlier?.streamEpoch ?? lease.streamEpoch;
-    this.#earlierToken = earlier?.pageToken;
+    // Records that other members have read past since may be out of reach, and must not hold this one up.
+    if (earlier !== undefined && lease.deliveredSeq <= earlier.deliveredSeq) this.#earlierToken = earlier.pageToken;
   }
 
   /** Never rejects: an error is queued behind the records before it. */

@@ -67,9 +67,11 @@ export class LocalCopy<State> {
     return { epoch: this.epoch, nextSeq: this.#nextSeq, nextPage: this.#nextPage };
   }
 
-  readonly isInHistory = async ({ epoch, nextSeq, nextPage }: Position, options: CallOptions): Promise<boolean> => {
-    const isBeforeCut = this.#stream.epochs.some((earlier) => earlier.epoch === epoch && nextSeq <= earlier.endSeq);
-    if (epoch !== this.epoch && !isBeforeCut) return false;
+  readonly isInHistory = ({ epoch, nextSeq }: Position): boolean =>
+    epoch === this.epoch || this.#stream.epochs.some((earlier) => earlier.epoch === epoch && nextSeq <= earlier.endSeq);
+
+  /** Asks the server, because the stream may have gone back without a new epoch. */
+  readonly isConfirmed = async ({ nextSeq, nextPage }: Position, options: CallOptions): Promise<boolean> => {
     try {
       await checkPosition(this.#parts.reader, this.#stream.name, this.#readFrom(nextSeq, nextPage, options));
       return true;
@@ -189,7 +191,8 @@ export class LocalCopy<State> {
   async #loadSnapshot(options: CallOptions): Promise<boolean> {
     const isRecent = ({ nextSeq, nextPage }: Position): boolean =>
       nextSeq > this.#nextSeq || (nextSeq > 0 && nextSeq === this.#nextSeq && nextPage !== this.#nextPage);
-    const { snapshot } = await this.#store.newest({ isRecent, isInHistory: this.isInHistory }, options);
+    const { isInHistory, isConfirmed } = this;
+    const { snapshot } = await this.#store.newest({ isRecent, isInHistory, isConfirmed }, options);
     if (snapshot === undefined) return false;
     this.#state = checkedState(this.#options.deserialize(snapshot.bytes), 'deserialize');
     this.#nextSeq = snapshot.nextSeq;

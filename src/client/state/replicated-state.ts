@@ -211,7 +211,7 @@ class Instance<State> implements ReplicatedState<State> {
   /** Reads back a snapshot that covers the records below `nextSeqMin`, writing one if there is none, and then deletes. */
   #snapshotFrom(nextSeqMin: number, options: CallOptions): Promise<void> {
     return this.#snapshots.run(async () => {
-      const { epoch, isInHistory } = this.#copy;
+      const { epoch, isInHistory, isConfirmed } = this.#copy;
       const isRecent = ({ nextSeq }: Position): boolean => nextSeq >= nextSeqMin;
       let unfinishedEndSeq: number | undefined;
       for (;;) {
@@ -219,7 +219,7 @@ class Instance<State> implements ReplicatedState<State> {
           stream,
           snapshot: found,
           endsUnfinished,
-        } = await this.#store.newest({ isRecent, isInHistory }, options);
+        } = await this.#store.newest({ isRecent, isInHistory, isConfirmed }, options);
         if (stream === undefined) {
           await this.#store.create(options);
           continue;
@@ -249,7 +249,7 @@ class Instance<State> implements ReplicatedState<State> {
     const copy = this.#copy;
     const [bytes, position] = await copy.current(options, (state) => [this.#serialized(state), copy.position] as const);
     const snapshot = await this.#store.write(stream, position, bytes, options);
-    return snapshot && (await copy.isInHistory(snapshot, options)) ? snapshot : undefined;
+    return snapshot && (await copy.isConfirmed(snapshot, options)) ? snapshot : undefined;
   }
 
   /** Another program may have written the snapshot, and a trim relies on this one being able to start from it. */

@@ -62,8 +62,10 @@ export interface SnapshotSearch {
 export interface WantedSnapshot {
   /** The search ends at the first snapshot of the caller's history that is not recent enough. */
   readonly isRecent: (position: Position) => boolean;
-  /** Returns whether the position is in the history of the caller's stream, and not in one that was deleted or lost. */
-  readonly isInHistory: (position: Position, options: CallOptions) => Promise<boolean>;
+  /** Returns whether the position is in the history of the caller's stream, and not of another stream of that name. */
+  readonly isInHistory: (position: Position) => boolean;
+  /** Returns whether the record before the position is the one that its writer saw. This reads the stream there. */
+  readonly isConfirmed: (position: Position, options: CallOptions) => Promise<boolean>;
 }
 
 const format = 1;
@@ -170,8 +172,10 @@ export class SnapshotStore {
       const isLastPart = header.part === header.parts - 1;
       if (seq === stream.nextSeq - 1) endsUnfinished = !isLastPart;
       seq -= header.part;
-      if (!isLastPart || seq < stream.firstSeq || !(await wanted.isInHistory(header, options))) continue;
+      if (!isLastPart || seq < stream.firstSeq || !wanted.isInHistory(header)) continue;
+      // A snapshot that is not needed is not confirmed, so that a new one can replace it when its records are unreadable.
       if (!wanted.isRecent(header)) break;
+      if (!(await wanted.isConfirmed(header, options))) continue;
       const snapshot = await this.#read(stream, seq, header, options);
       if (snapshot !== undefined) return { stream, snapshot, endsUnfinished };
     }
