@@ -1,6 +1,8 @@
 /** The store that an export writes to, with faults of its own, and a writer that needs no thread. */
+import { crc32 } from 'node:zlib';
 import { sleep, type Clock } from '../../src/lib/base/ports/clock.js';
 import type { ExportPorts } from '../../src/services/export/common/ports.js';
+import { encodeIndexEntry, indexVersion } from '../../src/services/export/files/index-entry.js';
 import { indexName, ownPrefix } from '../../src/services/export/files/names.js';
 import type { FileShard, ExportFileWriter } from '../../src/services/export/files/types.js';
 import type { Verdict } from '../checkers/verdict.js';
@@ -20,6 +22,11 @@ export interface ExportSurroundings {
   readonly faultsOn: boolean;
   random(subsystem: string): RandomStream;
   count(name: string): void;
+}
+
+interface StoredFile extends SimulatedFile {
+  /** The append time of each value. */
+  readonly timesMs: readonly number[];
 }
 
 class WatchedObjects extends MemoryObjectStore {
@@ -69,6 +76,11 @@ export class ExportWorld {
       writers: {
         check: () => Promise.resolve(undefined),
         open: (_spec, shard, fromSeq) => writerOf(shard, fromSeq, () => sleep(clock, this.#workMs())),
+        lastRow: (_spec, _piece, bytes, toSeq) => {
+          const { fromSeq, timesMs } = JSON.parse(new TextDecoder().decode(bytes)) as StoredFile;
+          const appendMs = timesMs[toSeq - 1 - fromSeq];
+          return Promise.resolve(appendMs === undefined ? undefined : { toSeq, appendMs });
+        },
       },
     };
   }
@@ -100,9 +112,13 @@ export class ExportWorld {
   }
 }
 
-function writerOf({ shard, epoch }: FileShard, fromSeq: number, work: () => Promise<void>): ExportFileWriter {
+function writerOf(
+  { shard, epoch, forks = [] }: FileShard,
+  fromSeq: number,
+  work: () => Promise<void>,
+): ExportFileWriter {
   const values: string[] = [];
-  let lastAppendMs = 0;
+  const timesMs: number[] = [];
   return {
     get nextSeq() {
       return fromSeq + values.length;
@@ -115,15 +131,19 @@ function writerOf({ shard, epoch }: FileShard, fromSeq: number, work: () => Prom
       for (const batch of batches) {
         if (batch.firstSeq >= toSeq) return;
         values.push(...valuesOf(batch).slice(fromSeq + values.length - batch.firstSeq, toSeq - batch.firstSeq));
-        lastAppendMs = batch.appendTimeMs;
+        while (timesMs.length < values.length) timesMs.push(Math.floor(batch.appendTimeMs));
       }
     },
     async finish(name) {
       await work();
       const range = { fromSeq, toSeq: fromSeq + values.length };
-      const data = Buffer.from(JSON.stringify({ shard, epoch, fromSeq, values } satisfies SimulatedFile));
-      const entry = { name: indexName({ shard, epoch }, { ...range, lastAppendMs, checksum: 0 }), parts: [] };
-      return { ...range, rows: values.length, bytes: data.length, objects: [entry, { name, parts: [data] }] };
+      const data = Buffer.from(JSON.stringify({ shard, epoch, fromSeq, values, timesMs } satisfies StoredFile));
+      const lastAppendMs = timesMs.at(-1) ?? 0;
+      const file = { ...range, rows: values.length, bytes: data.length };
+      const piece = { ...file, offset: 0, crc32: crc32(data), sizes: [], lastAppendMs, minNanos: '0', maxNanos: '0' };
+      const { bytes, checksum } = encodeIndexEntry({ version: indexVersion, object: name, forks, pieces: [piece] });
+      const entry = { name: indexName({ shard, epoch }, { ...range, lastAppendMs, checksum }), parts: [bytes] };
+      return { ...file, objects: [entry, { name, parts: [data] }] };
     },
   };
 }

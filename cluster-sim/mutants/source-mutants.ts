@@ -21,6 +21,16 @@ const tracker = 'src/core/raft/tracker.ts';
 const append = 'src/core/streams/commands/append.ts';
 const judgeProducer = 'src/core/streams/commands/judge-producer.ts';
 const tally = 'return jointVote(this.#conf.voters, this.#conf.votersOutgoing, this.#voteOf);';
+const exportSteps = 'src/services/export/shard/steps.ts';
+/** The store's claims and index would make up for a bug in the table's steps. */
+const withoutClaims = [
+  replace(
+    'src/services/export/locations/claims.ts',
+    'await store.putIfAbsent(name,',
+    "await Promise.resolve('created', name,",
+  ),
+  replace(exportSteps, 'hasEntries ?', 'false ?'),
+];
 
 export const sourceMutants = {
   'vote-before-durable': {
@@ -295,13 +305,7 @@ export const sourceMutants = {
   },
   'export-forgets-its-intent': {
     description: 'a writer cuts a new file although the intent of another is stored',
-    patches: [
-      after(
-        'src/services/export/shard/steps.ts',
-        'progress.intent !== undefined && progress.tableEpoch === tableEpoch',
-        '&& false',
-      ),
-    ],
+    patches: [after(exportSteps, 'progress.intent !== undefined && !isRecovering', '&& false'), ...withoutClaims],
   },
   'export-step-is-not-compared': {
     description: 'a step of an export is stored although another writer has taken one since',
@@ -311,6 +315,7 @@ export const sourceMutants = {
         'state.progress.revision !== shardStateOf(table, definition, stream).progress.revision + 1',
         'false',
       ),
+      ...withoutClaims,
     ],
   },
   'any-receiver-answers': {

@@ -128,17 +128,20 @@ test('a file with the wrong range stops its partition, and is not uploaded', asy
 });
 
 // In the tiered run, a snapshot would make the put that is held here.
-test.skipIf(isTieredRun)(
-  'the writer of a deleted export adds no object beside those of the one that has adopted them',
-  async () => {
+test.skipIf(isTieredRun).each(['_logboom/claims/', '_logboom/index/'])(
+  'the writer of a deleted export, held at %s, adds no object beside those of the one that has adopted them',
+  async (folder) => {
     const { root, place, call } = await start();
     await call('CreateTopic', { name: 't' });
     await call('CreateExport', { definition: definitionIn(root) });
     const lines = await appendLines(call, 't', 'a', 2);
     const take = vi.spyOn(ShardStep.prototype, 'take');
     let goOn: (() => void) | undefined;
+    const { putIfAbsent } = FileObjectStore.prototype;
     const put = vi.spyOn(FileObjectStore.prototype, 'putIfAbsent');
-    put.mockImplementationOnce(async function (this: FileObjectStore, ...request) {
+    put.mockImplementation(async function (this: FileObjectStore, ...request) {
+      if (!request[0].startsWith(folder)) return putIfAbsent.apply(this, request);
+      put.mockRestore();
       await new Promise<void>((resolve) => (goOn = resolve));
       return this.putIfAbsent(...request);
     });

@@ -2,19 +2,18 @@
 import { asSeq } from '../../../lib/base/ids.js';
 import type { Semaphore } from '../../../lib/async/semaphore.js';
 import { isObjectStoreError } from '../../../core/object-store/index.js';
-import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
+import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryBatch, SeqRange, TimeRange } from '../../query/common/records.js';
 import { unpackBatches } from '../../query/for-any-thread.js';
 import { forkSeqOf, type StreamBounds, type StreamFork } from '../../../core/streams/index.js';
 import type { FilePiece } from '../files/index-entry.js';
-import type * as tasks from '../files/tasks.js';
 import type { FileSpec } from '../files/types.js';
+import { decodeTask } from '../files/writer.js';
 import { damagedObject, isUnreadableRange, missingObject, notIndexed } from './errors.js';
 import type { LruCache } from '../../../lib/base/lru-cache.js';
 import { cacheKey, ShardIndex, type ShardIndexParts } from './shard-index.js';
 import type { ExportedShard, FeedOptions } from './types.js';
 
-const decodeTask: TaskName<typeof tasks.decodePieceTask> = { name: 'decode-piece' };
 /** The memory overhead of a cached batch. */
 const batchBytes = 256;
 

@@ -23,6 +23,8 @@ export const pollRequestSchema = z.object({
 export const reportSchema = z.object({
   /** This field is missing if the stream does not exist. */
   facts: shardFactsSchema.extend({ lagMs: z.int() }).optional(),
+  /** The position may not fit the stream, so it does not show which records are exported. */
+  isInDoubt: z.boolean().optional(),
   /** The error of the last attempt, with the number of attempts that have failed in a row. */
   failure: z.object({ message: z.string(), count: z.int() }).optional(),
 });

@@ -123,7 +123,7 @@ export class ExportMethods implements ServiceMethods<'ExportService'> {
       const polled = await this.#poll(newest, name, { signal, until, isConfirmed: true });
       const waiting = polled.shards.filter((shard, index) => {
         if (shard.facts === undefined) return shard.silence !== undefined;
-        return nextSeqOf(shard) < (seqIn(shard.facts, until[index]) ?? 0);
+        return shard.isInDoubt === true || nextSeqOf(shard) < (seqIn(shard.facts, until[index]) ?? 0);
       });
       if (waiting.length === 0) return { export: describe(polled, clock.wallMs()).export };
       if (polled.definition.isPaused) throw cannotFlush(name, 'it is paused; resume it first');

@@ -31,6 +31,11 @@ export function objectName(spec: FileSpec, shard: History, range: SeqRange, appe
   return `date=${date}/${hour}${historyText(shard)}-${seqText(range.fromSeq)}-${seqText(range.toSeq - 1)}${extension}`;
 }
 
+export const isObjectOf = (shard: History, name: string): boolean => name.includes(`/${historyText(shard)}-`);
+
+export const claimName = (shard: History, fromSeq: number): string =>
+  `${ownPrefix}claims/${historyText(shard)}/${seqText(fromSeq)}`;
+
 /** Returns the first append time that belongs under a later prefix than this one: a file ends before it. */
 export function prefixEndMs(spec: Pick<FileSpec, 'partitionBy'>, appendTimeMs: number): number {
   const spanMs = spec.partitionBy === 'hour' ? hourMs : 24 * hourMs;

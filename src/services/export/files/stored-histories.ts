@@ -4,7 +4,7 @@
  */
 import { isObjectStoreError, type ObjectStore } from '../../../core/object-store/index.js';
 import type { StreamFork } from '../../../core/streams/index.js';
-import { decodeIndexEntry, entryBytesMax } from './index-entry.js';
+import { decodeIndexEntry, entryBytesMax, type ExportIndexEntry } from './index-entry.js';
 import { indexBefore, indexName, indexPrefix, indexRoot, parseIndexName, parseIndexPrefix } from './names.js';
 import type { IndexedRange } from './names.js';
 
@@ -76,6 +76,17 @@ function unlessDamaged(error: unknown): undefined {
   if (!isObjectStoreError(error) || !['NOT_FOUND', 'CORRUPT', 'TOO_LARGE'].includes(error.code)) throw error;
 }
 
+/** Returns undefined if the entry is missing or damaged. */
+export async function readEntry(
+  store: ObjectStore,
+  history: ShardEpoch,
+  range: IndexedRange,
+  signal: AbortSignal,
+): Promise<ExportIndexEntry | undefined> {
+  const bytes = await store.get(indexName(history, range), { bytesMax: entryBytesMax, signal }).catch(unlessDamaged);
+  return bytes && decodeIndexEntry(bytes, range.checksum);
+}
+
 /** Every entry lists the forks, so a damaged entry is skipped. */
 export async function storedForks(
   store: ObjectStore,
@@ -83,8 +94,7 @@ export async function storedForks(
   signal: AbortSignal,
 ): Promise<readonly StreamFork[]> {
   for await (const range of entriesFrom(store, history, 0, signal)) {
-    const bytes = await store.get(indexName(history, range), { bytesMax: entryBytesMax, signal }).catch(unlessDamaged);
-    const entry = bytes && decodeIndexEntry(bytes, range.checksum);
+    const entry = await readEntry(store, history, range, signal);
     if (entry !== undefined) return entry.forks;
   }
   return [];

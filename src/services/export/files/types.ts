@@ -4,6 +4,8 @@
  */
 import type { QueryBatch, SeqRange } from '../../query/common/records.js';
 import type { StreamFork } from '../../../core/streams/index.js';
+import type { Fingerprint } from '../common/state.js';
+import type { FilePiece } from './index-entry.js';
 
 export type FileFormat = 'parquet' | 'csv' | 'json';
 export type FileCompression = 'none' | 'gzip' | 'zstd' | 'snappy';
@@ -76,6 +78,14 @@ export interface ExportFileWriters {
    */
   check(spec: FileSpec, signal?: AbortSignal): Promise<string | undefined>;
   open(spec: FileSpec, shard: FileShard, fromSeq: number, signal?: AbortSignal): ExportFileWriter;
+  /** Decodes a stored piece, and returns its last row below `toSeq`, if there is one. */
+  lastRow(
+    spec: FileSpec,
+    piece: FilePiece,
+    bytes: Uint8Array,
+    toSeq: number,
+    signal?: AbortSignal,
+  ): Promise<Fingerprint | undefined>;
 }
 
 /** The compressions of each format. The first is the default. */

@@ -2,14 +2,16 @@
 import { assert } from '../../../lib/base/assert.js';
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryBatch } from '../../query/common/records.js';
-import { packBatches } from '../../query/for-any-thread.js';
-import { encodeIndexEntry, indexVersion } from './index-entry.js';
+import { packBatches, unpackBatches } from '../../query/for-any-thread.js';
+import type { Fingerprint } from '../common/state.js';
+import { encodeIndexEntry, indexVersion, type FilePiece } from './index-entry.js';
 import { indexName } from './names.js';
 import type * as tasks from './tasks.js';
 import type { FileShard, FileSpec, ExportFileWriter, ExportFileWriters, FinishedFile } from './types.js';
 
 const checkTask: TaskName<typeof tasks.checkTask> = { name: 'check-file-spec' };
 const encodeTask: TaskName<typeof tasks.encodePieceTask> = { name: 'encode-piece' };
+export const decodeTask: TaskName<typeof tasks.decodePieceTask> = { name: 'decode-piece' };
 const frameTask: TaskName<typeof tasks.frameTask> = { name: 'frame-pieces' };
 
 /** The amount of text in a piece. It bounds a worker's memory, and what a page of the archive has to decode. */
@@ -40,6 +42,23 @@ export class PooledFileWriters implements ExportFileWriters {
 
   open(spec: FileSpec, shard: FileShard, fromSeq: number, signal?: AbortSignal): ExportFileWriter {
     return new PooledWriter({ workers: this.#workers, pieceBytes: this.#pieceBytes, spec, shard, fromSeq, signal });
+  }
+
+  async lastRow(
+    spec: FileSpec,
+    piece: FilePiece,
+    bytes: Uint8Array,
+    toSeq: number,
+    signal?: AbortSignal,
+  ): Promise<Fingerprint | undefined> {
+    const packed = await this.#workers.run(
+      decodeTask,
+      { spec, piece, bytes, range: { fromSeq: 0, toSeq } },
+      [],
+      signal,
+    );
+    const last = packed && unpackBatches(packed).at(-1);
+    return last && { toSeq: last.firstSeq + last.recordCount, appendMs: last.appendTimeMs };
   }
 }
 

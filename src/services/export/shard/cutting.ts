@@ -11,7 +11,8 @@ import type { ShardPollRequest } from '../common/calls.js';
 import { hasEnded, needsRecovery, type Definition } from '../common/state.js';
 import { objectName, prefixEndMs } from '../files/names.js';
 import type { ExportFileWriter, ExportFileWriters, FinishedFile } from '../files/types.js';
-import { shardHistoryOf } from './histories.js';
+import { hasGoneBack } from './fingerprints.js';
+import type { ShardHistory } from './histories.js';
 
 /** One shard of one export. */
 export interface ShardExportTask extends ShardPollRequest {
@@ -32,48 +33,57 @@ const readBytesMax = 2 * 1024 * 1024;
 /** A filter that leaves little would never fill a file. So a file also ends after scanning this multiple of `fileBytes`. */
 const scannedFilesMax = 16;
 
-/**
- * Returns whether there is a step to take, and how long ago the oldest record that is not exported was appended.
- *
- * @param idleMs how long this node has taken no step for the shard
- */
+interface Assessment {
+  /** There is a step to take. */
+  readonly isDue: boolean;
+  /** How long ago the oldest record that is not exported was appended. */
+  readonly lagMs: number;
+  /** The position may not fit the stream. */
+  readonly isInDoubt?: boolean;
+}
+
+/** @param idleMs how long this node has taken no step for the shard */
 export async function assess(
   replica: StreamsReplica,
   stream: StreamView | undefined,
   { definition, state, until, tableEpoch }: ShardExportTask,
   clock: Clock,
   idleMs: number,
-): Promise<{ readonly isDue: boolean; readonly lagMs: number }> {
+): Promise<Assessment> {
   const hasIntent = state.progress.intent !== undefined;
   if (stream === undefined) return { isDue: hasIntent || !hasEnded(state), lagMs: 0 };
   const position = seqIn(stream, state.position) ?? 0;
   // A shard without a position gets one at once, so that its deletion would be reported.
-  const isUnsettled =
-    hasIntent ||
-    state.position === undefined ||
-    position < stream.firstSeq ||
-    needsRecovery(state, stream.epoch, tableEpoch);
+  const isUnsettled = hasIntent || state.position === undefined || position < stream.firstSeq;
   const seq = Math.max(position, stream.firstSeq);
-  if (seq >= stream.nextSeq) return { isDue: isUnsettled, lagMs: 0 };
+  const untilSeq = seqIn(stream, until);
+  // An idle shard is assessed every second, so its last batch is not looked up while the times agree.
+  const isAsLeft = seq === stream.nextSeq && state.progress.lastRecord?.appendMs === stream.lastAppendMs;
+  const seemsDone = seq >= (untilSeq ?? stream.nextSeq);
+  const isInDoubt =
+    needsRecovery(state, stream.epoch, tableEpoch) ||
+    (seemsDone && !isAsLeft && (await hasGoneBack({ replica, stream }, state)));
+  if (seq >= stream.nextSeq) return { isDue: isUnsettled || isInDoubt, lagMs: 0, isInDoubt };
   const nowMs = clock.wallMs();
   const history = historyReader(replica, { gate: waitsBriefly(clock) });
   const oldest = await batchNear(history, stream, seq);
   const newest = await batchHolding(history, stream, stream.nextSeq - 1);
   // Retention has deleted the batch meanwhile.
-  if (oldest === undefined || newest === undefined) return { isDue: true, lagMs: 0 };
+  if (oldest === undefined || newest === undefined) return { isDue: true, lagMs: 0, isInDoubt };
   const { fileBytes, fileAgeMs, holdBytes, spec } = definition;
   const waitingBytes = newest.bytesThrough - oldest.bytesThrough + oldest.storedBytes;
   const ageMs = Math.floor(nowMs) - oldest.appendTimeMs;
   const isDue =
     isUnsettled ||
-    seq < (seqIn(stream, until) ?? 0) ||
+    isInDoubt ||
+    seq < (untilSeq ?? 0) ||
     ageMs >= fileAgeMs ||
     // After the clock has gone back, append times are in the future and say nothing about age.
     (ageMs <= -fileAgeMs && idleMs >= fileAgeMs) ||
     waitingBytes >= fileBytes ||
     (holdBytes > 0 && waitingBytes >= holdBytes / 2) ||
     newest.appendTimeMs >= prefixEndMs(spec, oldest.appendTimeMs);
-  return { isDue, lagMs: Math.max(0, ageMs) };
+  return { isDue, lagMs: Math.max(0, ageMs), isInDoubt };
 }
 
 /**
@@ -82,11 +92,11 @@ export async function assess(
  */
 export async function buildFile(
   source: ExportInput,
+  history: ShardHistory,
   fromSeq: number,
 ): Promise<FinishedFile & { readonly name: string }> {
   const { stream, definition, writers, signal } = source;
   const { spec, fileBytes } = definition;
-  const history = shardHistoryOf(stream, fromSeq);
   const endSeq = Math.min(stream.nextSeq, history.endSeq, lostFrom(source, fromSeq)?.fromSeq ?? Infinity);
   assert(fromSeq < endSeq, () => `a file of ${stream.name} begins at ${fromSeq}, and the records end at ${endSeq}`);
   const writer = writers.open(spec, history, fromSeq, signal);
@@ -110,12 +120,13 @@ export async function buildFile(
 /** Builds the file of a stored intent again. Returns undefined if some of its records were deleted, or are lost. */
 export async function rebuildFile(
   source: ExportInput,
+  history: ShardHistory,
   fromSeq: number,
   { toSeq, name }: { readonly toSeq: number; readonly name: string },
 ): Promise<FinishedFile | undefined> {
-  const { stream, definition, writers, signal } = source;
+  const { definition, writers, signal } = source;
   if ((lostFrom(source, fromSeq)?.fromSeq ?? Infinity) < toSeq) return undefined;
-  const writer = writers.open(definition.spec, shardHistoryOf(stream, fromSeq), fromSeq, signal);
+  const writer = writers.open(definition.spec, history, fromSeq, signal);
   while (writer.nextSeq < toSeq) {
     const batches = await readUnlessTrimmed(source, writer, toSeq);
     if (batches.length === 0) return undefined;

@@ -120,7 +120,7 @@ export class Exporter {
     const fresh = { task, steps, failure: undefined, retryAtMs: 0, steppedMs: clock.monotonicMs() };
     const job = local.jobs.get(task.stream) ?? fresh;
     local.jobs.set(task.stream, job);
-    const { isDue, lagMs } = await assess(replica, stream, task, clock, clock.monotonicMs() - job.steppedMs);
+    const { isDue, lagMs, isInDoubt } = await assess(replica, stream, task, clock, clock.monotonicMs() - job.steppedMs);
     job.task = task;
     if (!isDue || task.definition.isPaused) job.failure = undefined;
     else if (task.until !== undefined || clock.monotonicMs() >= job.retryAtMs)
@@ -128,7 +128,7 @@ export class Exporter {
     if (stream === undefined) return { failure: job.failure };
     const { epoch, forks, firstSeq, nextSeq: endSeq, sharding } = stream;
     const facts = { epoch, forks, firstSeq, endSeq, shardCount: sharding?.shardCount ?? 1, lagMs };
-    return { facts, failure: job.failure };
+    return { facts, isInDoubt, failure: job.failure };
   }
 
   async #run(replica: StreamsReplica, local: LocalExport, job: Job): Promise<void> {

@@ -21,6 +21,3 @@ export function historiesOf(stream: Pick<StreamView, 'name' | 'epoch' | 'forks'>
     endSeq: forkSeqOf(stream, epoch) ?? Number.POSITIVE_INFINITY,
   }));
 }
-
-export const shardHistoryOf = (stream: StreamView, seq: number): ShardHistory =>
-  historiesOf(stream).find(({ endSeq }) => seq < endSeq) as ShardHistory;

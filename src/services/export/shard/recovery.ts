@@ -5,9 +5,8 @@
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { SeqRange } from '../../query/common/records.js';
 import type { ObjectIntent, Undone } from '../common/state.js';
-import { decodeIndexEntry, entryBytesMax } from '../files/index-entry.js';
-import { indexName, objectName, type IndexedRange } from '../files/names.js';
-import { areRelated, entriesFrom, epochsOf, otherHistories } from '../files/stored-histories.js';
+import { objectName, type IndexedRange } from '../files/names.js';
+import { areRelated, entriesFrom, epochsOf, otherHistories, readEntry } from '../files/stored-histories.js';
 import type { FileSpec } from '../files/types.js';
 import type { ShardHistory } from './histories.js';
 
@@ -24,7 +23,10 @@ export async function hasObject(store: ObjectStore, name: string, signal: AbortS
   return first?.name === name;
 }
 
-/** @param fromSeq all records below it are known to be exported or skipped */
+/**
+ * @param histories come from `ownHistories`, because this function goes by names alone
+ * @param fromSeq all records below it are known to be exported or skipped
+ */
 export async function recoverPosition(
   store: ObjectStore,
   spec: FileSpec,
@@ -44,7 +46,7 @@ export async function recoverPosition(
       const end = isStored ? Math.min(entry.toSeq, history.endSeq) : start;
       if (start > seq) holes.push({ fromSeq: seq, toSeq: start });
       if (end > seq) [seq, intent] = [end, undefined];
-      // If the restore has cut its records off, those before the fork go into another object.
+      // If a fork has cut its records off, those before the fork go into another object.
       if (!isStored && entry.fromSeq === seq && entry.toSeq <= history.endSeq) intent ??= { toSeq: entry.toSeq, name };
     }
   }
@@ -72,8 +74,7 @@ async function hasNoRows(
   range: IndexedRange,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const bytes = await store.get(indexName(history, range), { bytesMax: entryBytesMax, signal });
-  return decodeIndexEntry(bytes, range.checksum)?.pieces.every(({ rows }) => rows === 0) ?? false;
+  return (await readEntry(store, history, range, signal))?.pieces.every(({ rows }) => rows === 0) ?? false;
 }
 
 /**

@@ -1,25 +1,33 @@
 /**
- * The steps of one shard's export: build a file, store the intent, put if absent, advance.
+ * The steps of one shard's export: build a file, claim its range, store the intent, put if absent, advance.
  *
  * Why each record is in exactly one object: a step is stored only on top of the revision that it began with, so all writers agree
  * on one sequence of ranges and names. A writer puts only under the name of a stored intent, and only all of its records that are
  * not erased. So a
  * writer that is deposed, or a request that arrives late, can at most create the object that its successor would create. The
  * position passes a range only when the object is stored, or together with a gap that reports it.
+ *
+ * Another copy of the cluster has a table of its own, so the store decides between the two: an intent is stored only for a range that
+ * was claimed there for this stream's records.
  */
 import { assert } from '../../../lib/base/assert.js';
-import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { sixthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { StreamsReplica } from '../../../server/cluster/index.js';
 import { seqIn } from '../../groups/shards/positions.js';
 import type { GroupPosition } from '../../groups/table/group-entries.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import { hasEnded, needsRecovery, withGap, withUndone } from '../common/state.js';
-import type { StoredGap, ObjectIntent, ExportProgress, ExportShardState } from '../common/state.js';
+import type { StoredGap, ObjectIntent, ExportProgress, ExportShardState, Fingerprint } from '../common/state.js';
+import { claimName, isObjectOf, objectName } from '../files/names.js';
 import type { ExportFileWriters, FinishedFile } from '../files/types.js';
-import { buildFile, lostFrom, rebuildFile, type ExportInput, type ShardExportTask } from './cutting.js';
-import { historiesOf } from './histories.js';
-import { findUndone, hasObject, recoverPosition, startOfLastRange } from './recovery.js';
+import { putClaim, readClaim } from '../locations/claims.js';
+import { buildFile, lostFrom, rebuildFile, type ShardExportTask } from './cutting.js';
+import { compare, contentAt, fingerprintAt, hasGoneBack } from './fingerprints.js';
+import { historiesOf, type ShardHistory } from './histories.js';
+import { ownHistories, twoHistories, type OwnershipInput } from './ownership.js';
+import { findUndone, hasObject, recoverPosition, startOfLastRange, type RecoveredPosition } from './recovery.js';
 
 export interface ShardStepParts {
   readonly replica: StreamsReplica;
@@ -49,34 +57,75 @@ export class ShardStep {
 
   /** Takes one step of a task that `assess` finds due. Returns the new state, or undefined if the step was refused. */
   async take(): Promise<ExportShardState | undefined> {
-    return (await this.#next()) ? this.#state : undefined;
+    try {
+      return (await this.#next()) ? this.#state : undefined;
+    } catch (error) {
+      if (isLogboomError(error, 'EXPORT_LOCATION_UNUSABLE') && !(await this.#isCurrent())) return undefined;
+      throw error;
+    }
+  }
+
+  /** To a writer with an outdated state or stream, the objects of its successor can look like those of another copy. */
+  async #isCurrent(): Promise<boolean> {
+    const { replica, signal } = this.#parts;
+    const { position, progress } = this.#state;
+    await replica.awaitLinearizable(signal);
+    return this.#save(position, progress, [], progress.intent);
   }
 
   async #next(): Promise<boolean> {
     const { stream } = this.#parts;
     const { tableEpoch } = this.#task;
     const { position, progress } = this.#state;
-    // An intent from before a restore may have been finished long ago. Recovery checks it against the store's index.
-    if (position !== undefined && progress.intent !== undefined && progress.tableEpoch === tableEpoch)
-      return this.#resume(position, progress.intent);
     const isDeleted = stream === undefined || seqIn(stream, position) === undefined;
+    const isRecovering = needsRecovery(this.#state, isDeleted ? (position?.epoch ?? 0) : stream.epoch, tableEpoch);
+    if (!isDeleted && !isRecovering && (await hasGoneBack(this.#source(stream), this.#state)))
+      throw twoHistories(this.#source(stream));
+    // An intent from before a new epoch may have been finished long ago. Recovery checks it against the store's index.
+    if (position !== undefined && progress.intent !== undefined && !isRecovering)
+      return this.#resume(position, progress.intent);
     if (position !== undefined && isDeleted && !hasEnded(this.#state))
       return this.#save(position, progress, [{ epoch: position.epoch, fromSeq: position.seq }]);
     if (stream === undefined) return this.#save(position, progress);
     const seq = seqIn(stream, position) ?? 0;
-    if (position === undefined || needsRecovery(this.#state, stream.epoch, tableEpoch))
-      return this.#recover(stream, seq);
-    if (seq < stream.firstSeq) return this.#skip({ epoch: stream.epoch, seq }, stream.firstSeq);
-    const lost = lostFrom(this.#source(stream), seq);
-    if (lost?.fromSeq === seq) return this.#skip({ epoch: stream.epoch, seq }, lost.toSeq);
-    return this.#writeFile(stream, seq);
+    return isDeleted || isRecovering ? this.#recover(stream, seq) : this.#goOn(stream, seq);
   }
 
-  async #writeFile(stream: StreamView, seq: number): Promise<boolean> {
-    const built = await buildFile(this.#source(stream), seq);
+  async #goOn(stream: StreamView, seq: number): Promise<boolean> {
+    const source = this.#source(stream);
+    const { store, definition, signal } = source;
+    const { epoch } = stream;
+    const { histories, hasEntries } = await ownHistories(source, seq);
+    const found = hasEntries ? await recoverPosition(store, definition.spec, histories, seq, signal) : undefined;
+    if (found !== undefined && (found.seq > seq || found.intent !== undefined))
+      return this.#continueAt(stream, found, this.#state.progress);
+    if (seq < stream.firstSeq) return this.#skip({ epoch, seq }, stream.firstSeq);
+    const lost = lostFrom(source, seq);
+    if (lost?.fromSeq === seq) return this.#skip({ epoch, seq }, lost.toSeq);
+    for (const history of histories.filter(({ endSeq }) => seq < endSeq)) {
+      const claim = await readClaim(store, claimName(history, seq), signal);
+      if (claim === undefined) return this.#writeFile(stream, history, seq);
+      const { toSeq, appendMs } = claim;
+      if (toSeq > history.endSeq || (await compare(source, claim)) === 'different') continue;
+      const intent = { toSeq, name: objectName(definition.spec, history, { fromSeq: seq, toSeq }, appendMs) };
+      return this.#continueAt(stream, { seq, intent, holes: [] }, this.#state.progress);
+    }
+    throw twoHistories(source);
+  }
+
+  async #writeFile(stream: StreamView, history: ShardHistory, seq: number): Promise<boolean> {
+    const source = this.#source(stream);
+    const { store, definition, signal } = source;
+    const built = await buildFile(source, history, seq);
+    const last = await fingerprintAt(source, built.toSeq);
+    if (last === undefined) return false;
+    // A checksum would let readers of the location test guesses of what a filter keeps from them.
+    const content = definition.spec.filter === '' ? await contentAt(source, built.toSeq) : undefined;
+    // The next attempt looks at the claim that was faster.
+    if (!(await putClaim(store, claimName(history, seq), { ...last, content }, signal))) return false;
     const position = { epoch: stream.epoch, seq };
     const intent = { toSeq: built.toSeq, name: built.name, bytes: built.bytes };
-    const isStored = await this.#save(position, this.#state.progress, [], intent);
+    const isStored = await this.#save(position, this.#withLastRecord(this.#state.progress, last), [], intent);
     if (!isStored) return false;
     return this.#upload(position, intent, built);
   }
@@ -85,7 +134,8 @@ export class ShardStep {
     const { stream, store, signal } = this.#parts;
     if (await hasObject(store, intent.name, signal)) return this.#advance(position, intent);
     const hasRecords = stream?.epoch === position.epoch;
-    const file = hasRecords ? await rebuildFile(this.#source(stream), position.seq, intent) : undefined;
+    const history = hasRecords ? historiesOf(stream).find((each) => isObjectOf(each, intent.name)) : undefined;
+    const file = stream && history && (await rebuildFile(this.#source(stream), history, position.seq, intent));
     if (file !== undefined) return this.#upload(position, intent, file);
     // The whole range is abandoned. The first writer's put may still arrive, so no other object may hold a part of it.
     return intent.bytes === 0 ? this.#advance(position, intent) : this.#skip(position, intent.toSeq);
@@ -135,16 +185,15 @@ export class ShardStep {
   async #recover(stream: StreamView, storedSeq: number): Promise<boolean> {
     const { store, signal } = this.#parts;
     const { definition, tableEpoch } = this.#task;
-    const { epoch } = stream;
-    const histories = historiesOf(stream);
+    // The position itself may be of records that the stream no longer has, so the check does not begin there.
+    const { histories, foreignSeq } = await ownHistories({ ...this.#source(stream), expectsObjects: true }, 0);
     // Adopted objects are continued where they end, unless records were to be left out. What retention has deleted since is a gap.
     const lastSeq =
       this.#state.progress.tableEpoch === 0 ? await startOfLastRange(store, histories, signal) : undefined;
-    const fromSeq =
-      lastSeq !== undefined && (lastSeq > storedSeq || storedSeq <= stream.firstSeq) ? lastSeq : storedSeq;
-    const { seq, holes, intent } = await recoverPosition(store, definition.spec, histories, fromSeq, signal);
-    assert(seq >= fromSeq, () => `the recovery of ${stream.name} goes back from ${fromSeq} to ${seq}`);
-    const gaps = holes.map((hole) => ({ epoch, ...hole }));
+    const continuesLast = lastSeq !== undefined && (lastSeq > storedSeq || storedSeq <= stream.firstSeq);
+    const fromSeq = Math.min(continuesLast ? lastSeq : storedSeq, foreignSeq);
+    const found = await recoverPosition(store, definition.spec, histories, fromSeq, signal);
+    assert(found.seq >= fromSeq, () => `the recovery of ${stream.name} goes back from ${fromSeq} to ${found.seq}`);
     const mayReport = this.#parts.featureLevel() >= thirdFeatureLevel;
     const undone = mayReport ? await findUndone(store, definition.spec, histories, signal) : [];
     const timeMs = Math.floor(this.#parts.nowMs());
@@ -152,7 +201,19 @@ export class ShardStep {
       this.#state.progress,
       undone.map((range) => ({ ...range, timeMs })),
     );
-    return this.#save({ epoch, seq }, { ...progress, tableEpoch }, gaps, intent);
+    return this.#continueAt(stream, found, { ...progress, tableEpoch });
+  }
+
+  async #continueAt(stream: StreamView, found: RecoveredPosition, progress: ExportProgress): Promise<boolean> {
+    const { epoch } = stream;
+    const { seq, holes, intent } = found;
+    const last = await fingerprintAt(this.#source(stream), intent?.toSeq ?? seq);
+    const gaps = holes.map((hole) => ({ epoch, ...hole }));
+    return this.#save({ epoch, seq }, this.#withLastRecord(progress, last), gaps, intent);
+  }
+
+  #withLastRecord(progress: ExportProgress, lastRecord: Fingerprint | undefined): ExportProgress {
+    return this.#parts.featureLevel() >= sixthFeatureLevel ? { ...progress, lastRecord } : progress;
   }
 
   async #save(
@@ -172,7 +233,7 @@ export class ShardStep {
     return true;
   }
 
-  #source(stream: StreamView): ExportInput {
-    return { ...this.#parts, stream, definition: this.#task.definition };
+  #source(stream: StreamView): OwnershipInput {
+    return { ...this.#parts, stream, definition: this.#task.definition, expectsObjects: false };
   }
 }

@@ -1,0 +1,243 @@
+/** Two copies of a node export to one location: a backup that is put back, and a clone. */
+import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import path from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { FileObjectStore } from '../../../src/core/object-store/file.js';
+import { nodeClock } from '../../../src/lib/platform/node-clock.js';
+import type { ExportDefinition } from '../../../src/lib/proto/generated/logboom/v1/exports.js';
+import { loadConfiguration, restoreNode, withRepository } from '../../../src/node/index.js';
+import { Exporter } from '../../../src/services/export/shard/exporter.js';
+import { eventually } from '../../support/patience.js';
+import { isTieredRun } from '../../support/sealing/sealed-run.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { startTestNode } from '../../support/test-node.js';
+import { untilDone } from '../erasure/support.js';
+import { callsOf, type Call } from '../groups/support.js';
+import { appendLines, definitionIn, linesIn, objectsIn } from './support.js';
+
+const name = 'e';
+const refusal = /has other records under the seqs of stream "t": a backup was put back.*another location/;
+
+/** The original has exported two records, and had two more when it was copied. Both run. */
+async function twoCopies(definition: Partial<ExportDefinition> = {}) {
+  const root = await temporaryDirectory();
+  const start = async (directory: string, ...more: string[]) => {
+    const flags = [`--export-allowed-locations=${root}`, ...more];
+    const started = await startTestNode({ directory: path.join(root, directory), flags });
+    const call = callsOf(() => started.node.api);
+    const flush = () => call('FlushExport', { name });
+    const append = (tag: string, count: number) => appendLines(call, 't', tag, count);
+    return { ...started, call, flush, append };
+  };
+  const first = await start('original');
+  await first.call('CreateTopic', { name: 't' });
+  await first.call('CreateExport', { definition: definitionIn(root, definition) });
+  const shared = await first.append('exported', 2);
+  await first.flush();
+  shared.push(...(await first.append('waiting', 2)));
+  await first.stop();
+  cpSync(path.join(root, 'original'), path.join(root, 'copy'), { recursive: true });
+  const [original, copy] = await Promise.all([start('original'), start('copy')]);
+
+  /** Begins an epoch at the copy's present end, which is later than the point where the two parted. */
+  const restoreCopy = async () => {
+    await copy.stop();
+    const url = pathToFileURL(path.join(root, 'snapshots')).href;
+    const source = await start('copy', `--snapshots-repository=${url}`);
+    for (const partition of [1, 2]) await eventually(() => source.call('CreateSnapshot', { partition }));
+    await source.stop();
+    const flags = [`--data-dir=${path.join(root, 'restored')}`, '--partitions=2', '--wal-segment-bytes=17MiB'];
+    const { signal } = new AbortController();
+    const options = { sourceClusterId: source.node.clusterId, joinPlan: undefined, without: [], allowMissing: false };
+    await withRepository(url, { signal, writes: true }, (repository, environment) =>
+      restoreNode(environment, repository, loadConfiguration({ flags }).configuration, { ...options, signal }),
+    );
+    return start('restored');
+  };
+  return { root, place: path.join(root, name), shared, original, copy, restoreCopy };
+}
+
+const contentsOf = (place: string): Record<string, string> =>
+  Object.fromEntries(
+    readdirSync(place, { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map((entry) => path.join(entry.parentPath, entry.name))
+      .map((file) => [file, readFileSync(file, 'hex')]),
+  );
+
+async function archiveOf(call: Call, archive = name): Promise<string[]> {
+  const { batches } = await call('ReadArchive', { archive, topic: 't', acceptCodecs: [] });
+  // Each line follows its length, 100, which reads as a `d`.
+  return batches.flatMap(
+    ({ batch }) =>
+      Buffer.from(batch?.records ?? [])
+        .toString()
+        .match(/(?<=d)[a-z]+ t \d+ x+/g) ?? [],
+  );
+}
+
+/** Makes the puts below a folder fail, until the returned function is called. */
+function failAt(folder: string): () => void {
+  const { putIfAbsent } = FileObjectStore.prototype;
+  const put = vi.spyOn(FileObjectStore.prototype, 'putIfAbsent');
+  onTestFinished(() => put.mockRestore());
+  put.mockImplementation(function (this: FileObjectStore, ...request) {
+    return request[0].startsWith(folder) ? Promise.reject(new Error('interrupted')) : putIfAbsent.apply(this, request);
+  });
+  return () => put.mockRestore();
+}
+
+// The tiered run gives every data directory a repository of its own.
+describe.skipIf(isTieredRun)('two copies of a node', () => {
+  test.each([
+    { what: 'fewer records', count: 1 },
+    { what: 'as many records', count: 3 },
+    { what: 'more records, and files of a release without claims', count: 5, hasClaims: false },
+  ])('the later one stops, also after an adoption, with $what', async ({ count, hasClaims = true }) => {
+    const { root, place, shared, original, copy } = await twoCopies();
+    const undone = await original.append('undone', 3);
+    await original.flush();
+    if (!hasClaims) rmSync(path.join(place, '_logboom', 'claims'), { recursive: true });
+    const before = contentsOf(place);
+
+    const own = await copy.append('new', count);
+    await expect(copy.flush()).rejects.toThrow(refusal);
+    expect(await archiveOf(copy.call)).toEqual(shared.slice(0, 2));
+    await copy.call('CreateExport', { definition: definitionIn(root, { name: 'other' }) });
+    await copy.call('DeleteExport', { name });
+    await copy.call('CreateExport', { definition: definitionIn(root), adopt: true });
+    await expect(copy.flush()).rejects.toThrow(refusal);
+    expect(contentsOf(place)).toEqual(before);
+
+    await copy.call('FlushExport', { name: 'other' });
+    expect(await archiveOf(copy.call, 'other')).toEqual([...shared, ...own]);
+    undone.push(...(await original.append('later', 1)));
+    await original.flush();
+    expect(await archiveOf(original.call)).toEqual([...shared, ...undone]);
+  });
+
+  test('of two that write at once, with the same seqs and append times, one goes on', async () => {
+    const { place, shared, original, copy } = await twoCopies();
+    const clock = vi.spyOn(nodeClock, 'wallMs').mockReturnValue(Date.now());
+    const lines = [await original.append('one', 3), await copy.append('two', 3)];
+    clock.mockRestore();
+    const outcomes = await Promise.allSettled([original.flush(), copy.flush()]);
+    expect(outcomes.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
+    const winner = outcomes.findIndex(({ status }) => status === 'fulfilled');
+    await expect((winner === 0 ? copy : original).flush()).rejects.toThrow(refusal);
+    expect(linesIn(place)).toEqual([...shared, ...lines[winner]!].sort());
+    expect(await archiveOf((winner === 0 ? original : copy).call)).toEqual([...shared, ...lines[winner]!]);
+  });
+
+  test.each(['_logboom/index/', 'date='])('a file that was interrupted at %s is left to its writer', async (folder) => {
+    const { place, shared, original, copy } = await twoCopies();
+    const own = await original.append('own', 2);
+    const goOn = failAt(folder);
+    await expect(original.flush()).rejects.toThrow('interrupted');
+    await original.call('PauseExport', { name });
+    goOn();
+    await copy.append('new', 2);
+    await expect(copy.flush()).rejects.toThrow(refusal);
+    await original.call('ResumeExport', { name });
+    await original.flush();
+    expect(linesIn(place)).toEqual([...shared, ...own].sort());
+  });
+
+  test('a file of records that both have is stored once, although one has erased its last', async () => {
+    const { place, shared, original, copy } = await twoCopies();
+    await original.flush();
+    const { erasure } = await copy.call('Erase', { query: '{topic="t"} |= "waiting t 1"' });
+    await untilDone(copy.call, erasure?.id);
+    const own = await copy.append('new', 1);
+    await copy.flush();
+    expect(linesIn(place)).toEqual([...shared, ...own].sort());
+    expect(objectsIn(place)).toHaveLength(3);
+  });
+
+  test.each([
+    { what: 'the other file ends before the fork', count: 5, definition: {} },
+    { what: 'the fork cuts the other file', count: 1, definition: { format: 'parquet', compression: 'zstd' } },
+    { what: 'a filter has left the other file no row there', count: 1, definition: { filter: '!= "undone"' } },
+  ])('a new epoch lets the stopped one go on, if $what', async ({ count, definition }) => {
+    const { place, shared, original, copy, restoreCopy } = await twoCopies(definition);
+    const undone = await original.append('undone', 3);
+    await original.flush();
+    const before = contentsOf(place);
+    const own = await copy.append('new', count);
+    await expect(copy.flush()).rejects.toThrow(refusal);
+
+    const restored = await restoreCopy();
+    await restored.flush();
+    own.push(...(await restored.append('forked', 2)));
+    expect((await restored.flush()).export).toMatchObject({ lagRecords: 0, lostRecords: 0, undoneRecords: 5 });
+    expect(await archiveOf(restored.call)).toEqual([...shared, ...own]);
+    expect(contentsOf(place)).toMatchObject(before);
+    const later = await original.append('later', 4);
+    await original.flush();
+    expect(await archiveOf(original.call)).toEqual([...shared, ...('filter' in definition ? [] : undone), ...later]);
+  });
+
+  test.each([{}, { filter: '!= "waiting t 1"' }])(
+    'a file that the fork cuts is kept for the records that both have: %j',
+    async (definition) => {
+      const { place, shared, original, restoreCopy } = await twoCopies(definition);
+      const undone = await original.append('undone', 3);
+      await original.flush();
+      const restored = await restoreCopy();
+      const own = await restored.append('new', 2);
+      expect((await restored.flush()).export).toMatchObject({ undoneRecords: 3 });
+      const kept = shared.slice(0, 'filter' in definition ? 3 : 4);
+      expect(linesIn(place)).toEqual([...kept, ...undone, ...own].sort());
+      expect(await archiveOf(restored.call)).toEqual([...kept, ...own]);
+    },
+  );
+
+  test('files of the other are not taken for records that retention has deleted', async () => {
+    const { original, copy } = await twoCopies({ holdBytes: 0 });
+    await original.append('undone', 1);
+    await original.flush();
+    await copy.append('new', 3);
+    await copy.call('UpdateTopic', { name: 't', retentionBytes: 200 });
+    await expect.poll(async () => (await copy.call('GetStream', { name: 't' })).stream?.firstSeq).toBe(6);
+    await expect(copy.flush()).rejects.toThrow(refusal);
+  });
+
+  test('a reset of append times is not taken for another history', async () => {
+    const { place, shared, original } = await twoCopies();
+    const clock = vi.spyOn(nodeClock, 'wallMs').mockImplementation(() => Date.now() + 3_600_000);
+    shared.push(...(await original.append('ahead', 1)));
+    clock.mockRestore();
+    await original.flush();
+    await original.call('UpdateStream', { name: 't', resetAppendTimeUnixMs: Date.now() });
+    shared.push(...(await original.append('reset', 1)));
+    await original.flush();
+    expect(linesIn(place)).toEqual(shared.sort());
+  });
+
+  test('an export stops whose stream has gone back behind its position', async () => {
+    const { place, original, copy } = await twoCopies();
+    const { handle } = Exporter.prototype;
+    const polls = vi.spyOn(Exporter.prototype, 'handle');
+    onTestFinished(() => polls.mockRestore());
+    await original.append('undone', 2);
+    await original.flush();
+    await original.stop();
+    const [ahead] = polls.mock.calls.flatMap(([{ shards }]) => shards).filter(({ state }) => state.position?.seq === 6);
+    // The copy gets the original's position, as if only the partition of the stream had been rolled back.
+    polls.mockImplementation(function (this: Exporter, request, signal) {
+      const shards = request.shards.map((shard) => {
+        const progress = { ...ahead!.state.progress, revision: shard.state.progress.revision };
+        return { ...shard, state: { ...ahead!.state, progress } };
+      });
+      return handle.call(this, { ...request, shards }, signal);
+    });
+    const before = contentsOf(place);
+    // The stream ends before the position, at it, and beyond it.
+    for (const count of [0, 2, 1]) {
+      await copy.append('new', count);
+      await expect(copy.flush()).rejects.toThrow(refusal);
+    }
+    expect(contentsOf(place)).toEqual(before);
+  });
+});
