@@ -137,7 +137,7 @@ test.skipIf(isTieredRun).each(['_logboom/claims/', '_logboom/index/'])(
     const lines = await appendLines(call, 't', 'a', 2);
     const take = vi.spyOn(ShardStep.prototype, 'take');
     let goOn: (() => void) | undefined;
-    const { putIfAbsent } = FileObjectStore.prototype;
+    const putIfAbsent = Reflect.get(FileObjectStore.prototype, 'putIfAbsent');
     const put = vi.spyOn(FileObjectStore.prototype, 'putIfAbsent');
     put.mockImplementation(async function (this: FileObjectStore, ...request) {
       if (!request[0].startsWith(folder)) return putIfAbsent.apply(this, request);

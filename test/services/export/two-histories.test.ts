@@ -79,7 +79,7 @@ async function archiveOf(call: Call, archive = name): Promise<string[]> {
 
 /** Makes the puts below a folder fail, until the returned function is called. */
 function failAt(folder: string): () => void {
-  const { putIfAbsent } = FileObjectStore.prototype;
+  const putIfAbsent = Reflect.get(FileObjectStore.prototype, 'putIfAbsent');
   const put = vi.spyOn(FileObjectStore.prototype, 'putIfAbsent');
   onTestFinished(() => put.mockRestore());
   put.mockImplementation(function (this: FileObjectStore, ...request) {
@@ -217,7 +217,7 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
 
   test('an export stops whose stream has gone back behind its position', async () => {
     const { place, original, copy } = await twoCopies();
-    const { handle } = Exporter.prototype;
+    const handle = Reflect.get(Exporter.prototype, 'handle');
     const polls = vi.spyOn(Exporter.prototype, 'handle');
     onTestFinished(() => polls.mockRestore());
     await original.append('undone', 2);

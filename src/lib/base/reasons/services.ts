@@ -98,7 +98,8 @@ export const serviceReasons = {
   EXPORT_LOCATION_UNUSABLE: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'The location is not empty, belongs to another export or history, cannot be written, or differs between nodes.',
+    explanation:
+      'The location is not empty, belongs to another export or history, cannot be written, or differs between nodes.',
   },
   EXPORT_FAILED: {
     status: GrpcStatus.failedPrecondition,

@@ -2,10 +2,16 @@
 import { crc32 } from 'node:zlib';
 import type { SeqRange } from '../../query/common/records.js';
 import type { StreamFork } from '../../../core/streams/index.js';
-import type { PieceLayout } from './rows.js';
 
 export const indexVersion = 1;
 export const entryBytesMax = 64 * 1024 * 1024;
+
+/** The layout that a format needs to decode a piece. */
+export interface PieceLayout {
+  readonly rows: number;
+  /** Parquet has the size of each fixed column's chunk. CSV and JSON have one number, the size of the text. */
+  readonly sizes: readonly number[];
+}
 
 /**
  * A part of a data object that can be decoded on its own. Pieces follow each other without a hole. One whose records

@@ -5,7 +5,8 @@ import { ByteWriter, ParquetWriter, type ColumnSource } from 'hyparquet-writer';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { compressions } from './compression.js';
 import { eventNanos, fixedColumns, microsOf } from './rows.js';
-import type { PieceLayout, ExportRow, RowFormat, RowToWrite } from './rows.js';
+import type { PieceLayout } from './index-entry.js';
+import type { ExportRow, RowFormat, RowToWrite } from './rows.js';
 import type { FileSpec } from './types.js';
 
 type ColumnName = (typeof fixedColumns)[number];

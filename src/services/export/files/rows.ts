@@ -1,4 +1,5 @@
 /** The row model that all file formats share. */
+import type { PieceLayout } from './index-entry.js';
 import type { FileSpec } from './types.js';
 
 /** The columns that every file has, in this order. The export's fields follow them. */
@@ -33,13 +34,6 @@ export interface ExportRow {
 
 export interface RowToWrite extends ExportRow {
   readonly fields: readonly (string | null)[];
-}
-
-/** The layout that a format needs to decode a piece. */
-export interface PieceLayout {
-  readonly rows: number;
-  /** Parquet has the size of each fixed column's chunk. CSV and JSON have one number, the size of the text. */
-  readonly sizes: readonly number[];
 }
 
 export interface EncodedRows {

@@ -4,7 +4,6 @@
  */
 import type { QueryBatch, SeqRange } from '../../query/common/records.js';
 import type { StreamFork } from '../../../core/streams/index.js';
-import type { Fingerprint } from '../common/state.js';
 import type { FilePiece } from './index-entry.js';
 
 export type FileFormat = 'parquet' | 'csv' | 'json';
@@ -70,6 +69,12 @@ export interface ExportFileWriter {
   finish(name: string): Promise<FinishedFile>;
 }
 
+export interface LastRow {
+  /** The seq after the row. */
+  readonly toSeq: number;
+  readonly appendMs: number;
+}
+
 export interface ExportFileWriters {
   /**
    * If the filter has syntax that needs feature level 5, an error describes it in these words.
@@ -85,7 +90,7 @@ export interface ExportFileWriters {
     bytes: Uint8Array,
     toSeq: number,
     signal?: AbortSignal,
-  ): Promise<Fingerprint | undefined>;
+  ): Promise<LastRow | undefined>;
 }
 
 /** The compressions of each format. The first is the default. */

@@ -3,11 +3,10 @@ import { assert } from '../../../lib/base/assert.js';
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryBatch } from '../../query/common/records.js';
 import { packBatches, unpackBatches } from '../../query/for-any-thread.js';
-import type { Fingerprint } from '../common/state.js';
 import { encodeIndexEntry, indexVersion, type FilePiece } from './index-entry.js';
 import { indexName } from './names.js';
 import type * as tasks from './tasks.js';
-import type { FileShard, FileSpec, ExportFileWriter, ExportFileWriters, FinishedFile } from './types.js';
+import type { FileShard, FileSpec, ExportFileWriter, ExportFileWriters, FinishedFile, LastRow } from './types.js';
 
 const checkTask: TaskName<typeof tasks.checkTask> = { name: 'check-file-spec' };
 const encodeTask: TaskName<typeof tasks.encodePieceTask> = { name: 'encode-piece' };
@@ -50,7 +49,7 @@ export class PooledFileWriters implements ExportFileWriters {
     bytes: Uint8Array,
     toSeq: number,
     signal?: AbortSignal,
-  ): Promise<Fingerprint | undefined> {
+  ): Promise<LastRow | undefined> {
     const packed = await this.#workers.run(
       decodeTask,
       { spec, piece, bytes, range: { fromSeq: 0, toSeq } },
