@@ -193,6 +193,21 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     },
   );
 
+  test('a second index entry of the file that the fork cuts does not move the fork', async () => {
+    const { place, shared, original, restoreCopy } = await twoCopies();
+    await original.append('undone', 3);
+    await original.flush();
+    const entry = Object.keys(contentsOf(path.join(place, '_logboom', 'index')))
+      .sort()
+      .at(-1)!;
+    // This entry sorts last, and does not describe the object.
+    cpSync(entry, entry.replace(/[0-9a-f]{8}$/, 'ffffffff'));
+    const restored = await restoreCopy();
+    const own = await restored.append('new', 5);
+    await restored.flush();
+    expect(await archiveOf(restored.call)).toEqual([...shared, ...own]);
+  });
+
   test('files of the other are not taken for records that retention has deleted', async () => {
     const { original, copy } = await twoCopies({ holdBytes: 0 });
     await original.append('undone', 1);

@@ -61,7 +61,8 @@ export async function ownHistories(source: OwnershipInput, fromSeq: number): Pro
       hasEntries ||= entries.length > 0;
       const seq = continuedSeq === Infinity ? await startOfForeign(source, history, entries) : undefined;
       if (seq !== undefined) {
-        foreignSeq = Math.max(fromSeq, seq);
+        // An own range can reach beyond the fork, which still ends the epoch.
+        foreignSeq = Math.min(history.endSeq, Math.max(fromSeq, seq));
         history = { ...history, endSeq: foreignSeq };
       }
     }
