@@ -208,6 +208,19 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     expect(await archiveOf(restored.call)).toEqual([...shared, ...own]);
   });
 
+  test('a range without rows that the fork cuts does not vouch for the files before it', async () => {
+    const { shared, original, copy, restoreCopy } = await twoCopies({ filter: '!= "dropped"' });
+    await original.append('undone', 2);
+    await original.flush();
+    await original.append('dropped', 3);
+    await original.flush();
+    const own = await copy.append('new', 2);
+    await copy.append('dropped', 1);
+    const restored = await restoreCopy();
+    await restored.flush();
+    expect(await archiveOf(restored.call)).toEqual([...shared, ...own]);
+  });
+
   test('files of the other are not taken for records that retention has deleted', async () => {
     const { original, copy } = await twoCopies({ holdBytes: 0 });
     await original.append('undone', 1);

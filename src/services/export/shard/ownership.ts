@@ -29,6 +29,9 @@ export interface OwnHistories {
   readonly hasEntries: boolean;
 }
 
+/** A range is `empty` if neither it nor the stream has a row to compare, so it says nothing about the ranges before it. */
+type Verdict = Comparison | 'empty';
+
 export function twoHistories({ stream, store }: Pick<OwnershipInput, 'stream' | 'store'>): LogboomError {
   return unusable(
     `${store.description} has other records under the seqs of stream ${JSON.stringify(stream.name)}: a backup was put back, ` +
@@ -83,19 +86,26 @@ async function startOfForeign(
 ): Promise<number | undefined> {
   let seq: number | undefined;
   for (const entry of entries.toReversed()) {
-    if (await isOwn(source, history, entry)) return seq === undefined ? undefined : Math.max(seq, entry.toSeq);
+    const verdict = await judge(source, history, entry);
+    if (verdict === 'empty') continue;
+    if (verdict === 'same') return seq === undefined ? undefined : Math.max(seq, entry.toSeq);
     if (history.epoch === source.stream.epoch) throw twoHistories(source);
     seq = entry.fromSeq;
   }
   return seq;
 }
 
-async function isOwn(source: OwnershipInput, history: ShardHistory, entry: IndexedRange): Promise<boolean> {
+async function judge(
+  source: OwnershipInput,
+  history: ShardHistory,
+  entry: IndexedRange,
+): Promise<Exclude<Verdict, 'unknown'>> {
   const { store, definition, signal } = source;
-  const comparison = await (entry.toSeq > history.endSeq ? compareUpToFork : compareEnd)(source, history, entry);
-  if (comparison !== 'unknown') return comparison === 'same';
-  if (source.expectsObjects) return true;
-  return !(await hasObject(store, objectName(definition.spec, history, entry, entry.lastAppendMs), signal));
+  const verdict = await (entry.toSeq > history.endSeq ? compareUpToFork : compareEnd)(source, history, entry);
+  if (verdict !== 'unknown') return verdict;
+  if (source.expectsObjects) return 'same';
+  const name = objectName(definition.spec, history, entry, entry.lastAppendMs);
+  return (await hasObject(store, name, signal)) ? 'different' : 'same';
 }
 
 /** Releases up to 0.5.0 wrote no claims. The name of an entry has the append time of its last record too. */
@@ -109,11 +119,7 @@ async function compareEnd(source: OwnershipInput, history: ShardHistory, entry: 
  * The stream lacks the last record of a range that a fork cuts, so the object's last row before the fork is compared. An object that
  * is missing or damaged counts as different, and its records are exported again.
  */
-async function compareUpToFork(
-  source: OwnershipInput,
-  history: ShardHistory,
-  entry: IndexedRange,
-): Promise<Comparison> {
+async function compareUpToFork(source: OwnershipInput, history: ShardHistory, entry: IndexedRange): Promise<Verdict> {
   const { store, stream, definition, writers, signal } = source;
   const { endSeq } = history;
   if (endSeq <= stream.firstSeq) return 'unknown';
@@ -134,5 +140,6 @@ async function compareUpToFork(
   if (seq === endSeq) return 'same';
   const rest = await rebuildFile(source, history, seq, { toSeq: endSeq, name: object });
   if (rest === undefined) return 'unknown';
-  return rest.rows === 0 ? 'same' : 'different';
+  if (rest.rows > 0) return 'different';
+  return last === undefined ? 'empty' : 'same';
 }
