@@ -117,10 +117,13 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     expect(await archiveOf(original.call)).toEqual([...shared, ...undone]);
   });
 
-  test('of two that write at once, with the same seqs and append times, one goes on', async () => {
+  test('of two that write at once, with the same seqs a millisecond apart, one goes on', async () => {
     const { place, shared, original, copy } = await twoCopies();
-    const clock = vi.spyOn(nodeClock, 'wallMs').mockReturnValue(Date.now());
-    const lines = [await original.append('one', 3), await copy.append('two', 3)];
+    const nowMs = Date.now();
+    const clock = vi.spyOn(nodeClock, 'wallMs').mockReturnValue(nowMs);
+    const lines = [await original.append('one', 3)];
+    clock.mockReturnValue(nowMs + 1);
+    lines.push(await copy.append('two', 3));
     clock.mockRestore();
     const outcomes = await Promise.allSettled([original.flush(), copy.flush()]);
     expect(outcomes.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
@@ -128,6 +131,22 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     await expect((winner === 0 ? copy : original).flush()).rejects.toThrow(refusal);
     expect(linesIn(place)).toEqual([...shared, ...lines[winner]!].sort());
     expect(await archiveOf((winner === 0 ? original : copy).call)).toEqual([...shared, ...lines[winner]!]);
+  });
+
+  test('a claim has no checksum, so records of the same seqs and millisecond share the first file', async () => {
+    const { place, shared, original, copy } = await twoCopies();
+    const appendMs = Date.now();
+    const clock = vi.spyOn(nodeClock, 'wallMs').mockReturnValue(appendMs);
+    const first = await original.append('one', 3);
+    await copy.append('two', 3);
+    clock.mockRestore();
+    await original.flush();
+    await copy.flush();
+    expect(linesIn(place)).toEqual([...shared, ...first].sort());
+    const claim = Object.keys(contentsOf(path.join(place, '_logboom', 'claims')))
+      .sort()
+      .at(-1)!;
+    expect(JSON.parse(readFileSync(claim, 'utf8'))).toEqual({ toSeq: 7, appendMs });
   });
 
   test.each(['_logboom/index/', 'date='])('a file that was interrupted at %s is left to its writer', async (folder) => {

@@ -47,14 +47,8 @@ const intentSchema = z.object({
   bytes: z.int().optional(),
 });
 
-/** Identifies the record before `toSeq` by its append time. */
-const fingerprintSchema = z.object({ toSeq: z.int(), appendMs: z.int() });
-
-/** A claim is stored at the location, and describes the last record of its range. */
-export const claimSchema = fingerprintSchema.extend({
-  /** The checksum of the record's batch, as of the stream's last erasure. */
-  content: z.object({ crc32: z.int(), erasureLsn: z.int() }).optional(),
-});
+/** Identifies the record before `toSeq` by its append time. A checksum would outlive an erasure, and confirm a guess at the record. */
+export const fingerprintSchema = z.object({ toSeq: z.int(), appendMs: z.int() });
 
 export const progressSchema = z.object({
   /** The revision rises with every step, so that only one of two racing writers succeeds. */
@@ -87,7 +81,6 @@ export type Definition = z.infer<typeof definitionSchema>;
 export type StoredGap = z.infer<typeof gapSchema>;
 export type Undone = z.infer<typeof undoneSchema>;
 export type Fingerprint = z.infer<typeof fingerprintSchema>;
-export type Claim = z.infer<typeof claimSchema>;
 export type ObjectIntent = z.infer<typeof intentSchema>;
 export type ExportProgress = z.infer<typeof progressSchema>;
 export type ExportShardState = z.infer<typeof shardStateSchema>;

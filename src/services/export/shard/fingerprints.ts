@@ -1,9 +1,9 @@
 /** Compares the stream with what an export has noted of a record, because after a rollback its seq may name another one. */
-import { appendTimeOf, batchHolding, historyReader, readBatches } from '../../../core/streams/index.js';
+import { appendTimeOf, batchHolding, historyReader } from '../../../core/streams/index.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import type { StreamsReplica } from '../../../server/cluster/index.js';
 import { localShard } from '../../query/for-services.js';
-import type { Claim, ExportShardState, Fingerprint } from '../common/state.js';
+import type { ExportShardState, Fingerprint } from '../common/state.js';
 
 interface Shard {
   readonly replica: StreamsReplica;
@@ -21,27 +21,12 @@ export async function fingerprintAt({ replica, stream }: Shard, toSeq: number): 
   return batch && { toSeq, appendMs: Math.floor(batch.appendTimeMs) };
 }
 
-/** Describes the batch of the record before `toSeq`. @throws LogboomError RECORD_TRIMMED */
-export async function contentAt({ replica, stream }: Shard, toSeq: number): Promise<Claim['content']> {
-  const { machine } = replica;
-  const request = { fromSeq: toSeq - 1, toSeq, storedBytesMax: 1 };
-  const [batch] = await readBatches(machine, historyReader(replica), stream.id, request);
-  const erasureLsn = stream.erasures.lastLsn;
-  // After a new erasure, nobody knows whether the batch was read before or after it.
-  if (batch === undefined || machine.streamById(stream.id)?.erasures.lastLsn !== erasureLsn) return undefined;
-  return { crc32: batch.contentCrc, erasureLsn };
-}
-
-export async function compare(shard: Shard, { toSeq, appendMs, content }: Claim): Promise<Comparison> {
+export async function compare(shard: Shard, { toSeq, appendMs }: Fingerprint): Promise<Comparison> {
   const { stream } = shard;
   if (toSeq > stream.nextSeq) return 'different';
   const own = await fingerprintAt(shard, toSeq);
   if (own === undefined) return 'unknown';
-  if (own.appendMs !== Math.floor(appendTimeOf(stream, toSeq - 1, appendMs))) return 'different';
-  // An erasure changes the checksum of a batch.
-  if (content?.erasureLsn !== stream.erasures.lastLsn) return 'same';
-  const ownContent = await contentAt(shard, toSeq);
-  return ownContent === undefined || ownContent.crc32 === content.crc32 ? 'same' : 'different';
+  return own.appendMs === Math.floor(appendTimeOf(stream, toSeq - 1, appendMs)) ? 'same' : 'different';
 }
 
 /** Returns whether the stream has gone back behind the export, and has kept its epoch. */

@@ -5,9 +5,8 @@
 import { crc32 } from 'node:zlib';
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
-import { claimName, objectName, type IndexedRange } from '../files/names.js';
+import { objectName, type IndexedRange } from '../files/names.js';
 import { entriesFrom, readEntry } from '../files/stored-histories.js';
-import { readClaim } from '../locations/claims.js';
 import { unusable } from '../locations/stores.js';
 import { rebuildFile, type ExportInput } from './cutting.js';
 import { compare, type Comparison } from './fingerprints.js';
@@ -101,18 +100,14 @@ async function judge(
   entry: IndexedRange,
 ): Promise<Exclude<Verdict, 'unknown'>> {
   const { store, definition, signal } = source;
-  const verdict = await (entry.toSeq > history.endSeq ? compareUpToFork : compareEnd)(source, history, entry);
+  const { toSeq, lastAppendMs: appendMs } = entry;
+  const verdict = await (toSeq > history.endSeq
+    ? compareUpToFork(source, history, entry)
+    : compare(source, { toSeq, appendMs }));
   if (verdict !== 'unknown') return verdict;
   if (source.expectsObjects) return 'same';
-  const name = objectName(definition.spec, history, entry, entry.lastAppendMs);
+  const name = objectName(definition.spec, history, entry, appendMs);
   return (await hasObject(store, name, signal)) ? 'different' : 'same';
-}
-
-/** Releases up to 0.5.0 wrote no claims. The name of an entry has the append time of its last record too. */
-async function compareEnd(source: OwnershipInput, history: ShardHistory, entry: IndexedRange): Promise<Comparison> {
-  const { fromSeq, toSeq, lastAppendMs } = entry;
-  const claim = await readClaim(source.store, claimName(history, fromSeq), source.signal);
-  return compare(source, claim?.toSeq === toSeq ? claim : { toSeq, appendMs: lastAppendMs });
 }
 
 /**

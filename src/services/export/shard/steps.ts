@@ -24,7 +24,7 @@ import { claimName, isObjectOf, objectName } from '../files/names.js';
 import type { ExportFileWriters, FinishedFile } from '../files/types.js';
 import { putClaim, readClaim } from '../locations/claims.js';
 import { buildFile, lostFrom, rebuildFile, type ShardExportTask } from './cutting.js';
-import { compare, contentAt, fingerprintAt, hasGoneBack } from './fingerprints.js';
+import { compare, fingerprintAt, hasGoneBack } from './fingerprints.js';
 import { historiesOf, type ShardHistory } from './histories.js';
 import { ownHistories, twoHistories, type OwnershipInput } from './ownership.js';
 import { findUndone, hasObject, recoverPosition, startOfLastRange, type RecoveredPosition } from './recovery.js';
@@ -115,14 +115,12 @@ export class ShardStep {
 
   async #writeFile(stream: StreamView, history: ShardHistory, seq: number): Promise<boolean> {
     const source = this.#source(stream);
-    const { store, definition, signal } = source;
+    const { store, signal } = source;
     const built = await buildFile(source, history, seq);
     const last = await fingerprintAt(source, built.toSeq);
     if (last === undefined) return false;
-    // A checksum would let readers of the location test guesses of what a filter keeps from them.
-    const content = definition.spec.filter === '' ? await contentAt(source, built.toSeq) : undefined;
     // The next attempt looks at the claim that was faster.
-    if (!(await putClaim(store, claimName(history, seq), { ...last, content }, signal))) return false;
+    if (!(await putClaim(store, claimName(history, seq), last, signal))) return false;
     const position = { epoch: stream.epoch, seq };
     const intent = { toSeq: built.toSeq, name: built.name, bytes: built.bytes };
     const isStored = await this.#save(position, this.#withLastRecord(this.#state.progress, last), [], intent);
