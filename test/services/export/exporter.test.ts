@@ -100,6 +100,29 @@ test('retention waits up to the hold while the store is away; the failure and th
   expect(await findingsOf(call)).toEqual([]);
 });
 
+test('a file is stored although retention deletes its records while it is built', async () => {
+  const { root, place, call } = await start();
+  await call('CreateTopic', { name: 't' });
+  await call('CreateExport', { definition: definitionIn(root, { holdBytes: 0 }) });
+  const lines = await appendLines(call, 't', 'a', 3);
+  const open = vi.spyOn(PooledFileWriters.prototype, 'open');
+  open.mockImplementationOnce(function (this: PooledFileWriters, ...request) {
+    open.mockRestore();
+    const writer = this.open(...request);
+    const finish = writer.finish.bind(writer);
+    writer.finish = async (object) => {
+      lines.push(...(await appendLines(call, 't', 'b', 1)));
+      await call('UpdateTopic', { name: 't', retentionBytes: 200 });
+      await eventually(async () => expect((await call('GetStream', { name: 't' })).stream?.firstSeq).toBe(3));
+      return finish(object);
+    };
+    return writer;
+  });
+  await call('FlushExport', { name });
+  expect((await call('FlushExport', { name })).export).toMatchObject({ lostRecords: 0 });
+  expect(linesIn(place)).toEqual(lines);
+});
+
 test('a worker that reaches its time limit is a failure of the export', async () => {
   const { root, call } = await start();
   await call('CreateTopic', { name: 't' });

@@ -94,7 +94,7 @@ export async function buildFile(
   source: ExportInput,
   history: ShardHistory,
   fromSeq: number,
-): Promise<FinishedFile & { readonly name: string }> {
+): Promise<FinishedFile & { readonly name: string; readonly lastAppendMs: number }> {
   const { stream, definition, writers, signal } = source;
   const { spec, fileBytes } = definition;
   const endSeq = Math.min(stream.nextSeq, history.endSeq, lostFrom(source, fromSeq)?.fromSeq ?? Infinity);
@@ -102,11 +102,13 @@ export async function buildFile(
   const writer = writers.open(spec, history, fromSeq, signal);
   let batches = await read(source, fromSeq, endSeq);
   const firstMs = (batches[0] as QueryBatch).appendTimeMs;
+  let lastMs = firstMs;
   const isInPrefix = ({ appendTimeMs }: QueryBatch): boolean =>
     prefixEndMs(spec, appendTimeMs) === prefixEndMs(spec, firstMs);
   for (let scannedBytes = 0; batches[0] !== undefined && isInPrefix(batches[0]);) {
     const taken = takeBatches(batches, fileBytes, isInPrefix);
     scannedBytes += taken.reduce((sum, { payload }) => sum + payload.length, 0);
+    lastMs = (taken.at(-1) as QueryBatch).appendTimeMs;
     await writer.add(taken, endSeq);
     if (writer.nextSeq >= endSeq || writer.bytes >= fileBytes || scannedBytes >= scannedFilesMax * fileBytes) break;
     if (batches.length === 0) batches = await readUnlessTrimmed(source, writer, endSeq);
@@ -114,7 +116,7 @@ export async function buildFile(
   assert(writer.nextSeq > fromSeq, () => `the file of ${stream.name} at ${fromSeq} has no records`);
   assert(writer.nextSeq <= endSeq, () => `a file of ${stream.name} ends at ${writer.nextSeq}, beyond ${endSeq}`);
   const name = objectName(spec, history, { fromSeq, toSeq: writer.nextSeq }, firstMs);
-  return { ...(await writer.finish(name)), name };
+  return { ...(await writer.finish(name)), name, lastAppendMs: Math.floor(lastMs) };
 }
 
 /** Builds the file of a stored intent again. Returns undefined if some of its records were deleted, or are lost. */
