@@ -4,6 +4,7 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { FileObjectStore } from '../../../src/core/object-store/file.js';
+import { ObjectStoreError } from '../../../src/core/object-store/index.js';
 import { nodeClock } from '../../../src/lib/platform/node-clock.js';
 import type { ExportDefinition } from '../../../src/lib/proto/generated/logboom/v1/exports.js';
 import { loadConfiguration, restoreNode, withRepository } from '../../../src/node/index.js';
@@ -236,6 +237,25 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     const own = await copy.append('new', 2);
     await copy.append('dropped', 1);
     const restored = await restoreCopy();
+    await restored.flush();
+    expect(await archiveOf(restored.call)).toEqual([...shared, ...own]);
+  });
+
+  test('the records of a file that the fork cuts are exported again if it is in an archive class', async () => {
+    const { shared, original, restoreCopy, place } = await twoCopies();
+    await original.append('undone', 3);
+    await original.flush();
+    const cut = objectsIn(place).at(-1);
+    const get = Reflect.get(FileObjectStore.prototype, 'get');
+    const gets = vi.spyOn(FileObjectStore.prototype, 'get');
+    onTestFinished(() => gets.mockRestore());
+    gets.mockImplementation(function (this: FileObjectStore, ...request) {
+      return request[0] === cut
+        ? Promise.reject(new ObjectStoreError('NEEDS_RESTORE', 'archived'))
+        : get.apply(this, request);
+    });
+    const restored = await restoreCopy();
+    const own = await restored.append('new', 2);
     await restored.flush();
     expect(await archiveOf(restored.call)).toEqual([...shared, ...own]);
   });

@@ -3,7 +3,7 @@
  * epoch. As in Raft's log, a range whose last record is the stream's own vouches for all ranges before it.
  */
 import { crc32 } from 'node:zlib';
-import type { ObjectStore } from '../../../core/object-store/index.js';
+import { isObjectStoreError, type ObjectStore } from '../../../core/object-store/index.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import { objectName, type IndexedRange } from '../files/names.js';
 import { entriesFrom, readEntry } from '../files/stored-histories.js';
@@ -112,21 +112,23 @@ async function judge(
 
 /**
  * The stream lacks the last record of a range that a fork cuts, so the object's last row before the fork is compared. An object that
- * is missing or damaged counts as different, and its records are exported again.
+ * is missing, damaged or in an archive class counts as different, and its records are exported again.
  */
 async function compareUpToFork(source: OwnershipInput, history: ShardHistory, entry: IndexedRange): Promise<Verdict> {
   const { store, stream, definition, writers, signal } = source;
   const { endSeq } = history;
   if (endSeq <= stream.firstSeq) return 'unknown';
-  const { object = '', pieces = [] } = (await readEntry(store, history, entry, signal)) ?? {};
+  const { object = '', pieces = [] } = (await readEntry(store, history, entry, signal).catch(unlessArchived)) ?? {};
   const at = pieces.findIndex(({ toSeq }) => toSeq >= endSeq);
   const [before, piece] = [pieces[at - 1], pieces[at]];
   if (piece === undefined) return 'different';
   if (pieces.some(({ rows }) => rows > 0) && !(await hasObject(store, object, signal))) return 'different';
   let last = before && { toSeq: before.toSeq, appendMs: before.lastAppendMs };
   if (piece.rows > 0) {
-    const bytes = await store.get(object, { offset: piece.offset, bytesMax: piece.bytes, signal });
-    if (crc32(bytes) !== piece.crc32) return 'different';
+    const bytes = await store
+      .get(object, { offset: piece.offset, bytesMax: piece.bytes, signal })
+      .catch(unlessArchived);
+    if (bytes === undefined || crc32(bytes) !== piece.crc32) return 'different';
     last = (await writers.lastRow(definition.spec, piece, bytes, endSeq, signal)) ?? last;
   }
   if (last !== undefined && (await compare(source, last)) === 'different') return 'different';
@@ -137,4 +139,8 @@ async function compareUpToFork(source: OwnershipInput, history: ShardHistory, en
   if (rest === undefined) return 'unknown';
   if (rest.rows > 0) return 'different';
   return last === undefined ? 'empty' : 'same';
+}
+
+function unlessArchived(error: unknown): undefined {
+  if (!isObjectStoreError(error, 'NEEDS_RESTORE')) throw error;
 }
