@@ -260,6 +260,20 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     expect(await archiveOf(restored.call)).toEqual([...shared, ...own]);
   });
 
+  test('an erasure lists the files of earlier epochs, but not for seqs beyond their fork', async () => {
+    const { place, original, restoreCopy } = await twoCopies();
+    await original.append('undone', 3);
+    await original.flush();
+    const before = objectsIn(place);
+    const restored = await restoreCopy();
+    await restored.append('new', 1);
+    await restored.flush();
+    const { erasure } = await restored.call('Erase', { query: '{topic="t"} |~ "exported t 0|new t 0"' });
+    const files = [before[0], ...objectsIn(place).filter((object) => !before.includes(object))];
+    expect(files).toHaveLength(2);
+    expect((await untilDone(restored.call, erasure?.id)).exports).toMatchObject([{ files, problem: '' }]);
+  });
+
   test('files of the other are not taken for records that retention has deleted', async () => {
     const { original, copy } = await twoCopies({ holdBytes: 0 });
     await original.append('undone', 1);

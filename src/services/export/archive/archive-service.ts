@@ -31,7 +31,7 @@ import { readArchivePage } from './archive-pages.js';
 import { storeFailure } from './errors.js';
 import { LruCache } from '../../../lib/base/lru-cache.js';
 import { ShardArchive, type ShardArchiveParts } from './shard-archive.js';
-import { ShardIndex } from './shard-index.js';
+import { ShardIndex, type ShardIndexParts } from './shard-index.js';
 import type { Archive, ArchivedShard, Archives, ExportCatalog, ExportedShard, ExportedTopic } from './types.js';
 
 export interface ArchiveServiceParts {
@@ -172,10 +172,9 @@ export class ArchiveService implements ArchiveMethods, Archives {
         try {
           const parts = { ...this.#shared, store: await exported.store(), signal };
           for (const { stream, epoch, ranges } of own) {
-            const shard = shardIndexOf(stream);
             const place = { archive: exported.name, stream };
-            const index = new ShardIndex({ ...parts, place }, { shard, epoch }, exported.shards[shard]?.nextSeq ?? 0);
-            for await (const file of index.objectsWith(ranges)) if (files.add(file).size > filesLeft) break;
+            const objects = objectsWith({ ...parts, place }, exported, epoch, ranges);
+            for await (const file of objects) if (files.add(file).size > filesLeft) break;
             if (files.size > filesLeft) break;
           }
           if (files.size > filesLeft) problem = `an erasure lists ${filesMax} files at most`;
@@ -228,6 +227,22 @@ export class ArchiveService implements ArchiveMethods, Archives {
     const store = await exported.store();
     return ShardArchive.open({ ...this.#shared, store, spec, signal, place: { archive, stream } }, shard, end);
   }
+}
+
+/** Yields the data objects that have any of these seqs of an epoch. Records from before a fork are in the objects of earlier epochs. */
+async function* objectsWith(
+  parts: ShardIndexParts,
+  exported: ExportedTopic,
+  epoch: number,
+  ranges: readonly number[],
+): AsyncGenerator<string> {
+  const shard = shardIndexOf(parts.place.stream);
+  const { nextSeq = 0, forks: known = [], epoch: present = epoch } = exported.shards[shard] ?? {};
+  const at = epochsOf({ epoch: present, forks: known }).indexOf(epoch);
+  // The forks of a stream that is deleted, or does not respond, are known only from the index.
+  const forks = at > 0 ? known.slice(0, at) : await storedForks(parts.store, { shard, epoch }, parts.signal);
+  for (const each of epochsOf({ epoch, forks }))
+    yield* new ShardIndex(parts, { shard, epoch: each }, nextSeq).objectsWith(ranges, forkSeqOf({ forks }, each));
 }
 
 /**

@@ -66,10 +66,10 @@ export class ShardIndex {
   }
 
   /**
-   * Yields the data objects whose range has one of these seqs.
+   * Yields the data objects whose range has one of these seqs below `endSeq`.
    * @param seqs has ascending half-open ranges, as flat pairs
    */
-  async *objectsWith(seqs: readonly number[]): AsyncGenerator<string> {
+  async *objectsWith(seqs: readonly number[], endSeq = Infinity): AsyncGenerator<string> {
     let at = 0;
     let seq = 0;
     for (;;) {
@@ -77,6 +77,7 @@ export class ShardIndex {
       const fromSeq = seqs[at];
       if (fromSeq === undefined) return;
       seq = Math.max(seq, fromSeq);
+      if (seq >= endSeq) return;
       const next = await this.from(seq);
       if (next.length === 0) return;
       const holding = next.filter((range) => range.fromSeq <= seq);
