@@ -147,6 +147,8 @@ export const invariants = {
   'sound-disks-are-trusted': 'No crash, power loss or other fault makes a node take its disk for an old one (rule 21).',
   'committed-entries-are-kept':
     'A node that returns with records which the majority has lost keeps them all, and the status names it (rule 22).',
+  'a-position-names-one-record':
+    'Once a cluster knows that it went back, no position of the lost history is valid where it has another record (rule 27).',
   'one-history-a-prefix':
     'The confirmed snapshots under a prefix are of one history. A copy that is out of date changes nothing there, only a cluster with a copy reports one, and a restore does not choose (rule 18).',
   'damage-costs-only-its-records':

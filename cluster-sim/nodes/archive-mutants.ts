@@ -94,6 +94,9 @@ function withOverrides(
     get problem() {
       return repository.problem;
     },
+    get divergence() {
+      return repository.divergence;
+    },
     archive: overrides.archive ?? ((partitionId) => repository.archive(partitionId)),
     readable: (partitionId) => repository.readable(partitionId),
     get pin() {

@@ -5,6 +5,7 @@ import type { RandomStream } from '../engine/random.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import { Backup } from './backup.js';
 import { isTiered, lateMsMax } from './draw-operator.js';
+import { LostHistory } from './lost-history.js';
 import { isSettled, replicaIdsOn, type Three } from './old-disk.js';
 import type { Operator } from './operator.js';
 import type { RecordBook } from './record-book.js';
@@ -27,6 +28,7 @@ export async function loseEntries(earlier: Operator, random: RandomStream, backU
   // The witness needs a moment to learn and to store that the last entries are committed.
   await world.sleep(2000);
   const replicaIds = replicaIdsOn(earlier, witness);
+  const lost = new LostHistory(earlier);
   earlier.stop();
   await world.sleep(2 * lateMsMax);
 
@@ -48,6 +50,9 @@ export async function loseEntries(earlier: Operator, random: RandomStream, backU
 
   const states = await awaitKept(operator, witness.id);
   await operator.insist('the lost records', () => checkRecords(operator, states, shared, earlier.book));
+  const endMs = world.nowMs + keptWithinMs;
+  await operator.until('new epochs', () => lost.ambiguity(operator) === undefined || world.nowMs > endMs);
+  lost.check(operator);
   for (const state of states) await operator.insist('a deletion', () => operator.client.divergedStates.delete(state));
   cluster.count('nodes that returned with lost records');
 }

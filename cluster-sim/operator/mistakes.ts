@@ -12,6 +12,7 @@ import { DeletedTopic, forRecovery } from './deleted-topic.js';
 import { isTiered, keptStreams, lateMsMax } from './draw-operator.js';
 import { LaterCluster, type LaterClusterParts } from './later-cluster.js';
 import { loseEntries } from './lost-entries.js';
+import { LostHistory } from './lost-history.js';
 import { putBackOneDisk } from './old-disk.js';
 import { Operator, Stuck } from './operator.js';
 import { RecordBook } from './record-book.js';
@@ -47,6 +48,8 @@ export class Mistakes {
   #bucket: Bucket;
   /** The cluster that the operator keeps. */
   #site: Site;
+  /** The history that the present mistake has undone by putting back all disks. */
+  #lost: LostHistory | undefined;
 
   /** The first cluster ends here, and its disks go on in a later one. */
   constructor(first: Cluster, books: StreamBooks) {
@@ -86,6 +89,9 @@ export class Mistakes {
       operator.writer.resume();
       await this.#make(mistake);
       await this.#site.operator.recover();
+      // Without a finding that leads to a fork, the cluster cannot know that it went back.
+      if (this.#site.operator.hasForked) this.#lost?.check(this.#site.operator);
+      this.#lost = undefined;
       this.#site.operator.hasRival = false;
     }
     const { cluster, operator } = this.#site;
@@ -150,6 +156,7 @@ export class Mistakes {
     cluster.start();
     await this.#pass(8000);
     if (erases) await this.#erase(true);
+    const lost = new LostHistory(operator);
     await this.#switchOff();
     this.#site = this.#start(image);
     this.#site.operator.hasRival = true;
@@ -161,6 +168,7 @@ export class Mistakes {
     }
     this.#site.cluster.beginFaults();
     await this.#pass(4000);
+    this.#lost = lost;
   }
 
   #putBackOne(): Promise<void> {

@@ -37,6 +37,7 @@ export class Operator extends Actor {
   readonly writer: Writer;
   /** Whether another copy of the cluster has run since this one was last in order. */
   hasRival = false;
+  hasForked = false;
   #findings: readonly Finding[] = [];
   #untoldSinceMs = Infinity;
 
@@ -214,6 +215,7 @@ export class Operator extends Actor {
       const { history } = await this.client.cluster.forkHistory({ deadlineMs });
       cluster.note(0, `operator: forks to ${history}`);
       cluster.count('histories forked');
+      this.hasForked = true;
       await cluster.world.sleep(500);
       return this.snapshotAll();
     }

@@ -284,9 +284,10 @@ export class NodeStorage {
       limits: streamsLimitsOf(configuration),
       featureLevel: () => this.#featureLevel,
       holdsOf: this.#parts.holdsOf ?? (() => Promise.resolve([])),
-      // A restore forms a new cluster, so that is when its streams were restored.
-      restoredKeptUntilMs: () =>
-        (this.#member?.enrollment.record?.formedUnixMs ?? 0) + configuration.retention.afterRestoreMs,
+      // A restore forms a new cluster, which dates it even if an older release has left no time in the epoch.
+      restoredKeptUntilMs: (epochBeganMs) =>
+        Math.max(epochBeganMs, this.#member?.enrollment.record?.formedUnixMs ?? 0) +
+        configuration.retention.afterRestoreMs,
     });
   }
 }

@@ -183,6 +183,9 @@ disks, so it may take long. Appends and reads continue, and the old prefix is
 not changed. Records that the other copy has erased there stay erased. If the
 command is interrupted, run it again.
 
+Streams get a new epoch, unless they have one since this copy started. Groups
+and exports then repeat what was appended since that start.
+
 Examples:
   logboom snapshot fork
 `,

@@ -23,5 +23,6 @@ export { segmentTarget } from './install/snapshot-import.js';
 export { SegmentFiles, segmentsDirectory } from './segments/segment-files.js';
 export { applyRestOfLog } from './apply/rest-of-log.js';
 export { isMachineCommand } from './common/partition-command.js';
+export { partitionOfState } from './manager/diverged-states.js';
 export { FencedReplicas } from './manager/fenced-replicas.js';
 export { pastState, pastStateFrom } from './repair/past-state.js';

@@ -19,6 +19,7 @@ import {
   historyReader,
   isTiered,
   nextPhysicalDeletion,
+  restoreTimeMs,
   retentionCommand,
   waitsBriefly,
   type HistoryReader,
@@ -49,8 +50,8 @@ export interface RetentionTaskOptions {
    * only when records are due for deletion.
    */
   readonly holdsOf?: (stream: StreamView) => Promise<readonly Hold[] | undefined>;
-  /** Until this wall time, the records that a restore has brought back are kept. */
-  readonly restoredKeptUntilMs?: () => number;
+  /** Until this wall time, the records that a restore or an old disk has brought back are kept. */
+  readonly restoredKeptUntilMs?: (epochBeganMs: number) => number;
   readonly restoredHoldBytes?: number;
   /** Physical deletion pauses for this long after about `stepBatchesMax` batches. */
   readonly stepPauseMs?: number;
@@ -348,8 +349,10 @@ export class RetentionTask {
   /** A hold or a longer retention may have been lost with the old cluster, and the operator needs time to set it again. */
   async #keepsRestored(stream: StreamView): Promise<boolean> {
     const { clock, logger } = this.#environment;
-    const forkSeq = stream.forks.at(-1)?.seq ?? 0;
-    const untilUnixMs = this.#options.restoredKeptUntilMs?.() ?? 0;
+    const fork = stream.forks.at(-1);
+    if (fork === undefined) return false;
+    const forkSeq = fork.seq;
+    const untilUnixMs = this.#options.restoredKeptUntilMs?.(restoreTimeMs(fork.epoch, stream.epoch) ?? 0) ?? 0;
     if (stream.firstSeq >= forkSeq || clock.wallMs() >= untilUnixMs) return false;
     const restored = await batchHolding(this.#history, stream, forkSeq - 1);
     const newBytes = stream.bytesThrough - (restored?.bytesThrough ?? 0);

@@ -28,7 +28,13 @@ export { acceptOwnBatch, parseRecordBatch, verifyBatch, type RecordBatch } from 
 export type { VerifiedBatch } from './format/record-batch.js';
 
 export { encodeCommand, requireCheckpointsLevel } from './commands/codec.js';
-export type { AppendCommand, ConfigChange, StreamsCommand, UpdateProducerCommand } from './commands/commands.js';
+export type {
+  AppendCommand,
+  ConfigChange,
+  StreamCut,
+  StreamsCommand,
+  UpdateProducerCommand,
+} from './commands/commands.js';
 export { isEmptySince } from './commands/empty-topic-commands.js';
 export { protectionError } from './commands/protection.js';
 export { judgeAppendId, receiptsOf } from './commands/receipts.js';
@@ -48,6 +54,7 @@ export { verifyCheckpointChange } from './checkpoint-admission.js';
 export type { AppendConditions, CreateStreamRequest } from './admission.js';
 export { beingDeleted, requireEpoch, requireStream, requireStreamById } from './state/stream-table.js';
 export { forkSeqOf, restoreSalt, restoreTimeMs } from './common/fork.js';
+export { lastEpochsOf } from './format/epoch-values.js';
 export type { StreamFork } from './common/fork.js';
 export { erasureLimits, isMarkedForErasure } from './common/erasures.js';
 export type { ErasureMark } from './common/erasures.js';

@@ -82,13 +82,14 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
 function isKeyOf(streamId: number, key: Uint8Array): boolean {
   const [keyspace = 0] = key;
   if (keyspace === Keyspace.entryTime || keyspace === Keyspace.begunSegment) return true;
-  return keyspace > Keyspace.entryTime && keyStreamId(key) === streamId;
+  return keyspace > Keyspace.entryTime && keyspace !== Keyspace.lastEpochs && keyStreamId(key) === streamId;
 }
 
 function isCommandOf(streamId: number, command: StreamsCommand): boolean {
   // The stream still exists, so this command was refused, perhaps because of a creation that is not replayed.
   if (command.type === 'delete-empty-topic') return false;
   if ('segment' in command) return command.segment.streamId === streamId;
+  if (command.type === 'begin-epochs') return command.cuts.some((cut) => cut.streamId === streamId);
   return command.type === 'abort-segments' || ('streamId' in command && command.streamId === streamId);
 }
 

@@ -1,7 +1,7 @@
 /** The state machine of a partition of streams. */
 import { assert } from '../../lib/base/assert.js';
 import { LogboomError } from '../../lib/base/errors.js';
-import { asSeq, type Lsn } from '../../lib/base/ids.js';
+import type { Lsn } from '../../lib/base/ids.js';
 import type {
   IndexWrite,
   LogicalView,
@@ -14,6 +14,7 @@ import type {
 import { ClearingWork } from './state/clearing-work.js';
 import { applyAppend } from './commands/append.js';
 import type { ApplyContext } from './commands/apply-context.js';
+import { applyBeginEpochs, beginEpoch } from './commands/begin-epochs.js';
 import { decodeCommand } from './commands/codec.js';
 import type { StreamsCommand } from './commands/commands.js';
 import { applyCreateStream } from './commands/create-stream.js';
@@ -34,7 +35,6 @@ import { applySetFirstSeq } from './commands/set-first-seq.js';
 import { applyCreateShard, applyDeleteShard, applyGrowTopic, applyUpdateShard } from './commands/shard-commands.js';
 import { applyUpdateProducer } from './commands/update-producer.js';
 import { applyUpdateStream } from './commands/update-stream.js';
-import { forkedEpoch, forksKept } from './common/fork.js';
 import { EntryTime } from './commands/entry-time.js';
 import { loadStreams } from './state/load.js';
 import { loadSegments } from './state/load-segments.js';
@@ -138,11 +138,9 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     for (const id of streamIds) {
       const stream = this.#streams.applyingById(id);
       assert(stream !== undefined, () => `no stream ${id} to be forked`);
-      const ended = { epoch: stream.epoch, seq: asSeq(stream.nextSeq) };
-      stream.forks = [...stream.forks, ended].slice(-forksKept);
-      stream.epoch = forkedEpoch(stream.epoch, salt);
-      this.#streams.store(stream, transaction);
-      loseSegments(stream, lostIds, { lsn, streams: this.#streams, segments: this.#segments, transaction });
+      const context = { lsn, streams: this.#streams, segments: this.#segments, transaction };
+      beginEpoch(stream, { seq: stream.nextSeq, salt }, context);
+      loseSegments(stream, lostIds, context);
     }
     this.#appliedLsn = lsn;
   }
@@ -229,6 +227,8 @@ function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsRe
       return applySetFirstSeq(command, context);
     case 'drop-producers':
       return applyDropProducers(command, context);
+    case 'begin-epochs':
+      return applyBeginEpochs(command, context);
     case 'begin-segment':
       return applyBeginSegment(command, context);
     case 'seal-segment':

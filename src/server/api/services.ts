@@ -396,7 +396,12 @@ function adminServices(
       recoverableMs: () => recoverableMsAt(parts.cluster.featureLevel(), parts.configuration),
     }),
     segments: new SegmentMethods(parts),
-    diverged: new DivergedMethods({ environment, partitions, streams: streamCalls(forwarding, local) }),
+    diverged: new DivergedMethods({
+      ...parts.cluster,
+      environment,
+      partitions,
+      streams: streamCalls(forwarding, local),
+    }),
     toNode: routeToNode(nodeId, nodes, remote),
     repository,
     repositoryMove: new RepositoryMove({ ...parts, clock: environment.clock, nodes, forwarding, adoption: repository }),

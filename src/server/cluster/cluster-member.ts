@@ -129,6 +129,11 @@ export class ClusterMember {
       replicas,
       links,
       clocks,
+      beforeServing: async (replica, term) => {
+        // A leader dates records and epochs, and a node can win an election in the moment of its start.
+        await clocks.awaitCompared();
+        await this.rollback.epochs.beforeServing(replica, term);
+      },
       waitReason,
       strictZones: configuration.cluster.strictZones,
       electionTimeoutMs: configuration.cluster.electionTimeoutMs,
@@ -177,6 +182,7 @@ export class ClusterMember {
       replicas,
       links,
       gossip: leadership.gossip,
+      leaders: this.leaders,
       proposals,
       signal,
     });
@@ -251,6 +257,8 @@ export class ClusterMember {
       approve: (nodeId) => this.#joins.approve(nodeId),
       replace: (nodeId) => this.#joins.replace(nodeId),
       acceptRollback: (nodeId) => this.rollback.repair.accept(nodeId),
+      beforeFork: () => this.rollback.epochs.beforeFork(),
+      reportLostEntries: (name) => this.rollback.lostEntries.report(name),
     };
   }
 
@@ -273,6 +281,7 @@ export class ClusterMember {
     const { environment, onFatal } = this.#parts;
     const { enrollment, leadership } = this;
     this.#replicas.attach(manager);
+    this.#runLoop(this.rollback.epochs.run(repository, this.#tables.known));
     this.#links.attach(manager, this.rollback);
     this.#replicaReconciler = new ReplicaReconciler({
       environment,
@@ -289,6 +298,7 @@ export class ClusterMember {
     }
     this.#tables.run();
     this.#runLoop(this.rollback.run(repository, this.#tables.known));
+    this.#runLoop(this.rollback.lostEntries.run());
     this.#runLoop(this.#initializeMetadata(record));
     this.#runLoop(this.#tryOtherAddresses());
     await this.#tables.known;

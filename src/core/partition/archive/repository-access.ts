@@ -41,6 +41,8 @@ export interface RepositoryAccess {
   check(): Promise<boolean>;
   /** The pin is undefined for replicas that run without a cluster's metadata. */
   readonly pin: RepositoryPin | undefined;
+  /** Says that a node has found another history in the cluster's prefix; empty if none has. */
+  readonly divergence: string;
   /** Records that another copy of the cluster has written to the archive's prefix. That is a `problem` until a fork. */
   noteOtherHistory(archive: PartitionArchive): void;
   /** The partition's archives in the histories from which the cluster has forked, newest first. They are only read. */
@@ -177,7 +179,6 @@ export class RepositoryConnection implements RepositoryAccess {
     return this.#options.pin?.();
   }
 
-  /** Says that a node has found another history in the cluster's prefix; empty if none has. */
   get divergence(): string {
     const record = recordOf(this.seenId, this.#history);
     const isFound = this.#otherHistory === record || this.pin?.records.includes(record) === true;

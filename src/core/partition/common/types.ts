@@ -14,6 +14,12 @@ import type { WatermarkValues } from './watermarks.js';
 
 export type TrimMode = 'archived' | 'persisted' | 'none';
 
+/** The last entry of a replica's log at some moment. */
+export interface LogEnd {
+  readonly lsn: number;
+  readonly term: number;
+}
+
 /** A snapshot that is being taken. */
 export interface SnapshotInProgress {
   readonly lsn: Lsn | undefined;

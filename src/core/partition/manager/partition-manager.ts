@@ -129,7 +129,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     return this.replicas.filter((replica) => this.#storage.hasDiverged(replica));
   }
 
-  get divergedStates(): Pick<DivergedStates, 'read' | 'delete'> {
+  get divergedStates(): Pick<DivergedStates, 'names' | 'read' | 'delete'> {
     return this.#storage.diverged;
   }
 

@@ -13,13 +13,15 @@
 import { setMaxListeners } from 'node:events';
 import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 import { assert } from '../../../lib/base/assert.js';
+import { firstIndexWhere } from '../../../lib/base/binary-search.js';
 import { asError, isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
-import type { Lsn, NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
+import { asLsn, type Lsn, type NodeId, type PartitionId, type ReplicaId } from '../../../lib/base/ids.js';
 import type { PurgeProgress, VersionsProgress } from '../../../lib/base/ports/purge.js';
 import { nextInteger } from '../../../lib/base/ports/random.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import { membersOf } from '../../raft/index.js';
 import type { ConfState, LogStart, RaftEntry, RaftStatus, WireMessage } from '../../raft/types.js';
+import type { PartitionArchive } from '../../snapshot/index.js';
 import type { StateStore } from '../../state-store/index.js';
 import { ApplyProcessor } from '../apply/processor.js';
 import { ReplicaReads } from '../apply/replica-reads.js';
@@ -39,7 +41,7 @@ import type { ReplicaObserver } from '../common/observer.js';
 import type { PartitionCommand } from '../common/partition-command.js';
 import { holdsText } from '../common/trim-holds.js';
 import type { Applied, PartitionReplica, ProposalOptions, ReplicaStatus, TrimOutcome } from '../common/types.js';
-import type { ReplicaVerification, VerificationProgress } from '../common/types.js';
+import type { LogEnd, ReplicaVerification, VerificationProgress } from '../common/types.js';
 import type { Watermarks } from '../common/watermarks.js';
 import { startState } from '../consensus/core-start.js';
 import { PartitionCommands } from '../consensus/partition-commands.js';
@@ -580,6 +582,20 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.group.raftStatus;
   }
 
+  get logEnd(): LogEnd {
+    const { log } = this.#parts;
+    return { lsn: log.lastLsn, term: log.termAt(log.lastLsn) ?? 0 };
+  }
+
+  /** Returns the last LSN of the entries that a log with that end may have had. A later leader may have replaced its newest ones. */
+  lastLsnWithin(end: LogEnd): number {
+    const { log } = this.#parts;
+    const lastLsn = Math.min(end.lsn, log.lastLsn);
+    const trimmed = Math.min(lastLsn, log.firstLsn - 1);
+    const isNewer = (at: number): boolean => (log.termAt(asLsn(trimmed + 1 + at)) ?? 0) > end.term;
+    return trimmed + firstIndexWhere(lastLsn - trimmed, isNewer);
+  }
+
   /** The configuration that is in force. */
   get confState(): ConfState {
     return this.group.confHistory.latest;
@@ -632,6 +648,11 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
 
   verify(onProgress?: (progress: VerificationProgress) => void, signal?: AbortSignal): Promise<ReplicaVerification> {
     return this.repair.verify(onProgress, signal);
+  }
+
+  /** @throws LogboomError HISTORY_DIVERGED, and as `HistoryGuard.verify` does */
+  verifyHistory(archive: PartitionArchive, signal: AbortSignal): Promise<void> {
+    return this.#upkeep.history.verify(archive, signal);
   }
 
   findCorruption(): Promise<string | undefined> {

@@ -16,6 +16,7 @@ import {
 import { readCommandHeader, type HeaderField, type HeaderReader } from '../../../lib/base/header-reader.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { appendType, appendVersion, decodeAppend, encodeAppend } from './append.js';
+import { beginEpochsType, beginEpochsVersion, decodeBeginEpochs, encodeBeginEpochs } from './begin-epochs.js';
 import type { HistoryCommand, StreamsCommand } from './commands.js';
 import { createStreamType, createStreamVersion, decodeCreateStream, encodeCreateStream } from './create-stream.js';
 import { decodeDeleteStream, deleteStreamType, deleteStreamVersion, encodeDeleteStream } from './delete-stream.js';
@@ -121,6 +122,7 @@ const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   'lose-segment': fourthFeatureLevel,
   'erase-records': thirdFeatureLevel,
   'forget-erased': thirdFeatureLevel,
+  'begin-epochs': sixthFeatureLevel,
 };
 
 interface Header {
@@ -170,6 +172,8 @@ function headerOf(command: StreamsCommand): Header {
       return { type: setFirstSeqType, version: setFirstSeqVersion, fields: encodeSetFirstSeq(command) };
     case 'drop-producers':
       return { type: dropProducersType, version: dropProducersVersion, fields: encodeDropProducers(command) };
+    case 'begin-epochs':
+      return { type: beginEpochsType, version: beginEpochsVersion, fields: encodeBeginEpochs(command) };
     default:
       return historyHeaderOf(command);
   }
@@ -249,6 +253,7 @@ const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDec
   [resetTimeType, { version: resetTimeVersion, hasPayload: false, decode: decodeResetTime }],
   [setFirstSeqType, { version: setFirstSeqVersion, hasPayload: false, decode: decodeSetFirstSeq }],
   [dropProducersType, { version: dropProducersVersion, hasPayload: false, decode: decodeDropProducers }],
+  [beginEpochsType, { version: beginEpochsVersion, hasPayload: false, decode: decodeBeginEpochs }],
   [
     segment.beginSegmentType,
     { version: segment.segmentCommandVersion, hasPayload: false, decode: segment.decodeBeginSegment },

@@ -174,6 +174,23 @@ export interface ResetTimeCommand {
   readonly callerTimeMs: number;
 }
 
+/** Ends a stream's epoch, if it still has that one. Positions of the epoch stay valid up to `seq`. */
+export interface StreamCut {
+  readonly streamId: number;
+  readonly epoch: number;
+  readonly seq: number;
+}
+
+/** Begins new epochs for streams that have gone back. */
+export interface BeginEpochsCommand {
+  readonly type: 'begin-epochs';
+  /** The leader makes the salt with `restoreSalt`. */
+  readonly salt: number;
+  readonly cuts: readonly StreamCut[];
+  /** Only the last of the commands that cover all streams has this field, which it stores as `LastEpochs`. */
+  readonly history: string | undefined;
+}
+
 /** Reserves the name of a file: the entry's LSN. */
 export interface BeginSegmentCommand {
   readonly type: 'begin-segment';
@@ -248,4 +265,5 @@ export type StreamsCommand =
   | ResetTimeCommand
   | SetFirstSeqCommand
   | DropProducersCommand
+  | BeginEpochsCommand
   | HistoryCommand;

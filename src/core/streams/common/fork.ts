@@ -1,5 +1,5 @@
 /**
- * A fork is the point at which a restore cut off a stream's history. The stream returns to its state in a snapshot,
+ * A fork is the point at which a stream's history was cut off. The stream returns to its state in a snapshot or on an old disk,
  * later records are lost, and their seqs are reused. The stream therefore gets a new epoch, and records where the old
  * one ended. A position of the old epoch is still valid at or below the fork, and invalid above it.
  */

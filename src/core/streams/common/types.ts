@@ -45,10 +45,10 @@ export interface StreamView extends StreamWithResets {
   readonly name: string;
   /**
    * The epoch is chosen at random by the leader that created the stream. It changes when the stream is deleted and
-   * re-created under the same name, and after a restore.
+   * re-created under the same name, and when it has gone back, as in a restore.
    */
   readonly epoch: number;
-  /** The stream's restores, oldest first. */
+  /** The points at which the stream has gone back, oldest first. */
   readonly forks: readonly StreamFork[];
   readonly config: StreamConfig;
   /** The token is empty if none is set. */
@@ -153,6 +153,7 @@ export type StreamsResult =
   | { readonly type: 'segment-lost' }
   | { readonly type: 'records-erased'; readonly lsn: Lsn }
   | { readonly type: 'erased-forgotten' }
+  | { readonly type: 'epochs-begun'; readonly isOutdated: boolean }
   | MaybeSealedResult
   | ProducerUpdatedResult
   | RefusedResult;

@@ -17,6 +17,7 @@
  *     0x1c | stream id u64 | LSN u64                                   mark of an erasure
  *     0x1d | stream id u64                                             LSN of the stream's last erasure
  *     0x1e | stream id u64                                             receipts of appends that a node may send again
+ *     0x1f                                                             when all streams last got a new epoch
  *     0x30                                                             local: LSN at which the segment directory is current
  *     0x31 | stream id u64 | first seq u64                             local: run of segments
  *     0x32 | stream id u64 | first seq u64                             local: page of that run
@@ -42,6 +43,7 @@ export const Keyspace = {
   erasureMark: 0x1c,
   lastErasure: 0x1d,
   receipts: 0x1e,
+  lastEpochs: 0x1f,
   directoryStamp: 0x30,
   run: 0x31,
   runPage: 0x32,
@@ -55,6 +57,7 @@ export interface KeyRange {
 }
 
 export const entryTimeKey: Uint8Array = new Uint8Array([Keyspace.entryTime]);
+export const lastEpochsKey: Uint8Array = new Uint8Array([Keyspace.lastEpochs]);
 
 export const streamKey = (streamId: number): Uint8Array => integerKey(Keyspace.stream, streamId);
 export const batchKey = (streamId: number, firstSeq: number): Uint8Array =>
@@ -132,7 +135,7 @@ export function producerBatchRange(streamId: number, producerLsn: number, from: 
   return { from: producerBatchKey(streamId, producerLsn, from), to: producerBatchKey(streamId, producerLsn, to) };
 }
 
-/** Returns the stream of any key but `entryTimeKey`, `directoryStampKey` and that of a begun segment. */
+/** Returns the stream of any key but `entryTimeKey`, `lastEpochsKey`, `directoryStampKey` and that of a begun segment. */
 export const keyStreamId = (key: Uint8Array): number => readUint64(key, 1);
 /** Returns the first seq of a batch key or a run key. */
 export const keyFirstSeq = (key: Uint8Array): number => readUint64(key, 9);

@@ -59,6 +59,7 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
         case Keyspace.begunSegment:
         case Keyspace.erasureMark:
         case Keyspace.lastErasure:
+        case Keyspace.lastEpochs:
           return true;
         case Keyspace.batch:
           return keyFirstSeq(key) >= tailSeqOf(key);

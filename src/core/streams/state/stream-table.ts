@@ -201,8 +201,8 @@ export function otherEpoch(stream: StreamBounds, problem: string, epoch: number)
   const restored =
     forkSeq === undefined
       ? ''
-      : ` It was restored from a snapshot: the records of epoch ${epoch} below seq ${forkSeq} were kept, and later ` +
-        'ones were lost.';
+      : ` It was restored from a snapshot or an old disk: the records of epoch ${epoch} below seq ${forkSeq} were kept, ` +
+        'and later ones may be lost.';
   return new LogboomError(
     'STREAM_EPOCH_MISMATCH',
     `Stream ${JSON.stringify(stream.name)} has epoch ${stream.epoch}, ${problem}.${restored}`,

@@ -1,6 +1,5 @@
 /** Compares, reads and deletes the states that this node has kept of diverged replicas. */
 import {
-  batchHolding,
   historyReader,
   isUnreadable,
   PageReader,
@@ -17,6 +16,7 @@ import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.
 import { methods, type ResponseOf } from '../../../lib/proto/methods.js';
 import { isErasedRecord } from '../../../lib/records/erased.js';
 import type { NodeManager, Partitions } from '../../cluster/index.js';
+import { batchAtOrAfter, firstLacking, type MembershipAdmin } from '../../cluster/for-admin.js';
 import type { CallContext } from '../common/context.js';
 import type { StreamCalls } from '../topic-reads/stream-calls.js';
 import { encodeReadResponse } from '../wire/responses.js';
@@ -25,6 +25,7 @@ export interface DivergedParts {
   readonly environment: Pick<Environment, 'compressor' | 'crc32'>;
   readonly partitions: Pick<Partitions, 'storage'>;
   readonly streams: Pick<StreamCalls, 'read'>;
+  readonly membership: Pick<MembershipAdmin, 'reportLostEntries'>;
 }
 
 const readRight = { on: 'stream', anyOf: ['read'] } as const;
@@ -82,6 +83,8 @@ export class DivergedMethods {
   }
 
   async delete({ name }: messages.DeleteDivergedStateRequest): Promise<messages.DeleteDivergedStateResponse> {
+    // Only the state knows the cuts. One that cannot be compared must still be dismissible.
+    await this.#parts.membership.reportLostEntries(name);
     await this.#states.delete(name);
     return {};
   }
@@ -106,38 +109,22 @@ export class DivergedMethods {
   }
 
   /**
-   * Searches for the end of the records that both histories share. A record with the same LSN, time and content in both was
-   * appended before they parted, and so were all earlier ones. Times alone can be equal after a clock was ahead.
+   * A record with the same LSN, time and content in both histories was appended before they parted. Times alone can be equal
+   * after a clock was ahead.
    */
-  async #firstLacking(
+  #firstLacking(
     machine: StreamsStateMachine,
     history: HistoryReader,
     stream: StreamView,
     context: CallContext,
   ): Promise<number> {
-    let sharedBelow: number = stream.firstSeq;
-    let low: number = stream.firstSeq;
-    let high: number = stream.nextSeq;
-    // Most streams have lost nothing, so the search begins with the newest record.
-    for (let seq = high - 1; low < high; seq = Math.floor((low + high) / 2)) {
+    return firstLacking(history, stream, async (kept) => {
       context.signal.throwIfAborted();
-      const kept = await batchAtOrAfter(history, stream, seq);
-      const live = kept && (await this.#liveBatch(stream, kept.endSeq - 1, context));
-      if (live === 'deleted') {
-        low = seq + 1;
-      } else if (
-        kept !== undefined &&
-        live?.lsn === kept.lsn &&
-        live.appendTimeUnixMs === kept.appendTimeMs &&
-        mayBeEqual(live.batch?.records, await this.#keptRecord(machine, history, stream, kept.endSeq - 1))
-      ) {
-        sharedBelow = kept.endSeq;
-        low = kept.endSeq;
-      } else {
-        high = seq;
-      }
-    }
-    return sharedBelow;
+      const live = await this.#liveBatch(stream, kept.endSeq - 1, context);
+      if (live === 'deleted') return live;
+      if (live?.lsn !== kept.lsn || live.appendTimeUnixMs !== kept.appendTimeMs) return false;
+      return mayBeEqual(live.batch?.records, await this.#keptRecord(machine, history, stream, kept.endSeq - 1));
+    });
   }
 
   /** Returns a RecordSet of one record; undefined if its segment cannot be read. */
@@ -163,7 +150,7 @@ export class DivergedMethods {
 
   /** Reads the cluster's batch at a position. Returns undefined if its stream is another one, or ends earlier. */
   async #liveBatch(
-    { name: stream, epoch: expectedEpoch }: StreamView,
+    { name: stream, epoch: expectedEpoch }: Pick<StreamView, 'name' | 'epoch'>,
     fromSeq: number,
     context: CallContext,
   ): Promise<ResponseOf<'Read'>['batches'][number] | 'deleted' | undefined> {
@@ -175,6 +162,9 @@ export class DivergedMethods {
       return methods.Read.response.decode(response).batches[0];
     } catch (error) {
       if (isLogboomError(error, 'RECORD_TRIMMED')) return 'deleted';
+      // The loss itself gives the stream a new epoch.
+      if (isLogboomError(error, 'STREAM_EPOCH_MISMATCH') && error.facts['fork_seq'] !== undefined)
+        return this.#liveBatch({ name: stream, epoch: Number(error.facts['stream_epoch']) }, fromSeq, context);
       const absences = ['STREAM_NOT_FOUND', 'STREAM_EPOCH_MISMATCH', 'SEQ_BEYOND_END'] as const;
       if (absences.some((reason) => isLogboomError(error, reason))) return undefined;
       throw error;
@@ -187,18 +177,4 @@ function mayBeEqual(one: Uint8Array | undefined, other: Uint8Array | undefined):
   if (one === undefined || other === undefined) return true;
   // The fields of such a short record follow one byte of tag and one of length.
   return [one, other].some((set) => isErasedRecord(set, 2, set.length)) || Buffer.compare(one, other) === 0;
-}
-
-/** If the segment's file had left the disk, this returns its last batch, which the state describes. */
-async function batchAtOrAfter(
-  history: HistoryReader,
-  stream: StreamView,
-  seq: number,
-): ReturnType<typeof batchHolding> {
-  try {
-    return await batchHolding(history, stream, seq);
-  } catch (error) {
-    if (!isUnreadable(error)) throw error;
-    return batchHolding(history, stream, Number(error.facts['to_seq']) - 1);
-  }
 }

@@ -13,7 +13,7 @@ import type { CallContext } from '../common/context.js';
 
 export interface RepositoryMethodsParts {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
-  readonly membership: Pick<MembershipAdmin, 'state' | 'propose'>;
+  readonly membership: Pick<MembershipAdmin, 'state' | 'propose' | 'beforeFork'>;
   /** The repository is undefined if none is configured. */
   readonly repository: RepositoryAccess | undefined;
 }
@@ -57,6 +57,7 @@ export class RepositoryMethods {
     requireFeatureLevel('a fork', fourthFeatureLevel, state.featureLevel);
     await orAborted(repository.firstCheck, signal);
     if (!(await this.#isForking(repository, signal))) {
+      await orAborted(membership.beforeFork(), signal);
       const forkId = environment.random.nextUint32().toString(16).padStart(8, '0');
       const expectedVersion = state.settings.get(forksSetting)?.version ?? 0;
       await membership.propose({ type: 'fork-history', forkId, expectedVersion });

@@ -126,10 +126,12 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
 
   /** Returns the state that the local replica has applied, whichever node leads. The call sends no message. */
   async readApplied(): Promise<TableState<Entries>> {
-    const { stream } = this.#records;
+    let { stream } = this.#records;
     if (stream === undefined) return this.#empty;
     while (this.#cached.epoch !== stream.epoch || this.#cached.revision < stream.nextSeq) {
       await this.#loading.run(() => this.#load());
+      // A new epoch may have begun meanwhile, and no load would bring the old one back.
+      if (this.#cached.epoch !== stream.epoch) stream = this.#records.requireStream();
     }
     return this.#cached;
   }

@@ -11,7 +11,14 @@
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Semaphore } from '../../../lib/async/semaphore.js';
-import { historyReader, readLimits, type HistoryReader, type Page } from '../../../core/streams/index.js';
+import {
+  forkSeqOf,
+  historyReader,
+  readLimits,
+  requireEpoch,
+  type HistoryReader,
+  type Page,
+} from '../../../core/streams/index.js';
 import { decodeTailRequest } from '../wire/requests.js';
 import { encodeTailResponse } from '../wire/responses.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
@@ -97,6 +104,7 @@ export class Tails {
       bounds.readConfirmingAbsence(replica, minLsn, context, () =>
         load((history) => reader.readPage(history, request.stream, first)),
       );
+    let position: { readonly epoch: number; readonly seq: number } | undefined;
     let watch: StreamWatch | undefined;
     let writtenMs = Number.NEGATIVE_INFINITY;
     /** Releases the share of the read budget. */
@@ -104,11 +112,14 @@ export class Tails {
     // This is a separate function, so that no message is held while the loop below waits.
     const sendNext = async (): Promise<Page['end'] | { readonly missingBytes: number }> => {
       const { stream, next, end, size, encoded } = await read();
+      // An epoch can end while a tail runs. Its position then counts as it would in a page token.
+      if (position && position.seq > (forkSeqOf(stream, position.epoch) ?? 0)) requireEpoch(stream, position.epoch);
       const isLarge = size.bytes > messageBytesMax;
       if (isLarge) release ??= budget.tryAcquire(size.bytes);
       if (isLarge && release === undefined) return { missingBytes: size.bytes };
       // A token's stamp is checked once, when this replica has reached its position.
       if (next.seq <= stream.nextSeq) read = readerAt(stream.id, { ...next, stamp: undefined });
+      position = { epoch: stream.epoch, seq: next.seq };
       watch ??= new StreamWatch(replica, stream.id);
       if (size.records === 0 && clock.monotonicMs() - writtenMs < keepaliveMs) return end;
       if (size.records === 0) await bounds.stillFollows(replica, signal);

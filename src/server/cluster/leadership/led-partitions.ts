@@ -2,12 +2,12 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { LeadingReplica } from './leaders.js';
-import type { ClockComparison } from '../clocks/clock-comparison.js';
 import type { NodeReplica } from '../common/replicas.js';
 
 const tryAgainMs = 20;
 
-type Clocks = Pick<ClockComparison, 'awaitCompared'>;
+/** What a new leader does last before it serves. */
+export type BeforeServing = (replica: NodeReplica, signal: AbortSignal) => Promise<void>;
 
 /**
  * The partitions that this node is ready to serve as leader.
@@ -18,20 +18,20 @@ type Clocks = Pick<ClockComparison, 'awaitCompared'>;
  */
 export class LedPartitions {
   readonly #clock: Clock;
-  readonly #clocks: Clocks;
+  readonly #beforeServing: BeforeServing;
   readonly #leads = new Map<PartitionId, Lead>();
   readonly #onChange: () => void;
 
   /** @param onChange called when this node's leaderships may have changed */
-  constructor(clock: Clock, clocks: Clocks, onChange: () => void) {
+  constructor(clock: Clock, beforeServing: BeforeServing, onChange: () => void) {
     this.#clock = clock;
-    this.#clocks = clocks;
+    this.#beforeServing = beforeServing;
     this.#onChange = onChange;
   }
 
   add(replica: NodeReplica): void {
     if (this.#leads.has(replica.partitionId)) return;
-    const lead = new Lead(replica, this.#clock, this.#clocks);
+    const lead = new Lead(replica, this.#clock, this.#beforeServing);
     this.#leads.set(replica.partitionId, lead);
     lead.watchLeadership(this.#onChange);
   }
@@ -69,17 +69,17 @@ export class LedPartitions {
 class Lead implements LeadingReplica {
   readonly #replica: NodeReplica;
   readonly #clock: Clock;
-  readonly #clocks: Clocks;
+  readonly #beforeServing: BeforeServing;
   readonly #watchers = new Set<() => void>();
   readonly #unwatch: () => void;
   /** Aborts the confirmation of the current leadership. */
   #term: AbortController | undefined;
   #isConfirmed = false;
 
-  constructor(replica: NodeReplica, clock: Clock, clocks: Clocks) {
+  constructor(replica: NodeReplica, clock: Clock, beforeServing: BeforeServing) {
     this.#replica = replica;
     this.#clock = clock;
-    this.#clocks = clocks;
+    this.#beforeServing = beforeServing;
     this.#unwatch = replica.watchLeadership(() => this.#onChange());
     this.#onChange();
   }
@@ -141,8 +141,7 @@ class Lead implements LeadingReplica {
     while (!signal.aborted && this.#replica.isLeader) {
       try {
         await this.#replica.awaitLinearizable(signal);
-        // A leader dates records, and a node can win an election in the moment of its start.
-        await this.#clocks.awaitCompared();
+        await this.#beforeServing(this.#replica, signal);
         if (signal.aborted) return;
         this.#isConfirmed = true;
         return this.#notify();

@@ -9,7 +9,7 @@ import { AppendLoad, type LoadScale } from './append-load.js';
 import { CatchUp } from './catch-up.js';
 import { LeaderGossip, leadersMethod } from './leader-gossip.js';
 import { LeaderHolds } from './leader-holds.js';
-import { LedPartitions } from './led-partitions.js';
+import { LedPartitions, type BeforeServing } from './led-partitions.js';
 import { transferLocally, transferMethod, transferAllLeaderships } from './transfers.js';
 import { UnfitHandover } from './unfit-handover.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
@@ -30,7 +30,8 @@ export interface NodeLeadershipParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   readonly nodeId: NodeId;
   readonly replicas: LocalReplicas;
-  readonly clocks: Pick<ClockComparison, 'awaitCompared' | 'problem'>;
+  readonly clocks: Pick<ClockComparison, 'problem'>;
+  readonly beforeServing: BeforeServing;
   readonly links: Pick<ClusterLinks, 'hellos' | 'peers' | 'memberCount' | 'call' | 'handle'>;
   readonly view: () => Pick<ClusterView, 'state' | 'partition'>;
   /** Returns the reason why the reconciliation of a group that this node leads is waiting, or an empty string. */
@@ -74,7 +75,7 @@ export class NodeLeadership {
     });
     this.load = new AppendLoad(environment.clock, () => this.gossip.loads, parts.loadScale);
     this.catchUp = new CatchUp(environment.clock);
-    this.led = new LedPartitions(environment.clock, parts.clocks, () => this.#onChange());
+    this.led = new LedPartitions(environment.clock, parts.beforeServing, () => this.#onChange());
     this.fitness = new NodeFitness({
       ...parts,
       clockProblem: () => parts.clocks.problem,

@@ -19,6 +19,10 @@ export interface MembershipAdmin {
   readonly replace: (nodeId: NodeId) => Promise<void>;
   /** This one works on any node, because it is needed when there is no majority. */
   readonly acceptRollback: (nodeId: NodeId) => Promise<void>;
+  /** Gives all streams a new epoch, unless they have got one since the cluster was copied. */
+  readonly beforeFork: () => Promise<void>;
+  /** Tries to end the epochs of the streams that lack records of this node's diverged state. It works on any node. */
+  readonly reportLostEntries: (name: string) => Promise<boolean>;
 }
 
 interface PendingSketch {

@@ -1,4 +1,4 @@
-/** `marks.json` in the data directory: this disk's mark, the newest mark of each peer, and a rollback in progress. */
+/** `marks.json` in the data directory: this disk's mark, the newest mark of each peer, a rollback in progress, and old ends of logs. */
 import * as z from 'zod';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -21,13 +21,22 @@ const rollbackSchema = z.object({
   oldReplicas: z.record(z.string(), z.int()).optional(),
 });
 
+export const logEndSchema = z.object({ lsn: z.int(), term: z.int() });
+/** The keys are the ids of partitions. */
+const logEndsSchema = z.record(z.string(), logEndSchema);
+
 const contentSchema = z.object({
   own: markSchema,
   peers: z.record(z.string(), z.object({ incarnation: z.string(), mark: markSchema })),
   rollback: rollbackSchema.optional(),
+  /** Where the logs ended at the first start that the repository has not answered for yet. */
+  unchecked: logEndsSchema.optional(),
+  /** The streams of these partitions need new epochs, which are cut at these ends. */
+  owed: logEndsSchema.optional(),
 });
 
 export type Rollback = z.infer<typeof rollbackSchema>;
+export type LogEnds = z.infer<typeof logEndsSchema>;
 type Content = Readonly<z.infer<typeof contentSchema>>;
 type Parts = Pick<Environment, 'disk' | 'crc32' | 'logger'>;
 
@@ -75,13 +84,15 @@ export class MarksFile {
     return this.#writing.run(async () => {
       if (this.#isSaved) return;
       const content = this.#content;
-      const { own, peers, rollback } = content;
+      const { own, peers, rollback, unchecked, owed } = content;
       try {
         await writeChecksummedJson(this.#parts, this.#path, {
           formatVersion,
           own,
           peers,
           ...(rollback && { rollback }),
+          ...(unchecked && { unchecked }),
+          ...(owed && { owed }),
         });
         this.#synced = own;
         this.#isSaved = this.#content === content;

@@ -4,6 +4,8 @@
  */
 import { orAborted } from '../../../lib/async/abort.js';
 import { covers, hasForked } from './disk-mark.js';
+import { EpochKeeper, type EpochKeeperParts } from './epoch-keeper.js';
+import { LostEntries, type LostEntriesParts } from './lost-entries.js';
 import { MarkExchange, type MarkExchangeParts, type PeerAnswer } from './mark-exchange.js';
 import { MarksFile } from './marks-file.js';
 import { RepositoryWitness, type RepositoryWitnessParts } from './repository-witness.js';
@@ -18,8 +20,8 @@ import type { MessageGate } from '../peers/cluster-links.js';
 import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
 
 export type RollbackGuardParts = Omit<
-  RollbackRepairParts & MarkExchangeParts & RepositoryWitnessParts,
-  'witness' | 'file' | 'exchange' | 'onAnswer' | 'jobs'
+  RollbackRepairParts & MarkExchangeParts & RepositoryWitnessParts & EpochKeeperParts & LostEntriesParts,
+  'witness' | 'epochs' | 'file' | 'exchange' | 'onAnswer' | 'jobs'
 > & {
   readonly environment: Environment;
   readonly directory: Pick<DataDirectory, 'path' | 'isNew'>;
@@ -31,6 +33,8 @@ const takesPart = ({ type }: WireMessage): boolean =>
 
 export class RollbackGuard implements MessageGate {
   readonly repair: RollbackRepair;
+  readonly epochs: EpochKeeper;
+  readonly lostEntries: LostEntries;
   readonly #parts: RollbackGuardParts;
   readonly #jobs = new BackgroundJobs();
   readonly #file: MarksFile;
@@ -47,9 +51,12 @@ export class RollbackGuard implements MessageGate {
     this.#file = file;
     this.#exchange = new MarkExchange({ ...parts, file, onAnswer: (nodeId, answer) => this.#judge(nodeId, answer) });
     this.#witness = new RepositoryWitness({ ...parts, exchange: this.#exchange });
+    this.epochs = new EpochKeeper({ ...parts, file });
+    this.lostEntries = new LostEntries(parts);
     this.repair = new RollbackRepair({
       ...parts,
       file,
+      epochs: this.epochs,
       witness: this.#witness,
       exchange: this.#exchange,
       jobs: this.#jobs,

@@ -15,6 +15,7 @@ import type { ClusterState, PartitionView } from '../../../core/metadata/index.j
 import type { ClusterView } from '../common/cluster-view.js';
 import type { LeaderGossip } from '../leadership/leader-gossip.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
+import type { EpochKeeper } from './epoch-keeper.js';
 import type { MarkExchange } from './mark-exchange.js';
 import type { MarksFile, Rollback } from './marks-file.js';
 import type { RepositoryWitness } from './repository-witness.js';
@@ -34,6 +35,7 @@ export interface RollbackRepairParts {
   readonly nodeId: NodeId;
   readonly file: MarksFile;
   readonly witness: Pick<RepositoryWitness, 'waitsFor' | 'overrule'>;
+  readonly epochs: Pick<EpochKeeper, 'beforeAccepting' | 'onRollback'>;
   readonly exchange: Pick<MarkExchange, 'askAll' | 'answerOf'>;
   readonly view: Pick<ClusterView, 'state'>;
   readonly replicas: Pick<LocalReplicas, 'all' | 'find' | 'metadata'>;
@@ -110,6 +112,7 @@ export class RollbackRepair {
       { witness: found.witness },
     );
     file.change({ rollback: found });
+    this.#parts.epochs.onRollback();
     this.resume();
   }
 
@@ -126,6 +129,7 @@ export class RollbackRepair {
     const facts = { witness: rollback.witness };
     this.#parts.environment.logger.warn('the node goes on with a data directory that went back in time', facts);
     this.#voidEarlierMarks(rollback);
+    if (this.#parts.file.content.rollback === undefined) this.#parts.epochs.onRollback();
     this.#end('KEPT', rollback);
   }
 
@@ -136,11 +140,12 @@ export class RollbackRepair {
     if (view.state?.nodes.has(nodeId) !== true)
       throw new LogboomError('NODE_NOT_FOUND', `the cluster has no node ${nodeId}`, { facts });
     if (nodeId !== this.#parts.nodeId) return void (await links.call(nodeId, acceptMethod, nothing));
-    const { rollback } = file.content;
     if (this.status?.stage !== 'WAITING') {
       const problem = `node ${nodeId} is not waiting after a rollback, so there is nothing to accept; see \`logboom status\``;
       throw new LogboomError('INVALID_ARGUMENT', problem, { facts: { ...facts, field: 'node' } });
     }
+    await this.#parts.epochs.beforeAccepting();
+    const { rollback } = file.content;
     this.#parts.witness.overrule();
     if (rollback !== undefined) this.goOn(rollback);
     await file.save();

@@ -38,6 +38,28 @@ async function afterSecondOf(epoch: number): Promise<void> {
   await expect.poll(() => Date.now()).toBeGreaterThan(Date.UTC(2020, 0) + (epoch + 1) * 1000);
 }
 
+test('a fork of a backup raises the epoch under a connected client, and ends the earlier one with the backup', async () => {
+  const flags = [`--snapshots-repository=${path.join(await temporaryDirectory(), 'snapshots')}`];
+  const directory = path.join(await temporaryDirectory(), 'data');
+  const first = await startKafkaNode(flags, directory);
+  await first.node.api.call('CreateTopic', { name: 'web' }, {});
+  await first.append('web', ['kept', 'kept']);
+  await first.stop();
+  const { node, append, connect } = await startKafkaNode(flags, directory);
+  await append('web', ['new', 'new']);
+  const client = await connect();
+  const before = await epochOf(client);
+  await node.api.call('ForkHistory', {}, {});
+  const epoch = await epochOf(client);
+  expect(epoch).toBeGreaterThan(before);
+  expect(await endOf(client, before, epoch)).toMatchObject({ errorCode: 0, leaderEpoch: before, endOffset: 2 });
+  await expect
+    .poll(() => fetchAt(client, 3, { currentLeaderEpoch: before }))
+    .toMatchObject({ errorCode: ErrorCode.fencedLeaderEpoch });
+  const diverged = await fetchAt(client, 3, { currentLeaderEpoch: epoch, lastFetchedEpoch: before });
+  expect(diverged).toMatchObject({ divergingEpoch: { leaderEpoch: before, endOffset: 2 } });
+});
+
 // It chooses what its snapshots hold, and the tiered run takes more.
 test.skipIf(isTieredRun)(
   'each restore from a snapshot raises the epoch, and ends the earlier ones at the snapshot',

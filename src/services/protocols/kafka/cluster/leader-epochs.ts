@@ -1,6 +1,6 @@
 /**
  * Kafka's clients learn from a partition's leader epoch that its log may have been truncated. An election loses no
- * record that a reader has seen, so here the epoch changes only when the shard is restored or created again.
+ * record that a reader has seen, so here the epoch changes only when the shard has gone back, or is created again.
  *
  * Clients ignore an epoch that is lower than one they know. A count of restores would not do: it is the same after two
  * restores from one snapshot, and restarts with the topic. So an epoch is the second at which it began.
