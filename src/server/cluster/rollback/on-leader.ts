@@ -1,4 +1,5 @@
 /** A small call to the leader of a partition of streams, which may be this node. */
+import { orAborted } from '../../../lib/async/abort.js';
 import { asPartitionId } from '../../../lib/base/ids.js';
 import { asStreamsReplica, holdsStreams } from '../common/replicas.js';
 import { serveJsonCall, type JsonMethod } from '../peers/json-call.js';
@@ -41,6 +42,6 @@ export function serveOnLeader<Request extends { readonly partitionId: number }, 
     leaders.run(
       asPartitionId(request.partitionId),
       { signal, isForwarded: false },
-      { local: () => handle(request), remote: ({ nodeId }) => call(nodeId, request) },
+      { local: () => handle(request), remote: ({ nodeId }) => orAborted(call(nodeId, request), signal) },
     );
 }

@@ -15,10 +15,11 @@ async function threeRecords() {
 
 test('the epoch ends at the cut, and records and producers stay, also over a restart', async () => {
   const { partition, command, epoch } = await threeRecords();
+  const late = await partition.appendCommand('s', ['d'], { expectedEpoch: epoch });
   expect(partition.run(command)).toEqual({ type: 'epochs-begun', isOutdated: false });
   await partition.restart();
   expect(partition.view('s')).toMatchObject({ forks: [{ epoch, seq: 1 }], nextSeq: 3 });
-  expect(await partition.append('s', ['d'], { expectedEpoch: epoch })).toMatchObject({ facts: { fork_seq: 1 } });
+  expect(partition.run(late)).toMatchObject({ facts: { fork_seq: 1 } });
   const producer = { id: 'p', epoch: 0, firstRecordNumber: 3 };
   expect(await partition.mustAppend('s', ['d'], { producer })).toMatchObject({ firstSeq: 3 });
 });
