@@ -57,22 +57,10 @@ export const operatorMutants = {
       ),
     ],
   },
-  'cuts-when-it-knows': {
-    description: 'the epoch of a backup ends where the cluster learns of it, and not where the backup ended',
+  'old-disks-keep-their-epochs': {
+    description: 'streams keep their epochs when the cluster learns that it went back',
     provenBy: 'a-position-names-one-record',
-    patches: [
-      replace(
-        'src/server/cluster/rollback/new-epochs.ts',
-        'epoch: stream.epoch, seq }',
-        'epoch: stream.epoch, seq: stream.nextSeq }',
-      ),
-      replace('src/server/cluster/cluster-member.ts', 'await this.rollback.epochs.beforeServing(replica, term);', ''),
-    ],
-  },
-  'lost-entries-keep-their-epoch': {
-    description: 'the streams of a majority that has lost entries keep their epochs when the witness returns',
-    provenBy: 'a-position-names-one-record',
-    patches: [replace('src/server/cluster/rollback/lost-entries.ts', 'if (seq < kept.nextSeq)', 'if (false)')],
+    patches: [replace('src/server/cluster/rollback/new-epochs.ts', 'cuts: cuts.slice(from, to)', 'cuts: []')],
   },
   'restore-takes-any-history': {
     description: 'a restore takes the first of several histories without asking',
