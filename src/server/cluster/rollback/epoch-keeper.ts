@@ -96,7 +96,7 @@ export class EpochKeeper {
     const start = this.#start;
     if (start === undefined || !holdsStreams(replica)) return;
     if (!start.hasPassed && clock.monotonicMs() < this.#startedMs + startWait.afterStartMs)
-      await ifInTime(clock, { ms: startWait.ms, signal }, (limit) => start.step(limit));
+      await ifInTime(clock, { ms: startWait.ms, signal }, (limit) => start.check(replica, limit));
     const own = asStreamsReplica(replica);
     if (this.#isDue(own)) await ifInTime(clock, { ms: beginWaitMs, signal }, () => this.#beginDue(own));
   }
