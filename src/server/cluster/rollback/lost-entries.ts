@@ -74,14 +74,18 @@ export class LostEntries {
     }
   }
 
-  /** Returns whether every stream that lacks records of the kept state has a new epoch. Repeating it changes nothing. */
+  /**
+   * Gives a new epoch to every stream that lacks records of the kept state. Repeating it changes nothing. It returns false if a
+   * later attempt may get further, and never throws, because a kept state may be corrupt in any way.
+   */
   async report(name: string): Promise<boolean> {
     const { environment, view, replicas, signal } = this.#parts;
-    const partitionId = partitionOfState(name);
-    if (partitionId === metadataPartition) return true;
-    if (view.featureLevel < sixthFeatureLevel) return false;
+    if (replicas.storage?.divergedStates.names.includes(name) !== true) return true;
     try {
-      await replicas.storage?.divergedStates.read(name, async ({ machine, ...rest }) => {
+      const partitionId = partitionOfState(name);
+      if (partitionId === metadataPartition) return true;
+      if (view.featureLevel < sixthFeatureLevel) return false;
+      await replicas.storage.divergedStates.read(name, async ({ machine, ...rest }) => {
         if (!(machine instanceof StreamsStateMachine)) return;
         const history = historyReader({ machine, ...rest }, { signal });
         await inParallel([...machine.streams()], { width: streamsAtOnce, signal }, (stream) =>
@@ -90,9 +94,10 @@ export class LostEntries {
       });
       return true;
     } catch (error) {
-      if (!signal.aborted && !isLogboomError(error) && !isDiskError(error)) throw error;
-      environment.logger.debug('a diverged state cannot be compared yet', { name, error });
-      return false;
+      const mayPass = signal.aborted || isLogboomError(error) || isDiskError(error);
+      if (mayPass) environment.logger.debug('a diverged state cannot be compared yet', { name, error });
+      else environment.logger.error('a diverged state cannot be compared, so it ends no epochs', { name, error });
+      return !mayPass;
     }
   }
 
