@@ -11,7 +11,7 @@ import type { PartitionId } from '../../../lib/base/ids.js';
 import { sleep, untilNextRoundMs } from '../../../lib/base/ports/clock.js';
 import { isDiskError } from '../../../lib/base/ports/disk.js';
 import { partitionOfState } from '../../../core/partition/index.js';
-import { batchHolding, forkSeqOf, historyReader, StreamsStateMachine } from '../../../core/streams/index.js';
+import { appendTimeOf, batchHolding, forkSeqOf, historyReader, StreamsStateMachine } from '../../../core/streams/index.js';
 import { metadataPartition } from '../common/replicas.js';
 import { beginEpochs } from './new-epochs.js';
 import { serveOnLeader, type LeaderCall, type OnLeaderParts } from './on-leader.js';
@@ -113,7 +113,8 @@ export class LostEntries {
     const live = streamOf(replica, batch);
     if (live === undefined || batch.seq < live.stream.firstSeq) return 'deleted';
     const own = await batchHolding(historyReader(replica, { signal: this.#parts.signal }), live.stream, batch.seq);
-    return own?.lsn === batch.lsn && own.appendTimeMs === batch.appendTimeMs;
+    // The cluster may have reset the times since the state was kept.
+    return own?.lsn === batch.lsn && own.appendTimeMs === appendTimeOf(live.stream, batch.seq, batch.appendTimeMs);
   }
 
   async #endEpoch(replica: StreamsReplica, loss: Loss): Promise<void> {
