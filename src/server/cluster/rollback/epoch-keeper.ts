@@ -169,15 +169,14 @@ export class EpochKeeper {
 
   /** Returns the prefix in which another copy has gone further, unless the replica has dealt with that, or need not. */
   #sharedHistory(replica: OwnStreamsReplica): string | undefined {
-    if ((this.#repository?.divergence ?? '') === '' || this.#isOvertaken(replica)) return undefined;
+    if ((this.#repository?.divergence ?? '') === '' || this.#isOvertaken) return undefined;
     const [history] = this.#parts.view.repository.histories;
     return lastEpochsOf(replica.reader).history === history ? undefined : history;
   }
 
-  /** Whether the replica has held the prefix since its start, and lost it to a clone. Its own holders have lost nothing. */
-  #isOvertaken({ partitionId, status }: OwnStreamsReplica): boolean {
-    if (this.#repository?.divergence === '' || this.#start?.hasPassed !== true) return false;
-    return (status.archivedLsn ?? 0) > (this.#start.endOf(partitionId)?.lsn ?? 0);
+  /** Whether the node was up to date at its start, and has lost the prefix to a clone since. Its own holders have lost nothing. */
+  get #isOvertaken(): boolean {
+    return this.#repository?.divergence !== '' && this.#start?.hasPassed === true;
   }
 
   /** Runs on the leader, which has applied the entries of earlier terms. @throws LogboomError as a proposal does */
@@ -202,9 +201,7 @@ export class EpochKeeper {
   /** Returns the last LSN that the replica is taken to share with the other copy. That copy has known the archived snapshot. */
   #copiedAt(replica: OwnStreamsReplica): number {
     const end = this.#start?.endOf(replica.partitionId);
-    return end === undefined || this.#isOvertaken(replica)
-      ? (replica.status.archivedLsn ?? 0)
-      : replica.lastLsnWithin(end);
+    return end === undefined || this.#isOvertaken ? (replica.status.archivedLsn ?? 0) : replica.lastLsnWithin(end);
   }
 
   /** An end that is owed already is the earlier one, and stays. */
