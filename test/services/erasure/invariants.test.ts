@@ -5,6 +5,7 @@ import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import type { StoredErasure, ErasureTableValue } from '../../../src/services/erasure/common/table.js';
 import { ErasureCoordinator, type ErasureCoordinatorParts } from '../../../src/services/erasure/removal/coordinator.js';
 import { Removal } from '../../../src/services/erasure/removal/removal.js';
+import { endEpoch } from '../../support/end-epoch.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { startTestNode } from '../../support/test-node.js';
 import { append, search } from '../alerts/support.js';
@@ -98,5 +99,20 @@ test('late positions of a deleted topic hit no new topic of its name', async () 
     return this.begin(...given);
   });
   expect((await call('Erase', { query: '{topic="web"} |= "hunter2"' })).records).toBe(1);
+  expect(await search(node.api, '{topic="web"}')).toEqual(['innocent']);
+});
+
+test('an epoch that ends between the search and the marks saves no match', async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const { node } = await startTestNode();
+  const call = callsOf(() => node.api);
+  await call('CreateTopic', { name: 'web' });
+  await append(call, 'web', ['hunter2', 'innocent', 'hunter2']);
+  const begin = vi.spyOn(ErasureCoordinator.prototype, 'begin');
+  begin.mockImplementationOnce(async function (this: ErasureCoordinator, ...given) {
+    await endEpoch(node.api, 'web', 1);
+    return this.begin(...given);
+  });
+  expect((await call('Erase', { query: '{topic="web"} |= "hunter2"' })).records).toBe(2);
   expect(await search(node.api, '{topic="web"}')).toEqual(['innocent']);
 });

@@ -8,6 +8,8 @@ export interface ShardPositions {
   readonly epoch: number;
   /** The seqs as ascending half-open ranges: `[3, 5, 9, 10]` means 3, 4 and 9. */
   readonly ranges: readonly number[];
+  /** The shard's last append time after the search, from feature level 6. No match is newer. */
+  readonly lastAppendMs?: number | undefined;
 }
 
 export interface ErasureMatches {

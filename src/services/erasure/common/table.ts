@@ -65,9 +65,9 @@ export function inChunks(shards: readonly ShardPositions[]): Chunk[] {
   const numbersMax = 2 * erasureLimits.rangesMax;
   const chunks: ShardPositions[][] = [];
   let bytes = Infinity;
-  for (const { stream, epoch, ranges } of shards) {
+  for (const { ranges, ...shard } of shards) {
     for (let at = 0; at === 0 || at < ranges.length; at += numbersMax) {
-      const item = { stream, epoch, ranges: ranges.slice(at, at + numbersMax) };
+      const item = { ...shard, ranges: ranges.slice(at, at + numbersMax) };
       if (bytes >= chunkBytesEnough) {
         chunks.push([]);
         bytes = 0;

@@ -2,8 +2,15 @@
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import * as z from 'zod';
 import type { Sealing } from '../../../core/sealing/sealing.js';
-import { encodeCommand, expectResult, forkSeqOf, isRewritten } from '../../../core/streams/index.js';
-import type { StreamsCommand, StreamsResult } from '../../../core/streams/index.js';
+import {
+  encodeCommand,
+  expectResult,
+  forkSeqOf,
+  historyReader,
+  isRewritten,
+  seqAtTime,
+} from '../../../core/streams/index.js';
+import type { StreamsCommand, StreamsResult, StreamView } from '../../../core/streams/index.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -70,11 +77,16 @@ export function serveSteps(parts: ErasureStepParts): ErasureSteps {
   const { cluster, services } = parts;
   const mark = serveLeaderCall<ShardPositions, number>(cluster, {
     name: 'erasure-mark',
-    request: z.object({ stream: z.string(), epoch: z.int(), ranges: z.array(z.int()) }),
+    request: z.object({
+      stream: z.string(),
+      epoch: z.int(),
+      ranges: z.array(z.int()),
+      lastAppendMs: z.int().optional(),
+    }),
     answer: z.int(),
     handle: (positions, signal) =>
       onLeader(parts, services.router.partitionOf(positions.stream), signal, async (replica) => {
-        await markHere(parts, replica, positions);
+        await markHere(parts, replica, positions, signal);
         return replica.lsns.applied;
       }),
   });
@@ -159,15 +171,33 @@ async function onLeader<Result>(
   }
 }
 
-async function markHere(parts: ErasureStepParts, replica: StreamsReplica, positions: ShardPositions): Promise<void> {
+async function markHere(
+  parts: ErasureStepParts,
+  replica: StreamsReplica,
+  positions: ShardPositions,
+  signal: AbortSignal,
+): Promise<void> {
   const stream = replica.machine.streamByName(positions.stream);
   if (stream === undefined) return;
-  // After a restore, the seqs from the fork on belong to other records. In a new stream of the same name all do.
-  const endSeq = stream.epoch === positions.epoch ? stream.nextSeq : forkSeqOf(stream, positions.epoch);
+  const endSeq = await endOfSearched(replica, stream, positions, signal);
   if (endSeq === undefined) return;
   const count = positions.ranges.filter((seq, at) => at % 2 === 0 && seq < endSeq).length;
   const ranges = positions.ranges.slice(0, 2 * count).map((seq) => Math.min(seq, endSeq));
   await propose(parts, replica, { type: 'erase-records', streamId: stream.id, ranges }, 'records-erased');
+}
+
+/** Returns the seq below which the stream has the records that were searched; undefined for a new stream of the same name. */
+async function endOfSearched(
+  replica: StreamsReplica,
+  stream: StreamView,
+  { epoch, ranges, lastAppendMs }: ShardPositions,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  if (stream.epoch === epoch) return stream.nextSeq;
+  const forkSeq = forkSeqOf(stream, epoch);
+  if (forkSeq === undefined || lastAppendMs === undefined || (ranges.at(-1) ?? 0) <= forkSeq) return forkSeq;
+  // A restore replaces the records from the fork on with newer ones. Any other new epoch may have left them in place.
+  return Math.max(forkSeq, await seqAtTime(historyReader(replica, { signal }), stream, lastAppendMs + 1));
 }
 
 function advanceHere(

@@ -1,13 +1,20 @@
 /** Finds the positions of an erasure with the pages of an ordinary log query, and then the other records that have its text. */
 import { setImmediate } from 'node:timers/promises';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
+import { inParallel } from '../../../lib/async/in-parallel.js';
 import { invalidField, isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
-import { fifthFeatureLevel, fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
+import {
+  fifthFeatureLevel,
+  fourthFeatureLevel,
+  requireFeatureLevel,
+  sixthFeatureLevel,
+} from '../../../lib/base/feature-level.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { auditTopics, topicOfStream } from '../../../lib/base/shards.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import type { EraseRequest, OtherRecords } from '../../../lib/proto/generated/logboom/v1/erasures.js';
 import type { QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
+import type { GetStreamResponse } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import { methods } from '../../../lib/proto/methods.js';
 import { callLeaderOf, type CallContext, type PassSharing } from '../../../server/api/index.js';
 import { anyone, type Caller } from '../../../server/auth/authenticator.js';
@@ -29,6 +36,8 @@ import type { LogQuery } from '../../query/for-any-thread.js';
 import type { ErasureSearch, ShardPositions } from '../common/ports.js';
 import { Found, Others, type HitSink } from './hits.js';
 import { isMisreadByOlderNodes, textSearchOf } from './queries.js';
+
+const callsAtOnce = 16;
 
 /** This query matches nothing, but lists the shards. */
 const nothing = { query: '{}', startUnixNanos: '0', endUnixNanos: '0', allowMissingTopics: true };
@@ -55,7 +64,9 @@ export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch 
           await refuseUnfinishedDeletion(parts, name, searchingWith(pass, context));
       }
       const missingTopics = query?.type === 'log' ? await missingTopicsOf(parts, query, topics, context.signal) : [];
-      const matches = { ...found.within(ends), missingTopics };
+      const within = found.within(ends);
+      const shards = request.dryRun ? within.shards : await dated(parts, within.shards, searchingWith(pass, context));
+      const matches = { ...within, shards, missingTopics };
       if (query?.type !== 'log') return matches;
       const search: OtherRecordsParts['search'] = (wider, hits, signal) => {
         const text = isLokiMode(request.query) ? inLokiMode(formatQuery(wider)) : formatQuery(wider);
@@ -98,12 +109,35 @@ async function readPages(
   return tailToken ?? '';
 }
 
-/** No search shows a topic whose deletion was interrupted, but its shards keep their bytes until that is finished. */
-async function refuseUnfinishedDeletion({ services }: QueryParts, name: string, context: CallContext): Promise<void> {
+function getStream({ services }: QueryParts, name: string, context: CallContext): Promise<GetStreamResponse> {
   const request = { name, bound: undefined };
   const call = { method: 'GetStream', request, context } as const;
+  return callLeaderOf(services.forwarding, call, () => services.streams.getStream(request, context));
+}
+
+/** An epoch may end before the matches are marked. Their age then tells them from records that have replaced them. */
+async function dated(
+  parts: QueryParts,
+  shards: readonly ShardPositions[],
+  context: CallContext,
+): Promise<readonly ShardPositions[]> {
+  if (parts.cluster.featureLevel() < sixthFeatureLevel) return shards;
+  return inParallel(shards, { width: callsAtOnce, signal: context.signal }, async (shard, signal) => {
+    if (shard.ranges.length === 0) return shard;
+    try {
+      const { stream } = await getStream(parts, shard.stream, { ...context, signal });
+      return { ...shard, lastAppendMs: stream?.lastAppendUnixMs };
+    } catch (error) {
+      if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+      return shard;
+    }
+  });
+}
+
+/** No search shows a topic whose deletion was interrupted, but its shards keep their bytes until that is finished. */
+async function refuseUnfinishedDeletion(parts: QueryParts, name: string, context: CallContext): Promise<void> {
   try {
-    await callLeaderOf(services.forwarding, call, () => services.streams.getStream(request, context));
+    await getStream(parts, name, context);
   } catch (error) {
     if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
     if (!('deleting_epoch' in error.facts)) return;
