@@ -3,7 +3,7 @@ import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { formatBytes, formatDuration } from '../../lib/base/format.js';
 import { isTiered } from '../../lib/base/topic-settings.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/recovery.js';
-import type { StreamConfig } from '../../lib/proto/generated/logboom/v1/streams.js';
+import type { StreamConfig, StreamEpoch } from '../../lib/proto/generated/logboom/v1/streams.js';
 import type { Topic } from '../../lib/proto/generated/logboom/v1/topics.js';
 import { configMessage, type Api, type RequestContext } from '../../server/api/index.js';
 import type { StoredErasure } from '../erasure/common/table.js';
@@ -50,6 +50,7 @@ export async function planRecovery(
   const target = await findTopic(api, into, context);
   const plans: ShardPlan[] = [];
   const gaps: messages.RecoveryGap[] = [];
+  let isSameTopic = false;
   for (const [shard, first] of shards.entries()) {
     const timeline = await past.timelineOf(shard);
     if (first === undefined) {
@@ -60,14 +61,16 @@ export async function planRecovery(
       if (problem !== undefined) gaps.push(damagedSnapshot(shard, problem));
     } else {
       const live = target?.shards[shard];
-      const retainedSeq = live?.epoch === first.stream.epoch ? live.firstSeq : undefined;
+      const epochs = live === undefined ? [] : (await api.call('GetStream', { name: live.name }, context)).epochs;
+      const isSameStream = epochs.some(({ epoch }) => epoch === first.stream.epoch);
+      isSameTopic ||= isSameStream;
       const plan = await ShardPlan.make({
         timeline,
         first,
         beforeUnixMs,
-        retainedSeq,
+        retainedSeq: isSameStream ? live?.firstSeq : undefined,
         erasures,
-        receivedOf: (producerId) => receivedBy(api, live, producerId, context),
+        receivedOf: (producerId) => receivedBy(api, live && { ...live, epochs }, producerId, context),
         isTargetWhole: live?.firstSeq === 0,
       });
       plans.push(plan);
@@ -109,7 +112,7 @@ export async function planRecovery(
       ...advice.warnings,
       ...duplicatesWarnings(into, plans),
       ...lostCopiesWarnings(target, plans),
-      ...(ranges.length === 0 ? [] : warningsOf({ into, target, config, nowMs }, shards, parts)),
+      ...(ranges.length === 0 ? [] : warningsOf({ into, target, config, nowMs }, { shards, isSameTopic }, parts)),
     ],
   };
 }
@@ -125,15 +128,18 @@ async function findTopic(api: Api, name: string, context: RequestContext): Promi
 
 async function receivedBy(
   api: Api,
-  live: Topic['shards'][number] | undefined,
+  live: (Topic['shards'][number] & { readonly epochs: readonly StreamEpoch[] }) | undefined,
   producerId: string,
   context: RequestContext,
 ): Promise<Received> {
   if (live === undefined) return { certain: [], possible: [] };
   const { certain, possible } = await receivedOf(producerId, progressReader(api, live.name, context));
-  // The target may be the very shard from which the source has its copies.
-  const own = producerId === producerOf({ epoch: live.epoch }) ? [{ fromSeq: live.firstSeq, toSeq: live.nextSeq }] : [];
-  return { certain: [...certain, ...own], possible };
+  const [oldest] = live.epochs;
+  if (oldest === undefined || producerId !== producerOf(oldest)) return { certain, possible };
+  // The target is the very shard from which the source has its copies. Beyond a cut it may have other records.
+  const cutSeq = Math.max(live.firstSeq, oldest.endSeq);
+  const beyond = cutSeq < live.nextSeq ? [{ fromSeq: cutSeq, toSeq: live.nextSeq }] : [];
+  return { certain: [...certain, { fromSeq: live.firstSeq, toSeq: cutSeq }], possible: [...possible, ...beyond] };
 }
 
 /** An erasure that has deleted all snapshots of a partition before a time. */
@@ -243,14 +249,17 @@ function lostCopiesWarnings(target: Topic | undefined, plans: readonly ShardPlan
   ];
 }
 
-function warningsOf({ into, target, config }: Destination, shards: PastShards, { diskPercent }: PlanParts): string[] {
+function warningsOf(
+  { into, target, config }: Destination,
+  { shards, isSameTopic }: { readonly shards: PastShards; readonly isSameTopic: boolean },
+  { diskPercent }: PlanParts,
+): string[] {
   const warnings: string[] = [];
   const missing = [...shards.keys()].filter((shard) => shards[shard] === undefined);
   if (missing.length > 0)
     warnings.push(
       `nothing comes back of shard ${missing.join(', ')}: it was too new for a snapshot, or an erasure has deleted the snapshots`,
     );
-  const isSameTopic = shards.some((past, shard) => past && past.stream.epoch === target?.shards[shard]?.epoch);
   if (target !== undefined && !isSameTopic && target.config?.retentionAgeMs !== config.retentionAgeMs)
     warnings.push(
       `${into} keeps its own settings, and so another retention than the records had; \`-o json\` shows the old settings`,

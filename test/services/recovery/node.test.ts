@@ -15,6 +15,7 @@ import { startLocalNode, type LocalNode } from '../../integration/support/local-
 import type { Settings } from '../../integration/support/server-process.js';
 import { smallSettings } from '../../integration/support/small-settings.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
+import { endEpoch } from '../../support/end-epoch.js';
 import { startSecuredNode } from '../../support/secured-node.js';
 
 interface Site extends LocalNode {
@@ -194,6 +195,16 @@ test('a shortened topic gets back what it lacks, once its retention would keep t
   expect(await recover(0, beforeMs, '--into', 'old')).not.toContain('warning');
   await node.api.call('UpdateStream', { name: 'old', deleteBeforeSeq: 2 }, {});
   expect(await recover(0, beforeMs, '--into', 'old')).toContain('old has fewer records than earlier runs have copied');
+});
+
+test('a topic with a new epoch gets back only what it lacks', async () => {
+  const { client, node, snapshot, recover, texts } = await start();
+  await write(client, 'abcd');
+  const beforeMs = await snapshot();
+  await endEpoch(node.api, 'web', 3);
+  await node.api.call('UpdateStream', { name: 'web', deleteBeforeSeq: 2 }, {});
+  await recover(0, beforeMs);
+  expect(await texts()).toBe('cdab');
 });
 
 test('records that were recovered into their own topic reach another one once, in either order', async () => {
