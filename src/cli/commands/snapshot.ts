@@ -183,8 +183,11 @@ disks, so it may take long. Appends and reads continue, and the old prefix is
 not changed. Records that the other copy has erased there stay erased. If the
 command is interrupted, run it again.
 
-Streams get a new epoch, unless they have one since this copy started. Groups
-and exports then repeat what was appended since that start.
+Streams get a new epoch, unless they have one since this copy started. That
+happens on a healthy cluster too, which cannot tell that it is no backup. Groups
+and exports then repeat all records since the nodes started, which may be weeks
+of them, and readers get STREAM_EPOCH_MISMATCH. So fork only a copy, and do it
+soon after its start.
 
 Examples:
   logboom snapshot fork
@@ -195,15 +198,19 @@ Examples:
 }
 
 async function fork(io: CommandIo, options: CommonOptions): Promise<void> {
-  const { signal, format, output } = makeContext(io, options.output);
+  const context = makeContext(io, options.output);
+  const { signal, format, output } = context;
   await withClient(options, async (client) => {
     const { history, previousHistory } = await client.cluster.forkHistory({ signal });
     if (format === 'json') await output.write(toJsonLine({ history, previousHistory }));
     else await output.write(`forked from ${previousHistory}; restore this history with --cluster ${history}\n`);
   });
+  context.note(
+    'groups and exports may now repeat all records since the nodes started; see "New epochs" in docs/operate/restore.md',
+  );
   await sleep(forkSpreadMs, undefined, { signal });
   await create(io, undefined, { ...options, all: true });
-  await withClient(options, (client) => recoverLost(makeContext(io, options.output), client));
+  await withClient(options, (client) => recoverLost(context, client));
 }
 
 /** The leaders take over the segments that the other copy has rewritten by themselves. Asking for that waits until they are done. */

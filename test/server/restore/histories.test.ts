@@ -168,7 +168,9 @@ test('a fork does not bring back a record that it has erased from the history th
   await snapshot(keeper);
   const fork = await start('copy', { environment: { clock } });
   await expect.poll(() => findingsOf(fork)).toContain('HISTORY_DIVERGED');
-  expect(await command(fork, 'snapshot', 'fork')).toMatchObject({ code: 0 });
+  const forked = await command(fork, 'snapshot', 'fork');
+  expect(forked.code).toBe(0);
+  expect(forked.errors).toContain('groups and exports may now repeat');
   skippedMs = 45_000;
   await Promise.all([erase(fork, 'old 3'), erase(keeper, 'old 5').then(() => erase(keeper, 'old 6'))]);
   await expect.poll(() => readdir(`${fork.directory}/partitions/1.segments`)).toEqual([]);
