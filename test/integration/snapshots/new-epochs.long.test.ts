@@ -154,32 +154,35 @@ test('the end of the backup is remembered over restarts while the repository is 
   await expect.poll(() => cutOf(client, epoch)).toBe(2);
 });
 
-test.each(['busy', 'idle'])('an original (%s) that loses the prefix to its clone keeps its epochs until it forks', async (kind) => {
-  const settings = withRepository();
-  const { host, client, epoch } = await backedUp(settings);
-  await client.append('app', ['archived']);
-  await snapshotAll(client);
-  if (kind === 'idle') {
-    await host.process.stop();
-    await host.start();
-    // The leaders renew their claims a second after the start, and must do so before the copy is made.
-    await pause(3000);
-  }
-  process.kill(host.process.pid, 'SIGSTOP');
-  const clone = await ServerHost.make(settings, { dataDirectory: copyOf(host.dataDirectory) });
-  process.kill(host.process.pid, 'SIGCONT');
-  await client.append('app', ['only here']);
-  await clone.start();
-  await clone.client().append('app', ['only there']);
-  await snapshotAll(clone.client());
-  const { partition } = await client.streams.get('app');
-  await expect(client.cluster.createSnapshot(partition)).rejects.toMatchObject({ reason: 'HISTORY_DIVERGED' });
-  // The node looks for work once a second.
-  await pause(1600);
-  expect(await epochOf(client)).toBe(epoch);
-  await client.cluster.forkHistory();
-  expect(await cutOf(client, epoch)).toBe(3);
-});
+test.each(['busy', 'idle'])(
+  'an original (%s) that loses the prefix to its clone keeps its epochs until it forks',
+  async (kind) => {
+    const settings = withRepository();
+    const { host, client, epoch } = await backedUp(settings);
+    await client.append('app', ['archived']);
+    await snapshotAll(client);
+    if (kind === 'idle') {
+      await host.process.stop();
+      await host.start();
+      // The leaders renew their claims a second after the start, and must do so before the copy is made.
+      await pause(3000);
+    }
+    process.kill(host.process.pid, 'SIGSTOP');
+    const clone = await ServerHost.make(settings, { dataDirectory: copyOf(host.dataDirectory) });
+    process.kill(host.process.pid, 'SIGCONT');
+    await client.append('app', ['only here']);
+    await clone.start();
+    await clone.client().append('app', ['only there']);
+    await snapshotAll(clone.client());
+    const { partition } = await client.streams.get('app');
+    await expect(client.cluster.createSnapshot(partition)).rejects.toMatchObject({ reason: 'HISTORY_DIVERGED' });
+    // The node looks for work once a second.
+    await pause(1600);
+    expect(await epochOf(client)).toBe(epoch);
+    await client.cluster.forkHistory();
+    expect(await cutOf(client, epoch)).toBe(3);
+  },
+);
 
 async function threeNodes() {
   const cluster = await ClusterHosts.make(twoPartitions);

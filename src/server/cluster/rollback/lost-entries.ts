@@ -11,7 +11,13 @@ import type { PartitionId } from '../../../lib/base/ids.js';
 import { sleep, untilNextRoundMs } from '../../../lib/base/ports/clock.js';
 import { isDiskError } from '../../../lib/base/ports/disk.js';
 import { partitionOfState } from '../../../core/partition/index.js';
-import { appendTimeOf, batchHolding, forkSeqOf, historyReader, StreamsStateMachine } from '../../../core/streams/index.js';
+import {
+  appendTimeOf,
+  batchHolding,
+  forkSeqOf,
+  historyReader,
+  StreamsStateMachine,
+} from '../../../core/streams/index.js';
 import { metadataPartition } from '../common/replicas.js';
 import { beginEpochs } from './new-epochs.js';
 import { serveOnLeader, type LeaderCall, type OnLeaderParts } from './on-leader.js';
