@@ -113,8 +113,14 @@ test('HTTP manages exports, and reads their archives', async () => {
   expect((await call('POST', '/exports/h/flush')).body).toMatchObject({ objects: 1, lag_records: 0 });
   expect((await call('GET', '/exports/h')).body).toMatchObject({ shards: [{ next_seq: 2, gaps: [] }] });
   expect((await call('GET', '/exports?topic=api')).body).toMatchObject({ exports: [{ definition }] });
-  const live = (await call('GET', '/topics/api/records?limit=1')).body as object;
-  expect((await call('GET', '/topics/api/records?limit=1&archive=h')).body).toEqual({ ...live, filtered: false });
+  type Page = { next_page_token: string; records: unknown[] };
+  const page = async (query: string) => (await call('GET', `/topics/api/records?limit=1${query}`)).body as Page;
+  const [live, archived] = [await page(''), await page('&archive=h')];
+  // Only the live store's token has a stamp, and each store goes on from the token of the other.
+  expect({ ...archived, next_page_token: '' }).toEqual({ ...live, next_page_token: '', filtered: false });
+  const second = await page(`&page_token=${archived.next_page_token}`);
+  expect(second.records).toMatchObject([{ seq: 1 }]);
+  expect((await page(`&archive=h&page_token=${live.next_page_token}`)).records).toEqual(second.records);
   expect((await call('GET', '/topics/api/records?archive=h&follow')).status).toBe(400);
   expect((await call('DELETE', '/exports/h')).status).toBe(204);
   expect((await call('GET', '/exports/h')).status).toBe(404);
