@@ -31,6 +31,6 @@ export async function readClaim(
   try {
     return fingerprintSchema.parse(JSON.parse(new TextDecoder().decode(bytes)));
   } catch {
-    throw unusable(`${name} at ${store.description} is damaged; delete it`);
+    throw unusable(`${name} at ${store.description} is damaged; move it out of the location`);
   }
 }
