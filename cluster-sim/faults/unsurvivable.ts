@@ -148,6 +148,12 @@ const loseSegment: Loss = ({ cluster, history, books, membersOf, until }, partit
   const what = (): string => `partition ${partitionId}: segment ${segment.id} is lost, and ${name} is read as a whole`;
   // A replica whose log still has the records makes the very same file again.
   const isRebuilt = members.some((node) => segments.hasIntactFile(node, segment));
+  // A merge may have replaced the segment while the nodes flushed. Its files were then no longer needed.
+  const present = segments.history.of(partitionId).streams.get(segment.streamId)?.segments ?? [];
+  const isMerged = present.some(
+    ({ id, fromSeq, toSeq }) => id !== segment.id && fromSeq <= segment.fromSeq && toSeq >= segment.toSeq,
+  );
+  if (isMerged) return left;
   cluster.verdict.require(isRebuilt || readBack !== 'whole', 'damage-is-told', what);
   if (left === undefined)
     cluster.count(isRebuilt ? 'segments rebuilt after the loss of all copies' : 'loss of all copies of a segment told');
