@@ -77,7 +77,7 @@ export const notInQuick = [
 ];
 
 /** Of the other files, `npm test` has the fastest: as many as take this share of their recorded time. The rest are slow. */
-const quickShare = 1 / 6;
+const quickShare = 1 / 8;
 
 /** These keep their files on the real disk, because they are about syncs, reserved space, uncached writes, and inode numbers that come again. */
 export const onRealDisk = [
