@@ -183,11 +183,10 @@ disks, so it may take long. Appends and reads continue, and the old prefix is
 not changed. Records that the other copy has erased there stay erased. If the
 command is interrupted, run it again.
 
-Streams get a new epoch, unless they have one since this copy started. That
-happens on a healthy cluster too, which cannot tell that it is no backup. Groups
-and exports then repeat all records since the nodes started, which may be weeks
-of them, and readers get STREAM_EPOCH_MISMATCH. So fork only a copy, and do it
-soon after its start.
+A fork gives the streams a new epoch, even on a healthy cluster. Groups and
+exports then repeat all records since the nodes started, which may be weeks of
+them, and readers get STREAM_EPOCH_MISMATCH. So fork only a copy, and do it soon
+after its start.
 
 Examples:
   logboom snapshot fork
