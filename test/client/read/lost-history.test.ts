@@ -39,7 +39,8 @@ test('tails and tokens stop if they have seen a lost record, and otherwise go on
   await node.putBack(async (other) => {
     for (const stream of ['longer', 'kept', 'sharded#1']) await append(other, stream, 'bcd');
   });
-  for (const tail of tails) await expect(tail.next()).rejects.toMatchObject(wentBack);
+  await expect(tails[0]?.next()).rejects.toMatchObject({ reason: 'SEQ_BEYOND_END' });
+  for (const tail of tails.slice(1)) await expect(tail.next()).rejects.toMatchObject(wentBack);
   await expect(client.readTopicPage('sharded', { pageToken: lateToken })).rejects.toMatchObject(wentBack);
   expect((await client.readTopicPage('sharded', { pageToken: earlyToken })).recordCount).toBe(3);
   expect(await take(kept, 3)).toBe('bcd');

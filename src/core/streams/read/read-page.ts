@@ -105,8 +105,12 @@ export class PageReader {
     const limit = pageLimit(options.limit);
     const bytesMax = pageBytes(options.maxBytes);
     const stream = requireStreamById(this.#machine, streamId);
-    const isAwaited = options.mayLag === true && position.seq > stream.nextSeq;
-    if (position.stamp !== undefined && !isAwaited && (await hasLostPrevious(reader, stream, position)))
+    // A position beyond the end is refused as such, or awaited by a replica that lags.
+    if (
+      position.stamp !== undefined &&
+      position.seq <= stream.nextSeq &&
+      (await hasLostPrevious(reader, stream, position))
+    )
       throw wentBack(stream, position.seq);
     requireReadable(position, stream, options.mayLag);
     const cutter = new SliceCutter(this.#compressor, acceptedCodecs(options.acceptCodecs));

@@ -43,8 +43,11 @@ const wentBack = { reason: 'STREAM_EPOCH_MISMATCH', message: expect.stringContai
 test('a token is refused beyond the backup, wherever the stream ends now and wherever its records are', async () => {
   const tokens = await tokensOf(await partitionWith(1, 2, 3));
   const backup = await partitionWith(1);
+  // Releases up to 0.5.0 give this reason too.
+  for (const token of tokens.slice(2))
+    await expect(read(backup, token)).rejects.toMatchObject({ reason: 'SEQ_BEYOND_END' });
+  await expectToPass(backup, tokens.slice(0, 2));
   for (const change of [
-    () => Promise.resolve(),
     () => append(backup, 10, 11),
     () => append(backup, 12),
     () => backup.seal('s', 3).then(() => backup.release()),
