@@ -153,6 +153,7 @@ const areas = {
       'cluster',
       'api',
       'restore/snapshot-reader.ts',
+      'sealing/sealing.ts',
       'erasure/common',
     ],
     sql: [

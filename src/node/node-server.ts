@@ -372,7 +372,16 @@ export class NodeServer {
       OwnerService: this.#run(new OwnerService(parts, authenticator, owned)),
       ErasureService: erasures,
       RecoveryService:
-        codec && this.#run(new RecoveryService({ ...parts, repository, codec, copyLock: erasures.copyLock })),
+        codec &&
+        this.#run(
+          new RecoveryService({
+            ...parts,
+            repository,
+            codec,
+            sealing: this.#storage.sealing,
+            copyLock: erasures.copyLock,
+          }),
+        ),
     };
   }
 

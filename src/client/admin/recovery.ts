@@ -8,7 +8,7 @@ import { bounds } from './streams.js';
 import type { TopicInfo, Topics } from './topics.js';
 
 /** proto/logboom/v1/recovery.proto explains the fields. */
-export type RecoveryPlan = messages.PlanRecoveryRequest & messages.PlanRecoveryResponse;
+export type RecoveryPlan = Omit<messages.PlanRecoveryRequest, 'inPlace'> & messages.PlanRecoveryResponse;
 export type RecoveryGap = messages.RecoveryGap;
 
 export interface PlanRecoveryOptions extends CallOptions {
@@ -43,12 +43,15 @@ export class Recovery {
   /** Finds the topic as it was just before a time, and changes nothing. @throws LogboomError SNAPSHOT_NOT_FOUND, ERASURE_PENDING */
   async plan(topic: string, options: PlanRecoveryOptions): Promise<RecoveryPlan> {
     const request = { topic, into: options.into ?? topic, beforeUnixMs: Math.floor(options.beforeUnixMs) };
-    return { ...request, ...(await lastingCall(this.#connection, methods.PlanRecovery, request, options)) };
+    return {
+      ...request,
+      ...(await lastingCall(this.#connection, methods.PlanRecovery, { ...request, inPlace: true }, options)),
+    };
   }
 
   /**
-   * Creates the target or adds the shards that it lacks, and copies the records. After a failure, plan and run again: no record
-   * is copied twice.
+   * Gives the topic its records back, in place or as copies, as the plan says. After a failure, plan and run again: no record
+   * comes back twice.
    *
    * @throws LogboomError INVALID_ARGUMENT if the plan has a `refusal`; ERASURE_PENDING, SNAPSHOT_NOT_FOUND, and as an append
    */
@@ -58,23 +61,35 @@ export class Recovery {
     if (laterErasures.length > 0 && options.despiteErasures !== true)
       throw new LogboomError('ERASURE_PENDING', `erasure ${laterErasures.join(', ')} may have missed these records`);
     let progress: RecoveryProgress = { records: 0, bytes: 0, erasedRecords: 0, untimedRecords: 0, gaps: [] };
-    if (plan.ranges.length === 0) return progress;
-    const { shards } = await this.#prepareTarget(plan, bounds(options));
-    for (const range of plan.ranges) {
-      const expectedEpoch = shards[range.shard]?.epoch;
-      for (let { fromSeq } = range; fromSeq < range.toSeq;) {
-        const request = { topic, into, range: { ...range, fromSeq }, expectedEpoch, acceptedErasures };
-        const step = await lastingCall(this.#connection, methods.RecoverRecords, request, options);
-        progress = {
-          records: progress.records + (step.gap?.fromSeq ?? step.nextSeq) - fromSeq - step.erasedRecords,
-          bytes: progress.bytes + step.bytes,
-          erasedRecords: progress.erasedRecords + step.erasedRecords,
-          untimedRecords: progress.untimedRecords + step.untimedRecords,
-          gaps: progress.gaps.concat(step.gap ?? []),
-        };
-        fromSeq = step.nextSeq;
-        options.onProgress?.(progress);
+    // A plan that an earlier release has made, and a program has kept, has no streams.
+    const { ranges, streams = [], config, shardCount } = plan;
+    if (ranges.length + streams.length === 0) return progress;
+    const recover = async (range: messages.RecoveryRange, expectedEpoch?: number): Promise<number> => {
+      const request = { topic, into, range, expectedEpoch, acceptedErasures };
+      const step = await lastingCall(this.#connection, methods.RecoverRecords, request, options);
+      progress = progressAfter(progress, range, step);
+      options.onProgress?.(progress);
+      return step.nextSeq;
+    };
+    const recoverStreams = async (finish: boolean): Promise<void> => {
+      const request = { topic, streams, config, shardCount, acceptedErasures, finish };
+      if (streams.length > 0) await lastingCall(this.#connection, methods.RecoverStreams, request, options);
+    };
+
+    await recoverStreams(false);
+    for (const range of ranges.filter(({ inPlace }) => inPlace).reverse()) {
+      for (let rest = range; rest.fromSeq < rest.toSeq;) {
+        const toSeq = await recover(rest);
+        if (toSeq < rest.toSeq) rest = { ...rest, toSeq, lostToSeq: toSeq };
       }
+    }
+    await recoverStreams(true);
+
+    const copies = ranges.filter(({ inPlace }) => !inPlace);
+    const target = copies.length === 0 ? undefined : await this.#prepareTarget(plan, bounds(options));
+    for (const range of copies) {
+      for (let { fromSeq } = range; fromSeq < range.toSeq;)
+        fromSeq = await recover({ ...range, fromSeq }, target?.shards[range.shard]?.epoch);
     }
     await lastingCall(this.#connection, methods.RecoverRecords, { topic, into, acceptedErasures }, options);
     return progress;
@@ -88,4 +103,19 @@ export class Recovery {
       : this.#topics.get(into, options));
     return target.shardCount < shards ? this.#topics.update(into, { ...options, shards }) : target;
   }
+}
+
+function progressAfter(
+  before: RecoveryProgress,
+  { fromSeq, toSeq, inPlace }: messages.RecoveryRange,
+  { nextSeq, gap, bytes, erasedRecords, untimedRecords }: messages.RecoverRecordsResponse,
+): RecoveryProgress {
+  const records = inPlace ? toSeq - (gap?.toSeq ?? nextSeq) : (gap?.fromSeq ?? nextSeq) - fromSeq - erasedRecords;
+  return {
+    records: before.records + records,
+    bytes: before.bytes + bytes,
+    erasedRecords: before.erasedRecords + erasedRecords,
+    untimedRecords: before.untimedRecords + untimedRecords,
+    gaps: before.gaps.concat(gap ?? []),
+  };
 }

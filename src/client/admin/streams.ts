@@ -42,6 +42,8 @@ export interface StreamInfo {
   readonly protected?: boolean;
   /** Whether the topic keeps every record, and takes no retention; `client.topics.update` changes that. */
   readonly keepAll?: boolean;
+  /** Whether it was deleted, and stays hidden until its recovery is finished. Only a listing shows such a stream. */
+  readonly recovering?: boolean | undefined;
   /** The position of the oldest record; equal to `nextSeq` when there is none. */
   readonly firstSeq: number;
   /** The position that the next record will have. */

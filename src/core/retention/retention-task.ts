@@ -17,6 +17,7 @@ import {
   firstSeqCommand,
   firstSeqHeld,
   historyReader,
+  isRecovering,
   isTiered,
   nextPhysicalDeletion,
   restoreTimeMs,
@@ -423,7 +424,7 @@ export class RetentionTask {
   }
 
   async *#streamIds(): AsyncIterable<number> {
-    const ids = Array.from(this.replica.machine.streams(), (stream) => stream.id);
+    const ids = [...this.replica.machine.streams()].flatMap((stream) => (isRecovering(stream) ? [] : stream.id));
     for (const [index, id] of ids.entries()) {
       if (index % streamsPerSlice === streamsPerSlice - 1)
         await sleep(this.#environment.clock, 1, this.#stopping.signal);

@@ -1,6 +1,6 @@
 /**
- * Rewrites segments one at a time: those that hold records marked for erasure, and those that the reindexer, the merger and the
- * takeover ask for. Only the leader runs it. A new file is sealed only in the place of those that it was made from, so two
+ * Rewrites segments one at a time: those that hold records marked for erasure, and those that the reindexer, the merger, the
+ * takeover and a recovery ask for. Only the leader runs it. A new file is sealed only in the place of those that it was made from, so two
  * rewrites of one segment cannot undo each other.
  */
 import { backoffMs } from '../../lib/async/backoff.js';
@@ -8,9 +8,10 @@ import { Semaphore } from '../../lib/async/semaphore.js';
 import { assert, InvariantViolation } from '../../lib/base/assert.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { LogRate } from '../../lib/base/log-rate.js';
-import type { SegmentLayout } from '../../lib/base/ports/segment-codec.js';
+import type { SegmentDraft, SegmentLayout, TailBatch } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
-import { markedSegment, requireStreamById, type SealedSegment } from '../streams/index.js';
+import { expectResult, isTiered, markedSegment, requireStreamById } from '../streams/index.js';
+import type { ErasureMark, SealedSegment } from '../streams/index.js';
 import { loadOldBatches, type OldBatches, type OldFile } from './old-batches.js';
 import {
   beginSegment,
@@ -19,12 +20,27 @@ import {
   commitSegment,
   copyToQuorum,
   heldSearchVersion,
+  propose,
   wantedSearchVersion,
   type SealIntent,
 } from './seal.js';
 import type { RangeDescriptor } from './segment-loader.js';
 import type { ReplicaSealingParts } from './types.js';
 import { UnarchivedFiles } from './unarchived-files.js';
+
+export interface RecoveredRange {
+  readonly facts: RangeDescriptor;
+  readonly batches: readonly TailBatch[];
+  /** Whether the batches come from a plain file. */
+  readonly isPlain: boolean;
+}
+
+interface Build {
+  readonly facts: RangeDescriptor;
+  readonly generation: number;
+  readonly layout: Omit<SegmentLayout, 'topic'>;
+  readonly load: (draft: SegmentDraft, marks: readonly ErasureMark[]) => Promise<void> | void;
+}
 
 const retryIntervalsMax = 30;
 const logEveryMs = 60_000;
@@ -175,6 +191,22 @@ export class Rewriter {
     });
   }
 
+  /** Seals deleted records at their seqs. Their marks were applied when they were read. @throws LogboomError, DiskError */
+  recover({ facts, batches, isPlain }: RecoveredRange, signal: AbortSignal): Promise<void> {
+    return this.#inTurn(signal, async () => {
+      const parts = this.#parts;
+      const { config } = requireStreamById(parts.replica.machine, facts.streamId);
+      const layout = { blockBytes: isPlain || config.indexDisabled ? undefined : parts.options.blockBytes };
+      await parts.space.require('appends', facts.bytesThrough - facts.bytesBefore);
+      const load = (draft: SegmentDraft): void => draft.add(batches);
+      // As for any rewritten file, no replica has its batches in the store.
+      const segment = await this.#draftAndBuild({ facts, generation: 1, layout, load }, signal);
+      await copyToQuorum(parts, segment, signal);
+      expectResult(await propose(parts, { type: 'recover-segment', segment }), 'stream-updated');
+      if (isTiered(config)) this.#unarchived.add(segment);
+    });
+  }
+
   async #inTurn<Result>(signal: AbortSignal, work: () => Promise<Result>): Promise<Result> {
     const release = await this.#turn.acquire(1, signal);
     try {
@@ -197,14 +229,22 @@ export class Rewriter {
     signal: AbortSignal,
   ): Promise<SealedSegment> {
     const parts = this.#parts;
-    const { replica, builds, space } = parts;
     const segments = olds.map(({ old }) => old);
-    const facts = joinedRange(segments);
     const fileBytes = segments.reduce((sum, old) => sum + old.fileBytes, 0);
-    await space.require('sealing', fileBytes);
+    await parts.space.require('sealing', fileBytes);
     // Try the repository before taking a build permit, so that a repository that hangs does not block sealing.
     for (const { old, source } of olds)
       if (source.isRemote(old)) await source.payloads(old, { indexes: [0], isCompact: true }, signal);
+    const load: Build['load'] = async (draft, marks) => {
+      for (const file of olds) await loadOldBatches(parts.environment, { ...file, marks }, draft, signal);
+    };
+    const generation = 1 + Math.max(...segments.map((old) => old.generation));
+    return this.#draftAndBuild({ facts: joinedRange(segments), generation, layout, load }, signal);
+  }
+
+  #draftAndBuild({ facts, generation, layout, load }: Build, signal: AbortSignal): Promise<SealedSegment> {
+    const parts = this.#parts;
+    const { replica, builds } = parts;
     return builds.run(async () => {
       const { name, erasures } = requireStreamById(replica.machine, facts.streamId);
       const draft = replica.segments.codec.draft({
@@ -212,16 +252,14 @@ export class Rewriter {
         searchVersion: heldSearchVersion(parts),
         ...layout,
       });
-      for (const file of olds)
-        await loadOldBatches(parts.environment, { ...file, marks: erasures.marks }, draft, signal);
+      await load(draft, erasures.marks);
       const intent: SealIntent = { id: undefined, afterLsn: replica.lsns.applied };
       assert(
         this.intent === undefined,
-        () => `segment ${segments[0]?.id} is rewritten while segment ${this.intent?.id} is in progress`,
+        () => `the records from seq ${facts.fromSeq} are rewritten while segment ${this.intent?.id} is in progress`,
       );
       this.intent = intent;
       intent.id = await beginSegment(parts, facts.streamId, erasures.lastLsn);
-      const generation = 1 + Math.max(...segments.map((old) => old.generation));
       return buildSegment(parts, intent.id, { draft, facts, generation }, signal);
     });
   }

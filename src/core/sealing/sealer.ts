@@ -71,10 +71,10 @@ export class Sealer {
   readonly takeover: Takeover;
   readonly tailRepair: TailRepair;
   readonly reindexer: Reindexer;
+  readonly rewriter: Rewriter;
   readonly #parts: ReplicaSealingParts;
   readonly #jobs: BackgroundJobs;
   readonly #sizes: TailSizes;
-  readonly #rewriter: Rewriter;
   readonly #merger: Merger;
   readonly #overdue: OverdueTails;
   /** The segments are in the order in which they were begun. */
@@ -94,19 +94,19 @@ export class Sealer {
     this.#parts = parts;
     this.#jobs = jobs;
     this.backlog = this.#newBacklog();
-    this.#rewriter = new Rewriter(parts);
-    this.#merger = new Merger(parts, this.#rewriter, tiers);
+    this.rewriter = new Rewriter(parts);
+    this.#merger = new Merger(parts, this.rewriter, tiers);
     this.#overdue = new OverdueTails(parts);
-    this.takeover = new Takeover(parts, this.#rewriter);
+    this.takeover = new Takeover(parts, this.rewriter);
     this.tailRepair = new TailRepair(parts);
-    this.reindexer = new Reindexer(parts, this.#rewriter, () => this.#leadingSignal());
+    this.reindexer = new Reindexer(parts, this.rewriter, () => this.#leadingSignal());
     this.#sizes = new TailSizes(parts.environment.compressor);
   }
 
   /** The reason why a stream could not be sealed; empty if there is none. */
   get problem(): string {
     const failure = [...this.#failures.values()].findLast(({ problem }) => problem !== '');
-    return failure?.problem ?? (this.#rewriter.problem || this.backlog.problem);
+    return failure?.problem ?? (this.rewriter.problem || this.backlog.problem);
   }
 
   /**
@@ -120,7 +120,7 @@ export class Sealer {
     this.#leading = undefined;
     this.#settledLsn = undefined;
     this.#failures.clear();
-    this.#rewriter.forgetFailures();
+    this.rewriter.forgetFailures();
     this.reindexer.forget();
     this.backlog = this.#newBacklog();
   }
@@ -153,7 +153,7 @@ export class Sealer {
    * @throws as `round` does
    */
   async rewrite(): Promise<void> {
-    if (this.#parts.replica.isLeader) await this.#rewriter.round(this.#leadingSignal());
+    if (this.#parts.replica.isLeader) await this.rewriter.round(this.#leadingSignal());
   }
 
   /** Calls must not overlap. @throws as `round` does */
@@ -180,7 +180,7 @@ export class Sealer {
   }
 
   async #abortOthers(): Promise<void> {
-    const intents = [...this.#pending, ...this.tailRepair.intents, this.#rewriter.intent ?? []].flat();
+    const intents = [...this.#pending, ...this.tailRepair.intents, this.rewriter.intent ?? []].flat();
     const own = new Set(intents.map(({ id }) => id));
     // One of this leader's own segments may be in the state before its proposal has returned the id.
     const idMax = Math.min(...intents.map(({ id, afterLsn }) => (id === undefined ? afterLsn : Infinity)));

@@ -29,6 +29,7 @@ import { FileReconciler, type MissingSegment } from './file-reconciler.js';
 import { declareSegmentsLost } from './declare-lost.js';
 import { SealingMetrics } from './metrics.js';
 import type { ReindexRequest, ReindexStatus, ReindexStep } from './reindexer.js';
+import type { RecoveredRange, Rewriter } from './rewriter.js';
 import { SealingThrottle } from './throttle.js';
 import { Scrub } from './scrub.js';
 import { Sealer } from './sealer.js';
@@ -42,6 +43,9 @@ import type {
   SealingOptions,
   SealingParts,
 } from './types.js';
+
+export type { RecoveredRange } from './rewriter.js';
+export { describeRange } from './segment-loader.js';
 
 /** The total size of a replica's segment files, by where they are stored. */
 export interface TierBytes {
@@ -141,6 +145,16 @@ export class Sealing {
     return this.#require(partitionId).reindex(request, signal);
   }
 
+  /** Returns whether recovered files must reach a snapshot, and leave the disks, before more may come. */
+  async waitsForSnapshot(partitionId: number): Promise<boolean> {
+    return this.#require(partitionId).rewriter.waitsForSnapshot();
+  }
+
+  /** @throws LogboomError PARTITION_NOT_FOUND; as `Rewriter.recover` does */
+  async recover(partitionId: number, range: RecoveredRange, signal: AbortSignal): Promise<void> {
+    return this.#require(partitionId).recover(range, signal);
+  }
+
   #require(partitionId: number): ReplicaSealing {
     const replica = this.#replicas.get(partitionId);
     if (replica !== undefined) return replica;
@@ -235,6 +249,10 @@ class ReplicaSealing {
     };
   }
 
+  get rewriter(): Rewriter {
+    return this.#sealer.rewriter;
+  }
+
   get slowsAppends(): boolean {
     return this.#sealer.backlog.slowsAppends;
   }
@@ -288,6 +306,10 @@ class ReplicaSealing {
 
   reindex(request: ReindexRequest, signal: AbortSignal): Promise<ReindexStep> {
     return this.#serve(signal, (either) => this.#sealer.reindexer.step(request, either));
+  }
+
+  recover(range: RecoveredRange, signal: AbortSignal): Promise<void> {
+    return this.#serve(signal, (either) => this.rewriter.recover(range, either));
   }
 
   #serve<Result>(signal: AbortSignal, work: (signal: AbortSignal) => Promise<Result>): Promise<Result> {

@@ -27,7 +27,7 @@ export type { WriteSnapshotParts } from './write/writer.js';
 export { isLiveEntry } from './common/liveness.js';
 export type { Claim } from './format/claim.js';
 export type { StoredClaim } from './write/claims.js';
-export { folderLevels, parseSegmentObjectName, restorePlanName } from './format/names.js';
+export { folderLevels, newestLsn, parseSegmentObjectName, restorePlanName } from './format/names.js';
 export { pageIndexOf } from './format/segment-page.js';
 export { salvageSegments } from './restore/salvaged-segments.js';
 export { indexPages } from './common/state-pages.js';

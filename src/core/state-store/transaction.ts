@@ -104,7 +104,7 @@ export class ApplyTransaction implements StateTransaction {
   /**
    * Ends the transaction and returns the batch for the store. At least one entry must have ended.
    *
-   * @param localWrites are not hashed, and have keys that no entry writes
+   * @param localWrites are not hashed, and have keys that are no part of the replicated state
    */
   finish(localWrites: readonly IndexWrite[] = []): AppliedBatch {
     assert(this.#open === undefined, () => `entry ${this.#open} has not ended`);

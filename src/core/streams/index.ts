@@ -52,8 +52,9 @@ export {
 } from './admission.js';
 export { verifyCheckpointChange } from './checkpoint-admission.js';
 export type { AppendConditions, CreateStreamRequest } from './admission.js';
-export { beingDeleted, requireEpoch, requireStream, requireStreamById } from './state/stream-table.js';
+export { hiddenError, isHidden, requireEpoch, requireStream, requireStreamById } from './state/stream-table.js';
 export { forkSeqOf, restoreSalt, restoreTimeMs } from './common/fork.js';
+export { isRecovering, lostPart, type StreamRecovery } from './common/recovery.js';
 export { lastEpochsOf } from './format/epoch-values.js';
 export type { StreamFork } from './common/fork.js';
 export { erasureLimits, isMarkedForErasure } from './common/erasures.js';
@@ -79,7 +80,7 @@ export { historyReader } from './read/history.js';
 export type { HistoryReader } from './read/history.js';
 export { asSent, findProducerBatch, findSealedRepeat } from './read/producer-batches.js';
 export { batchCountOf, indexFrom } from './read/sealed-batches.js';
-export { readTailBatches } from './read/tail-batches.js';
+export { readBatchesToSeal, readTailBatches } from './read/tail-batches.js';
 export { scanStoredBatches, scanStoredBatchesBackward } from './state/batch-index.js';
 export type { BatchEntry } from './state/batch-index.js';
 export { decodeSegmentValue, encodeSegmentValue } from './format/segment-values.js';
@@ -87,6 +88,7 @@ export { segmentKey } from './format/keys.js';
 export { recordSetOf, type StoredRecords } from './format/stored-records.js';
 export {
   checkpointsByPrefix,
+  forEachProducerEntry,
   lastChangeMsOf,
   narrowToStream,
   outlineStreams,
@@ -105,7 +107,7 @@ export {
 } from './retention/retention.js';
 export type { Hold, OldestBatches } from './retention/retention.js';
 export { nextPhysicalDeletion } from './retention/physical-deletion.js';
-export { isUnreadable } from './read/batch-source.js';
+export { isUnreadable, scanBatchesBackward } from './read/batch-source.js';
 export { firstIndexWhere } from '../../lib/base/binary-search.js';
 export { indexAbove, type SegmentList } from './state/segment-list.js';
 export { forEachDescriptor } from './state/load-segments.js';

@@ -23,6 +23,8 @@ import { applyDropProducers } from './commands/drop-producers.js';
 import { applyCloseEmptyShard, applyDeleteEmptyTopic } from './commands/empty-topic-commands.js';
 import { applyEraseRecords, applyForgetErased } from './commands/erasure-commands.js';
 import { applyMergeSegments } from './commands/merge-segments.js';
+import { applyLowerFirstSeq, applyRecoverSegment } from './commands/recover-segment.js';
+import { applyRecoverProducers, applyRecoverStream } from './commands/recovery-commands.js';
 import { applyResetTime } from './commands/reset-time.js';
 import {
   applyAbortSegments,
@@ -42,6 +44,7 @@ import { logicalViewOf, sealedSummaryOf } from './state/logical-view.js';
 import { ProducerTable } from './state/producer-table.js';
 import { SegmentTable, type PublishedSegments, type SegmentTableSizes } from './state/segment-table.js';
 import { StreamTable } from './state/stream-table.js';
+import { isRecovering } from './common/recovery.js';
 import type { StreamsResult, StreamView } from './common/types.js';
 
 export interface StreamsStateMachineOptions extends SegmentTableSizes {
@@ -166,7 +169,13 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     return sealedSummaryOf(this.#segments, sinceLsn);
   }
 
+  /** A stream that is being recovered is not found, because a reader would take the records that it still lacks for deleted. */
   streamByName(name: string): StreamView | undefined {
+    const stream = this.#streams.byName(name);
+    return stream !== undefined && isRecovering(stream) ? undefined : stream;
+  }
+
+  ownerOfName(name: string): StreamView | undefined {
     return this.#streams.byName(name);
   }
 
@@ -243,6 +252,14 @@ function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsRe
       return applyEraseRecords(command, context);
     case 'forget-erased':
       return applyForgetErased(command, context);
+    case 'recover-stream':
+      return applyRecoverStream(command, context);
+    case 'recover-producers':
+      return applyRecoverProducers(command, context);
+    case 'recover-segment':
+      return applyRecoverSegment(command, context);
+    case 'lower-first-seq':
+      return applyLowerFirstSeq(command, context);
   }
 }
 

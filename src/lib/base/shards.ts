@@ -120,3 +120,8 @@ export const asksForUnlisted = (prefix: string): boolean => unlistedTopics.some(
 
 export const isUnlisted = (stream: { readonly name: string; readonly fencingToken: string } | undefined): boolean =>
   stream?.fencingToken === ownTopicMark && unlistedTopics.includes(stream.name);
+
+/** Returns the stream of a `replicatedState` if this is the name that the client gives the stream of its snapshots. */
+export function stateStreamOf(name: string): string | undefined {
+  return /^(.+)\.[^.]+\.snapshots-\d+$/.exec(name)?.[1];
+}

@@ -67,7 +67,7 @@ export interface StateMachine<Result> {
   timeOf?(command: Uint8Array): number | undefined;
   /**
    * Returns index writes that are local to the replica and outside the state hash. The caller stores them together with the
-   * group of entries that ends at `appliedLsn`, before `publish`. A machine works without them, but may then load more slowly.
+   * group of entries that ends at `appliedLsn`, behind the group's own writes and before `publish`.
    */
   localWrites?(appliedLsn: Lsn): readonly IndexWrite[];
   /**

@@ -7,6 +7,7 @@ export type { CallContext, MessageSink } from './common/context.js';
 export { serveLeaderCall, type LeaderCall, type LeaderCallParts } from './common/leader-call.js';
 export { requireAsListed, watchedByAll, type OwnedItem, type OwnedItems } from './common/owned-items.js';
 export type { PassSharing } from './common/pass-sharing.js';
+export { requireUnreserved } from './common/reserved-topics.js';
 export type { Router } from './common/routing.js';
 export type { NodeServiceName, ServiceMethods } from './common/service-methods.js';
 export type { StaleView } from './common/stale-view.js';

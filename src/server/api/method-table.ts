@@ -379,9 +379,13 @@ export const methodTable: MethodTable = {
     route: routes.erasuresLeader({ isIdempotent: true }),
   },
 
-  // These two also check the permissions to read the topic and to append to the target.
+  // These three also check the permissions to read the topic and to append to the target.
   PlanRecovery: { requires: onStream('admin'), route: routes.recoveryLeader({ isIdempotent: true, isLasting: true }) },
   RecoverRecords: {
+    requires: onStream('admin'),
+    route: routes.recoveryLeader({ isIdempotent: true, isLasting: true }),
+  },
+  RecoverStreams: {
     requires: onStream('admin'),
     route: routes.recoveryLeader({ isIdempotent: true, isLasting: true }),
   },

@@ -1,5 +1,5 @@
 /** Finds a topic as it was at some time, in the snapshots of its shards' partitions. */
-import type { StreamOutline } from '../../core/streams/index.js';
+import { forkSeqOf, type StreamOutline } from '../../core/streams/index.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import { shardName, topicShardsMax } from '../../lib/base/shards.js';
 import { topicIdsOf } from '../../server/api/index.js';
@@ -48,9 +48,11 @@ export class PastTopic {
     const found: ShardVersion[][] = [];
     for (let shard = 0; shard < topicShardsMax; shard += 1)
       found.push(await (await this.timelineOf(shard)).versionsAround(timeMs, shardName(this.#topic, shard)));
-    const newest = found.flat().toSorted((a, b) => b.stream.createdMs - a.stream.createdMs)[0];
+    const [newest] = newestFirst(found.flat());
     if (newest === undefined) return [];
-    const shards = found.map((versions) => versions.find(({ stream }) => isSameTopic(stream, newest.stream)));
+    const shards = found.map((versions) =>
+      newestFirst(versions).find(({ stream }) => isSameTopic(stream, newest.stream)),
+    );
     const count = shards.findLastIndex((shard) => shard !== undefined) + 1;
     return shards.slice(0, Math.max(count, shards[0]?.stream.sharding?.shardCount ?? 1));
   }
@@ -86,13 +88,18 @@ export class PastTopic {
   }
 }
 
+const newestFirst = (versions: readonly ShardVersion[]): ShardVersion[] =>
+  versions.toSorted((a, b) => b.stream.createdMs - a.stream.createdMs);
+
 const isSameTopic = (one: StreamOutline, other: StreamOutline): boolean =>
   topicIdsOf(one).some((id) => topicIdsOf(other).includes(id));
 
 /** Returns whether records of `earlier` were gone at `timeMs` that its own retention would have kept. */
 function hasLostSince(earlier: StreamOutline, later: StreamOutline | undefined, timeMs: number): boolean {
   if (earlier.firstSeq === earlier.nextSeq) return false;
-  if (earlier.id !== later?.id) return true;
+  if (later === undefined) return true;
+  if (earlier.id !== later.id)
+    return earlier.firstSeq < later.firstSeq || earlier.nextSeq > (forkSeqOf(later, earlier.epoch) ?? 0);
   if (earlier.firstSeq >= later.firstSeq) return false;
   const limits = ['retentionAgeMs', 'retentionBytes'] as const;
   if (limits.some((limit) => (later.config[limit] || Infinity) < (earlier.config[limit] || Infinity))) return true;

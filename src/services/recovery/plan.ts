@@ -1,16 +1,19 @@
 /** Implements PlanRecovery. */
+import { isRecovering } from '../../core/streams/index.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
-import { formatBytes, formatDuration } from '../../lib/base/format.js';
-import { isTiered } from '../../lib/base/topic-settings.js';
+import { shardName, stateStreamOf } from '../../lib/base/shards.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/recovery.js';
-import type { StreamConfig, StreamEpoch } from '../../lib/proto/generated/logboom/v1/streams.js';
+import type { StreamEpoch } from '../../lib/proto/generated/logboom/v1/streams.js';
 import type { Topic } from '../../lib/proto/generated/logboom/v1/topics.js';
 import { configMessage, type Api, type RequestContext } from '../../server/api/index.js';
 import type { StoredErasure } from '../erasure/common/table.js';
-import { PastTopic, type EarlierTime, type PastShards, type PastTopicParts } from './past-topic.js';
+import { adviceOf, haveExpired, refusalOf, warningsOf } from './advice.js';
+import { PastTopic, type PastShards, type PastTopicParts } from './past-topic.js';
+import { placesOf, type PastShard, type Place } from './place.js';
 import { producerOf, progressReader, receivedOf, type Received } from './progress.js';
-import { countOf, covers, overlaps, type SeqRange } from './seq-ranges.js';
+import { countOf, overlaps } from './seq-ranges.js';
 import { damagedSnapshot, ShardPlan } from './shard-plan.js';
+import type { LiveShard, ShardSteps } from './shard-steps.js';
 import { erasuresDuringDeletion } from './snapshot-shard.js';
 import type { Timeline } from './timeline.js';
 
@@ -19,15 +22,16 @@ export interface PlanParts extends PastTopicParts {
   readonly erasures: readonly StoredErasure[];
   readonly diskPercent: number;
   readonly nowMs: number;
+  /** The field is undefined below feature level 6. */
+  readonly inspect: ShardSteps['inspect'] | undefined;
 }
 
-/** Under a shorter retention the copies would be gone before anyone has looked at them. */
-const retentionAgeMsMin = 10 * 60_000;
+type PlanContext = RequestContext & { readonly signal: AbortSignal };
 
 export async function planRecovery(
   parts: PlanParts,
   request: messages.PlanRecoveryRequest,
-  context: RequestContext,
+  context: PlanContext,
 ): Promise<messages.PlanRecoveryResponse> {
   const { api, erasures, nowMs } = parts;
   const { topic, into, beforeUnixMs } = request;
@@ -47,40 +51,34 @@ export async function planRecovery(
     );
   }
 
-  const target = await findTopic(api, into, context);
-  const plans: ShardPlan[] = [];
-  const gaps: messages.RecoveryGap[] = [];
-  let isSameTopic = false;
-  for (const [shard, first] of shards.entries()) {
-    const timeline = await past.timelineOf(shard);
-    if (first === undefined) {
-      const purge = await purgeOf(timeline, erasures);
-      const message = `no snapshot of that time has it${purge === undefined ? '' : `; ${purgeText(purge)}`}`;
-      gaps.push({ shard, fromSeq: 0, toSeq: 0, message, damaged: false });
-      const [problem] = timeline.damage.values();
-      if (problem !== undefined) gaps.push(damagedSnapshot(shard, problem));
-    } else {
-      const live = target?.shards[shard];
-      const epochs = live === undefined ? [] : (await api.call('GetStream', { name: live.name }, context)).epochs;
-      const isSameStream = epochs.some(({ epoch }) => epoch === first.stream.epoch);
-      isSameTopic ||= isSameStream;
-      const plan = await ShardPlan.make({
-        timeline,
-        first,
-        beforeUnixMs,
-        retainedSeq: isSameStream ? live?.firstSeq : undefined,
-        erasures,
-        receivedOf: (producerId) => receivedBy(api, live && { ...live, epochs }, producerId, context),
-        isTargetWhole: live?.firstSeq === 0,
-      });
-      plans.push(plan);
-      gaps.push(...plan.gaps);
-    }
-  }
+  const lives = await inspect(parts, request, past, shards.length, context);
+  // A topic cannot be described while one of its shards is hidden.
+  const target = lives?.some((live) => live && isRecovering(live)) ? undefined : await findTopic(api, into, context);
+  const pastShards: PastShard[] = [];
+  for (const [shard, first] of shards.entries())
+    pastShards.push({ first, timeline: await past.timelineOf(shard), live: lives?.[shard] });
+  // A copy under another name must be easy to delete.
+  const settings = into === topic ? known.stream.config : { ...known.stream.config, protected: undefined };
+  // A limit that is not named would get the server's default.
+  const config = { localAgeMs: 0, localBytes: 0, ...configMessage(settings) };
+  const planning = { ...parts, beforeUnixMs, target, context };
+  let { plans, gaps, isSameTopic } = await planShards(planning, pastShards, lives && (await placesOf(pastShards)));
+  // Nobody has chosen the settings of a topic that a sender has created, so they go with its empty shards.
+  const isReplaced = lives?.[0]?.isAutomatic === true && plans[0]?.shard === 0 && plans[0].stream !== undefined;
+  const destination = { topic, into, target: isReplaced ? undefined : target, config, nowMs };
+  const isUntouched = plans.every(
+    ({ shard, stream }) => stream === undefined && lives?.[shard]?.recovery === undefined,
+  );
+  // Only new append times keep records that have expired as they were meant to.
+  if (lives !== undefined && isUntouched && haveExpired(destination, plans))
+    ({ plans, gaps, isSameTopic } = await planShards(planning, pastShards, undefined));
 
   const ranges = plans.flatMap((plan) => plan.ranges);
+  const streams = plans.flatMap(({ stream }) => stream ?? []);
   const copiedRecords = plans.reduce((sum, plan) => sum + plan.copiedRecords, 0);
-  if (ranges.length + copiedRecords === 0 && !gaps.some(({ damaged }) => damaged)) {
+  // A stream that had deleted all its records itself still has seqs and producers to give back.
+  const hasPosition = plans.some(({ stream, isCut }) => stream !== undefined && stream.endSeq > 0 && !isCut);
+  if (ranges.length + copiedRecords === 0 && !hasPosition && !gaps.some(({ damaged }) => damaged)) {
     const what = `the snapshots have no ${into === topic ? 'deleted ' : ''}record of ${topic}`;
     throw nothingFound(request, what, earlier?.unixMs, await findPurge(past, shards, erasures));
   }
@@ -90,14 +88,11 @@ export async function planRecovery(
     ...plans.flatMap((plan) => [...plan.laterErasures]),
     ...(last === undefined ? [] : erasuresDuringDeletion(last, erasures)),
   ];
-  // A copy under another name must be easy to delete.
-  const settings = into === topic ? known.stream.config : { ...known.stream.config, protected: undefined };
-  // A limit that is not named would get the server's default.
-  const config = { localAgeMs: 0, localBytes: 0, ...configMessage(settings) };
-  const shardCount = shards.length;
+  const source = { isState: await holdsState(api, request, ranges, context), firstSeq: known.stream.firstSeq };
   return {
     config,
-    shardCount,
+    shardCount: shards.length,
+    streams,
     targetShardCount: target?.shardCount ?? 0,
     ranges,
     records: countOf(ranges),
@@ -106,15 +101,100 @@ export async function planRecovery(
     gaps,
     erasures: erasures.map(({ id }) => id),
     laterErasures: [...new Set(laterErasures)],
-    refusal: ranges.length === 0 ? '' : refusalOf({ into, target, config, nowMs }, plans),
+    refusal: ranges.length === 0 ? '' : refusalOf(destination, plans, source),
     suggestedUnixMs: advice.suggestedUnixMs,
     warnings: [
       ...advice.warnings,
-      ...duplicatesWarnings(into, plans),
-      ...lostCopiesWarnings(target, plans),
-      ...(ranges.length === 0 ? [] : warningsOf({ into, target, config, nowMs }, { shards, isSameTopic }, parts)),
+      ...warningsOf(destination, plans, { shards, isSameTopic, diskPercent: parts.diskPercent }),
     ],
   };
+}
+
+/** Returns the streams that have the shards' names now, or undefined if only copies are possible. */
+async function inspect(
+  parts: PlanParts,
+  { topic, into, inPlace }: messages.PlanRecoveryRequest,
+  past: PastTopic,
+  shardCount: number,
+  { signal }: PlanContext,
+): Promise<(LiveShard | undefined)[] | undefined> {
+  if (!inPlace || into !== topic || parts.inspect === undefined) return undefined;
+  const lives: (LiveShard | undefined)[] = [];
+  for (let shard = 0; shard < shardCount; shard += 1) {
+    const snapshotLsn = (await past.timelineOf(shard)).newestLsn;
+    const { live, isOwnHistory } = await parts.inspect({ stream: shardName(topic, shard), snapshotLsn }, signal);
+    if (!isOwnHistory) return undefined;
+    lives.push(live);
+  }
+  return lives;
+}
+
+interface Planning extends PlanParts {
+  readonly beforeUnixMs: number;
+  readonly target: Topic | undefined;
+  readonly context: PlanContext;
+}
+
+async function planShards(
+  planning: Planning,
+  shards: readonly PastShard[],
+  places: readonly (Place | undefined)[] | undefined,
+): Promise<{ plans: ShardPlan[]; gaps: messages.RecoveryGap[]; isSameTopic: boolean }> {
+  const { api, erasures, beforeUnixMs, target, context } = planning;
+  const plans: ShardPlan[] = [];
+  const gaps: messages.RecoveryGap[] = [];
+  let isSameTopic = false;
+  for (const [shard, { first, timeline }] of shards.entries()) {
+    if (first === undefined) {
+      const purge = await purgeOf(timeline, erasures);
+      const message = `no snapshot of that time has it${purge === undefined ? '' : `; ${purgeText(purge)}`}`;
+      gaps.push({ shard, fromSeq: 0, toSeq: 0, message, damaged: false });
+      const [problem] = timeline.damage.values();
+      if (problem !== undefined) gaps.push(damagedSnapshot(shard, problem));
+      continue;
+    }
+    const live = target?.shards[shard];
+    const epochs = live === undefined ? [] : (await api.call('GetStream', { name: live.name }, context)).epochs;
+    const isSameStream = epochs.some(({ epoch }) => epoch === first.stream.epoch);
+    isSameTopic ||= isSameStream;
+    const copiedBy = (producerId: string): Promise<Received> =>
+      live === undefined
+        ? Promise.resolve({ certain: [], possible: [] })
+        : receivedOf(producerId, progressReader(api, live.name, context));
+    const front = { fromSeq: first.stream.firstSeq, toSeq: live?.firstSeq ?? 0 };
+    // A recovery that has begun with copies must go on so, or the stream would have them twice.
+    const place = overlaps((await copiedBy(producerOf(first.stream))).certain, [front]) ? undefined : places?.[shard];
+    const common = { timeline, first, beforeUnixMs, erasures, place, isTargetWhole: live?.firstSeq === 0 };
+    const plan = await ShardPlan.make(
+      place === undefined
+        ? {
+            ...common,
+            retainedSeq: isSameStream ? live?.firstSeq : undefined,
+            receivedOf: async (id) => withOwnRecords(await copiedBy(id), live && { ...live, epochs }, id),
+          }
+        : {
+            ...common,
+            retainedSeq: place.live?.id === first.stream.id ? place.sharedSeq : undefined,
+            receivedOf: copiedBy,
+          },
+    );
+    plans.push(plan);
+    gaps.push(...plan.gaps);
+  }
+  return { plans, gaps, isSameTopic };
+}
+
+/** Returns whether copies would go to the stream of a `replicatedState`, or to that of its snapshots. */
+async function holdsState(
+  api: Api,
+  { into }: messages.PlanRecoveryRequest,
+  ranges: readonly messages.RecoveryRange[],
+  context: RequestContext,
+): Promise<boolean> {
+  if (ranges.every(({ inPlace }) => inPlace)) return false;
+  if (stateStreamOf(into) !== undefined) return true;
+  const { streams } = await api.call('ListStreams', { prefix: `${into}.` }, context);
+  return streams.some(({ name }) => stateStreamOf(name) === into);
 }
 
 async function findTopic(api: Api, name: string, context: RequestContext): Promise<Topic | undefined> {
@@ -126,16 +206,13 @@ async function findTopic(api: Api, name: string, context: RequestContext): Promi
   }
 }
 
-async function receivedBy(
-  api: Api,
+function withOwnRecords(
+  { certain, possible }: Received,
   live: (Topic['shards'][number] & { readonly epochs: readonly StreamEpoch[] }) | undefined,
   producerId: string,
-  context: RequestContext,
-): Promise<Received> {
-  if (live === undefined) return { certain: [], possible: [] };
-  const { certain, possible } = await receivedOf(producerId, progressReader(api, live.name, context));
-  const [oldest] = live.epochs;
-  if (oldest === undefined || producerId !== producerOf(oldest)) return { certain, possible };
+): Received {
+  const oldest = live?.epochs[0];
+  if (live === undefined || oldest === undefined || producerId !== producerOf(oldest)) return { certain, possible };
   // The target is the very shard from which the source has its copies. Beyond a cut it may have other records.
   const cutSeq = Math.max(live.firstSeq, oldest.endSeq);
   const beyond = cutSeq < live.nextSeq ? [{ fromSeq: cutSeq, toSeq: live.nextSeq }] : [];
@@ -186,92 +263,4 @@ function nothingFound(
   return new LogboomError('SNAPSHOT_NOT_FOUND', `${message}: ${purgeText(purge)}`, {
     facts: { ...facts, erasure: purge.id },
   });
-}
-
-/** An earlier time is not suggested for records that had been recovered since, and so are in the plan. */
-function adviceOf(
-  earlier: EarlierTime | undefined,
-  plans: readonly ShardPlan[],
-): Pick<messages.PlanRecoveryResponse, 'suggestedUnixMs' | 'warnings'> {
-  const copies = plans.flatMap((plan) => plan.copies);
-  const recoveredOf = (id: string): SeqRange[] =>
-    copies.flatMap(({ producerId, seqs }) => (producerId === id ? seqs : []));
-  if (earlier?.lost.some(({ producerId, seqs }) => overlaps(recoveredOf(producerId), seqs)) !== true)
-    return { suggestedUnixMs: earlier?.unixMs, warnings: [] };
-  if (earlier.lost.every(({ producerId, seqs }) => covers(recoveredOf(producerId), seqs)))
-    return { suggestedUnixMs: undefined, warnings: [] };
-  const time = new Date(earlier.unixMs).toISOString();
-  const warning = `only some of the records that were deleted after ${time} had been recovered; recover that time \`--into\` a new topic for all of them`;
-  return { suggestedUnixMs: undefined, warnings: [warning] };
-}
-
-function duplicatesWarnings(into: string, plans: readonly ShardPlan[]): string[] {
-  if (!plans.some(({ mayDuplicate }) => mayDuplicate)) return [];
-  return [
-    `some of these records were recovered before, and ${into} may then have them twice; \`--into\` a new topic keeps them apart`,
-  ];
-}
-
-interface Destination {
-  readonly into: string;
-  readonly target: Topic | undefined;
-  /** The settings that the source had. */
-  readonly config: StreamConfig;
-  readonly nowMs: number;
-}
-
-function refusalOf({ into, target, config, nowMs }: Destination, plans: readonly ShardPlan[]): string {
-  if (target?.shards.some(({ fencingToken }) => fencingToken !== '') === true)
-    return `${into} has a fencing token. Recover the records into another topic.`;
-  const { retentionAgeMs, retentionBytes } = target?.config ?? config;
-  const command = `logboom topic ${target === undefined ? 'create' : 'update'} ${into}`;
-  const ageMs = retentionAgeMs || Infinity;
-  // A shortened retention that even the newest of the records has outlived is the mistake, and still in force.
-  const isMistake =
-    ageMs < (config.retentionAgeMs || Infinity) && plans.every(({ lastAppendMs }) => lastAppendMs < nowMs - ageMs);
-  if (isMistake || ageMs < retentionAgeMsMin)
-    return `${into} would delete the records again after ${formatDuration(ageMs)}. First run \`${command} --retention-age AGE\` with a longer one.`;
-  const sizes = plans.map(({ shard, bytes }) => (bytes === 0 ? 0 : bytes + (target?.shards[shard]?.storedBytes ?? 0)));
-  const neededBytes = Math.max(...sizes);
-  if (neededBytes <= (retentionBytes || Infinity)) return '';
-  return `${into} would keep only ${formatBytes(retentionBytes)} of a shard's ${formatBytes(neededBytes)}. First run \`${command} --retention-bytes SIZE\` with room to spare.`;
-}
-
-/** The progress of a recovery outlives its copies, so a further run would otherwise pass for a success. */
-function lostCopiesWarnings(target: Topic | undefined, plans: readonly ShardPlan[]): string[] {
-  const hasLost = ({ shard, copiedRecords }: ShardPlan): boolean => {
-    const { firstSeq = 0, nextSeq = 0 } = target?.shards[shard] ?? {};
-    return firstSeq > 0 && nextSeq - firstSeq < copiedRecords;
-  };
-  if (target === undefined || !plans.some(hasLost)) return [];
-  return [
-    `${target.name} has fewer records than earlier runs have copied; \`--into\` a new topic copies them all again`,
-  ];
-}
-
-function warningsOf(
-  { into, target, config }: Destination,
-  { shards, isSameTopic }: { readonly shards: PastShards; readonly isSameTopic: boolean },
-  { diskPercent }: PlanParts,
-): string[] {
-  const warnings: string[] = [];
-  const missing = [...shards.keys()].filter((shard) => shards[shard] === undefined);
-  if (missing.length > 0)
-    warnings.push(
-      `nothing comes back of shard ${missing.join(', ')}: it was too new for a snapshot, or an erasure has deleted the snapshots`,
-    );
-  if (target !== undefined && !isSameTopic && target.config?.retentionAgeMs !== config.retentionAgeMs)
-    warnings.push(
-      `${into} keeps its own settings, and so another retention than the records had; \`-o json\` shows the old settings`,
-    );
-  // The copies have new append times, so a limit of their age keeps them on the disks too.
-  if (isTiered(config) && !(target?.config ?? config).localBytes)
-    warnings.push(
-      `the whole history returns to the disks, unless you run \`logboom topic update ${into} --local-bytes SIZE\``,
-    );
-  if (diskPercent > 0)
-    warnings.push(
-      `if records then take over ${diskPercent}% of a disk, retention.diskPercent deletes the oldest of other topics`,
-    );
-  return warnings;
 }

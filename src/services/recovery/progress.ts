@@ -3,7 +3,7 @@
  * A source may itself hold copies of an earlier source's records. The earlier source's checkpoint then names that detour.
  */
 import * as z from 'zod';
-import type { StreamFork } from '../../core/streams/index.js';
+import { forkSeqOf, type StreamView } from '../../core/streams/index.js';
 import { asBuffer } from '../../lib/base/byte-buffer.js';
 import type { Api, RequestContext } from '../../server/api/index.js';
 import { decodeMessage, encodeMessage } from '../../server/cluster/index.js';
@@ -21,6 +21,8 @@ export interface Copies {
   readonly isWhole: boolean;
   /** Whether the span is known to have nothing else. */
   readonly isAlone: boolean;
+  /** Whether the records have kept their seqs. */
+  readonly isInPlace?: boolean;
 }
 
 /** Copies in the shard for which `via` stands. They have arrived as far as that producer has copied their span. */
@@ -59,9 +61,20 @@ const progressSchema = z.object({
   detours: z.array(z.object({ via: z.string(), seqs: z.array(rangeSchema), span: rangeSchema, isWhole: z.boolean() })),
 });
 
-/** A restore changes the epoch, and must not make the records look uncopied. */
-export const producerOf = (source: { readonly epoch: number; readonly forks?: readonly StreamFork[] }): string =>
-  `${producerPrefix}${source.forks?.[0]?.epoch ?? source.epoch}`;
+type Source = Pick<StreamView, 'epoch'> & Partial<Pick<StreamView, 'forks' | 'recovery'>>;
+
+/** A restore changes the epoch, and must not make the records look uncopied. A recovered stream is a source of its own. */
+export const producerOf = ({ epoch, forks, recovery }: Source): string =>
+  `${producerPrefix}${recovery?.beganMs ? epoch : (forks?.[0]?.epoch ?? epoch)}`;
+
+/** Returns the records that a recovered stream has of the streams that it came from. */
+export function inheritedBy(stream: StreamView): Copies[] {
+  if (!stream.recovery?.beganMs) return [];
+  return stream.forks.map(({ epoch }) => {
+    const span = { fromSeq: stream.firstSeq, toSeq: forkSeqOf(stream, epoch) ?? 0 };
+    return { producerId: producerOf({ epoch }), seqs: [span], span, isWhole: true, isAlone: true, isInPlace: true };
+  });
+}
 
 export function progressOf(producerId: string, { nextRecordNumber, version, entries }: Checkpoint): Progress {
   const entry = entries.find(({ key }) => key === progressKey);

@@ -1,16 +1,15 @@
-/** Copies deleted records from the snapshot repository into a topic, on the node that coordinates erasures. See docs/operate/recovery.md. */
-import { noRepository, type RepositoryAccess } from '../../core/partition/index.js';
-import { validateTopicName } from '../../core/streams/index.js';
+/** Brings deleted records back from the snapshot repository, on the node that coordinates erasures. See docs/operate/recovery.md. */
+import { isRecovering, validateTopicName } from '../../core/streams/index.js';
+import { withAnySignal } from '../../lib/async/abort.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { invalidField, LogboomError } from '../../lib/base/errors.js';
 import { LruCache } from '../../lib/base/lru-cache.js';
-import { fifthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
-import type { PartitionId } from '../../lib/base/ids.js';
-import { sleep, type Timer } from '../../lib/base/ports/clock.js';
-import type { SegmentCodec } from '../../lib/base/ports/segment-codec.js';
+import { fifthFeatureLevel, requireFeatureLevel, sixthFeatureLevel } from '../../lib/base/feature-level.js';
+import { sleep } from '../../lib/base/ports/clock.js';
+import { nextIdentity } from '../../lib/base/ports/random.js';
 import { shardName, topicShardsMax } from '../../lib/base/shards.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/recovery.js';
-import type { CallContext, NodeService, NodeServiceParts, ServiceMethods } from '../../server/api/index.js';
+import { configMessage, type CallContext, type NodeService, type ServiceMethods } from '../../server/api/index.js';
 import { streamsLimitsOf } from '../../server/cluster/common/partition-options.js';
 import type { CopyLock } from '../erasure/common/copy-lock.js';
 import type { StoredErasure } from '../erasure/common/table.js';
@@ -18,17 +17,20 @@ import { copySome, type CopyParts, type CopyStep } from './copy.js';
 import { PastTopic, type PastTopicParts } from './past-topic.js';
 import { planRecovery } from './plan.js';
 import { progressReader } from './progress.js';
-import { erasuresDuringDeletion, SnapshotShard, type SnapshotSource } from './snapshot-shard.js';
+import { ShardLeader, type ShardLeaderParts } from './shard-leader.js';
+import { serveShardSteps, stepTimeoutMs, type ShardSteps } from './shard-steps.js';
+import { SnapshotCache, type SnapshotCacheParts } from './snapshot-cache.js';
+import { erasuresDuringDeletion, type SnapshotShard } from './snapshot-shard.js';
+import { beganMsOf } from './timeline.js';
 
-export interface RecoveryServiceParts extends NodeServiceParts {
-  readonly repository: RepositoryAccess | undefined;
-  readonly codec: SegmentCodec;
+export interface RecoveryServiceParts extends Omit<ShardLeaderParts, 'snapshots'>, SnapshotCacheParts {
   readonly copyLock: CopyLock;
 }
 
+type Accepting = Pick<messages.RecoverRecordsRequest, 'topic' | 'acceptedErasures'> & { readonly into?: string };
+
 /** An erasure waits at most this long for an append. */
 const appendTimeoutMs = 30_000;
-const keepOpenMs = 60_000;
 /** The calls that fill one shard share an audit event for this long. */
 const auditEveryMs = 60 * 60_000;
 
@@ -38,26 +40,39 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
     recoverRecords: async (request, context) => {
       const { range } = request;
       if (range === undefined) return this.#inTurn(request, context, () => this.#finish(request, context));
-      const { throttleMs, ...step } = await this.#inTurn(request, context, () => this.#copy(request, range, context));
+      const { throttleMs, ...step } = await this.#inTurn(request, context, () =>
+        range.inPlace ? this.#fill(request, range, context) : this.#copy(request, range, context),
+      );
       if (throttleMs > 0) await sleep(this.#parts.environment.clock, throttleMs, context.signal);
       return step;
     },
+    recoverStreams: (request, context) =>
+      this.#inTurn({ ...request, into: request.topic }, context, async () => {
+        const { shardCount, streams } = request;
+        requireFeatureLevel('recovering a stream itself', sixthFeatureLevel, this.#parts.cluster.featureLevel());
+        if (shardCount > topicShardsMax || streams.length === 0 || streams.some(({ shard }) => shard >= shardCount))
+          throw invalidField('streams', 'give the streams of a plan');
+        await (request.finish ? this.#finishStreams(request, context) : this.#beginStreams(request, context));
+        return {};
+      }),
   };
 
   readonly #parts: RecoveryServiceParts;
   /** One call runs at a time, which bounds the memory. */
   readonly #turn = new Semaphore(1);
   readonly #audited: LruCache<true>;
-  /** The next call usually continues in the same snapshot and segment. */
-  #open: { readonly key: string; readonly shard: SnapshotShard; readonly timer: Timer } | undefined;
+  readonly #snapshots: SnapshotCache;
+  readonly #steps: ShardSteps;
 
   constructor(parts: RecoveryServiceParts) {
     this.#parts = parts;
     this.#audited = new LruCache(2 ** 20, { clock: parts.environment.clock, ageMsMax: auditEveryMs });
+    this.#snapshots = new SnapshotCache(parts);
+    this.#steps = serveShardSteps(parts, new ShardLeader({ ...parts, snapshots: this.#snapshots }));
   }
 
   stop(): void {
-    this.#close();
+    this.#snapshots.close();
   }
 
   async #inTurn<Result>(
@@ -77,12 +92,13 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
     request: messages.PlanRecoveryRequest,
     { authorization, signal }: CallContext,
   ): Promise<messages.PlanRecoveryResponse> {
-    const { api, copyLock, environment, configuration } = this.#parts;
+    const { api, copyLock, environment, configuration, cluster } = this.#parts;
     if (request.beforeUnixMs <= 0 || Number.isNaN(new Date(request.beforeUnixMs).getTime()))
       throw invalidField('before_unix_ms', 'a recovery needs a time after 1970');
     const parts = {
       api,
-      erasures: await copyLock.copying(signal, (erasures) => erasures),
+      erasures: await copyLock.copying([request.topic, request.into], signal, (erasures) => erasures),
+      inspect: cluster.featureLevel() >= sixthFeatureLevel ? this.#steps.inspect : undefined,
       nowMs: environment.clock.wallMs(),
       diskPercent: configuration.retention.diskPercent,
       ...this.#pastParts(signal),
@@ -95,20 +111,19 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
     range: messages.RecoveryRange,
     context: CallContext,
   ): Promise<CopyStep> {
-    const { api, copyLock, environment, configuration } = this.#parts;
+    const { api, environment, configuration } = this.#parts;
     const { topic, into, expectedEpoch } = request;
     const { authorization, signal } = context;
     if (range.shard >= topicShardsMax) throw invalidField('range', 'give a range of a plan');
-    const erasures = await copyLock.copying(signal, (all) => requireAccepted(all, request));
-    const source = await this.#openShard(shardName(topic, range.shard), range.manifest, erasures);
+    const erasures = await this.#locked(request, context, (all) => all);
+    const source = await this.#snapshots.open(shardName(topic, range.shard), range.manifest, idsOf(erasures));
     const stream = shardName(into, range.shard);
     const readProgress = progressReader(api, stream, { authorization, signal });
     const readNextSeq = async (): Promise<number> =>
       (await api.call('GetStream', { name: stream }, { authorization, signal })).stream?.nextSeq ?? 0;
-    await this.#audit(request, source, erasures, context);
+    await this.#audit(request, () => Promise.resolve(source), range, erasures, context);
     const append: CopyParts['append'] = (batch) =>
-      copyLock.copying(signal, (all) => {
-        requireAccepted(all, request);
+      this.#locked(request, context, () => {
         // The append outlasts a caller that leaves, because the lock must be held until its outcome is known.
         const call = { authorization, deadlineUnixMs: environment.clock.wallMs() + appendTimeoutMs };
         return api.call('Append', { ...batch, stream, expectedEpoch, fromIngest: into === topic }, call);
@@ -118,26 +133,122 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
     return copySome({ compressor, limits, source, readProgress, readNextSeq, append }, range);
   }
 
-  #finish(request: messages.RecoverRecordsRequest, { signal }: CallContext): Promise<object> {
-    const { copyLock } = this.#parts;
-    this.#close();
-    return copyLock.copying(signal, (erasures) => {
-      requireAccepted(erasures, request);
-      copyLock.noteFinishedRecovery();
+  async #fill(
+    request: messages.RecoverRecordsRequest,
+    range: messages.RecoveryRange,
+    context: CallContext,
+  ): Promise<CopyStep> {
+    const { topic, into } = request;
+    if (into !== topic || range.shard >= topicShardsMax) throw invalidField('range', 'give a range of a plan');
+    const stream = shardName(topic, range.shard);
+    const erasures = await this.#locked(request, context, (all) => all);
+    await this.#audit(
+      request,
+      () => this.#snapshots.open(stream, range.manifest, idsOf(erasures)),
+      range,
+      erasures,
+      context,
+    );
+    const step = await this.#lockedStep(request, context, (ids, signal) =>
+      this.#steps.fill({ ...range, stream, erasures: ids }, signal),
+    );
+    return { gap: undefined, ...step, erasedRecords: 0, untimedRecords: 0, throttleMs: 0 };
+  }
+
+  /** The first shard is hidden first and shown last, so that nobody sees a part of the topic. */
+  async #beginStreams(request: messages.RecoverStreamsRequest, context: CallContext): Promise<void> {
+    const { topic: name, streams, shardCount } = request;
+    const topic = { id: nextIdentity(this.#parts.environment.random), shardCount };
+    const config = configMessage((await this.#prepareTopic(request, context)) ?? {});
+    for (const { shard, manifest, endSeq } of streams.toSorted((a, b) => a.shard - b.shard)) {
+      const step = { stream: shardName(name, shard), manifest, endSeq, topic, config };
+      await this.#lockedStep(request, context, (erasures, each) => this.#steps.begin({ ...step, erasures }, each));
+    }
+  }
+
+  /** An empty topic that has the name lends its shards, and keeps the settings that somebody has chosen. Returns the settings. */
+  async #prepareTopic(
+    { topic: name, streams, config, shardCount: shards }: messages.RecoverStreamsRequest,
+    { authorization, signal }: CallContext,
+  ): Promise<messages.RecoverStreamsRequest['config']> {
+    const { api } = this.#parts;
+    const call = { authorization, signal };
+    const hasFirst = streams.some(({ shard }) => shard === 0);
+    const { live } = await this.#steps.inspect({ stream: name, snapshotLsn: 0 }, signal);
+    if (live?.isDeleting === true) await api.call('DeleteTopic', { name, expectedEpoch: live.epoch }, call);
+    if (live === undefined || live.isDeleting) {
+      if (!hasFirst) await api.call('CreateTopic', { name, config, shards, ifNotExists: true }, call);
+      return config;
+    }
+    if (isRecovering(live)) return config;
+    const { stream } = await api.call('GetStream', { name }, call);
+    if ((stream?.shardCount ?? 0) < shards) await api.call('UpdateTopic', { name, shards }, call);
+    return hasFirst && live.isAutomatic ? config : stream?.config;
+  }
+
+  async #finishStreams(request: messages.RecoverStreamsRequest, context: CallContext): Promise<void> {
+    const { topic, streams, shardCount } = request;
+    const { authorization, signal } = context;
+    for (let shard = shardCount - 1; shard >= 0; shard -= 1) {
+      const stream = shardName(topic, shard);
+      const endSeq = streams.find((each) => each.shard === shard)?.endSeq;
+      if (endSeq !== undefined)
+        await this.#lockedStep(request, context, (erasures, each) =>
+          this.#steps.finish({ stream, endSeq, erasures }, each),
+        );
+      // This creates a shard that no snapshot had, and gives the others the topic's id and settings.
+      if (shard > 0) await this.#parts.api.call('SyncShard', { name: stream }, { authorization, signal });
+    }
+  }
+
+  #finish(request: messages.RecoverRecordsRequest, context: CallContext): Promise<object> {
+    this.#snapshots.close();
+    return this.#locked(request, context, () => {
+      this.#parts.copyLock.noteFinishedRecovery();
       return {};
+    });
+  }
+
+  /** Runs `work` while no erasure searches, and none concerns the recovery. */
+  #locked<Result>(
+    request: Accepting,
+    { signal }: CallContext,
+    work: (erasures: readonly StoredErasure[]) => Promise<Result> | Result,
+  ): Promise<Result> {
+    const { topic, into = topic } = request;
+    return this.#parts.copyLock.copying([topic, into], signal, (all) => work(requireAccepted(all, request)));
+  }
+
+  /** The step outlasts a caller that leaves, because the lock must be held until its outcome is known. */
+  #lockedStep<Result>(
+    request: Accepting,
+    context: CallContext,
+    step: (erasures: string[], signal: AbortSignal) => Promise<Result>,
+  ): Promise<Result> {
+    const { environment, drain } = this.#parts;
+    return this.#locked(request, context, async (erasures) => {
+      const limit = new AbortController();
+      const timer = environment.clock.setTimer(stepTimeoutMs, () =>
+        limit.abort(new LogboomError('DEADLINE_EXCEEDED', 'a step of the recovery took too long; run it again')),
+      );
+      return withAnySignal([drain, limit.signal], (signal) => step(idsOf(erasures), signal)).finally(() =>
+        timer.cancel(),
+      );
     });
   }
 
   async #audit(
     { topic, into, expectedEpoch }: messages.RecoverRecordsRequest,
-    source: SnapshotShard,
+    open: () => Promise<SnapshotShard>,
+    { shard, manifest }: messages.RecoveryRange,
     erasures: readonly StoredErasure[],
     context: CallContext,
   ): Promise<void> {
     context.onRead?.(topic);
-    const later = source.laterErasures(erasures);
-    const key = JSON.stringify([context.caller.name, source.stream.epoch, into, expectedEpoch, later, erasures.length]);
+    const key = JSON.stringify([context.caller.name, topic, shard, manifest, into, expectedEpoch, erasures.length]);
     if (this.#audited.get(key) !== undefined) return;
+    const source = await open();
+    const later = source.laterErasures(erasures);
     const despite = new Set([
       ...later,
       ...(await this.#erasuresDuringDeletion(topic, source, erasures, context.signal)),
@@ -156,43 +267,23 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
   ): Promise<string[]> {
     if (erasures.length === 0) return [];
     const past = new PastTopic(this.#pastParts(signal), topic);
-    const last = await past.lastOfFirstShard(await past.shardsBefore(stream.createdMs + 1));
+    const last = await past.lastOfFirstShard(await past.shardsBefore(beganMsOf(stream) + 1));
     return last === undefined ? [] : erasuresDuringDeletion(last, erasures);
   }
 
   #pastParts(signal: AbortSignal): PastTopicParts {
     return {
       partitionOf: (stream) => this.#parts.services.router.partitionOf(stream),
-      sourceOf: (id) => this.#sourceOf(id, signal),
+      sourceOf: (id) => this.#snapshots.sourceOf(id, signal),
     };
-  }
-
-  #sourceOf(partitionId: PartitionId, signal: AbortSignal): SnapshotSource {
-    const { repository, codec } = this.#parts;
-    if (repository === undefined) throw noRepository(partitionId);
-    return { archive: repository.archive(partitionId), codec, signal };
-  }
-
-  async #openShard(name: string, manifest: string, erasures: readonly StoredErasure[]): Promise<SnapshotShard> {
-    const { services, environment, drain } = this.#parts;
-    const source = this.#sourceOf(services.router.partitionOf(name), drain);
-    // An erasure may have deleted the snapshot, whose records must then not come from memory.
-    const key = JSON.stringify([name, manifest, erasures.map(({ id }) => id)]);
-    const shard = this.#open?.key === key ? this.#open.shard : await SnapshotShard.open(source, manifest, name);
-    this.#close();
-    this.#open = { key, shard, timer: environment.clock.setTimer(keepOpenMs, () => this.#close()) };
-    return shard;
-  }
-
-  #close(): void {
-    this.#open?.timer.cancel();
-    this.#open = undefined;
   }
 }
 
+const idsOf = (erasures: readonly StoredErasure[]): string[] => erasures.map(({ id }) => id);
+
 function requireAccepted(
   erasures: readonly StoredErasure[],
-  { acceptedErasures }: messages.RecoverRecordsRequest,
+  { acceptedErasures }: Accepting,
 ): readonly StoredErasure[] {
   const other = erasures.find(({ id }) => !acceptedErasures.includes(id));
   if (other === undefined) return erasures;

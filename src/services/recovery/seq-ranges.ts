@@ -23,6 +23,12 @@ export function difference(range: SeqRange, others: readonly SeqRange[]): SeqRan
   return parts.filter((part) => part.fromSeq < part.toSeq);
 }
 
+/** Returns the part of `range` that lies within `bounds`, which may be empty. */
+export function within(range: SeqRange, bounds: SeqRange): SeqRange {
+  const fromSeq = Math.max(range.fromSeq, bounds.fromSeq);
+  return { fromSeq, toSeq: Math.max(fromSeq, Math.min(range.toSeq, bounds.toSeq)) };
+}
+
 /** Joins the ranges that touch or overlap. */
 export function union(ranges: readonly SeqRange[]): SeqRange[] {
   const all = { fromSeq: 0, toSeq: Infinity };

@@ -1,9 +1,10 @@
 /** Chooses the snapshots from which one shard's records come. */
 import { shardIndexOf } from '../../lib/base/shards.js';
-import type { RecoveryGap, RecoveryRange } from '../../lib/proto/generated/logboom/v1/recovery.js';
+import type { RecoveredStream, RecoveryGap, RecoveryRange } from '../../lib/proto/generated/logboom/v1/recovery.js';
 import type { StoredErasure } from '../erasure/common/table.js';
 import { producerOf, type Copies, type Received } from './progress.js';
-import { countOf, covers, difference, overlaps, type SeqRange } from './seq-ranges.js';
+import type { Place } from './place.js';
+import { countOf, covers, difference, overlaps, within, type SeqRange } from './seq-ranges.js';
 import { SnapshotShard } from './snapshot-shard.js';
 import type { ShardVersion, Timeline } from './timeline.js';
 
@@ -11,13 +12,21 @@ export interface ShardRequest {
   readonly timeline: Timeline;
   readonly first: ShardVersion;
   readonly beforeUnixMs: number;
-  /** The target's first seq, if it is the same stream. It then ends the recovery, in place of the time. */
+  /** Without a place, all records come as copies. */
+  readonly place: Place | undefined;
+  /** The seq from which the target has had the records all along, if it is the same stream. It then ends the recovery, in place of the time. */
   readonly retainedSeq: number | undefined;
   /** Returns what the target has got of the source for which a producer stands. */
   readonly receivedOf: (producerId: string) => Promise<Received>;
   /** Whether the target still has all that it has got. */
   readonly isTargetWhole: boolean;
   readonly erasures: readonly StoredErasure[];
+}
+
+/** Where the walk has ended. */
+interface End {
+  readonly version: ShardVersion;
+  readonly seq: number;
 }
 
 export const damagedSnapshot = (shard: number, problem: string): RecoveryGap => ({
@@ -40,12 +49,17 @@ export class ShardPlan {
   copiedRecords = 0;
   bytes = 0;
   lastAppendMs = 0;
+  /** The stream that is to be created again, or that an earlier run has left hidden. */
+  stream: RecoveredStream | undefined;
+  /** Whether the stream had records after the time, which are left out. */
+  isCut = false;
   readonly #request: ShardRequest;
   readonly #received: Received;
 
   static async make(request: ShardRequest): Promise<ShardPlan> {
     const plan = new ShardPlan(request, await request.receivedOf(producerOf(request.first.stream)));
-    await plan.#walk();
+    const end = await plan.#walk();
+    if (request.place !== undefined) await plan.#placeRanges(request.place, end);
     return plan;
   }
 
@@ -56,8 +70,10 @@ export class ShardPlan {
   }
 
   /** Each record comes from the newest snapshot that has it, which has seen the most erasures and is collected last. */
-  async #walk(): Promise<void> {
-    const { timeline, first, beforeUnixMs, retainedSeq } = this.#request;
+  async #walk(): Promise<End> {
+    const { timeline, first, beforeUnixMs, retainedSeq, place } = this.#request;
+    // Records return in place only together with all that lie between them and the stream's front.
+    const frontSeq = place?.live?.firstSeq ?? 0;
     const { id, name } = first.stream;
     const expired = 'they were deleted before any kept snapshot had them';
     let seq: number = first.stream.firstSeq;
@@ -66,12 +82,18 @@ export class ShardPlan {
     if (first.createdUnixMs >= beforeUnixMs && seq > 0) this.#addDamage(first.index - 1);
     let version = first;
     while (seq < (retainedSeq ?? Infinity)) {
-      version = await timeline.lastWhere(version, ({ firstSeq }) => firstSeq <= seq);
+      // After a recovery, the stream may have lost records in the place of those that an earlier snapshot has.
+      const { belowSeq } = version.stream.recovery ?? {};
+      version = await timeline.lastWhere(
+        version,
+        (each) => each.firstSeq <= seq && each.recovery?.belowSeq === belowSeq,
+      );
       const source = await SnapshotShard.open(timeline.source, version.manifest, name);
       const { nextSeq, lastAppendMs } = source.stream;
-      const toSeq = Math.min(nextSeq, retainedSeq ?? (await source.seqAt(beforeUnixMs)));
+      const toSeq = Math.min(nextSeq, retainedSeq ?? Math.max(frontSeq, await source.seqAt(beforeUnixMs)));
       await this.#addRange(source, version.manifest, { fromSeq: seq, toSeq });
-      if (retainedSeq === undefined && lastAppendMs >= beforeUnixMs) return this.#addLater(toSeq, version);
+      if (retainedSeq === undefined && lastAppendMs >= beforeUnixMs && toSeq >= frontSeq)
+        return this.#addLater(toSeq, version);
       seq = toSeq;
       const last = await timeline.lastWhere(version, (stream) => stream.nextSeq <= nextSeq);
       const next = await timeline.versionAt(last.index + 1, name);
@@ -83,13 +105,34 @@ export class ShardPlan {
       seq = resumedSeq;
       version = next;
     }
+    return { version, seq };
+  }
+
+  async #placeRanges({ live }: Place, end: End): Promise<void> {
+    const { timeline, erasures } = this.#request;
+    const frontSeq = live?.firstSeq ?? end.seq;
+    for (const [at, range] of this.ranges.entries()) {
+      const lostToSeq = Math.min(frontSeq, this.ranges[at + 1]?.fromSeq ?? Infinity);
+      if (range.inPlace && lostToSeq > range.toSeq) this.ranges[at] = { ...range, lostToSeq };
+    }
+    const manifest = live === undefined ? end.version.manifest : live.recovery?.manifest;
+    if (!manifest) return;
+    this.stream = { shard: this.shard, manifest, endSeq: live?.nextSeq ?? end.seq };
+    if (live === undefined) return;
+    // No erasure searches a hidden stream, so what an earlier run has put back counts too.
+    const source = await SnapshotShard.open(timeline.source, manifest, end.version.stream.name);
+    for (const id of source.laterErasures(erasures)) this.laterErasures.add(id);
   }
 
   async #addRange(source: SnapshotShard, manifest: string, range: SeqRange): Promise<void> {
     if (range.fromSeq >= range.toSeq) return;
     const copies = source.copies.filter(({ span }) => overlaps([range], [span]));
     this.copies.push(...copies);
-    const uncopied = await this.#withoutReceived(range, copies);
+    const { sharedSeq = 0, present = [] } = this.#request.place ?? {};
+    const uncopied = [
+      ...difference(within(range, { fromSeq: 0, toSeq: sharedSeq }), present),
+      ...(await this.#withoutReceived(within(range, { fromSeq: sharedSeq, toSeq: Infinity }), copies)),
+    ];
     this.copiedRecords += countOf([range]) - countOf(uncopied);
     for (const part of uncopied) {
       const gaps = await source.gapsIn(part);
@@ -98,7 +141,13 @@ export class ShardPlan {
         const { bytes, lastAppendMs } = await source.measure(readable);
         this.bytes += bytes;
         this.lastAppendMs = lastAppendMs;
-        this.ranges.push({ shard: this.shard, manifest, ...readable });
+        this.ranges.push({
+          shard: this.shard,
+          manifest,
+          ...readable,
+          inPlace: readable.toSeq <= sharedSeq,
+          lostToSeq: 0,
+        });
         for (const id of source.laterErasures(this.#request.erasures)) this.laterErasures.add(id);
       }
     }
@@ -110,9 +159,10 @@ export class ShardPlan {
     const present = [...this.#received.certain];
     const doubtful = [...this.#received.possible];
     // A shard that gets its own records back has lost the copies too.
-    for (const { producerId, seqs, span, isAlone } of retainedSeq === undefined ? copies : []) {
+    for (const { producerId, seqs, span, isAlone, isInPlace } of retainedSeq === undefined ? copies : []) {
       const { certain, possible } = await receivedOf(producerId);
       const planned = producerId === producerOf(first.stream) ? this.ranges : [];
+      if (isInPlace) present.push(...certain.map((each) => within(each, span)));
       if (isAlone && isTargetWhole && covers(certain, seqs)) present.push(span);
       else if (overlaps([...certain, ...possible, ...planned], seqs)) doubtful.push(span);
     }
@@ -121,9 +171,11 @@ export class ShardPlan {
     return uncopied;
   }
 
-  async #addLater(fromSeq: number, version: ShardVersion): Promise<void> {
+  async #addLater(fromSeq: number, version: ShardVersion): Promise<End> {
     const { nextSeq, lastAppendMs } = (await this.#request.timeline.lastWhere(version, () => true)).stream;
     this.#addGap({ fromSeq, toSeq: nextSeq }, `they came later, before ${new Date(lastAppendMs + 1).toISOString()}`);
+    this.isCut = fromSeq < nextSeq;
+    return { version, seq: fromSeq };
   }
 
   #addDamage(index: number): void {
@@ -131,7 +183,7 @@ export class ShardPlan {
     if (problem !== undefined) this.gaps.push(damagedSnapshot(this.shard, problem));
   }
 
-  #addUnarchived(seq: number, last: ShardVersion): void {
+  #addUnarchived(seq: number, last: ShardVersion): End {
     const { retainedSeq, beforeUnixMs } = this.#request;
     const time = new Date(last.createdUnixMs).toISOString();
     const message = `they are newer than its last snapshot, of ${time}`;
@@ -140,10 +192,11 @@ export class ShardPlan {
     if (retainedSeq !== undefined) this.#addGap({ fromSeq: seq, toSeq: retainedSeq }, message);
     else if (last.createdUnixMs < beforeUnixMs)
       this.gaps.push({ shard: this.shard, fromSeq: seq, toSeq: seq, message: limit, damaged: false });
+    return { version: last, seq };
   }
 
   #addGap(range: SeqRange, message: string): void {
-    for (const part of difference(range, this.#received.certain))
+    for (const part of difference(range, [...this.#received.certain, ...(this.#request.place?.present ?? [])]))
       this.gaps.push({ shard: this.shard, ...part, message, damaged: false });
   }
 }

@@ -1,4 +1,5 @@
 /** Reads one shard from one snapshot: its tail from the chunks, and the rest from the objects of its segments. */
+import { describeRange, type RecoveredRange } from '../../core/sealing/sealing.js';
 import { isUnusable, unlessUnusable, type Manifest, type PartitionArchive } from '../../core/snapshot/index.js';
 import {
   batchHolding,
@@ -6,28 +7,35 @@ import {
   checkpointsByPrefix,
   clockToleranceMs,
   findBatch,
+  forEachProducerEntry,
   historyReader,
+  isRecovering,
   isUnreadable,
   lastChangeMsOf,
   narrowToStream,
   outlineStreams,
   readBatches,
+  readBatchesToSeal,
   requireStreamById,
+  scanBatchesBackward,
   seqAtTime,
   StreamsStateMachine,
+  type BatchEntry,
   type HistoryReader,
   type StoredRecords,
   type StreamOutline,
   type StreamView,
 } from '../../core/streams/index.js';
-import { LogboomError } from '../../lib/base/errors.js';
+import { invalidField, LogboomError } from '../../lib/base/errors.js';
+import { asSeq } from '../../lib/base/ids.js';
+import { loadWeightOf, type TailBatch } from '../../lib/base/ports/segment-codec.js';
 import type { FetchedFile, PlacedSegment, SegmentCodec, SegmentReader } from '../../lib/base/ports/segment-codec.js';
 import { shardIndexOf, topicOfStream } from '../../lib/base/shards.js';
 import type { RecoveryGap } from '../../lib/proto/generated/logboom/v1/recovery.js';
 import { cachingLast, snapshotReader } from '../../server/restore/snapshot-reader.js';
 import type { StoredErasure } from '../erasure/common/table.js';
-import { copiesOf, producerPrefix, progressOf, type Copies } from './progress.js';
-import { union, type SeqRange } from './seq-ranges.js';
+import { copiesOf, inheritedBy, producerPrefix, progressOf, type Copies } from './progress.js';
+import { union, within, type SeqRange } from './seq-ranges.js';
 
 export interface SnapshotSource {
   readonly archive: PartitionArchive;
@@ -43,7 +51,16 @@ interface OpenedShard extends SnapshotSource {
   readonly copies: readonly Copies[];
 }
 
+/** What precedes a seq: the stream's stored bytes, and the time and LSN of the last batch, as far as they can be read. */
+interface Boundary {
+  readonly bytes: number;
+  readonly timeMs: number;
+  readonly lsn: number;
+}
+
 const readBytesMax = 4 * 2 ** 20;
+const readBatchesMax = 1024;
+const declaredLost = 'their segments were declared lost';
 
 /** @throws LogboomError SNAPSHOT_NOT_FOUND with a message for a recovery, and as `readConfirmed` */
 export function readManifest({ archive, signal }: SnapshotSource, name: string): Promise<Manifest> {
@@ -69,7 +86,7 @@ export function erasuresDuringDeletion(first: StreamOutline, erasures: readonly 
 
 export class SnapshotShard {
   readonly stream: StreamView;
-  /** What earlier recoveries had appended to the shard. */
+  /** What earlier recoveries had put into the shard. */
   readonly copies: readonly Copies[];
   readonly #opened: OpenedShard;
 
@@ -79,7 +96,8 @@ export class SnapshotShard {
     const manifest = await readManifest(source, manifestName);
     const whole = await snapshotReader(archive, manifest, signal);
     const [outline] = await outlineStreams(whole, (other) => other === name);
-    if (outline === undefined) throw new LogboomError('STREAM_NOT_FOUND', `snapshot ${manifestName} has no ${name}`);
+    if (outline === undefined || isRecovering(outline))
+      throw new LogboomError('STREAM_NOT_FOUND', `snapshot ${manifestName} has no ${name}`);
     const reader = await narrowToStream(whole, outline.id);
     const machine = new StreamsStateMachine();
     await machine.load(reader);
@@ -95,8 +113,12 @@ export class SnapshotShard {
   private constructor(streamId: number, opened: OpenedShard) {
     // A lookup by name would refuse the first shard of a topic whose deletion had begun.
     this.stream = requireStreamById(opened.machine, streamId);
-    this.copies = opened.copies;
+    this.copies = [...opened.copies, ...inheritedBy(this.stream)];
     this.#opened = opened;
+  }
+
+  get lsn(): number {
+    return this.#opened.manifest.lsn;
   }
 
   /**
@@ -122,12 +144,8 @@ export class SnapshotShard {
   }
 
   async measure({ fromSeq, toSeq }: SeqRange): Promise<{ bytes: number; lastAppendMs: number }> {
-    const { stream } = this;
-    const { history } = this.#opened;
-    const before = fromSeq > stream.firstSeq ? await batchNear(history, stream, fromSeq - 1) : undefined;
-    const last = await batchNear(history, stream, toSeq - 1);
-    const bytesBefore = before?.bytesThrough ?? stream.bytesThrough - stream.storedBytes;
-    return { bytes: Math.max(0, (last?.bytesThrough ?? 0) - bytesBefore), lastAppendMs: last?.appendTimeMs ?? 0 };
+    const [before, last] = [await this.boundaryAt(fromSeq), await this.boundaryAt(toSeq)];
+    return { bytes: Math.max(0, last.bytes - before.bytes), lastAppendMs: last.timeMs };
   }
 
   /** Finds the segments that were declared lost or have no object. Other damage shows only when they are read. */
@@ -137,42 +155,121 @@ export class SnapshotShard {
     const lost = segments.filter(({ isLost }) => isLost);
     const missing = (await archive.withoutObject(segments, { signal })).filter(({ isLost }) => !isLost);
     const gapsOf = (found: SeqRange[], message: string, damaged: boolean): RecoveryGap[] =>
-      union(found).map(({ fromSeq, toSeq }) => ({
-        shard: shardIndexOf(this.stream.name),
-        fromSeq: Math.max(fromSeq, range.fromSeq),
-        toSeq: Math.min(toSeq, range.toSeq),
-        message,
-        damaged,
-      }));
-    return [
-      ...gapsOf(lost, 'their segments were declared lost', false),
-      ...gapsOf(missing, 'the repository has lost their segments', true),
-    ];
+      union(found).map((gap) => this.gapOf(within(gap, range), message, damaged));
+    return [...gapsOf(lost, declaredLost, false), ...gapsOf(missing, 'the repository has lost their segments', true)];
   }
 
   /** Reads the first batches of a range, with the snapshot's erasure marks applied. */
   async read(range: SeqRange): Promise<StoredRecords[] | RecoveryGap> {
-    const { machine, history, manifestName } = this.#opened;
+    const { machine, history } = this.#opened;
     const { fromSeq } = range;
-    const toSeq = Math.min(range.toSeq, await this.#endOfObjectAt(fromSeq));
+    const object = machine.segments.of(this.stream.id).above(fromSeq) ?? (await this.#chunkAt(fromSeq));
+    const toSeq = Math.min(range.toSeq, object.toSeq);
     try {
       return await readBatches(machine, history, this.stream.id, { fromSeq, toSeq, storedBytesMax: readBytesMax });
     } catch (error) {
-      if (!isUnusable(error)) throw error;
-      // A manifest is deleted before its objects, so this tells a collection from damage.
-      await readManifest(this.#opened, manifestName);
-      return { shard: shardIndexOf(this.stream.name), fromSeq, toSeq, message: error.message, damaged: true };
+      return this.#damage({ fromSeq, toSeq }, error);
     }
   }
 
+  /** Reads the last batches of a range for one new segment: a whole old one, or as many of the tail as the limits allow. */
+  async readLast(
+    range: SeqRange,
+    limits: { readonly segmentBytes: number; readonly segmentBatches: number },
+  ): Promise<RecoveredRange | RecoveryGap> {
+    const { machine, history } = this.#opened;
+    const { id: streamId } = this.stream;
+    const { toSeq } = range;
+    const segment = machine.segments.of(streamId).above(toSeq - 1);
+    const fromSeq = Math.max(range.fromSeq, segment?.fromSeq ?? (await this.#chunkAt(toSeq - 1)).fromSeq);
+    if (segment?.isLost) return this.gapOf({ fromSeq, toSeq }, declaredLost, false);
+    const entries: BatchEntry[] = [];
+    const batches: TailBatch[] = [];
+    let weight = 0;
+    const hasRoom = (): boolean =>
+      segment !== undefined || (weight < limits.segmentBytes && batches.length < limits.segmentBatches);
+    try {
+      for (let seq = toSeq; seq > fromSeq && hasRoom();) {
+        const page = await scanBatchesBackward(history, streamId, fromSeq, seq, readBatchesMax);
+        if (page[0]?.endSeq !== seq) throw invalidField('range', 'give a range of a plan');
+        let bytes = 0;
+        page.splice(page.findIndex(({ storedBytes }) => (bytes += storedBytes) >= readBytesMax) + 1 || Infinity);
+        for (const [at, batch] of (await readBatchesToSeal(history, streamId, page)).entries()) {
+          if (!hasRoom()) break;
+          if (batch === undefined)
+            throw new LogboomError('SNAPSHOT_CORRUPT', `the snapshot lacks the batch below seq ${seq}`);
+          entries.push(page[at] as BatchEntry);
+          batches.push(batch);
+          weight += loadWeightOf(batch.header, batch.payload);
+          seq = batch.header.firstSeq;
+        }
+      }
+    } catch (error) {
+      return this.#damage({ fromSeq, toSeq }, error);
+    }
+    const ends = { first: entries.at(-1) as BatchEntry, last: entries[0] as BatchEntry };
+    const appendTimeMsMax = entries.reduce((timeMs, { appendTimeMs }) => Math.max(timeMs, appendTimeMs), 0);
+    const facts = describeRange({ streamId, ...ends, batchCount: entries.length, appendTimeMsMax });
+    return { facts, batches: batches.reverse(), isPlain: segment !== undefined && segment.search === undefined };
+  }
+
+  /** @throws LogboomError INVALID_ARGUMENT unless the snapshot has these seqs */
+  requireRange({ fromSeq, toSeq }: SeqRange): void {
+    if (fromSeq < this.stream.firstSeq || toSeq < fromSeq || toSeq > this.stream.nextSeq)
+      throw invalidField('range', 'give a range of a plan');
+  }
+
+  async boundaryAt(seq: number): Promise<Boundary> {
+    const { stream } = this;
+    const { machine, history } = this.#opened;
+    const segments = machine.segments.of(stream.id);
+    const before = seq > stream.firstSeq ? await batchNear(history, stream, seq - 1) : undefined;
+    const near = before ?? (seq < stream.nextSeq ? await batchNear(history, stream, seq) : undefined);
+    return {
+      bytes: before?.bytesThrough ?? stream.bytesThrough - stream.storedBytes,
+      timeMs: near?.appendTimeMs ?? stream.lastAppendMs,
+      lsn: (segments.above(seq - 1) ?? segments.at(-1))?.last.lsn ?? 0,
+    };
+  }
+
+  /** Returns the stream as if it had taken no record from `endSeq` on. */
+  async streamUpTo(endSeq: number): Promise<StreamView> {
+    const { stream } = this;
+    this.requireRange({ fromSeq: endSeq, toSeq: endSeq });
+    if (endSeq === stream.nextSeq) return stream;
+    const { bytes: bytesThrough, timeMs: lastAppendMs } = await this.boundaryAt(endSeq);
+    const timeResets = stream.timeResets.map(({ belowSeq, timeMs }) => ({
+      belowSeq: Math.min(belowSeq, endSeq),
+      timeMs,
+    }));
+    return { ...stream, nextSeq: asSeq(endSeq), bytesThrough, lastAppendMs, timeResets };
+  }
+
+  forEachProducerEntry(visit: Parameters<typeof forEachProducerEntry>[2]): Promise<void> {
+    return forEachProducerEntry(this.#opened.history, this.stream.id, visit);
+  }
+
+  gapOf({ fromSeq, toSeq }: SeqRange, message: string, damaged: boolean): RecoveryGap {
+    return { shard: shardIndexOf(this.stream.name), fromSeq, toSeq, message, damaged };
+  }
+
+  async #damage(range: SeqRange, error: unknown): Promise<RecoveryGap> {
+    if (!isUnusable(error)) throw error;
+    // A manifest is deleted before its objects, so this tells a collection from damage.
+    await readManifest(this.#opened, this.#opened.manifestName);
+    return this.gapOf(range, error.message, true);
+  }
+
   /** A read stays within one segment or chunk, so that a damaged one costs only its own records. */
-  async #endOfObjectAt(seq: number): Promise<number> {
+  async #chunkAt(seq: number): Promise<SeqRange> {
     const { machine, history, manifest } = this.#opened;
-    const segment = machine.segments.of(this.stream.id).above(seq);
-    if (segment !== undefined) return segment.toSeq;
+    const { id, firstSeq } = this.stream;
     const lsn = (await batchHolding(history, this.stream, seq))?.lsn ?? Infinity;
     const chunk = manifest.chunks.filter((each) => each.kind === 'records').find(({ lastLsn }) => lsn <= lastLsn);
-    return findBatch(history, this.stream, (batch) => batch.lsn > (chunk?.lastLsn ?? Infinity));
+    const tailSeq = machine.segments.of(id).at(-1)?.toSeq ?? firstSeq;
+    const seqAbove = (belowLsn: number): Promise<number> =>
+      findBatch(history, this.stream, (batch) => batch.firstSeq >= tailSeq && batch.lsn > belowLsn);
+    return { fromSeq: await seqAbove((chunk?.firstLsn ?? 0) - 1), toSeq: await seqAbove(chunk?.lastLsn ?? Infinity) };
   }
 }
 

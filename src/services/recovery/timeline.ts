@@ -1,6 +1,6 @@
 /** One topic's shards in the confirmed snapshots of one partition. There may be thousands, so they are searched and opened on demand. */
-import { isUnusable, unlessUnusable } from '../../core/snapshot/index.js';
-import { outlineStreams, type StreamOutline } from '../../core/streams/index.js';
+import { isUnusable, newestLsn, unlessUnusable } from '../../core/snapshot/index.js';
+import { isRecovering, outlineStreams, type StreamOutline } from '../../core/streams/index.js';
 import { asLsn } from '../../lib/base/ids.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import { snapshotReader } from '../../server/restore/snapshot-reader.js';
@@ -17,6 +17,9 @@ export interface ShardVersion extends Omit<Snapshot, 'streams'> {
   readonly index: number;
   readonly stream: StreamOutline;
 }
+
+/** A recovered stream shows its first creation to users. Here the time counts from which it has had its name. */
+export const beganMsOf = ({ createdMs, recovery }: StreamOutline): number => recovery?.beganMs || createdMs;
 
 /** Each step back is this much longer than the last, so that 3,000 snapshots take under 40 steps. */
 const stepGrowth = 1.2;
@@ -38,6 +41,10 @@ export class Timeline {
     this.source = source;
     this.#topic = topic;
     this.#manifests = manifests;
+  }
+
+  get newestLsn(): number {
+    return newestLsn(this.#manifests);
   }
 
   /** Returns the time of the oldest snapshot. */
@@ -122,7 +129,10 @@ export class Timeline {
     try {
       const manifest = await readManifest(this.source, name);
       const reader = await snapshotReader(archive, manifest, signal);
-      const streams = await outlineStreams(reader, (stream) => topicOfStream(stream) === this.#topic);
+      const found = await outlineStreams(reader, (stream) => topicOfStream(stream) === this.#topic);
+      const streams = found
+        .filter((stream) => !isRecovering(stream))
+        .map((stream) => ({ ...stream, createdMs: beganMsOf(stream) }));
       return { manifest: name, createdUnixMs: manifest.createdUnixMs, streams };
     } catch (error) {
       if (!isUnusable(error) || error.reason === 'SNAPSHOT_NOT_FOUND') throw error;

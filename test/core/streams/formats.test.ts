@@ -276,7 +276,7 @@ describe('damage', () => {
       return copy;
     };
     expect(() => decodeCommand(altered(0, 2))).toThrow(/envelope version 2, this node knows 1/);
-    expect(() => decodeCommand(altered(1, 99))).toThrow(/newer version: command type 99 is not known/);
+    expect(() => decodeCommand(altered(1, 127))).toThrow(/newer version: command type 127 is not known/);
     const header = pack([2, 1]);
     const newer = Uint8Array.from([1, 4, 0, 0, 0, header.length, ...header]);
     expect(() => decodeCommand(newer)).toThrow(/newer version: command type 4 has version 2, this node knows 1/);

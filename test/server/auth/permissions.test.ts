@@ -105,9 +105,10 @@ const expected: Readonly<
   // What else these two require and show is tested in test/services/erasure/access.test.ts.
   Erase: { stream: ['erase'] },
   ListErasures: 'any token',
-  // These two take all three rights, which test/services/recovery tests.
+  // These take all three rights, which test/services/recovery tests.
   PlanRecovery: { stream: [] },
   RecoverRecords: { stream: [] },
+  RecoverStreams: { stream: [] },
   ApplyIngestRules: { cluster: ['admin'] },
   ListIngestRules: { cluster: ['admin'] },
   DeleteIngestRules: { cluster: ['admin'] },
@@ -227,6 +228,7 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   ListErasures: () => ({}),
   PlanRecovery: (topic) => ({ topic, into: topic, beforeUnixMs: 1000 }),
   RecoverRecords: (topic) => ({ topic, into: topic, range: { toSeq: 1 } }),
+  RecoverStreams: (topic) => ({ topic }),
   ApplyIngestRules: () => ({}),
   ListIngestRules: () => ({}),
   DeleteIngestRules: () => ({ name: 'none' }),
@@ -370,6 +372,7 @@ test('all other rights together do not replace the one that a method needs', asy
     CreateExport: ['read', 'admin'],
     PlanRecovery: ['read', 'admin', 'append'],
     RecoverRecords: ['read', 'admin', 'append'],
+    RecoverStreams: ['read', 'admin', 'append'],
   };
   const cases = names.flatMap((name) => {
     const rule = expected[name];

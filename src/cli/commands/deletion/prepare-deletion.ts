@@ -6,7 +6,6 @@ import { asksBeforeDeleting, confirm, type AskOptions } from '../../common/ask.j
 import type { CommandContext } from '../../common/context.js';
 import { CommandError } from '../../common/failure.js';
 import { formatTime } from '../../common/format.js';
-import { recordsIn } from './forecast.js';
 import { findSnapshots, listWaitMs, takeSnapshots, timeAfter, type LastSnapshot } from './last-snapshots.js';
 
 export interface Deletion {
@@ -34,7 +33,8 @@ export async function prepareDeletion(
     if (asks) await confirm(context, `${unknownShards}\n${question}`);
     return [unknownShards];
   }
-  if (recordsIn(shards) === 0) {
+  // A shard whose records are all deleted still has seqs and producers that a recovery gives back.
+  if (shards.every(({ nextSeq }) => nextSeq === 0)) {
     if (asks) await confirm(context, question);
     return [];
   }

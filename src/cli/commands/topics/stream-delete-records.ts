@@ -1,7 +1,7 @@
 /** `logboom stream delete-records` deletes the oldest records of a stream, up to a position. */
 import type { Command } from 'commander';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { shardName, topicOfStream } from '../../../lib/base/shards.js';
+import { shardName, stateStreamOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { LogboomClient } from '../../../client/index.js';
 import { yesOption, type AskOptions } from '../../common/ask.js';
 import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
@@ -77,6 +77,6 @@ async function deleteRecords(
 
 async function hasSnapshots(client: LogboomClient, name: string, signal: AbortSignal): Promise<boolean> {
   for await (const stream of client.streams.list({ prefix: `${name}.`, signal }))
-    if (/\.snapshots-\d+$/.test(stream.name)) return true;
+    if (stateStreamOf(stream.name) === name) return true;
   return false;
 }

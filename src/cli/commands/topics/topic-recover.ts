@@ -19,12 +19,13 @@ interface RecoverOptions extends CommonOptions {
 }
 
 const help = `
-Copies the topic, as it was just before that time, from the snapshot repository.
-If it still exists, it gets back only the records that it lacks.
+Brings the topic back from the snapshot repository, as it was just before that
+time. If it still exists, it gets back only the records that it lacks.
 
-The records keep their labels, attributes and event times, and are appended
-behind those that the topic has. If the command is interrupted, run it again: it
-copies no record twice.
+The records return to their own seqs, with the topic's producers and settings,
+so groups, exports and states go on where they were. With --into, or if the name
+has other records by now, they are appended as copies. If the command is
+interrupted, run it again: no record comes back twice.
 
 Examples:
   logboom topic recover web --before 10m --dry-run
@@ -40,7 +41,7 @@ export function addRecover(topic: Command, io: CommandIo): void {
     .description('bring back a deleted topic, or records that have expired')
     .argument('<name>', 'name of the topic')
     .requiredOption('--before <time>', 'a time just before the mistake, such as 10m', timeArgument)
-    .option('--into <name>', 'append to this topic, which may be new')
+    .option('--into <name>', 'append copies to this topic, which may be new')
     .option('--dry-run', 'only report what would come back')
     .option('--despite-erasures', 'also if an erasure has missed the records')
     .addHelpText('after', help)
@@ -71,7 +72,7 @@ async function recover(
   if (plan.refusal !== '') throw new CommandError('INVALID_ARGUMENT', 'nothing was recovered', plan.refusal);
   if (!despiteErasures) refuseLaterErasures(plan.laterErasures);
   // A relative time will have moved, perhaps beyond the mistake, and a killed command cannot say so any more.
-  if (!dryRun && plan.records > 0)
+  if (!dryRun && plan.records + plan.streams.length > 0)
     context.note(`copying; if this is interrupted, run it again with --before ${formatTime(plan.beforeUnixMs)}`);
   const recovered = dryRun ? undefined : await copy(context, client, plan, despiteErasures);
   if (context.format === 'json') await context.output.write(toJsonLine({ plan, dryRun, recovered }));
@@ -105,6 +106,11 @@ function planLines(plan: RecoveryPlan): string[] {
   const found = `${plural(records, 'record')} (${formatBytes(plan.bytes)}) to recover`;
   const lines = [`${topic} before ${formatTime(plan.beforeUnixMs)}: ${found}`];
   if (copiedRecords > 0) lines.push(`  an earlier run has copied ${plural(copiedRecords, 'record')} to ${into}`);
+  if (plan.streams.length > 0)
+    lines.push(`  ${topic} comes back itself, with its seqs and producers, and is hidden until that is finished`);
+  else if (plan.ranges.some(({ inPlace }) => inPlace)) lines.push('  the records return to their own seqs');
+  if (records > 0 && into !== topic)
+    lines.push(`  ${into} gets copies with new seqs, and none of the producers, groups, exports or states of ${topic}`);
   if (records > 0 && targetShardCount < shardCount)
     lines.push(
       `  ${into} will ${targetShardCount === 0 ? 'be created with' : 'grow to'} ${plural(shardCount, 'shard')}`,

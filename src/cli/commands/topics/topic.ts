@@ -183,7 +183,8 @@ const list: Action<string | undefined> = async (client, context, prefix, options
 function rowOf(info: TopicInfo, columns: number | undefined): string[] {
   const { name, shardCount, shards, deleting } = info;
   const missing = shardCount - shards.length;
-  const state = deleting ? ' (deleting)' : missing > 0 ? ` (${missing} missing)` : '';
+  const hidden = shards[0]?.recovering ? ' (recovering)' : ' (deleting)';
+  const state = deleting ? hidden : missing > 0 ? ` (${missing} missing)` : '';
   const times = shards.flatMap(({ lastAppendMs }) => lastAppendMs ?? []);
   const lastAppend = lastAppendText(times.length === 0 ? undefined : Math.max(...times), columns);
   const shardsText = `${shardCount}${state}${info.protected ? ' (protected)' : ''}`;

@@ -24,6 +24,8 @@ import { decodeDropProducers, dropProducersType, dropProducersVersion, encodeDro
 import { decodeEmptyTopic, emptyTopicTypes, emptyTopicVersion, encodeEmptyTopic } from './empty-topic-commands.js';
 import * as erasure from './erasure-commands.js';
 import { decodeMergeSegments, encodeMergeSegments, mergeSegmentsType, mergeSegmentsVersion } from './merge-segments.js';
+import * as front from './recover-segment.js';
+import * as recovery from './recovery-commands.js';
 import { decodeResetTime, encodeResetTime, resetTimeType, resetTimeVersion } from './reset-time.js';
 import { decodeSetFirstSeq, encodeSetFirstSeq, setFirstSeqType, setFirstSeqVersion } from './set-first-seq.js';
 import * as segment from './segment-commands.js';
@@ -123,6 +125,10 @@ const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   'erase-records': thirdFeatureLevel,
   'forget-erased': thirdFeatureLevel,
   'begin-epochs': sixthFeatureLevel,
+  'recover-stream': sixthFeatureLevel,
+  'recover-producers': sixthFeatureLevel,
+  'recover-segment': sixthFeatureLevel,
+  'lower-first-seq': sixthFeatureLevel,
 };
 
 interface Header {
@@ -182,7 +188,20 @@ function headerOf(command: StreamsCommand): Header {
 function historyHeaderOf(command: HistoryCommand): Header {
   const sealing = segment.segmentCommandVersion;
   const erasing = erasure.erasureCommandVersion;
+  const recovering = recovery.recoveryCommandVersion;
   switch (command.type) {
+    case 'recover-stream':
+      return { type: recovery.recoverStreamType, version: recovering, fields: recovery.encodeRecoverStream(command) };
+    case 'recover-producers':
+      return {
+        type: recovery.recoverProducersType,
+        version: recovering,
+        fields: recovery.encodeRecoverProducers(command),
+      };
+    case 'recover-segment':
+      return { type: front.recoverSegmentType, version: recovering, fields: front.encodeRecoverSegment(command) };
+    case 'lower-first-seq':
+      return { type: front.lowerFirstSeqType, version: recovering, fields: front.encodeLowerFirstSeq(command) };
     case 'begin-segment':
       return { type: segment.beginSegmentType, version: sealing, fields: segment.encodeBeginSegment(command) };
     case 'seal-segment':
@@ -236,6 +255,12 @@ function decoderOf(type: number): CommandDecoder {
   throw new InvariantViolation(`entry was written by a newer version: command type ${type} is not known to this node`);
 }
 
+const ofRecovery = (decode: CommandDecoder['decode']): CommandDecoder => ({
+  version: recovery.recoveryCommandVersion,
+  hasPayload: false,
+  decode,
+});
+
 const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDecoder>([
   [createStreamType, { version: createStreamVersion, hasPayload: false, decode: decodeCreateStream }],
   [updateStreamType, { version: updateStreamVersion, hasPayload: false, decode: decodeUpdateStream }],
@@ -279,4 +304,8 @@ const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDec
     erasure.forgetErasedType,
     { version: erasure.erasureCommandVersion, hasPayload: false, decode: erasure.decodeForgetErased },
   ],
+  [recovery.recoverStreamType, ofRecovery(recovery.decodeRecoverStream)],
+  [recovery.recoverProducersType, ofRecovery(recovery.decodeRecoverProducers)],
+  [front.recoverSegmentType, ofRecovery(front.decodeRecoverSegment)],
+  [front.lowerFirstSeqType, ofRecovery(front.decodeLowerFirstSeq)],
 ]);

@@ -1,6 +1,9 @@
 /** The commands that a stream partition replicates. Every number is a safe non-negative integer. */
 import type { Codec } from '../../../lib/base/ports/compressor.js';
 import type { TopicSettings } from '../../../lib/base/topic-settings.js';
+import type { IndexEntry } from '../../../lib/base/state-machine.js';
+import type { TimeReset } from '../common/time-reset.js';
+import type { StreamValue } from '../format/index-values.js';
 import type { AppendId, ProducerPosition, SealedSegment, Sharding, StreamConfig } from '../common/types.js';
 
 export interface CreateStreamCommand {
@@ -242,7 +245,47 @@ export interface ForgetErasedCommand {
   readonly lsn: number;
 }
 
+/** Creates a deleted stream again, without records or producers, and hidden. */
+export interface RecoverStreamCommand {
+  readonly type: 'recover-stream';
+  /** The stream as it was. Its epoch ends at its next seq. */
+  readonly stream: StreamValue;
+  readonly timeResets: readonly TimeReset[];
+  /** The snapshot that has its producers. */
+  readonly manifest: string;
+  /** The leader makes the salt with `restoreSalt`. */
+  readonly salt: number;
+  readonly streamsMax: number;
+}
+
+/** Gives a hidden stream producers and pieces of their checkpoints. The last command shows the stream. */
+export interface RecoverProducersCommand {
+  readonly type: 'recover-producers';
+  readonly streamId: number;
+  /** The entries as the deleted stream had them. */
+  readonly entries: readonly IndexEntry[];
+  readonly isLast: boolean;
+}
+
+/** Seals a segment of deleted records whose file a quorum has synced, or a lost one that keeps their place. */
+export interface RecoverSegmentCommand {
+  readonly type: 'recover-segment';
+  readonly segment: SealedSegment;
+}
+
+export interface LowerFirstSeqCommand {
+  readonly type: 'lower-first-seq';
+  readonly streamId: number;
+  /** The first record of a batch of the stream's first segment. */
+  readonly firstSeq: number;
+  readonly bytesBefore: number;
+}
+
 export type HistoryCommand =
+  | RecoverStreamCommand
+  | RecoverProducersCommand
+  | RecoverSegmentCommand
+  | LowerFirstSeqCommand
   | BeginSegmentCommand
   | SealSegmentCommand
   | MergeSegmentsCommand

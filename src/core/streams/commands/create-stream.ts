@@ -3,9 +3,10 @@ import { refused, type ApplyContext } from './apply-context.js';
 import type { CreateStreamCommand } from './commands.js';
 import { refusedByKeepAll } from './keep-all.js';
 import { isSameConfig } from './stream-config.js';
-import { viewOf, type StreamState } from '../state/stream-table.js';
+import { recoveryUnderWay, viewOf, type StreamState } from '../state/stream-table.js';
 import { noErasures } from '../common/erasures.js';
-import type { Sharding, StreamsResult } from '../common/types.js';
+import { isRecovering } from '../common/recovery.js';
+import type { RefusedResult, Sharding, StreamsResult } from '../common/types.js';
 
 export const createStreamType = 1;
 export const createStreamVersion = 1;
@@ -43,7 +44,8 @@ export function decodeCreateStream(header: HeaderReader): CreateStreamCommand {
 export function applyCreateStream(command: CreateStreamCommand, context: ApplyContext): StreamsResult {
   const existing = context.streams.applyingByName(command.name);
   if (existing !== undefined) {
-    if (command.ifNotExists || isSame(existing, command)) return keepExisting(existing, command, context);
+    if (command.ifNotExists || isRecovering(existing) || isSame(existing, command))
+      return keepExisting(existing, command, context);
     return refused(
       'STREAM_ALREADY_EXISTS',
       `Stream ${JSON.stringify(command.name)} exists with another configuration or fencing token.`,
@@ -55,6 +57,8 @@ export function applyCreateStream(command: CreateStreamCommand, context: ApplyCo
 
 /** Whoever creates a stream on purpose wants it to stay, even if a sender has created it first. */
 export function keepExisting(existing: StreamState, command: Creation, context: ApplyContext): StreamsResult {
+  if (isRecovering(existing) && existing.sharding?.isDeleting !== true)
+    return refused('TOPIC_CHANGE_INTERRUPTED', recoveryUnderWay(existing.name), { stream: existing.name });
   if (existing.isAutomatic && !command.isAutomatic) {
     existing.isAutomatic = undefined;
     context.streams.store(existing, context.transaction);
@@ -65,17 +69,18 @@ export function keepExisting(existing: StreamState, command: Creation, context: 
 /** The name must be free. */
 export function addStream(command: Creation, sharding: Sharding | undefined, context: ApplyContext): StreamsResult {
   const { streams } = context;
-  if (streams.applyingCount >= command.streamsMax) {
-    return refused('STREAM_LIMIT_REACHED', `The partition holds ${command.streamsMax} streams, which is the limit.`, {
-      streams_max: command.streamsMax,
-    });
-  }
-  const refusal = refusedByKeepAll(command.name, command.config);
+  const refusal = refusedByStreamLimit(command.streamsMax, context) ?? refusedByKeepAll(command.name, command.config);
   if (refusal !== undefined) return refusal;
   const state = newStream(command, sharding, context);
   streams.add(state);
   streams.store(state, context.transaction);
   return { type: 'stream-created', stream: viewOf(state), created: true };
+}
+
+export function refusedByStreamLimit(streamsMax: number, { streams }: ApplyContext): RefusedResult | undefined {
+  if (streams.applyingCount < streamsMax) return undefined;
+  const message = `The partition holds ${streamsMax} streams, which is the limit.`;
+  return refused('STREAM_LIMIT_REACHED', message, { streams_max: streamsMax });
 }
 
 function newStream(command: Creation, sharding: Sharding | undefined, { lsn, timeMs }: ApplyContext): StreamState {

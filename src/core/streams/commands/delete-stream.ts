@@ -3,11 +3,11 @@ import { epochMismatch, isShard, streamGone, type ApplyContext } from './apply-c
 import type { DeleteStreamCommand } from './commands.js';
 import { removeErasures } from './erasure-commands.js';
 import { topicProtected } from './protection.js';
-import { retireSegments } from './segment-commands.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { encodeNumberValue } from '../format/index-values.js';
 import { deletedStreamKey, streamKey, timeResetsKey } from '../format/keys.js';
 import type { StreamState } from '../state/stream-table.js';
+import { isRecovering } from '../common/recovery.js';
 import type { StreamsResult } from '../common/types.js';
 
 export const deleteStreamType = 3;
@@ -27,7 +27,7 @@ export function applyDeleteStream(command: DeleteStreamCommand, context: ApplyCo
   if (command.expectedEpoch !== undefined && command.expectedEpoch !== stream.epoch) {
     return epochMismatch(stream, command.expectedEpoch);
   }
-  if (stream.config.protected) return topicProtected(stream.name, 'delete');
+  if (stream.config.protected && !isRecovering(stream)) return topicProtected(stream.name, 'delete');
   return stream.sharding === undefined ? removeStream(stream, context) : isShard(stream, 'delete');
 }
 
@@ -42,7 +42,7 @@ export function removeStream(stream: StreamState, context: ApplyContext): Stream
   removeErasures(stream, context);
   transaction.putIndex(deletedStreamKey(stream.id), encodeNumberValue(lsn));
   streams.remove(stream);
-  retireSegments(stream.id, stream.nextSeq, context);
+  context.segments.retire(stream.id, stream.nextSeq);
   context.clearing.streamDeleted(lsn, stream.id);
   return { type: 'stream-deleted', firstSeq: asSeq(stream.firstSeq), nextSeq: asSeq(stream.nextSeq) };
 }

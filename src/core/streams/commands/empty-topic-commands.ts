@@ -3,6 +3,7 @@
  * append is either before the command and defeats it, or after it and refused. api/topics/empty-topics.ts sends them.
  */
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import { isRecovering } from '../common/recovery.js';
 import type { RefusedResult, StreamsResult, StreamView } from '../common/types.js';
 import { viewOf, type StreamState } from '../state/stream-table.js';
 import { refused, streamGone, type ApplyContext } from './apply-context.js';
@@ -26,7 +27,7 @@ export function decodeEmptyTopic(type: EmptyTopicCommand['type'], header: Header
  */
 export function isEmptySince(stream: StreamView, sinceMs: number): boolean {
   const { firstSeq, nextSeq, producerCount, fencingToken, createdMs, lastAppendMs, config } = stream;
-  if (firstSeq < nextSeq || producerCount > 0 || fencingToken !== '') return false;
+  if (firstSeq < nextSeq || producerCount > 0 || fencingToken !== '' || isRecovering(stream)) return false;
   return (nextSeq === 0 ? createdMs : lastAppendMs + config.retentionAgeMs) <= sinceMs;
 }
 

@@ -5,6 +5,7 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import { shortensRetention } from '../../../lib/base/topic-settings.js';
+import { isRecovering } from '../common/recovery.js';
 import type { RefusedResult, StreamView } from '../common/types.js';
 import { refused } from './apply-context.js';
 import type { UpdateShardCommand, UpdateStreamCommand } from './commands.js';
@@ -35,10 +36,11 @@ export function protectionError(stream: string, change: RefusedChange): LogboomE
 
 /** The protection before the command counts, so one command cannot both lift it and shorten the retention. */
 export function refusedByProtection(
-  { name, config }: Pick<StreamView, 'name' | 'config'>,
+  stream: Pick<StreamView, 'name' | 'config' | 'recovery'>,
   command: UpdateStreamCommand | UpdateShardCommand,
 ): RefusedResult | undefined {
-  if (!config.protected) return undefined;
+  const { name, config } = stream;
+  if (!config.protected || isRecovering(stream)) return undefined;
   if (command.type === 'update-shard') {
     // A further shard copies what the first shard has accepted. It may have missed the lifting, and must still catch up.
     if (shardIndexOf(name) > 0) return undefined;

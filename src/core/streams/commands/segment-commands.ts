@@ -142,16 +142,11 @@ export function loseSegments(
 }
 
 /** Whoever keeps a copy of records compares the last erasure, and so drops the lost ones too. */
-function noteLoss(
+export function noteLoss(
   stream: StreamState,
   { lsn, streams, transaction }: Pick<ApplyContext, 'lsn' | 'streams' | 'transaction'>,
 ): void {
   stream.erasures = { ...stream.erasures, lastLsn: lsn };
   transaction.putIndex(lastErasureKey(stream.id), encodeNumberValue(lsn));
   streams.changed(stream);
-}
-
-/** Retires the segments that end at or below `seq`. Their keys are left to physical deletion. */
-export function retireSegments(streamId: number, seq: number, { lsn, segments, clearing }: ApplyContext): void {
-  if (segments.retire(streamId, seq)) clearing.segmentsRetired(lsn, streamId, seq);
 }

@@ -5,7 +5,6 @@ import { asSeq } from '../../../lib/base/ids.js';
 import { decodeBatchValue } from '../format/index-values.js';
 import { batchKey } from '../format/keys.js';
 import { topicProtected } from './protection.js';
-import { retireSegments } from './segment-commands.js';
 import type { StreamState } from '../state/stream-table.js';
 import type { StreamsResult } from '../common/types.js';
 
@@ -50,7 +49,7 @@ export function applySetFirstSeq(command: SetFirstSeqCommand, context: ApplyCont
     stream.firstSeq = command.firstSeq;
     stream.bytesBefore = bytesBefore;
     streams.store(stream, transaction);
-    retireSegments(stream.id, stream.firstSeq, context);
+    context.segments.retire(stream.id, stream.firstSeq);
     context.clearing.firstSeqSet(context.lsn, stream.id, stream.firstSeq);
   }
   return { type: 'first-seq-set', firstSeq: asSeq(stream.firstSeq) };

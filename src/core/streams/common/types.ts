@@ -6,6 +6,7 @@ import type { PlacedSegment, SearchFacts } from '../../../lib/base/ports/segment
 import type { TopicSettings } from '../../../lib/base/topic-settings.js';
 import type { StreamErasures } from './erasures.js';
 import type { StreamFork } from './fork.js';
+import type { StreamRecovery } from './recovery.js';
 import type { StreamWithResets } from './time-reset.js';
 
 /** The settings that a stream stores. Apart from retention, a setting that is not set is absent. */
@@ -73,6 +74,7 @@ export interface StreamView extends StreamWithResets {
   readonly isClosed?: true | undefined;
   /** A writer that may choose shards by keys has appended. Only the shards of topics that could grow by themselves get this flag. */
   readonly isKeyed?: true | undefined;
+  readonly recovery?: StreamRecovery | undefined;
 }
 
 /** The descriptor of a file that holds a range of a stream's batches in place of the store. */

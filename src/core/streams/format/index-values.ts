@@ -4,6 +4,7 @@ import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-l
 import { asSeq } from '../../../lib/base/ids.js';
 import { topicSettingNames, withoutUnset, type TopicSettingName } from '../../../lib/base/topic-settings.js';
 import type { StreamFork } from '../common/fork.js';
+import type { StreamRecovery } from '../common/recovery.js';
 import type { LaterConfigFields, Sharding, StreamConfig } from '../common/types.js';
 
 const version = 1;
@@ -30,6 +31,8 @@ const protectedVersion = 9;
 const keyedVersion = 10;
 /** The layout for a stream that keeps every record; since feature level 5. It is version 10, then a flag for that. */
 const keepAllVersion = 11;
+/** The layout for a stream that has got deleted records back; since feature level 6. It is version 11, then the recovery. */
+const recoveredVersion = 12;
 /** The layout for a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
 const checkpointedVersion = 2;
 const withProducer = 1;
@@ -214,6 +217,7 @@ export interface StreamValue {
   readonly isAutomatic?: true | undefined;
   readonly isClosed?: true | undefined;
   readonly isKeyed?: true | undefined;
+  readonly recovery?: StreamRecovery | undefined;
 }
 
 /** The first version of the layout that stores each setting. */
@@ -231,7 +235,8 @@ const versionOfSetting: Readonly<Record<TopicSettingName, number>> = {
 };
 
 /** Returns the oldest version that can hold the value. */
-function layoutOf({ config, sharding, forks, isAutomatic, isClosed, isKeyed }: StreamValue): number {
+function layoutOf({ config, sharding, forks, isAutomatic, isClosed, isKeyed, recovery }: StreamValue): number {
+  if (recovery !== undefined) return recoveredVersion;
   let layout = sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
   if (isAutomatic || isClosed) layout = flaggedVersion;
   if (isKeyed) layout = keyedVersion;
@@ -240,7 +245,7 @@ function layoutOf({ config, sharding, forks, isAutomatic, isClosed, isKeyed }: S
 }
 
 export function encodeStreamValue(value: StreamValue): Uint8Array {
-  const { forks, sharding } = value;
+  const { forks, sharding, recovery } = value;
   const name = encodeUtf8(value.name);
   const token = encodeUtf8(value.fencingToken);
   const layout = layoutOf(value);
@@ -255,7 +260,9 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   if (layout >= protectedVersion) flags.push(value.config.protected);
   if (layout >= keyedVersion) flags.push(value.isKeyed);
   if (layout >= keepAllVersion) flags.push(value.config.keepAll);
-  const writer = new LayoutWriter(layout, length + flags.length)
+  const manifest = encodeUtf8(recovery?.manifest ?? '');
+  const recoveryBytes = recovery === undefined ? 0 : 16 + textBytes(manifest);
+  const writer = new LayoutWriter(layout, length + flags.length + recoveryBytes)
     .uint64(value.epoch)
     .uint64(value.createdMs)
     .uint64(value.config.retentionAgeMs)
@@ -279,6 +286,7 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
   if (layout >= timedVersion) writer.uint8(Number(indexDisabled)).text(time).text(timeZone);
   for (const limit of limits) writer.uint64(limit);
   for (const flag of flags) writer.uint8(Number(flag === true));
+  if (recovery !== undefined) writer.uint64(recovery.belowSeq).uint64(recovery.beganMs).text(manifest);
   return writer.finish();
 }
 
@@ -290,7 +298,7 @@ function limitsOf(config: StreamConfig, layout: number): number[] {
 
 export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const stored = bytes[0] ?? version;
-  const layout = stored > version && stored <= keepAllVersion ? stored : version;
+  const layout = stored > version && stored <= recoveredVersion ? stored : version;
   const reader = new LayoutReader('stream', bytes, layout);
   const value = {
     epoch: reader.uint64(),
@@ -321,8 +329,21 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   const protection = layout >= protectedVersion && decodeFlag(reader) && { protected: true };
   const keyed = layout >= keyedVersion && decodeFlag(reader) && { isKeyed: true as const };
   const keeping = layout >= keepAllVersion && decodeFlag(reader) && { keepAll: true };
+  const recovered = layout >= recoveredVersion && { recovery: decodeRecovery(reader) };
   reader.end();
-  return { ...value, config: { ...config, ...protection, ...keeping }, forks, ...sharded, ...flags, ...keyed };
+  return {
+    ...value,
+    config: { ...config, ...protection, ...keeping },
+    forks,
+    ...sharded,
+    ...flags,
+    ...keyed,
+    ...recovered,
+  };
+}
+
+function decodeRecovery(reader: LayoutReader): StreamRecovery {
+  return { belowSeq: reader.uint64(), beganMs: reader.uint64(), manifest: reader.text() };
 }
 
 function decodeOptionalConfig(reader: LayoutReader, layout: number): Partial<LaterConfigFields> {

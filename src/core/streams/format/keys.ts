@@ -22,7 +22,7 @@
  *     0x31 | stream id u64 | first seq u64                             local: run of segments
  *     0x32 | stream id u64 | first seq u64                             local: page of that run
  *
- * Stream ids and producer LSNs (the LSN that created the producer's state) are never reused. So physical deletion,
+ * Stream ids are never reused, nor are a stream's producer LSNs (the LSN that created the producer's state). So physical deletion,
  * which runs concurrently with apply, never deletes a key that apply may write again.
  */
 import { decodeUtf8, encodeUtf8, readUint64, writeUint64 } from '../../../lib/base/bytes.js';
@@ -133,6 +133,13 @@ export function batchRange(streamId: number, from: number, to: number): KeyRange
 /** Returns the range of the batches of one producer whose first record number is in `[from, to)`. */
 export function producerBatchRange(streamId: number, producerLsn: number, from: number, to: number): KeyRange {
   return { from: producerBatchKey(streamId, producerLsn, from), to: producerBatchKey(streamId, producerLsn, to) };
+}
+
+/** Returns the same key of another stream. */
+export function inStream(key: Uint8Array, streamId: number): Uint8Array {
+  const moved = new Uint8Array(key);
+  writeUint64(moved, 1, streamId);
+  return moved;
 }
 
 /** Returns the stream of any key but `entryTimeKey`, `lastEpochsKey`, `directoryStampKey` and that of a begun segment. */

@@ -4,7 +4,7 @@ import type { StreamView } from '../common/types.js';
 
 /** The input of `listStreams`. The state machine implements it. */
 export interface StreamCatalog {
-  streamByName(name: string): StreamView | undefined;
+  ownerOfName(name: string): StreamView | undefined;
   /** Returns the names, sorted by UTF-16 code units. */
   sortedStreamNames(): readonly string[];
 }
@@ -33,7 +33,7 @@ export function listStreams(
     const name = names[index] ?? '';
     if (!name.startsWith(prefix)) break;
     if (streams.length === limit) return { streams, more: true };
-    const stream = catalog.streamByName(name);
+    const stream = catalog.ownerOfName(name);
     if (stream !== undefined) streams.push(stream);
   }
   return { streams, more: false };

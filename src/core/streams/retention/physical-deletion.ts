@@ -30,7 +30,6 @@ import {
   droppedCheckpointKey,
   Keyspace,
   producerBatchKey,
-  segmentKey,
   streamRange,
 } from '../format/keys.js';
 
@@ -75,7 +74,6 @@ export async function nextPhysicalDeletion(
   const batchesMax = budget.batchesMax ?? batchesMaxDefault;
   try {
     if (task.type === 'dropped-checkpoint') return await droppedCheckpointStep(clearing, reader, task, batchesMax);
-    if (task.type === 'retired-segments') return await retiredSegmentsStep(clearing, reader, task, batchesMax);
     return task.type === 'retention'
       ? await retentionStep(clearing, reader, task, batchesMax)
       : await deletedStreamStep(clearing, reader, task, batchesMax);
@@ -147,23 +145,6 @@ async function deletedStreamStep(
     deletion: { recordLsns: [], index },
     done: () => {
       if (isLast) clearing.deletedStreamCleared(task, undefined);
-    },
-  };
-}
-
-async function retiredSegmentsStep(
-  clearing: ClearingWork,
-  reader: StateReader,
-  task: TaskOf<'retired-segments'>,
-  limit: number,
-): Promise<PhysicalDeletionStep> {
-  const { streamId, toSeq } = task;
-  const found = await reader.scanIndex({ from: segmentKey(streamId, 0), to: segmentKey(streamId, toSeq + 1), limit });
-  return {
-    streamId,
-    deletion: { recordLsns: [], index: found.map(({ key }) => remove(key)) },
-    done: () => {
-      if (found.length < limit) clearing.segmentsCleared(task);
     },
   };
 }

@@ -1,6 +1,6 @@
 /**
- * The pending work of physical deletion: batches below a stream's first seq, sealed batches, deleted streams, the
- * descriptors of retired segments, and the checkpoints of dropped producers.
+ * The pending work of physical deletion: batches below a stream's first seq, sealed batches, deleted streams,
+ * and the checkpoints of dropped producers.
  *
  * This work is not part of the replicated state. Invariant: data is offered for deletion only after the entry that made
  * it garbage is persisted here (its LSN is at or below the persisted LSN). So after any crash, the replayed state never
@@ -26,12 +26,14 @@ export type ClearingTask = {
 } & (
   | { readonly type: 'retention'; readonly fromSeq: number; readonly toSeq: number }
   | { readonly type: 'deleted-stream'; readonly fromSeq: number }
-  | { readonly type: 'retired-segments'; readonly toSeq: number }
   | { readonly type: 'dropped-checkpoint'; readonly producerLsn: number }
 );
 
 /** Returns the seq below which a stream's sealed batches may be deleted, given that those below `clearedSeq` are. */
 export type Releasable = (streamId: number, clearedSeq: number) => number;
+
+/** A recovered stream has the producer LSNs of the deleted one. */
+export const nameOfCheckpoint = (streamId: number, producerLsn: number): string => `${streamId}/${producerLsn}`;
 
 export class ClearingWork {
   readonly #retained = new Map<number, Retained>();
@@ -39,14 +41,9 @@ export class ClearingWork {
   readonly #pending = new Set<number>();
   /** The ids of the streams with sealed batches in the store. */
   readonly #sealed = new Set<number>();
-  /**
-   * For each stream, the segments that end at or below `toSeq`. As in `Retained.targets`, only the oldest pending
-   * target and the newest are kept.
-   */
-  readonly #retired = new Map<number, { lsn: number; toSeq: number }[]>();
   readonly #deleted = new Map<number, { lsn: number; fromSeq: number }>();
-  /** The dropped checkpoints, keyed by producer LSN. */
-  readonly #dropped = new Map<number, { lsn: number; streamId: number }>();
+  /** The dropped checkpoints, keyed by `nameOfCheckpoint`. */
+  readonly #dropped = new Map<string, { lsn: number; streamId: number; producerLsn: number }>();
 
   /** The streams whose last step failed. They are skipped until there is no other work. */
   readonly #postponed = new Set<number>();
@@ -59,7 +56,6 @@ export class ClearingWork {
     this.#retained.clear();
     this.#pending.clear();
     this.#sealed.clear();
-    this.#retired.clear();
     this.#deleted.clear();
     this.#dropped.clear();
     this.#postponed.clear();
@@ -88,13 +84,15 @@ export class ClearingWork {
     if (seq > retained.clearedBelow) this.#sealed.add(streamId);
   }
 
-  segmentsRetired(lsn: number, streamId: number, toSeq: number): void {
-    this.#retired.set(streamId, [...(this.#retired.get(streamId)?.slice(0, 1) ?? []), { lsn, toSeq }]);
+  /** The deleted batches below `seq` are back in segments. Readers must not look for them in the store, whatever it has left. */
+  sealedAgainBelow(streamId: number, seq: number): void {
+    const retained = this.#retainedOf(streamId);
+    retained.storedFrom = Math.max(retained.storedFrom, seq);
   }
 
   firstSeqSet(lsn: number, streamId: number, firstSeq: number): void {
     const retained = this.#retainedOf(streamId);
-    if (firstSeq <= retained.clearedBelow) return;
+    if (firstSeq <= Math.max(retained.clearedBelow, retained.targets.at(-1)?.firstSeq ?? 0)) return;
     if (retained.targets.length === 2) retained.targets.pop();
     retained.targets.push({ lsn, firstSeq });
     this.#pending.add(streamId);
@@ -108,7 +106,7 @@ export class ClearingWork {
   }
 
   checkpointDropped(lsn: number, streamId: number, producerLsn: number): void {
-    this.#dropped.set(producerLsn, { lsn, streamId });
+    this.#dropped.set(nameOfCheckpoint(streamId, producerLsn), { lsn, streamId, producerLsn });
   }
 
   /**
@@ -124,8 +122,7 @@ export class ClearingWork {
         this.#deleted.has(streamId) || (this.#retained.get(streamId)?.clearedBelow ?? toSeq) < toSeq;
       left.push({ streamId, isLeft });
     }
-    for (const [producerLsn, { streamId }] of this.#dropped)
-      left.push({ streamId, isLeft: () => this.#dropped.has(producerLsn) });
+    for (const [name, { streamId }] of this.#dropped) left.push({ streamId, isLeft: () => this.#dropped.has(name) });
     return () => left.find(({ isLeft }) => isLeft())?.streamId;
   }
 
@@ -139,7 +136,7 @@ export class ClearingWork {
    * ones.
    */
   next(persistedLsn: number, releasable: Releasable): ClearingTask | undefined {
-    const task = this.#find(persistedLsn) ?? this.#findSealed(persistedLsn, releasable);
+    const task = this.#find(persistedLsn) ?? this.#findSealed(releasable);
     if (task === undefined) this.#postponed.clear();
     return task;
   }
@@ -157,20 +154,15 @@ export class ClearingWork {
       if (lsn > persistedLsn || this.#postponed.has(streamId)) continue;
       return { type: 'deleted-stream', generation: this.#generation, streamId, fromSeq };
     }
-    for (const [producerLsn, { lsn, streamId }] of this.#dropped) {
+    for (const { lsn, streamId, producerLsn } of this.#dropped.values()) {
       if (lsn > persistedLsn || this.#postponed.has(streamId)) continue;
       return { type: 'dropped-checkpoint', generation: this.#generation, streamId, producerLsn };
     }
     return undefined;
   }
 
-  #findSealed(persistedLsn: number, releasable: Releasable): ClearingTask | undefined {
+  #findSealed(releasable: Releasable): ClearingTask | undefined {
     const generation = this.#generation;
-    for (const [streamId, targets] of this.#retired) {
-      const toSeq = targets.findLast(({ lsn }) => lsn <= persistedLsn)?.toSeq;
-      if (toSeq !== undefined && !this.#postponed.has(streamId))
-        return { type: 'retired-segments', generation, streamId, toSeq };
-    }
     for (const streamId of this.#sealed) {
       if (this.#postponed.has(streamId)) continue;
       const { clearedBelow: fromSeq } = this.#retainedOf(streamId);
@@ -180,17 +172,13 @@ export class ClearingWork {
     return undefined;
   }
 
-  /** Records that the descriptors of the segments that end at or below `toSeq` are physically gone. */
-  segmentsCleared({ generation, streamId, toSeq }: Extract<ClearingTask, { type: 'retired-segments' }>): void {
-    if (generation !== this.#generation) return;
-    const left = this.#retired.get(streamId)?.filter((target) => target.toSeq > toSeq) ?? [];
-    if (left.length === 0) this.#retired.delete(streamId);
-    else this.#retired.set(streamId, left);
-  }
-
   /** Records that the whole checkpoint is physically gone. */
-  checkpointCleared({ generation, producerLsn }: { readonly generation: number; readonly producerLsn: number }): void {
-    if (generation === this.#generation) this.#dropped.delete(producerLsn);
+  checkpointCleared({
+    generation,
+    streamId,
+    producerLsn,
+  }: Extract<ClearingTask, { type: 'dropped-checkpoint' }>): void {
+    if (generation === this.#generation) this.#dropped.delete(nameOfCheckpoint(streamId, producerLsn));
   }
 
   /** Records that the batches below `seq` are physically gone. */

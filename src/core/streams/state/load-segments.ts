@@ -22,6 +22,8 @@ import { forEachEntry } from './load.js';
 import type { SegmentTable } from './segment-table.js';
 import type { StreamTable } from './stream-table.js';
 
+const retiredScanMax = 1024;
+
 /** Returns a seq above all others for a stream that is deleted. */
 type FirstSeqOf = (streamId: number) => number;
 
@@ -48,7 +50,7 @@ export async function loadSegments(
     clearing.clearedBelow(streamId, oldest?.firstSeq ?? toSeq);
     clearing.sealedBelow(streamId, toSeq);
   }
-  await noteRetired(reader, firstSeqOf, clearing);
+  await noteRetired(reader, firstSeqOf, segments);
 }
 
 /** Visits the stored descriptors in the order of their keys, also those of retired segments. */
@@ -98,13 +100,16 @@ async function rebuiltRuns(
   return runs;
 }
 
-/** Finds the retired descriptors that physical deletion has left, by looking at the first one of each stream. */
-async function noteRetired(reader: StateReader, firstSeqOf: FirstSeqOf, clearing: ClearingWork): Promise<void> {
+/** Finds the retired descriptors that are left, by looking at the first one of each stream. */
+async function noteRetired(reader: StateReader, firstSeqOf: FirstSeqOf, { retired }: SegmentTable): Promise<void> {
   const { to } = keyspaceRange(Keyspace.segment);
-  for (let streamId = 0; ; streamId += 1) {
-    const [first] = await reader.scanIndex({ from: segmentKey(streamId, 0), to, limit: 1 });
-    if (first === undefined) return;
-    streamId = keyStreamId(first.key);
-    if (keyEndSeq(first.key) <= firstSeqOf(streamId)) clearing.segmentsRetired(0, streamId, firstSeqOf(streamId));
+  for (let from = segmentKey(0, 0), limit = 1; ;) {
+    const entries = await reader.scanIndex({ from, to, limit });
+    const last = entries.at(-1)?.key;
+    if (last === undefined) return;
+    const isRetired = (key: Uint8Array): boolean => keyEndSeq(key) <= firstSeqOf(keyStreamId(key));
+    for (const { key } of entries) if (isRetired(key)) retired.add(keyStreamId(key), keyEndSeq(key));
+    from = isRetired(last) ? segmentKey(keyStreamId(last), keyEndSeq(last) + 1) : segmentKey(keyStreamId(last) + 1, 0);
+    limit = isRetired(last) ? Math.min(2 * limit, retiredScanMax) : 1;
   }
 }

@@ -15,6 +15,7 @@ import {
 } from '../format/keys.js';
 import { decodeSegmentValue } from '../format/segment-values.js';
 import { decodeStoredRecords, storedRecordsBytes } from '../format/stored-records.js';
+import { nameOfCheckpoint } from './clearing-work.js';
 import { forEachEntry } from './load.js';
 import type { PublishedSegments } from './segment-table.js';
 
@@ -25,6 +26,8 @@ import type { PublishedSegments } from './segment-table.js';
 const scanLimit = 8;
 /** A summary lists at most this many segments, because no Raft entry is applied while it is made. */
 const writtenMax = 10_000;
+
+const checkpointOf = (key: Uint8Array): string => nameOfCheckpoint(keyStreamId(key), keyProducerLsn(key));
 
 /** The view keeps each stream's first seq and sealed seq in memory, which take about 100 bytes each. */
 export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
@@ -39,9 +42,9 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
   });
   const sealedSeqs = await sealedSeqsOf(state);
   // Physical deletion removes a dropped checkpoint's tombstone only after its last piece.
-  const dropped = new Set<number>();
+  const dropped = new Set<string>();
   await forEachEntry(state, Keyspace.droppedCheckpoint, async (entries) => {
-    for (const { key } of entries) dropped.add(keyProducerLsn(key));
+    for (const { key } of entries) dropped.add(checkpointOf(key));
   });
   /** Returns undefined if the stream does not exist, or no longer does. */
   const firstSeqOf = (key: Uint8Array): number | undefined => firstSeqs.get(keyStreamId(key));
@@ -69,7 +72,7 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
         case Keyspace.receipts:
           return firstSeqOf(key) !== undefined;
         case Keyspace.checkpointPiece:
-          return firstSeqOf(key) !== undefined && !dropped.has(keyProducerLsn(key));
+          return firstSeqOf(key) !== undefined && !dropped.has(checkpointOf(key));
         case Keyspace.producerBatch:
           return decodeProducerBatchValue(value).firstSeq >= tailSeqOf(key);
         // Deletion bookkeeping is local to a store. A store built from the live entries has nothing to delete.

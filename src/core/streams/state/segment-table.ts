@@ -16,6 +16,7 @@ import { indexOfId, someId, summaryOf, type SegmentRun, type SegmentSummary } fr
 import type { SealedSegment } from '../common/types.js';
 import { segmentKey } from '../format/keys.js';
 import { encodeSegmentValue } from '../format/segment-values.js';
+import { RetiredDescriptors } from './retired-descriptors.js';
 import { nameOfSegment, SegmentDirectory, type SegmentPlace } from './segment-directory.js';
 import {
   indexAbove,
@@ -50,6 +51,7 @@ const noChanges = (isReloaded = false): SegmentChanges => ({ isReloaded, sealed:
 export class SegmentTable {
   readonly directory: SegmentDirectory;
   readonly runSegmentsMax: number;
+  readonly retired = new RetiredDescriptors();
   /** The streams that have segments, keyed by stream id. */
   readonly #published = new Map<number, StreamRuns>();
   /** What apply has changed since the last `publish`. */
@@ -104,6 +106,24 @@ export class SegmentTable {
     this.#splice(segment.streamId, length, length, [summaryOf(segment)]);
   }
 
+  /** Stores the descriptor of a segment that ends where the stream's others begin. */
+  prepend(segment: SealedSegment, transaction: Writes): void {
+    this.retired.makeRoom(segment.streamId, segment.fromSeq);
+    this.#put(segment, transaction);
+    this.#splice(segment.streamId, 0, 0, [summaryOf(segment)]);
+  }
+
+  /** Stores the descriptors of consecutive segments in place of the one that has all their seqs. */
+  split(pieces: readonly SealedSegment[], transaction: Writes): void {
+    const { streamId, fromSeq } = pieces[0] as SealedSegment;
+    const { runs } = this.applying(streamId);
+    const at = indexAbove(runs, fromSeq);
+    const rows = this.directory.pageOf(runs[at] as SegmentRun).rows();
+    rows.splice(indexAbove(rows, fromSeq), 1, ...pieces.map(summaryOf));
+    for (const piece of pieces) this.#put(piece, transaction);
+    this.#splice(streamId, at, at + 1, rows);
+  }
+
   /** Stores the descriptor in place of all that its range covers. The range must cut no segment, and may begin below the first. */
   replace(segment: SealedSegment, transaction: Writes): void {
     const { id, streamId, fromSeq, toSeq } = segment;
@@ -125,22 +145,26 @@ export class SegmentTable {
     this.#splice(streamId, from, to, rows);
   }
 
-  /** Forgets the segments that end at or below `seq`, and returns whether there were any. Their keys stay. */
-  retire(streamId: number, seq: number): boolean {
+  /** Forgets the segments that end at or below `seq`. Their keys stay for now. */
+  retire(streamId: number, seq: number): void {
     const { runs } = this.applying(streamId);
     const at = indexAbove(runs, seq);
-    const rows = runs.slice(at, at + 1).flatMap((run) => this.directory.pageOf(run).rows());
-    const gone = rows.splice(0, indexAbove(rows, seq));
-    if (at + gone.length === 0) return false;
-    for (const { idMin, idOffsets } of runs.slice(0, at))
-      for (const offset of idOffsets) this.#retiredIds.push(idMin + offset);
-    for (const { idMin } of gone) this.#retiredIds.push(idMin);
-    this.#splice(streamId, 0, at + 1, rows);
-    return true;
+    const kept: SegmentSummary[] = [];
+    for (const run of runs.slice(0, at + 1)) {
+      const rows = this.directory.pageOf(run).rows();
+      if ((rows[0]?.toSeq ?? 0) > seq && at === 0) return;
+      for (const { idMin, toSeq } of rows.splice(0, indexAbove(rows, seq))) {
+        this.#retiredIds.push(idMin);
+        this.retired.add(streamId, toSeq);
+      }
+      kept.push(...rows);
+    }
+    if (runs.length > 0) this.#splice(streamId, 0, at + 1, kept);
   }
 
   #put(segment: SealedSegment, transaction: Writes): void {
     transaction.putIndex(segmentKey(segment.streamId, segment.toSeq), encodeSegmentValue(segment));
+    this.retired.spare(segment.streamId, segment.toSeq);
     this.#written.set(nameOfSegment(segment), segment);
   }
 
@@ -156,7 +180,7 @@ export class SegmentTable {
     for (const run of runs.slice(low, high)) directory.removeRun(run);
     const added: SegmentRun[] = [];
     while (rows.length > 0) added.push(directory.addRun(rows.splice(0, runSegmentsMax)));
-    const keepsAll = from === to && runs.length > 0;
+    const keepsAll = from === to && to === runs.length && runs.length > 0;
     this.#changedStreams.set(streamId, {
       runs: runs.toSpliced(low, high - low, ...added),
       revision: keepsAll ? revision : ++this.#revisions,
@@ -179,7 +203,8 @@ export class SegmentTable {
 
   /** See `StateMachine.localWrites`. An empty directory needs no stamp, because building it again costs nothing. */
   localWrites(appliedLsn: number): IndexWrite[] {
-    return this.directory.takeWrites(this.#published.size + this.#changedStreams.size > 0 ? appliedLsn : undefined);
+    const stampLsn = this.#published.size + this.#changedStreams.size > 0 ? appliedLsn : undefined;
+    return this.directory.takeWrites(stampLsn).concat(this.retired.takeWrites());
   }
 
   publish(): void {

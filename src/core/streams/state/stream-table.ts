@@ -4,8 +4,10 @@
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asSeq } from '../../../lib/base/ids.js';
+import { topicOfStream } from '../../../lib/base/shards.js';
 import type { StateTransaction } from '../../../lib/base/state-machine.js';
 import { forkSeqOf } from '../common/fork.js';
+import { isRecovering } from '../common/recovery.js';
 import { encodeStreamValue, type StreamValue } from '../format/index-values.js';
 import { streamKey } from '../format/keys.js';
 import type { StreamBounds, StreamView } from '../common/types.js';
@@ -158,31 +160,41 @@ export function viewOf(state: StreamState): StreamView {
     isAutomatic: state.isAutomatic,
     isClosed: state.isClosed,
     isKeyed: state.isKeyed,
+    recovery: state.recovery,
   };
 }
 
 /** Looks up published streams. The state machine implements it. */
 export interface StreamLookup {
   streamByName(name: string): StreamView | undefined;
+  /** This method also finds a stream that is being recovered. */
+  ownerOfName?(name: string): StreamView | undefined;
   streamById(id: number): StreamView | undefined;
 }
 
-/**
- * Returns the error for the first shard of a topic that is being deleted. The shard accepts no more records, which
- * would be lost.
- */
-export function beingDeleted({ name, epoch }: StreamView): LogboomError {
-  return new LogboomError(
-    'STREAM_NOT_FOUND',
-    `Topic ${JSON.stringify(name)} is being deleted. If that was interrupted, \`logboom topic delete ${name}\` finishes it.`,
-    { facts: { stream: name, deleting_epoch: epoch } },
+/** Returns whether the stream holds its name, and yet cannot be used: it is being recovered, or its topic is being deleted. */
+export const isHidden = (stream: StreamView): boolean => stream.sharding?.isDeleting === true || isRecovering(stream);
+
+export function recoveryUnderWay(stream: string): string {
+  const topic = topicOfStream(stream);
+  return (
+    `Topic ${JSON.stringify(topic)} is being recovered. If that was interrupted, the same \`logboom topic recover\` finishes it, ` +
+    `and \`logboom topic delete ${topic}\` gives it up.`
   );
+}
+
+/** Returns the error for a stream for which `isHidden`. */
+export function hiddenError({ name, epoch, sharding }: StreamView): LogboomError {
+  const message = sharding?.isDeleting
+    ? `Topic ${JSON.stringify(name)} is being deleted. If that was interrupted, \`logboom topic delete ${name}\` finishes it.`
+    : recoveryUnderWay(name);
+  return new LogboomError('STREAM_NOT_FOUND', message, { facts: { stream: name, deleting_epoch: epoch } });
 }
 
 /** @throws LogboomError STREAM_NOT_FOUND */
 export function requireStream(streams: StreamLookup, name: string): StreamView {
-  const stream = streams.streamByName(name);
-  if (stream?.sharding?.isDeleting === true) throw beingDeleted(stream);
+  const stream = streams.streamByName(name) ?? streams.ownerOfName?.(name);
+  if (stream !== undefined && isHidden(stream)) throw hiddenError(stream);
   if (stream !== undefined) return stream;
   throw new LogboomError('STREAM_NOT_FOUND', `There is no stream ${JSON.stringify(name)}; create it first.`, {
     facts: { stream: name },

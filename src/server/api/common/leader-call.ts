@@ -15,6 +15,7 @@ export interface LeaderMethod<Request, Answer> {
   readonly name: string;
   readonly request: z.ZodType<Request>;
   readonly answer: z.ZodType<Answer>;
+  readonly timeoutMs?: number;
   /** Runs on the leader. @throws LogboomError NOT_LEADER */
   readonly handle: (request: Request, signal: AbortSignal) => Promise<Answer>;
 }
@@ -30,7 +31,7 @@ const requestBytesMax = 2 * 1024 * 1024;
 /** Serves the method on this node, and returns the function that calls it. */
 export function serveLeaderCall<Request, Answer>(
   { leaders, peers }: LeaderCallParts,
-  { name, request, answer, handle }: LeaderMethod<Request, Answer>,
+  { name, request, answer, timeoutMs, handle }: LeaderMethod<Request, Answer>,
 ): LeaderCall<Request, Answer> {
   peers.handle(name, {
     kind: 'unary',
@@ -45,7 +46,7 @@ export function serveLeaderCall<Request, Answer>(
       {
         local: () => handle(message, signal),
         remote: async ({ nodeId }) =>
-          decodeMessage(name, answer, await peers.call(nodeId, name, encodeMessage(message))),
+          decodeMessage(name, answer, await peers.call(nodeId, name, encodeMessage(message), timeoutMs)),
       },
     );
 }

@@ -1,7 +1,7 @@
 /** A stream as the API describes it. */
 import { reportedSettings, type TopicSettingName, type TopicSettings } from '../../../lib/base/topic-settings.js';
 import type { Sealing } from '../../../core/sealing/sealing.js';
-import type { StreamView } from '../../../core/streams/index.js';
+import { isHidden, isRecovering, type StreamView } from '../../../core/streams/index.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/streams.js';
 import type { StreamsReplica } from '../../cluster/index.js';
 
@@ -29,7 +29,8 @@ export function streamMessage(stream: StreamView, replica: StreamsReplica, tiers
     fencingToken: stream.fencingToken,
     producerCount: stream.producerCount,
     shardCount: stream.sharding?.shardCount ?? 1,
-    deleting: stream.sharding?.isDeleting ?? false,
+    deleting: isHidden(stream),
+    ...(isRecovering(stream) && { recovering: true }),
     ...(stream.erasures.lastLsn > 0 && { erasedLsn: stream.erasures.lastLsn }),
   };
 }

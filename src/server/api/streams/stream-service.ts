@@ -18,13 +18,13 @@ import { nextIdentity } from '../../../lib/base/ports/random.js';
 import {
   awayMarkOf,
   batchHolding,
-  beingDeleted,
   createStreamCommand,
   deleteStreamCommand,
   encodeCommand,
   expectResult,
   forkSeqOf,
   getProducer,
+  hiddenError,
   historyReader,
   isSameConfig,
   protectionError,
@@ -97,7 +97,7 @@ export class StreamMethods {
     const comparesHere = request.defaultRetention === true && !ifNotExists;
     const creation = { name, config, fencingToken, ifNotExists: ifNotExists || comparesHere };
     const { stream, created } = await this.#create(name, createStreamCommand(creation, epoch, limits));
-    if (stream.sharding?.isDeleting === true) throw beingDeleted(stream);
+    if (stream.sharding?.isDeleting === true) throw hiddenError(stream);
     const wanted = { ...config, ...pickSettings(stream.config, retentionNames) };
     if (comparesHere && !(isSameConfig(stream.config, wanted) && stream.fencingToken === fencingToken)) {
       const message = `Stream ${JSON.stringify(name)} exists with another configuration or fencing token.`;
@@ -209,12 +209,12 @@ export class StreamMethods {
 
   // api/topics builds its changes from the following methods. Each runs on the stream's leader.
 
-  /** Returns the stream with all changes that were acknowledged before the call, even if it is being deleted. */
+  /** Returns the stream with all changes that were acknowledged before the call, even if it is hidden. */
   async newest(name: string, signal: AbortSignal): Promise<StreamView | undefined> {
     signal.throwIfAborted();
     const replica = this.#parts.router.replicaOfStream(name);
     await replica.awaitLinearizable(signal);
-    return replica.machine.streamByName(name);
+    return replica.machine.ownerOfName(name);
   }
 
   /**

@@ -4,7 +4,7 @@ import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import { shardIndexOf, shardName, topicOfStream, topicShardsMax } from '../../../lib/base/shards.js';
 import type { Stream } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
-import { beingDeleted, readLimits, validateTopicName, type StreamView } from '../../../core/streams/index.js';
+import { hiddenError, isHidden, readLimits, validateTopicName, type StreamView } from '../../../core/streams/index.js';
 import type { CallContext } from '../common/context.js';
 import type { StaleView } from '../common/stale-view.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
@@ -35,7 +35,7 @@ export class TopicCatalog {
     refuseShardName(name);
     if (context.staleView) return { topic: await this.#getStale(name, context.staleView, context) };
     const first = await this.#parts.streams.newest(name, context.signal);
-    if (first === undefined || first.sharding?.isDeleting === true) throw topicNotFound(name, first);
+    if (first === undefined || isHidden(first)) throw topicNotFound(name, first);
     return { topic: await this.describe(first, context) };
   }
 
@@ -156,7 +156,7 @@ export function refuseShardName(name: string): void {
 
 /** @param first the stream that has the name now, if any */
 export function topicNotFound(name: string, first?: StreamView): LogboomError {
-  if (first?.sharding?.isDeleting === true) return beingDeleted(first);
+  if (first !== undefined && isHidden(first)) return hiddenError(first);
   return new LogboomError('STREAM_NOT_FOUND', `There is no topic ${JSON.stringify(name)}; create it first.`, {
     facts: { stream: name },
   });

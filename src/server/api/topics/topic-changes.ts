@@ -11,7 +11,7 @@ import { isLogboomError, LogboomError, outcomeUnknown } from '../../../lib/base/
 import { shardName, topicShardsMax } from '../../../lib/base/shards.js';
 import { pickSettings, retentionNames, topicSettingNames } from '../../../lib/base/topic-settings.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
-import { isSameConfig, requireEpoch, validateTopicName } from '../../../core/streams/index.js';
+import { isHidden, isSameConfig, requireEpoch, validateTopicName } from '../../../core/streams/index.js';
 import type { ConfigChange, Sharding, StreamView } from '../../../core/streams/index.js';
 import type { CallContext } from '../common/context.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
@@ -119,9 +119,9 @@ export class TopicChanges {
 
   async #writePlan(first: StreamView, request: messages.UpdateTopicRequest): Promise<StreamView> {
     const { name } = request;
-    const { shardCount, plannedShards, isDeleting } = first.sharding ?? shardingOfOne(first.epoch);
+    const { shardCount, plannedShards } = first.sharding ?? shardingOfOne(first.epoch);
     const { shards = shardCount } = request;
-    if (isDeleting) throw topicNotFound(name, first);
+    if (isHidden(first)) throw topicNotFound(name, first);
     if (shards < shardCount) {
       throw new LogboomError(
         'INVALID_ARGUMENT',

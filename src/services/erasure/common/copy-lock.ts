@@ -1,12 +1,14 @@
 /**
- * Keeps erasures and the appends of recoveries apart, on the node that coordinates both. A recovered batch is therefore either
+ * Keeps erasures and the writes of recoveries apart, on the node that coordinates both. A recovered batch is therefore either
  * stored before an erasure begins to search, or not stored without the knowledge of that erasure. An append can outlast
  * this node's leadership, so a recovery looks for erasures once more at its end.
  */
 import { BackgroundJobs } from '../../../lib/async/background-jobs.js';
-import { invalidField, LogboomError } from '../../../lib/base/errors.js';
+import { invalidField, LogboomError, type ErrorFacts } from '../../../lib/base/errors.js';
 import { LruCache } from '../../../lib/base/lru-cache.js';
-import { erasuresOf, isOpen, type ErasureTable, type StoredErasure } from './table.js';
+import { topicOfStream } from '../../../lib/base/shards.js';
+import { limits } from './limits.js';
+import { erasuresOf, isOpen, positionsOf, type Entries, type ErasureTable, type StoredErasure } from './table.js';
 
 export class CopyLock {
   readonly #table: Pick<ErasureTable, 'read'>;
@@ -49,20 +51,30 @@ export class CopyLock {
     }
   }
 
-  /** @param work gets the finished erasures, and must be brief @throws LogboomError ERASURE_PENDING */
+  /** @param work gets the listed erasures, and must be brief @throws LogboomError ERASURE_PENDING */
   async copying<Result>(
+    topics: readonly string[],
     signal: AbortSignal,
     work: (erasures: readonly StoredErasure[]) => Promise<Result> | Result,
   ): Promise<Result> {
-    if (this.#searches > 0) throw underWay();
+    if (this.#searches > 0) throw underWay('an erasure or a purge is looking for its records', {});
     const copy = this.#table.read(signal).then(({ entries }) => {
       const erasures = erasuresOf(entries);
-      if (erasures.some(isOpen)) throw underWay();
+      const open = erasures.find((erasure) => isOpen(erasure) && concerns(erasure, entries, topics));
+      if (open !== undefined)
+        throw underWay(`erasure ${open.id} is removing records of the topic`, { erasure: open.id });
       return work(erasures);
     });
     return this.#copies.track(copy);
   }
 }
 
-const underWay = (): LogboomError =>
-  new LogboomError('ERASURE_PENDING', 'an erasure or a purge is under way, and no records are recovered meanwhile');
+/** Until such an erasure is done, snapshots may have records of these topics that it has removed. */
+function concerns(erasure: StoredErasure, entries: Entries, topics: readonly string[]): boolean {
+  if (erasure.topics.length >= limits.listedTopicsMax) return true;
+  if (erasure.topics.some(({ topic }) => topics.includes(topic))) return true;
+  return positionsOf(entries, erasure).some(({ stream }) => topics.includes(topicOfStream(stream)));
+}
+
+const underWay = (cause: string, facts: ErrorFacts): LogboomError =>
+  new LogboomError('ERASURE_PENDING', `${cause}, and nothing is recovered meanwhile`, { facts });

@@ -23,7 +23,7 @@ type Change = typeof change extends fc.Arbitrary<infer Value> ? Value : never;
 const group = fc.record({
   changes: fc.array(change, { maxLength: 6 }),
   savesDirectory: fc.constantFrom(true, true, true, false),
-  after: fc.constantFrom('nothing', 'nothing', 'load', 'delete', 'damage'),
+  after: fc.constantFrom('nothing', 'nothing', 'load', 'damage'),
   seq: fc.nat(60),
 });
 
@@ -147,14 +147,12 @@ test('the table is a plain list of segments, whatever its cache, and however it 
         );
       }
       if (after === 'load') await stored.load();
-      if (after === 'delete') await stored.deletePhysically();
       if (next !== undefined && after !== 'load') walk.seq = next.toSeq;
       else walk = { iterator: stored.table.of(1).between(0, Infinity), seq: 0 };
       for (const id of [1, 2]) checkList(stored.table.of(id), model.of(id), seq);
       checkTable(stored, model, seq);
     }
     stored.commit();
-    await stored.deletePhysically();
     const runs = [1, 2].flatMap((id) => stored.table.of(id).runs).length;
     const scans = [Keyspace.segment, Keyspace.run, Keyspace.runPage].map((keyspace) =>
       stored.store.scanIndex({ ...keyspaceRange(keyspace), limit: 1000 }),

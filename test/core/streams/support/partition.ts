@@ -1,4 +1,5 @@
 /** A partition of one replica in memory: log, state machine, store. */
+import { Keyspace } from '../../../../src/core/streams/format/keys.js';
 import { asLsn } from '../../../../src/lib/base/ids.js';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import {
@@ -63,6 +64,8 @@ export class TestPartition {
       return this.machine.apply(transaction.lsn, entry, transaction);
     });
     transaction.commit();
+    // The directory is left out, so that stores can be compared.
+    this.store.write(this.machine.localWrites(transaction.lsn).filter(({ key }) => key[0] === Keyspace.segment));
     for (const _topic of this.machine.publish());
     return results;
   }

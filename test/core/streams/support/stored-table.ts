@@ -1,6 +1,6 @@
 /** A table of segments on a store in memory, driven as the processor drives it, with made-up descriptors. */
 import { Keyspace, segmentKey } from '../../../../src/core/streams/format/keys.js';
-import { encodeSegmentValue, nextPhysicalDeletion, type SealedSegment } from '../../../../src/core/streams/index.js';
+import { encodeSegmentValue, type SealedSegment } from '../../../../src/core/streams/index.js';
 import { ClearingWork } from '../../../../src/core/streams/state/clearing-work.js';
 import { loadSegments } from '../../../../src/core/streams/state/load-segments.js';
 import { SegmentTable, type SegmentTableSizes } from '../../../../src/core/streams/state/segment-table.js';
@@ -36,7 +36,6 @@ export class StoredTable {
   readonly reads = { descriptors: 0, pages: 0 };
   transaction = new MemoryTransaction(this.store);
   table: SegmentTable;
-  #clearing = new ClearingWork();
   readonly #firstSeqs = new Map<number, number>();
   readonly #sizes: SegmentTableSizes;
 
@@ -62,13 +61,13 @@ export class StoredTable {
 
   retire(streamId: number, seq: number): void {
     this.#firstSeqs.set(streamId, seq);
-    if (this.table.retire(streamId, seq)) this.#clearing.segmentsRetired(0, streamId, seq);
+    this.table.retire(streamId, seq);
   }
 
   commit({ savesDirectory = true } = {}): void {
     this.transaction.lsn = asLsn(this.store.appliedLsn + 1);
-    if (savesDirectory) this.store.write(this.table.localWrites(this.transaction.lsn));
     this.transaction.commit();
+    if (savesDirectory) this.store.write(this.table.localWrites(this.transaction.lsn));
     this.table.publish();
     this.transaction = new MemoryTransaction(this.store);
   }
@@ -76,17 +75,8 @@ export class StoredTable {
   async load(): Promise<void> {
     const streams = { applyingById: (id: number) => ({ firstSeq: this.#firstSeqs.get(id) ?? 0 }) };
     this.store.scanned = this.reads.descriptors = this.reads.pages = 0;
-    [this.table, this.#clearing] = [new SegmentTable(this, this.#sizes), new ClearingWork()];
-    await loadSegments(this.store, streams as never, this.table, this.#clearing);
+    this.table = new SegmentTable(this, this.#sizes);
+    await loadSegments(this.store, streams as never, this.table, new ClearingWork());
     this.table.publish();
-  }
-
-  async deletePhysically(): Promise<void> {
-    const [machine, budget] = [
-      { clearing: this.#clearing, segments: this.table },
-      { persistedLsn: this.store.appliedLsn },
-    ];
-    for (let step; (step = await nextPhysicalDeletion(machine, this.store, budget)) !== undefined; step.done())
-      this.store.deletePhysically(step.deletion);
   }
 }

@@ -5,6 +5,15 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { StreamConfig } from "./streams.js";
 
+/** A deleted shard that comes back itself, with a new epoch. */
+export interface RecoveredStream {
+  readonly shard: number;
+  /** The snapshot that has its producers. */
+  readonly manifest: string;
+  /** Where its old epoch ends. */
+  readonly endSeq: number;
+}
+
 export interface RecoveryRange {
   readonly shard: number;
   readonly fromSeq: number;
@@ -12,6 +21,10 @@ export interface RecoveryRange {
   readonly toSeq: number;
   /** The snapshot that has the records. */
   readonly manifest: string;
+  /** The records get their own seqs, append times and producers back. */
+  readonly inPlace: boolean;
+  /** In place, the records from `to_seq` up to this seq are in no snapshot, and become lost records. */
+  readonly lostToSeq: number;
 }
 
 /** Records that do not come back. */
@@ -30,6 +43,8 @@ export interface PlanRecoveryRequest {
   /** If it is the very topic that has lost the records, the plan has all that it lacks, also of later times. */
   readonly into: string;
   readonly beforeUnixMs: number;
+  /** The caller can carry out a plan with `streams` and ranges in place. */
+  readonly inPlace: boolean;
 }
 
 export interface PlanRecoveryResponse {
@@ -49,14 +64,28 @@ export interface PlanRecoveryResponse {
   /** The ids of all listed erasures, and of those that may have come too late to search the records. */
   readonly erasures: readonly string[];
   readonly laterErasures: readonly string[];
-  /** Why the target would not keep the records, and what to do. Empty if it would. */
+  /** Why the target would not keep the records, or would give wrong answers with them, and what to do. Otherwise empty. */
   readonly refusal: string;
   /** An earlier time with records that were already deleted at this one. */
   readonly suggestedUnixMs?:
     | number
     | undefined;
-  /** What the copies may do to the disks, as sentences. */
+  /** What the recovery may do to the disks and to those who use the topic, as sentences. */
   readonly warnings: readonly string[];
+  readonly streams: readonly RecoveredStream[];
+}
+
+/** The fields are those of the plan. */
+export interface RecoverStreamsRequest {
+  readonly topic: string;
+  readonly streams: readonly RecoveredStream[];
+  readonly config: StreamConfig | undefined;
+  readonly shardCount: number;
+  readonly acceptedErasures: readonly string[];
+  readonly finish: boolean;
+}
+
+export interface RecoverStreamsResponse {
 }
 
 export interface RecoverRecordsRequest {
@@ -73,7 +102,7 @@ export interface RecoverRecordsRequest {
 }
 
 export interface RecoverRecordsResponse {
-  /** Where the next call begins. */
+  /** Where the next call begins. For a range in place, where it ends. */
   readonly nextSeq: number;
   /** What was appended, before compression. */
   readonly bytes: number;
@@ -84,8 +113,87 @@ export interface RecoverRecordsResponse {
   readonly gap: RecoveryGap | undefined;
 }
 
+function createBaseRecoveredStream(): RecoveredStream {
+  return { shard: 0, manifest: "", endSeq: 0 };
+}
+
+export const RecoveredStream: MessageFns<RecoveredStream> = {
+  encode(message: RecoveredStream, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.shard !== 0) {
+      writer.uint32(8).uint32(message.shard);
+    }
+    if (message.manifest !== "") {
+      writer.uint32(18).string(message.manifest);
+    }
+    if (message.endSeq !== 0) {
+      writer.uint32(24).uint64(message.endSeq);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecoveredStream {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecoveredStream() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.shard = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.manifest = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.endSeq = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RecoveredStream>): RecoveredStream {
+    return RecoveredStream.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RecoveredStream>): RecoveredStream {
+    const message = createBaseRecoveredStream() as any;
+    message.shard = object.shard ?? 0;
+    message.manifest = object.manifest ?? "";
+    message.endSeq = object.endSeq ?? 0;
+    return message;
+  },
+};
+
 function createBaseRecoveryRange(): RecoveryRange {
-  return { shard: 0, fromSeq: 0, toSeq: 0, manifest: "" };
+  return { shard: 0, fromSeq: 0, toSeq: 0, manifest: "", inPlace: false, lostToSeq: 0 };
 }
 
 export const RecoveryRange: MessageFns<RecoveryRange> = {
@@ -101,6 +209,12 @@ export const RecoveryRange: MessageFns<RecoveryRange> = {
     }
     if (message.manifest !== "") {
       writer.uint32(34).string(message.manifest);
+    }
+    if (message.inPlace !== false) {
+      writer.uint32(40).bool(message.inPlace);
+    }
+    if (message.lostToSeq !== 0) {
+      writer.uint32(48).uint64(message.lostToSeq);
     }
     return writer;
   },
@@ -150,6 +264,22 @@ export const RecoveryRange: MessageFns<RecoveryRange> = {
             message.manifest = reader.string();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.inPlace = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.lostToSeq = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -171,6 +301,8 @@ export const RecoveryRange: MessageFns<RecoveryRange> = {
     message.fromSeq = object.fromSeq ?? 0;
     message.toSeq = object.toSeq ?? 0;
     message.manifest = object.manifest ?? "";
+    message.inPlace = object.inPlace ?? false;
+    message.lostToSeq = object.lostToSeq ?? 0;
     return message;
   },
 };
@@ -279,7 +411,7 @@ export const RecoveryGap: MessageFns<RecoveryGap> = {
 };
 
 function createBasePlanRecoveryRequest(): PlanRecoveryRequest {
-  return { topic: "", into: "", beforeUnixMs: 0 };
+  return { topic: "", into: "", beforeUnixMs: 0, inPlace: false };
 }
 
 export const PlanRecoveryRequest: MessageFns<PlanRecoveryRequest> = {
@@ -292,6 +424,9 @@ export const PlanRecoveryRequest: MessageFns<PlanRecoveryRequest> = {
     }
     if (message.beforeUnixMs !== 0) {
       writer.uint32(24).int64(message.beforeUnixMs);
+    }
+    if (message.inPlace !== false) {
+      writer.uint32(32).bool(message.inPlace);
     }
     return writer;
   },
@@ -333,6 +468,14 @@ export const PlanRecoveryRequest: MessageFns<PlanRecoveryRequest> = {
             message.beforeUnixMs = longToNumber(reader.int64());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.inPlace = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -353,6 +496,7 @@ export const PlanRecoveryRequest: MessageFns<PlanRecoveryRequest> = {
     message.topic = object.topic ?? "";
     message.into = object.into ?? "";
     message.beforeUnixMs = object.beforeUnixMs ?? 0;
+    message.inPlace = object.inPlace ?? false;
     return message;
   },
 };
@@ -372,6 +516,7 @@ function createBasePlanRecoveryResponse(): PlanRecoveryResponse {
     refusal: "",
     suggestedUnixMs: undefined,
     warnings: [],
+    streams: [],
   };
 }
 
@@ -415,6 +560,9 @@ export const PlanRecoveryResponse: MessageFns<PlanRecoveryResponse> = {
     }
     for (const v of message.warnings) {
       writer.uint32(106).string(v!);
+    }
+    for (const v of message.streams) {
+      RecoveredStream.encode(v!, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -536,6 +684,14 @@ export const PlanRecoveryResponse: MessageFns<PlanRecoveryResponse> = {
             message.warnings.push(reader.string());
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.streams.push(RecoveredStream.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -568,6 +724,167 @@ export const PlanRecoveryResponse: MessageFns<PlanRecoveryResponse> = {
     message.refusal = object.refusal ?? "";
     message.suggestedUnixMs = object.suggestedUnixMs ?? undefined;
     message.warnings = object.warnings?.map((e) => e) || [];
+    message.streams = object.streams?.map((e) => RecoveredStream.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseRecoverStreamsRequest(): RecoverStreamsRequest {
+  return { topic: "", streams: [], config: undefined, shardCount: 0, acceptedErasures: [], finish: false };
+}
+
+export const RecoverStreamsRequest: MessageFns<RecoverStreamsRequest> = {
+  encode(message: RecoverStreamsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.topic !== "") {
+      writer.uint32(10).string(message.topic);
+    }
+    for (const v of message.streams) {
+      RecoveredStream.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.config !== undefined) {
+      StreamConfig.encode(message.config, writer.uint32(26).fork()).join();
+    }
+    if (message.shardCount !== 0) {
+      writer.uint32(32).uint32(message.shardCount);
+    }
+    for (const v of message.acceptedErasures) {
+      writer.uint32(42).string(v!);
+    }
+    if (message.finish !== false) {
+      writer.uint32(48).bool(message.finish);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecoverStreamsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecoverStreamsRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.topic = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.streams.push(RecoveredStream.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.config = StreamConfig.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.shardCount = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.acceptedErasures.push(reader.string());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.finish = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RecoverStreamsRequest>): RecoverStreamsRequest {
+    return RecoverStreamsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RecoverStreamsRequest>): RecoverStreamsRequest {
+    const message = createBaseRecoverStreamsRequest() as any;
+    message.topic = object.topic ?? "";
+    message.streams = object.streams?.map((e) => RecoveredStream.fromPartial(e)) || [];
+    message.config = (object.config !== undefined && object.config !== null)
+      ? StreamConfig.fromPartial(object.config)
+      : undefined;
+    message.shardCount = object.shardCount ?? 0;
+    message.acceptedErasures = object.acceptedErasures?.map((e) => e) || [];
+    message.finish = object.finish ?? false;
+    return message;
+  },
+};
+
+function createBaseRecoverStreamsResponse(): RecoverStreamsResponse {
+  return {};
+}
+
+export const RecoverStreamsResponse: MessageFns<RecoverStreamsResponse> = {
+  encode(_: RecoverStreamsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecoverStreamsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecoverStreamsResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RecoverStreamsResponse>): RecoverStreamsResponse {
+    return RecoverStreamsResponse.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<RecoverStreamsResponse>): RecoverStreamsResponse {
+    const message = createBaseRecoverStreamsResponse() as any;
     return message;
   },
 };
@@ -781,8 +1098,9 @@ export const RecoverRecordsResponse: MessageFns<RecoverRecordsResponse> = {
 };
 
 /**
- * Copies deleted records from the snapshot repository into a topic. Both methods take the rights `admin` and `read` on `topic`, and
- * `append` on `into`. They fail with ERASURE_PENDING during an erasure. Any node answers. It needs feature level 5.
+ * Brings deleted records back from the snapshot repository: in place, with their own seqs, or else as copies. The methods take the
+ * rights `admin` and `read` on `topic`, and `append` on `into`. They fail with ERASURE_PENDING during an erasure in either topic.
+ * Any node answers. Copies need feature level 5, and the rest level 6.
  */
 export type RecoveryServiceDefinition = typeof RecoveryServiceDefinition;
 export const RecoveryServiceDefinition = {
@@ -798,12 +1116,24 @@ export const RecoveryServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Copies the first few MiB of a range to the target's shard of the same index, which must exist. A shard takes each record once. */
+    /**
+     * Copies the first few MiB of a range to the target's shard of the same index, which must exist. A shard takes each record once.
+     * Of a range in place, it puts the last few MiB back. A shard's ranges in place go from the newest to the oldest, before its copies.
+     */
     recoverRecords: {
       name: "RecoverRecords",
       requestType: RecoverRecordsRequest as typeof RecoverRecordsRequest,
       requestStream: false,
       responseType: RecoverRecordsResponse as typeof RecoverRecordsResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Creates a plan's streams again, hidden. After their ranges in place, a call with `finish` gives them their producers and shows them. */
+    recoverStreams: {
+      name: "RecoverStreams",
+      requestType: RecoverStreamsRequest as typeof RecoverStreamsRequest,
+      requestStream: false,
+      responseType: RecoverStreamsResponse as typeof RecoverStreamsResponse,
       responseStream: false,
       options: {},
     },

@@ -203,7 +203,7 @@ export interface Stream {
   readonly producerCount: number;
   /** The topic's number of shards, set on its first shard; 1 for a plain stream. 0 on other shards, and from servers without topics. */
   readonly shardCount: number;
-  /** It is the first shard of a topic whose deletion has begun. Only ListStreams shows such a stream. */
+  /** It is the first shard of a topic whose deletion has begun, or it is `recovering`. Only ListStreams shows such a stream. */
   readonly deleting: boolean;
   /** The retained records that are in sealed segments. */
   readonly sealedRecords: number;
@@ -215,7 +215,11 @@ export interface Stream {
   /** The files of sealed segments that the answering replica reads from the snapshot repository. They are no part of disk_bytes. */
   readonly remoteBytes: number;
   /** The LSN at which records of the stream were last erased, if any were. A copy of records from before it may be outdated. */
-  readonly erasedLsn?: number | undefined;
+  readonly erasedLsn?:
+    | number
+    | undefined;
+  /** It was deleted, and stays hidden until its recovery is finished. */
+  readonly recovering?: boolean | undefined;
 }
 
 export interface CreateStreamRequest {
@@ -1433,6 +1437,7 @@ function createBaseStream(): Stream {
     diskBytes: 0,
     remoteBytes: 0,
     erasedLsn: undefined,
+    recovering: undefined,
   };
 }
 
@@ -1488,6 +1493,9 @@ export const Stream: MessageFns<Stream> = {
     }
     if (message.erasedLsn !== undefined) {
       writer.uint32(136).uint64(message.erasedLsn);
+    }
+    if (message.recovering !== undefined) {
+      writer.uint32(144).bool(message.recovering);
     }
     return writer;
   },
@@ -1641,6 +1649,14 @@ export const Stream: MessageFns<Stream> = {
             message.erasedLsn = longToNumber(reader.uint64());
             continue;
           }
+          case 18: {
+            if (tag !== 144) {
+              break;
+            }
+
+            message.recovering = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1677,6 +1693,7 @@ export const Stream: MessageFns<Stream> = {
     message.diskBytes = object.diskBytes ?? 0;
     message.remoteBytes = object.remoteBytes ?? 0;
     message.erasedLsn = object.erasedLsn ?? undefined;
+    message.recovering = object.recovering ?? undefined;
     return message;
   },
 };

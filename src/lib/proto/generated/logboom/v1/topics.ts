@@ -12,7 +12,7 @@ export interface Topic {
   readonly shardCount: number;
   /** By index. Only in ListTopics may one be missing, when the topic is being deleted or was restored without it. */
   readonly shards: readonly Stream[];
-  /** Its deletion has begun. Only ListTopics shows such a topic. */
+  /** Its deletion has begun, or its recovery is not finished. Only ListTopics shows such a topic. */
   readonly deleting: boolean;
 }
 

@@ -1,9 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import path from 'node:path';
-import { setTimeout } from 'node:timers/promises';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { LogboomClient, type LogRecord } from '../../../src/client/index.js';
+import { Recovery } from '../../../src/client/admin/recovery.js';
+import { LogboomClient } from '../../../src/client/index.js';
 import { PartitionArchive } from '../../../src/core/snapshot/index.js';
 import { ByteBuffer } from '../../../src/lib/base/byte-buffer.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
@@ -11,77 +10,33 @@ import { RecordSetWriter, writeAttributes } from '../../../src/lib/records/write
 import { ShardSync } from '../../../src/server/api/topics/shard-sync.js';
 import { SnapshotShard } from '../../../src/services/recovery/snapshot-shard.js';
 import { runHere } from '../../cli/command-runner.js';
-import { startLocalNode, type LocalNode } from '../../integration/support/local-node.js';
-import type { Settings } from '../../integration/support/server-process.js';
-import { smallSettings } from '../../integration/support/small-settings.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
 import { endEpoch } from '../../support/end-epoch.js';
 import { startSecuredNode } from '../../support/secured-node.js';
+import {
+  erasuresEnd,
+  moment,
+  recordsOf,
+  sealed,
+  sealsPairs,
+  startSite,
+  suggestedIn,
+  write,
+  type Site,
+} from './site.js';
 
-interface Site extends LocalNode {
-  /** Takes snapshots, and returns a time that lies between them and whatever follows. */
-  readonly snapshot: () => Promise<number>;
-  /** Runs `topic recover web`, checks its exit code, and returns its output. */
-  readonly recover: (code: number, beforeMs: number, ...flags: string[]) => Promise<string>;
-  readonly texts: (stream?: string) => Promise<string>;
-  readonly objects: (folder: string) => string[];
+/** Release 0.5.0 asks for no recovery in place, and its programs go on getting copies. */
+async function start(...options: Parameters<typeof startSite>): Promise<Site> {
+  const site = await startSite(...options);
+  const plan = vi
+    .spyOn(Recovery.prototype, 'plan')
+    .mockImplementation(async (topic, { into = topic, beforeUnixMs }) => {
+      const request = { topic, into, beforeUnixMs };
+      return { ...request, ...(await site.node.api.call('PlanRecovery', request, {})) };
+    });
+  onTestFinished(() => plan.mockRestore());
+  return site;
 }
-
-const sealsPairs = { sealing: { merge: false, segmentBatches: 2, intervalMs: 20 } };
-
-async function start(more: Settings = {}, partitions = 1): Promise<Site> {
-  const repository = temporaryDirectory();
-  const local = await startLocalNode(temporaryDirectory(), {
-    ...smallSettings,
-    partitions,
-    retention: { checkIntervalMs: 100 },
-    trim: { delayMs: 0, marginEntries: 0 },
-    snapshots: { repository, maxAgeMs: '1h' },
-    ...more,
-  });
-  const { client, node } = local;
-  await client.topics.create('web');
-  return {
-    ...local,
-    async snapshot() {
-      for (let id = 1; id <= partitions; id += 1) await client.cluster.createSnapshot(id);
-      return moment();
-    },
-    async recover(code, beforeMs, ...flags) {
-      const args = ['topic', 'recover', 'web', '--before', new Date(beforeMs).toISOString(), ...flags];
-      const result = await runHere([...args, '--address', node.addresses.grpc]);
-      expect(result.code, result.text + result.errors).toBe(code);
-      return result.text + result.errors;
-    },
-    texts: async (stream = 'web') => (await recordsOf(client, stream)).map(({ text }) => text).join(''),
-    objects: (folder) =>
-      readdirSync(repository, { recursive: true, encoding: 'utf8' })
-        .filter((name) => name.includes(`/1/${folder}/`))
-        .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
-        .map((name) => path.join(repository, name)),
-  };
-}
-
-async function moment(): Promise<number> {
-  await setTimeout(3);
-  return setTimeout(3, Date.now());
-}
-
-async function recordsOf(client: LogboomClient, stream: string): Promise<LogRecord[]> {
-  const records: LogRecord[] = [];
-  for await (const record of client.read(stream)) records.push(record);
-  return records;
-}
-
-async function write(client: LogboomClient, letters: string, stream = 'web'): Promise<void> {
-  for (const letter of letters) await client.append(stream, [letter]);
-}
-
-const sealed = (client: LogboomClient, count: number): Promise<void> =>
-  expect.poll(async () => (await client.streams.get('web')).sealedRecords).toBeGreaterThanOrEqual(count);
-const erasuresEnd = (client: LogboomClient): Promise<void> =>
-  expect.poll(async () => (await client.erasures.list()).filter(({ state }) => state !== 'done')).toEqual([]);
-const suggestedIn = (output: string): number => Date.parse(/--before (\S+Z)/.exec(output)?.[1] ?? '');
 
 test('a deleted topic returns with its shards, its settings and every field, once', async () => {
   const { client, node, snapshot, recover } = await start(sealsPairs, 2);
