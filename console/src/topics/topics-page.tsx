@@ -124,12 +124,12 @@ const columnsOf = (rates: Rates): Column<Topic>[] => [
   {
     title: 'Topic',
     class: 'topic-name',
-    cell: ({ name, deleting }) => (
+    cell: ({ name, deleting, shards }) => (
       <>
         <a href={hrefOf(['topics', name])}>
           <Text value={name} />
         </a>{' '}
-        {deleting && <Badge tone="warn">being deleted</Badge>}
+        {deleting && <Badge tone="warn">{shards[0]?.recovering ? 'being recovered' : 'being deleted'}</Badge>}
       </>
     ),
   },

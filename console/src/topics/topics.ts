@@ -12,6 +12,7 @@ export interface Shard {
   readonly disk_bytes: number;
   readonly remote_bytes: number;
   readonly last_append_unix_ms: number;
+  readonly recovering?: boolean;
 }
 
 export interface Topic {

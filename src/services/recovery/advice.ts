@@ -114,7 +114,7 @@ export function warningsOf(
     );
   if (diskPercent > 0)
     warnings.push(
-      `if records then take over ${diskPercent}% of a disk, retention.diskPercent deletes the oldest of other topics`,
+      `if records then take over ${diskPercent}% of a disk, retention.diskPercent deletes the oldest of any topic`,
     );
   return warnings;
 }
