@@ -70,7 +70,7 @@ export { readBatches, readBatchesBackward } from './read/batch-loader.js';
 export { PageReader } from './read/read-page.js';
 export type { PageReaderOptions, ReadPageRequest } from './read/read-page.js';
 export { encodePageToken, parsePageToken, requireDirection, requireReadable } from './read/page-token.js';
-export { boundOrStamp, hasLostPrevious, stampAfter } from './read/stamp.js';
+export { boundOrStamp, hasLostPrevious, stampAfter, stampAtEnd } from './read/stamp.js';
 export { resolveReadStart } from './read/read-start.js';
 export { sliceBytes, SliceCutter } from './read/slice-cutter.js';
 export type { LoadedBatch } from './read/slice-cutter.js';

@@ -1,6 +1,6 @@
 /** Tails, page tokens and consumers that keep running while their node is put back from a backup. */
 import { expect, onTestFinished, test } from 'vitest';
-import type { LogboomClient, LogRecord } from '../../../src/client/index.js';
+import type { LogboomClient, LogRecord, QueryTailPage } from '../../../src/client/index.js';
 import { BackedUpNode } from '../../support/backed-up-node.js';
 
 const wentBack = { reason: 'STREAM_EPOCH_MISMATCH', message: expect.stringContaining('has gone back') as unknown };
@@ -56,6 +56,33 @@ test('a stale tail beyond the end hands out nothing when the stream reaches its 
   await tail.next();
   await node.putBack(() => Promise.resolve());
   await expect(tail.next()).rejects.toMatchObject(wentBack);
+});
+
+test('a filtered tail stops if it has passed a lost record, wherever its token is from, and otherwise goes on', async () => {
+  const node = await BackedUpNode.start();
+  const { client } = node;
+  const { search } = client;
+  await client.streams.create('s');
+  await append(client, 's', 'a');
+  const query = '{topic="s"}';
+  const early = await search.page(query);
+  await node.backUp();
+  const running = search.tailPages(query, { tailToken: early.tailToken });
+  await append(client, 's', 'XY');
+  while (((await running.next()).value as QueryTailPage).hits.at(-1)?.text !== 'Y');
+  const fromNow = search.tailPages(query);
+  await fromNow.next();
+  const first = await search.page(query, { limit: 2 });
+  const second = await search.page(query, { pageToken: first.nextPageToken });
+  await node.putBack((other) => append(other, 's', 'bcd'));
+  const textsOf = async (pages: AsyncIterable<QueryTailPage>): Promise<string> => {
+    let texts = '';
+    for await (const { hits } of pages) if ((texts += hits.map(({ text }) => text).join('')).endsWith('d')) break;
+    return texts;
+  };
+  const resumed = [first, second].map(({ tailToken }) => search.tailPages(query, { tailToken }));
+  for (const tail of [running, fromNow, ...resumed]) await expect.soft(textsOf(tail)).rejects.toMatchObject(wentBack);
+  expect(await textsOf(search.tailPages(query, { tailToken: early.tailToken }))).toBe('bcd');
 });
 
 test('a consumer that has seen lost records stops, and its group misses none of the new ones', async () => {

@@ -25,7 +25,7 @@ export function stampAfter(seq: number, lsn: number, appendTimeMs: number): numb
   return lsn === 0 ? undefined : stampOf(seq, appendTimeMs);
 }
 
-export function stampAtEnd({ nextSeq, lastAppendMs }: StreamView): number | undefined {
+export function stampAtEnd({ nextSeq, lastAppendMs }: { nextSeq: number; lastAppendMs: number }): number | undefined {
   return nextSeq === 0 ? undefined : stampOf(nextSeq, lastAppendMs);
 }
 

@@ -1,5 +1,5 @@
 /** The dependencies that a node provides to search. */
-import { fifthFeatureLevel } from '../../../lib/base/feature-level.js';
+import { fifthFeatureLevel, sixthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { NodeServiceParts } from '../../../server/api/index.js';
 
@@ -11,3 +11,7 @@ export interface QueryParts extends NodeServiceParts {
 /** Returns whether a node of release 0.4.0 or earlier may have to answer a query. */
 export const hasOlderNodes = ({ cluster }: Pick<QueryParts, 'cluster'>): boolean =>
   cluster.nodes.known.some(({ id }) => cluster.levelOfNode(id) < fifthFeatureLevel);
+
+/** Returns whether tokens may have stamps. A token can come back to any node, and those of earlier releases refuse it. */
+export const takesStamps = ({ cluster }: Pick<QueryParts, 'cluster'>): boolean =>
+  cluster.featureLevel() >= sixthFeatureLevel;

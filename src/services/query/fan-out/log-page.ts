@@ -12,7 +12,7 @@ import { encodeQueryPageToken, type Backlog, type PageKey, type PageStart } from
 import type { QueryOutput, QueryRun, JointJob } from './query-run.js';
 import { directionOf, limitOf, timeOf } from './requests.js';
 import { rangeInShard, type PinnedShard } from './shards.js';
-import { encodeTailToken } from './tail-token.js';
+import { encodeTailToken, endOf } from './tail-token.js';
 
 const defaultLimit = 100;
 
@@ -72,8 +72,8 @@ export async function logPage(
     const reported = horizon === undefined ? merge.restFromSeq(rank) : undefined;
     const restFromSeq = run.isDeleted(shard) || isGivenUp(shard, rank) ? shard.nextSeq : (reported ?? shard.firstSeq);
     const lost = trimmed.get(rank);
-    const { stream, topic, index, epoch, nextSeq, erasedLsn } = shard;
-    if (lost === undefined) return { stream, topic, index, epoch, firstSeq: restFromSeq, nextSeq, erasedLsn };
+    const { stream, topic, index, epoch, nextSeq, stamp, erasedLsn } = shard;
+    if (lost === undefined) return { stream, topic, index, epoch, firstSeq: restFromSeq, nextSeq, stamp, erasedLsn };
     const fromSeq = Math.min(restFromSeq, lost[0]?.fromSeq ?? Infinity);
     const toSeq = lost.at(-1)?.toSeq ?? 0;
     const firstSeq = Math.max(restFromSeq, toSeq);
@@ -94,7 +94,7 @@ export async function logPage(
     nextPageToken:
       next === undefined ? '' : encodeQueryPageToken(scope, { shards: rest, isPartial, last: next, progress }),
     searched: budget?.searched(next, time),
-    tailToken: encodeTailToken(shards.map(({ stream, epoch, nextSeq }) => ({ stream, epoch, seq: nextSeq }))),
+    tailToken: encodeTailToken(shards.map(endOf)),
   };
 }
 

@@ -15,9 +15,9 @@ import { leaderWaitMs, type StreamsReplica } from '../../../server/cluster/index
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Stream } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import { methods } from '../../../lib/proto/methods.js';
-import { readLimits, type StreamView } from '../../../core/streams/index.js';
+import { readLimits, stampAtEnd, type StreamView } from '../../../core/streams/index.js';
 import { leavesOf, type Query } from '../common/syntax.js';
-import type { QueryParts } from '../common/parts.js';
+import { takesStamps, type QueryParts } from '../common/parts.js';
 import { topicLabel } from '../common/records.js';
 import type { QueryPermit } from './admission.js';
 import { invalidField } from './requests.js';
@@ -43,7 +43,7 @@ export interface ShardListing {
 
 type ListedStream = Pick<
   Stream,
-  'name' | 'epoch' | 'firstSeq' | 'nextSeq' | 'shardCount' | 'deleting' | 'erasedLsn'
+  'name' | 'epoch' | 'firstSeq' | 'nextSeq' | 'lastAppendUnixMs' | 'shardCount' | 'deleting' | 'erasedLsn'
 > & { readonly localPartition?: PartitionId };
 
 export const readPermission = { on: 'stream', anyOf: ['read'] } as const;
@@ -140,18 +140,21 @@ class Lister {
 
   listing(): ShardListing {
     const shards: PinnedShard[] = [];
+    const isStamped = takesStamps(this.#parts);
     for (const {
       name,
       epoch,
       firstSeq,
       nextSeq,
+      lastAppendUnixMs: lastAppendMs,
       erasedLsn,
       deleting,
       localPartition: partition,
     } of this.#streams.values()) {
       const { topic, index } = shardOf(name);
+      const stamp = isStamped ? stampAtEnd({ nextSeq, lastAppendMs }) : undefined;
       if (!(index === 0 ? deleting : this.isMissing(topic)))
-        shards.push({ stream: name, topic, index, epoch, firstSeq, nextSeq, erasedLsn, partition });
+        shards.push({ stream: name, topic, index, epoch, firstSeq, nextSeq, stamp, erasedLsn, partition });
     }
     const missed = [...this.#missed]
       .map(([name, failure]) => ({ ...shardOf(name), failure }))
@@ -213,7 +216,10 @@ class Lister {
     }
   }
 
-  #addLocal({ name, epoch, firstSeq, nextSeq, sharding, erasures }: StreamView, localPartition: PartitionId): void {
+  #addLocal(
+    { name, epoch, firstSeq, nextSeq, lastAppendMs, sharding, erasures }: StreamView,
+    localPartition: PartitionId,
+  ): void {
     const shardCount = sharding?.shardCount ?? 1;
     const deleting = sharding?.isDeleting ?? false;
     this.#add({
@@ -221,6 +227,7 @@ class Lister {
       epoch,
       firstSeq,
       nextSeq,
+      lastAppendUnixMs: lastAppendMs,
       shardCount,
       deleting,
       erasedLsn: erasures.lastLsn || undefined,

@@ -1,4 +1,5 @@
-/** A tail token holds the position at which a filtered tail continues: the name, epoch and seq of each shard. */
+/** A tail token holds the position at which a filtered tail continues: the name, epoch, seq and stamp of each shard. */
+import type { PinnedShard } from './shards.js';
 import { TokenReader, TokenWriter } from './token-bytes.js';
 
 export interface TailPosition {
@@ -6,14 +7,24 @@ export interface TailPosition {
   readonly epoch: number;
   /** The seq of the first record that has not been seen. */
   readonly seq: number;
+  /** It stands for the record before the position, as in a page token of a stream. */
+  readonly stamp?: number | undefined;
 }
+
+export const endOf = ({ stream, epoch, nextSeq, stamp }: PinnedShard): TailPosition => ({
+  stream,
+  epoch,
+  seq: nextSeq,
+  stamp,
+});
 
 /** The token is never empty, even without positions. It is shortest when the shards of a topic are adjacent. */
 export function encodeTailToken(positions: readonly TailPosition[]): string {
-  const writer = new TokenWriter('tail');
-  for (const { stream, epoch, seq } of positions) {
+  const writer = new TokenWriter('tail', positions);
+  for (const { stream, epoch, seq, stamp } of positions) {
     writer.name(stream);
     writer.numbers(epoch, seq);
+    writer.stamp(stamp);
   }
   return writer.finish();
 }
@@ -22,6 +33,7 @@ export function encodeTailToken(positions: readonly TailPosition[]): string {
 export function decodeTailToken(token: string): TailPosition[] {
   const reader = new TokenReader('tail', token);
   const positions: TailPosition[] = [];
-  while (reader.hasMore) positions.push({ stream: reader.name(), epoch: reader.number(), seq: reader.number() });
+  while (reader.hasMore)
+    positions.push({ stream: reader.name(), epoch: reader.number(), seq: reader.number(), stamp: reader.stamp() });
   return positions;
 }

@@ -6,28 +6,34 @@ import { defaultStreamsLimits } from '../../../core/streams/index.js';
 import { shardsMax } from './shards.js';
 import { ByteBuffer, utf8Bytes } from '../../../lib/base/byte-buffer.js';
 
-/** 1 and 2 are the page tokens of streams and topics. */
-const kinds = { page: 3, tail: 4 } as const;
+/** 1 and 2 are the page tokens of streams and topics. Releases up to 0.5.0 know only the kinds without stamps. */
+const kinds = { page: { plain: 3, stamped: 5 }, tail: { plain: 4, stamped: 6 } } as const;
 type Kind = keyof typeof kinds;
 
 const checksumBytes = 4;
 const nameBytesMax = defaultStreamsLimits.streamNameBytesMax;
 
 export class TokenWriter {
+  readonly #hasStamps: boolean;
   #bytes = Buffer.alloc(256);
   #length = 0;
   /** The last name, and the one before it. */
   #name = new ByteBuffer(64);
   #nameBefore = new ByteBuffer(64);
 
-  constructor(kind: Kind) {
-    this.numbers(kinds[kind]);
+  constructor(kind: Kind, shards: readonly { readonly stamp?: number | undefined }[]) {
+    this.#hasStamps = shards.some(({ stamp }) => stamp !== undefined);
+    this.numbers(this.#hasStamps ? kinds[kind].stamped : kinds[kind].plain);
   }
 
   /** The values must be non-negative safe integers. */
   numbers(...values: number[]): void {
     this.#reserve(values.length * varintBytesMax);
     for (const value of values) this.#length = writeVarint(this.#bytes, this.#length, value);
+  }
+
+  stamp(stamp = 0): void {
+    if (this.#hasStamps) this.numbers(stamp);
   }
 
   /** A list begins with its length. */
@@ -80,7 +86,8 @@ export class TokenReader {
     this.#kind = kind;
     this.#bytes = bytes.subarray(0, -checksumBytes);
     const { length } = this.#bytes;
-    if (bytes[0] !== kinds[kind]) throw this.invalid(`it is no ${kind} token of a query`);
+    if (bytes[0] !== kinds[kind].plain && bytes[0] !== kinds[kind].stamped)
+      throw this.invalid(`it is no ${kind} token of a query`);
     const isWhole = length > 0 && bytes.toString('base64url') === token;
     if (!isWhole || bytes.readUInt32BE(length) !== crc32(this.#bytes)) {
       throw this.invalid('it was cut or altered');
@@ -95,6 +102,10 @@ export class TokenReader {
     const value = readVarint(this.#bytes, this.#position, (problem) => this.invalid(problem));
     this.#position += varintBytes(value);
     return value;
+  }
+
+  stamp(): number | undefined {
+    return this.#bytes[0] === kinds[this.#kind].stamped ? this.number() || undefined : undefined;
   }
 
   list<Item>(lengthMax: number, read: () => Item): Item[] {

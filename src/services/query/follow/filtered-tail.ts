@@ -13,15 +13,15 @@ import { sleep } from '../../../lib/base/ports/clock.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { Gap, TailQueryRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { methods } from '../../../lib/proto/methods.js';
-import { encodePageToken } from '../../../core/streams/index.js';
+import { encodePageToken, stampAfter } from '../../../core/streams/index.js';
 import { limitExceeded } from '../common/errors.js';
 import { encodeHits, resultMessageBytes } from '../common/messages.js';
-import type { QueryParts } from '../common/parts.js';
+import { takesStamps, type QueryParts } from '../common/parts.js';
 import type { EncodedHit } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
 import { matchingShards, parseInWorker, type MatchingShards } from '../fan-out/plan.js';
 import { errorOfGap, gapOf, shardOf } from '../fan-out/shards.js';
-import { decodeTailToken, encodeTailToken, type TailPosition } from '../fan-out/tail-token.js';
+import { decodeTailToken, encodeTailToken, endOf, type TailPosition } from '../fan-out/tail-token.js';
 import { filterTask } from '../shard/pool-tasks.js';
 import { acceptCodecs, onBehalfOf, sliceOf, type Slice } from './pages.js';
 
@@ -105,7 +105,7 @@ class FilteredTail {
     const { shards, gaps } = await this.#list(query);
     if (resumed === undefined) {
       if (gaps[0] !== undefined) throw unknownEnd(gaps[0]);
-      return shards.map(({ stream, epoch, nextSeq }) => ({ stream, epoch, seq: nextSeq }));
+      return shards.map(endOf);
     }
     // The token's positions come last, and so replace the others.
     return [
@@ -161,7 +161,7 @@ class FilteredTail {
     const context = onBehalfOf(this.#context, this.#ended.signal);
     for (let start = this.#positions.get(stream); start !== undefined; start = this.#positions.get(stream)) {
       // Unlike a seq, a token holds through a restore for as long as its records are the same.
-      const position = { direction: 'forward', seq: asSeq(start.seq), boundSeq: asSeq(0) } as const;
+      const position = { direction: 'forward', seq: asSeq(start.seq), boundSeq: asSeq(0), stamp: start.stamp } as const;
       const pageToken = encodePageToken({ name: stream, epoch: start.epoch }, position, environment.crc32);
       try {
         for await (const page of api.stream('Tail', { stream, pageToken, acceptCodecs }, context)) {
@@ -190,7 +190,9 @@ class FilteredTail {
         throw limitExceeded('query.timeoutMs', timeoutMs, 'The filter is too slow for these records', 'Simplify it.');
       });
       fromSeq = nextSeq;
-      this.#positions.set(stream, { stream, epoch, seq: nextSeq });
+      const { lsn, appendTimeMs } = batches.find(({ window }) => window.toSeq >= nextSeq) as Slice;
+      const stamp = takesStamps(this.#parts) ? stampAfter(nextSeq, lsn, appendTimeMs) : undefined;
+      this.#positions.set(stream, { stream, epoch, seq: nextSeq, stamp });
       if (hits.length > 0) await this.#send(hits);
     }
   }
@@ -209,8 +211,9 @@ class FilteredTail {
       const deleted = `retention deleted seq ${fromSeq} to ${toSeq - 1} before they were read`;
       gap = { ...gap, message: deleted, fromSeq, toSeq };
       this.#positions.set(stream, { stream, epoch, seq: toSeq });
-    } else if (reason === 'STREAM_EPOCH_MISMATCH') {
-      // The stream was restored from a snapshot that ends before the position, or deleted and created again.
+    } else if (reason === 'STREAM_EPOCH_MISMATCH' && facts['seq'] === undefined) {
+      // The stream was restored from a snapshot that ends before the position, or deleted and created again. With the
+      // fact `seq` it has gone back to an unknown place, so the tail ends.
       if (facts['fork_seq'] === undefined) gap = { ...gap, reason: 'STREAM_NOT_FOUND' };
       this.#positions.set(stream, { stream, epoch, seq: Number(facts['fork_seq'] ?? 0) });
     } else if (reason === 'STREAM_NOT_FOUND') {

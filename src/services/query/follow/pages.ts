@@ -8,6 +8,7 @@ export interface Slice extends QueryBatch {
   /** The records of the batch that belong to the page. */
   readonly window: SeqRange;
   readonly producerId: string;
+  readonly lsn: number;
 }
 
 /** The source key of an erased record, which has no neighbours and is not a neighbour of any record. */
@@ -27,6 +28,7 @@ export function sliceOf({ firstSeq, batch, windowOffset, windowCount, ...slice }
     payload,
     window: { fromSeq: firstSeq + windowOffset, toSeq: firstSeq + windowOffset + windowCount },
     producerId: slice.producer?.id ?? '',
+    lsn: slice.lsn,
   };
 }
 
