@@ -8,17 +8,17 @@ import { temporaryDirectory } from './temporary-directory.js';
 import { startTestNode, type TestNode } from './test-node.js';
 
 export class BackedUpNode {
+  readonly address: string;
   readonly client: LogboomClient;
   readonly #directory: string;
-  readonly #address: string;
   readonly #flags: readonly string[];
   #node: TestNode | undefined;
 
   private constructor(directory: string, port: number, flags: readonly string[]) {
     this.#directory = directory;
-    this.#address = `127.0.0.1:${port}`;
+    this.address = `127.0.0.1:${port}`;
     this.#flags = [`--port=${port}`, '--partitions=1', '--shutdown-drain-ms=100', ...flags];
-    this.client = new LogboomClient({ address: this.#address });
+    this.client = new LogboomClient({ address: this.address });
   }
 
   /** Without a repository, the node cannot know that a backup was put back. */
@@ -57,7 +57,7 @@ export class BackedUpNode {
 
   /** Takes a snapshot and restores it, so every stream has a new epoch that begins at its end. */
   async restore(): Promise<void> {
-    const env = { LOGBOOM_ADDRESS: this.#address };
+    const env = { LOGBOOM_ADDRESS: this.address };
     expect(await runHere(['snapshot', 'create', '--all'], { env })).toMatchObject({ code: 0 });
     await this.#whileStopped(async (data) => {
       await rm(data, { recursive: true });

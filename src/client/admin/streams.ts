@@ -10,7 +10,7 @@ import {
   topicSettings,
   type TopicSettingName,
 } from '../../lib/base/topic-settings.js';
-import type { CallOptions, Connection } from '../routing/connection.js';
+import { guardedBounds, type CallOptions, type Connection } from '../routing/connection.js';
 import { ClientError } from '../common/errors.js';
 import { boundMessage, leaderNeeded, type ReadBound } from '../wire/read-bound.js';
 import { methods } from '../../lib/proto/methods.js';
@@ -188,7 +188,7 @@ export class Streams {
     const expectedEpoch = options.expectedEpoch ?? (await this.get(name, bounds(options))).epoch;
     const value = { name, deleteBeforeSeq: seq, expectedEpoch };
     const response = await this.#connection.unary(methods.UpdateStream, value, {
-      ...bounds(options),
+      ...guardedBounds(options),
       stream: name,
       idempotent: true,
     });

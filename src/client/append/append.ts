@@ -3,7 +3,7 @@ import { Codec, type Compressor } from '../../lib/base/ports/compressor.js';
 import { BatchBuffer, fieldsOf, type RecordInput } from './batch-buffer.js';
 import type { IgnoredFields } from './ignored-fields.js';
 import { copyOfLabels, SharedLabels, type Labelling, type Labels } from './labels.js';
-import type { CallOptions, Connection } from '../routing/connection.js';
+import { guardedBounds, type CallOptions, type Connection } from '../routing/connection.js';
 import { ClientError, isClientError, decodeResponse } from '../common/errors.js';
 import { bytesOrTextOf, listOf, pairsOf, positionOf } from '../wire/input.js';
 import { HeaderWriter } from '../wire/request-header.js';
@@ -140,13 +140,11 @@ async function send(
   });
   const plain = bytes.subarray(start, worth ? bytes.length : buffer.out.length);
   const request = checkpoint === undefined ? plain : withCheckpoint(plain, checkpoint);
-  const { signal, deadlineMs } = options;
   const idempotent = producer !== undefined;
   try {
     const answer = await setup.connection.unaryBytes(methods.Append, request, {
+      ...guardedBounds(options),
       stream,
-      signal,
-      deadlineMs,
       idempotent,
     });
     const {

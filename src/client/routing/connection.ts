@@ -63,7 +63,20 @@ const describeMs = 1000;
 
 const passThrough = (bytes: Buffer): Buffer => bytes;
 
-export interface UnaryOptions extends CallOptions {
+/** The key of an option that only the library uses. Its function runs before each retry, and ends the call if it rejects. */
+export const beforeRetry = Symbol('beforeRetry');
+
+export interface GuardedOptions extends CallOptions {
+  readonly [beforeRetry]?: ((options: CallOptions) => Promise<void>) | undefined;
+}
+
+export const guardedBounds = ({ signal, deadlineMs, [beforeRetry]: guard }: GuardedOptions): GuardedOptions => ({
+  signal,
+  deadlineMs,
+  [beforeRetry]: guard,
+});
+
+export interface UnaryOptions extends GuardedOptions {
   readonly idempotent: boolean;
   /** The request goes to the leader of this stream's partition. */
   readonly stream?: string | undefined;
@@ -81,7 +94,7 @@ export type Duplex = ClientDuplexStream<Buffer, Buffer>;
 /** Makes one attempt at a request on the given route. */
 type Attempt<Result> = (route: Route) => Promise<Result>;
 
-interface RetryBounds {
+interface RetryBounds extends Pick<GuardedOptions, typeof beforeRetry> {
   readonly deadlineAtMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -233,7 +246,8 @@ export class Connection {
     const { stream, idempotent, signal } = options;
     expectListeners(signal);
     const deadlineAtMs = this.clock.wallMs() + (options.deadlineMs ?? this.options.deadlineMs);
-    return this.retrying({ what: path, idempotent, stream }, { deadlineAtMs, signal }, (route) => {
+    const bounds = { deadlineAtMs, signal, [beforeRetry]: options[beforeRetry] };
+    return this.retrying({ what: path, idempotent, stream }, bounds, (route) => {
       const watched = idempotent ? route : undefined;
       return this.#unaryOnce(path, request, { address: route.address, deadlineAtMs, signal, watched });
     });
@@ -282,6 +296,8 @@ export class Connection {
         if (bounds.deadlineAtMs !== undefined && this.clock.wallMs() + delayMs >= bounds.deadlineAtMs) throw previous;
         logger.debug('request failed, trying again', { ...call, ...route, failures, delayMs, error });
         if (delayMs > 0) await pause(this.clock, delayMs, bounds.signal);
+        const deadlineMs = bounds.deadlineAtMs && bounds.deadlineAtMs - this.clock.wallMs();
+        await bounds[beforeRetry]?.({ signal: bounds.signal, deadlineMs });
       }
     }
   }

@@ -82,6 +82,11 @@ export class LocalCopy<State> {
     }
   };
 
+  /** Stops the instance if the stream has lost a position that this copy had reached. */
+  async requireKept(position: Position, options: CallOptions): Promise<void> {
+    if (!(await this.isConfirmed(position, options))) throw this.#stopAsLost();
+  }
+
   /** Returns whether a read has failed because the stream went back without a new epoch. */
   saysWentBack(error: unknown): boolean {
     if (isLogboomError(error, 'SEQ_BEYOND_END')) return true;

@@ -7,7 +7,7 @@ import type { RecordInput } from '../append/batch-buffer.js';
 import { ClientError, isClientError, isTransient } from '../common/errors.js';
 import { expectListeners, pause, retryDelayMs } from '../common/retry.js';
 import { tailPages } from '../read/tail.js';
-import type { CallOptions, Connection } from '../routing/connection.js';
+import { beforeRetry, type CallOptions, type Connection } from '../routing/connection.js';
 import { LocalCopy } from './local-copy.js';
 import { checkedState, checkOptions, type ReplicatedStateOptions } from './options.js';
 import { requireNoRetention, SnapshotStore, snapshotStreamOf } from './snapshot-store.js';
@@ -98,11 +98,11 @@ class Instance<State> implements ReplicatedState<State> {
     try {
       const giveUpAtMs = clock.monotonicMs() + (options.deadlineMs ?? deadlineMs);
       for (let failures = 1; ; failures += 1) {
-        const [records, nextSeq] = await this.#current(options, (state, seq) => [decide(state), seq] as const);
+        const [records, at] = await this.#current(options, (state) => [decide(state), this.#copy.position] as const);
         if (!Array.isArray(records))
           throw new TypeError('decide must return an array of records, which may be empty, and must not be async');
         if (records.length === 0) return false;
-        const refusal = await this.#append(records, nextSeq, options);
+        const refusal = await this.#append(records, at, options);
         if (refusal === undefined) return true;
         if (clock.monotonicMs() >= giveUpAtMs) throw refusal;
         // The delay does not grow, or a writer that has lost a few times would keep losing.
@@ -151,13 +151,15 @@ class Instance<State> implements ReplicatedState<State> {
    * Returns the refusal if nothing was stored and the update should be decided again. The server checks the producer
    * before the condition, so a retry after a lost answer is acknowledged, and does not conflict with its own records.
    */
-  async #append(records: readonly RecordInput[], nextSeq: number, options: CallOptions): Promise<Error | undefined> {
+  async #append(records: readonly RecordInput[], at: Position, options: CallOptions): Promise<Error | undefined> {
     const producer = this.#producer ?? { id: `state-${this.#connection.options.ports.makeId()}`, firstRecordNumber: 0 };
     // After an unknown outcome the next record number is unknown too, so the next update takes a new id.
     this.#producer = undefined;
     try {
-      const conditions = { producer, expectedEpoch: this.#copy.epoch, expectedNextSeq: nextSeq };
-      await this.#parts.append(this.#stream, records, { ...options, ...conditions });
+      const conditions = { producer, expectedEpoch: at.epoch, expectedNextSeq: at.nextSeq };
+      // A backup may be put back between two attempts, and other records may then end at the same seq.
+      const guard = { [beforeRetry]: (left: CallOptions): Promise<void> => this.#copy.requireKept(at, left) };
+      await this.#parts.append(this.#stream, records, { ...options, ...conditions, ...guard });
     } catch (error) {
       // The server has forgotten a producer that was idle for days.
       if (isLogboomError(error, 'PRODUCER_GAP')) return error;
@@ -211,7 +213,7 @@ class Instance<State> implements ReplicatedState<State> {
   /** Reads back a snapshot that covers the records below `nextSeqMin`, writing one if there is none, and then deletes. */
   #snapshotFrom(nextSeqMin: number, options: CallOptions): Promise<void> {
     return this.#snapshots.run(async () => {
-      const { epoch, isInHistory, isConfirmed } = this.#copy;
+      const { isInHistory, isConfirmed } = this.#copy;
       const isRecent = ({ nextSeq }: Position): boolean => nextSeq >= nextSeqMin;
       let unfinishedEndSeq: number | undefined;
       for (;;) {
@@ -233,11 +235,34 @@ class Instance<State> implements ReplicatedState<State> {
         const snapshot = found ? this.#checked(found) : await this.#write(stream, options);
         if (snapshot === undefined) continue;
         this.#copy.snapshotSeq = Math.max(this.#copy.snapshotSeq, snapshot.nextSeq);
-        if (this.#options.trim)
-          await this.#parts.streams.deleteBefore(this.#stream, snapshot.nextSeq, { ...options, expectedEpoch: epoch });
-        return this.#store.deleteOlder(stream, snapshot, options);
+        if (await this.#deleteFor(stream, snapshot, options)) return;
       }
     });
+  }
+
+  /**
+   * Deletes what the snapshot replaces, or returns false once it is gone. A backup that is put back can lose it during any
+   * request, so every attempt directly follows an answer that shows it.
+   */
+  async #deleteFor(stream: StreamInfo, snapshot: Snapshot, options: CallOptions): Promise<boolean> {
+    const gone = new Error('the snapshot is gone');
+    const requireStored = async (left: CallOptions): Promise<void> => {
+      if (!(await this.#store.holds(snapshot, left))) throw gone;
+    };
+    const guarded = { ...options, [beforeRetry]: requireStored };
+    try {
+      await requireStored(options);
+      if (this.#options.trim)
+        await this.#parts.streams.deleteBefore(this.#stream, snapshot.nextSeq, {
+          ...guarded,
+          expectedEpoch: this.#copy.epoch,
+        });
+      await this.#store.deleteOlder(stream, snapshot, guarded);
+      return true;
+    } catch (error) {
+      if (error === gone) return false;
+      throw error;
+    }
   }
 
   /**

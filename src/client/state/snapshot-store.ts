@@ -8,12 +8,12 @@
  */
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, LogboomError, type Reason } from '../../lib/base/errors.js';
 import type { StreamInfo, Streams } from '../admin/streams.js';
 import type { Cluster } from '../admin/cluster.js';
 import type { AppendBatchOptions, AppendBatchResult } from '../append/append.js';
 import type { RecordInput } from '../append/batch-buffer.js';
-import { readPage, readPages, type ReaderSetup } from '../read/reader.js';
+import { checkPosition, readPage, readPages, type ReaderSetup } from '../read/reader.js';
 import type { CallOptions } from '../routing/connection.js';
 import type { LogRecord } from '../wire/records.js';
 
@@ -43,6 +43,8 @@ export interface Snapshot extends Position {
   readonly bytes: Buffer;
   /** The position of its first record among the snapshots. */
   readonly storedAt: number;
+  /** The page token after its last record. */
+  readonly storedUpTo: string;
 }
 
 interface Header extends Position {
@@ -73,6 +75,7 @@ const slotCount = 4096;
 const partBytesMax = 1024 * 1024;
 /** A record needs this much for its header line and its encoding. */
 const headerBytesMax = 256;
+const lossReasons: readonly Reason[] = ['STREAM_NOT_FOUND', 'STREAM_EPOCH_MISMATCH', 'SEQ_BEYOND_END'];
 
 /**
  * The number in the name puts the snapshots into the hash slot of their stream, and so into its partition. A restore of
@@ -156,6 +159,17 @@ export class SnapshotStore {
     );
   }
 
+  /** Returns false if a newer snapshot has replaced this one, or the stream has gone back and lost it. */
+  async holds({ storedAt, storedUpTo }: Snapshot, options: CallOptions): Promise<boolean> {
+    try {
+      const page = await checkPosition(this.#parts.reader, this.name, { ...options, pageToken: storedUpTo });
+      return page !== undefined && page.firstSeq <= storedAt;
+    } catch (error) {
+      if (isLogboomError(error) && lossReasons.includes(error.reason)) return false;
+      throw error;
+    }
+  }
+
   async deleteOlder(stream: StreamInfo, { storedAt }: Snapshot, options: CallOptions): Promise<void> {
     if (storedAt <= stream.firstSeq) return;
     await this.#parts.streams.deleteBefore(this.name, storedAt, { ...options, expectedEpoch: stream.epoch });
@@ -187,7 +201,9 @@ export class SnapshotStore {
     const { epoch, nextSeq, nextPage, parts, sha256 } = header;
     const range = { ...options, fromSeq: from, limit: parts, expectedEpoch: stream.epoch };
     const pieces: Buffer[] = [];
+    let storedUpTo = '';
     for await (const page of readPages(this.#parts.reader, { name: this.name, isTopic: false }, range)) {
+      storedUpTo = page.nextPageToken;
       for (const record of page) {
         const stored = this.#headerOf(record);
         const expected = { ...header, part: pieces.length };
@@ -196,7 +212,7 @@ export class SnapshotStore {
       }
     }
     const bytes = Buffer.concat(pieces);
-    return digestOf(bytes) === sha256 ? { epoch, nextSeq, nextPage, bytes, storedAt: from } : undefined;
+    return digestOf(bytes) === sha256 ? { epoch, nextSeq, nextPage, bytes, storedAt: from, storedUpTo } : undefined;
   }
 
   /** Returns undefined for a record that was erased, or that is no part of a snapshot. */

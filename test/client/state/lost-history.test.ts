@@ -4,6 +4,7 @@ import { expect, test, vi } from 'vitest';
 import type { LogboomClient, ReplicatedState } from '../../../src/client/index.js';
 import { snapshotStreamOf } from '../../../src/client/state/snapshot-store.js';
 import { BackedUpNode } from '../../support/backed-up-node.js';
+import { InterruptedClient } from '../../support/interrupted-client.js';
 
 const open = (client: LogboomClient, stream: string): Promise<ReplicatedState<string>> =>
   client.replicatedState<string>(stream, {
@@ -106,4 +107,52 @@ test('a snapshot of lost records that is stored after the backup was put back is
   // That of an earlier release shows its loss only if it is beyond the end.
   await storeSnapshot(client, 's', epoch, 'aVWXYZ');
   expect(await (await open(client, 's')).read()).toBe('abcd');
+});
+
+test('an update is retried only while the records that it was decided on are there', async () => {
+  const node = await BackedUpNode.start();
+  const { client, interrupt } = new InterruptedClient(node.address);
+  await client.streams.create('s');
+  await append(client, 's', 'a');
+  const instance = await open(client, 's');
+  interrupt('Append', () => node.backUp());
+  await instance.update(() => ['X']);
+  interrupt('Append', () => node.putBack((other) => append(other, 's', 'b')));
+  await expect((await open(client, 's')).update(() => ['Y'])).rejects.toMatchObject(wentBack);
+  expect(await (await open(client, 's')).read()).toBe('ab');
+});
+
+test('a deletion is not retried for a snapshot that a backup has lost', async () => {
+  const node = await BackedUpNode.start();
+  const { client, interrupt } = new InterruptedClient(node.address);
+  await client.streams.create('s');
+  await append(client, 's', 'a');
+  const instance = await open(client, 's');
+  await node.backUp();
+  // The records are still there, so the instance stores its snapshot again before it trims.
+  interrupt('UpdateStream', () => node.putBack(() => Promise.resolve()));
+  await instance.snapshot();
+  expect(await client.streams.get('s')).toMatchObject({ firstSeq: 1 });
+  expect(await (await open(client, 's')).read()).toBe('a');
+
+  await node.backUp();
+  await append(client, 's', 'X');
+  // This one hits the deletion of the older snapshot, which follows the trim.
+  const isOfSnapshots = (request: Buffer): boolean => request.includes(snapshotsOf('s'));
+  interrupt('UpdateStream', () => node.putBack((other) => append(other, 's', 'b')), isOfSnapshots);
+  await expect(instance.snapshot()).rejects.toMatchObject(wentBack);
+  expect(await (await open(client, 's')).read()).toBe('ab');
+});
+
+test('nothing is trimmed for a snapshot that a backup loses while its records are confirmed', async () => {
+  const node = await BackedUpNode.start();
+  const { client, interrupt } = new InterruptedClient(node.address);
+  await client.streams.create('s');
+  await append(client, 's', 'a');
+  const instance = await open(client, 's');
+  await node.backUp();
+  const isOfRecords = (request: Buffer): boolean => !request.includes(snapshotsOf('s'));
+  interrupt('Read', () => node.putBack(() => Promise.resolve()), isOfRecords);
+  await instance.snapshot();
+  expect(await (await open(client, 's')).read()).toBe('a');
 });
