@@ -309,6 +309,22 @@ describe('a running member', () => {
     expect((await next()).seq).toBe(5);
   });
 
+  test('that joins again does not read at its old position, which others have passed', async () => {
+    await makeTopic('passed', [5]);
+    const watched = new WatchedClient();
+    const next = stepping(watched.client.consume('passed', { group: 'passed', processingTimeoutMs: 60_000 }));
+    await next();
+    watched.leapMs += 61_000;
+    await expect.poll(() => memberCount('passed')).toBe(0);
+    await fill('passed', 0, 2);
+    await all(served.client.consume('passed', { group: 'passed', untilEnd: true }));
+    await fill('passed', 0, 1);
+    watched.calls.length = 0;
+    expect((await next()).seq).toBe(7);
+    // The records there may be out of reach, as in a repository that is down.
+    expect(watched.calls.filter((call) => call === 'Read')).toHaveLength(1);
+  });
+
   test('that is cut off delivers nothing of what it read ahead', async () => {
     await makeTopic('cut', [5]);
     const watched = new WatchedClient();

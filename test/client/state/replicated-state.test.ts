@@ -8,6 +8,7 @@ import { crc32 } from 'node:zlib';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ClientError, LogboomClient } from '../../../src/client/index.js';
 import type { ReplicatedState, ReplicatedStateOptions } from '../../../src/client/index.js';
+import { Connection } from '../../../src/client/routing/connection.js';
 import { snapshotStreamOf } from '../../../src/client/state/snapshot-store.js';
 import { slotCount } from '../../../src/core/metadata/common/limits.js';
 import { slotOf } from '../../../src/lib/base/hash-slot.js';
@@ -99,6 +100,22 @@ test('without trim, the records stay and only old snapshots go', async () => {
   await instance.update(() => ['b']);
   await instance.snapshot();
   expect([await firstSeqOf('kept'), await firstSeqOf(snapshotsOf('kept'))]).toEqual([0, 1]);
+});
+
+test('a new snapshot replaces an old one without a read at the old position, whose records may be out of reach', async () => {
+  await created('far', 'a');
+  const instance = await open('far', { trim: false });
+  await instance.snapshot();
+  await instance.update(() => ['b']);
+  await instance.read();
+  const { nextPageToken: oldPosition } = await client.readPage('far', { fromSeq: 0, limit: 1 });
+  const sending = vi.spyOn(Connection.prototype, 'unary');
+  onTestFinished(() => sending.mockRestore());
+  await instance.snapshot();
+  const tokens = sending.mock.calls.map(([, request]) => (request as { pageToken?: string }).pageToken);
+  expect(tokens).toContain((await client.readPage('far', { fromSeq: 0 })).nextPageToken);
+  expect(tokens).not.toContain(oldPosition);
+  expect(await firstSeqOf(snapshotsOf('far'))).toBe(1);
 });
 
 test('a stored snapshot of format 1 is read, in the stream of its name and in the same slot', async () => {
