@@ -9,7 +9,7 @@ export const stateMutants = {
   'update-is-unconditional': {
     description: 'a replicated state appends an update even if the stream has grown since it was decided',
     provenBy: 'replicated-states-are-linearizable',
-    patches: [replace(instance, 'expectedNextSeq: nextSeq', 'expectedNextSeq: undefined')],
+    patches: [replace(instance, 'expectedNextSeq: at.nextSeq', 'expectedNextSeq: undefined')],
   },
   'state-skips-trimmed-records': {
     description: 'an instance that falls behind a trim goes on from the snapshot, but keeps its old state',
