@@ -131,7 +131,12 @@ async function listShards(parts: Parts, topics: readonly string[], signal: Abort
     const context = { signal, deadlineUnixMs: parts.environment.clock.wallMs() + answerWithinMs };
     try {
       const { stream } = await parts.api.call('GetStream', { name: shardName(topic, index) }, context);
-      if (stream !== undefined) ends.set(stream.name, { epoch: stream.epoch, seq: stream.nextSeq });
+      if (stream !== undefined)
+        ends.set(stream.name, {
+          epoch: stream.epoch,
+          seq: stream.nextSeq,
+          lastAppendMs: stream.lastAppendUnixMs || undefined,
+        });
       return stream;
     } catch (error) {
       signal.throwIfAborted();

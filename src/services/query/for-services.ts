@@ -20,6 +20,7 @@ export { errorOfGap, gapOf, isUnreachable, pinnedShareOf, shardOf, type PinnedSh
 export { decodeTailToken, encodeTailToken, type TailPosition } from './fan-out/tail-token.js';
 export { withTimeLimit } from './fan-out/time-limit.js';
 export { acceptCodecs, sliceOf } from './follow/pages.js';
+export { firstUnseenSeq, isUndone, lastAppendBefore, pageTokenAt } from './follow/positions.js';
 export { fifthLevelSyntaxIn } from './language/new-syntax.js';
 export { formatQuery } from './logql/format.js';
 export { isErrorLabel } from './pipeline/stage.js';

@@ -58,7 +58,7 @@ test('a stale tail beyond the end hands out nothing when the stream reaches its 
   await expect(tail.next()).rejects.toMatchObject(wentBack);
 });
 
-test('a filtered tail stops if it has passed a lost record, wherever its token is from, and otherwise goes on', async () => {
+test('a filtered tail stops if it has passed a lost record, wherever its token is from, or goes on after a gap', async () => {
   const node = await BackedUpNode.start();
   const { client } = node;
   const { search } = client;
@@ -69,20 +69,28 @@ test('a filtered tail stops if it has passed a lost record, wherever its token i
   await node.backUp();
   const running = search.tailPages(query, { tailToken: early.tailToken });
   await append(client, 's', 'XY');
-  while (((await running.next()).value as QueryTailPage).hits.at(-1)?.text !== 'Y');
+  let passed: QueryTailPage;
+  do passed = (await running.next()).value as QueryTailPage;
+  while (passed.hits.at(-1)?.text !== 'Y');
   const fromNow = search.tailPages(query);
-  await fromNow.next();
+  const begun = (await fromNow.next()).value as QueryTailPage;
   const first = await search.page(query, { limit: 2 });
   const second = await search.page(query, { pageToken: first.nextPageToken });
+  for (const tail of [running, fromNow]) await tail.return?.();
+  await append(client, 's', 'VW');
+  const beyond = await search.page(query);
   await node.putBack((other) => append(other, 's', 'bcd'));
   const textsOf = async (pages: AsyncIterable<QueryTailPage>): Promise<string> => {
     let texts = '';
     for await (const { hits } of pages) if ((texts += hits.map(({ text }) => text).join('')).endsWith('d')) break;
     return texts;
   };
-  const resumed = [first, second].map(({ tailToken }) => search.tailPages(query, { tailToken }));
-  for (const tail of [running, fromNow, ...resumed]) await expect.soft(textsOf(tail)).rejects.toMatchObject(wentBack);
-  expect(await textsOf(search.tailPages(query, { tailToken: early.tailToken }))).toBe('bcd');
+  for (const { tailToken } of [passed, begun, first, second])
+    await expect(textsOf(search.tailPages(query, { tailToken }))).rejects.toMatchObject(wentBack);
+  const gaps: string[] = [];
+  for (const { tailToken } of [early, first, beyond])
+    expect(await textsOf(search.tailPages(query, { tailToken, onGap: ({ reason }) => gaps.push(reason) }))).toBe('bcd');
+  expect(gaps).toEqual(['STREAM_EPOCH_MISMATCH', 'SEQ_BEYOND_END']);
 });
 
 test('a consumer that has seen lost records stops, and its group misses none of the new ones', async () => {

@@ -43,6 +43,8 @@ export interface RuleAnalysis extends RulePlan {
 export interface RulePosition {
   readonly epoch: number;
   readonly seq: number;
+  /** From feature level 6, the append time of the record before it shows whether the stream has gone back. */
+  readonly lastAppendMs?: number | undefined;
 }
 
 export interface ShardEnds {

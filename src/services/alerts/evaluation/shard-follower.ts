@@ -94,7 +94,7 @@ export class ShardFollower {
     if (this.failure !== undefined) return nowMs >= this.failure.retryMs;
     const { end, rules, listedMs } = this.target;
     const reached = this.#reached;
-    if (reached?.rules !== rules || reached.end.seq !== end.seq || reached.end.epoch !== end.epoch) return true;
+    if (reached?.rules !== rules || reached.end.seq !== end.seq || isBehind(reached.end, end)) return true;
     this.readUpToMs = listedMs;
     return nowMs >= Math.min(this.#checkMs, this.#unstoredSinceMs + lazyMs);
   }
@@ -117,9 +117,9 @@ export class ShardFollower {
       }
       if (clock.monotonicMs() >= this.#unstoredSinceMs + lazyMs) await this.#store(this.#positions, () => {});
       this.failure = undefined;
-      const isBehind = this.#behind(this.#ready(target), target).size > 0;
-      this.#reached = isBehind ? undefined : target;
-      if (!isBehind) this.readUpToMs = target.listedMs;
+      const hasMore = this.#behind(this.#ready(target), target).size > 0;
+      this.#reached = hasMore ? undefined : target;
+      if (!hasMore) this.readUpToMs = target.listedMs;
     } catch (error) {
       this.#parts.stopIfBroken(error);
       const count = (this.failure?.count ?? 0) + 1;
@@ -180,8 +180,7 @@ export class ShardFollower {
   }
 
   #behind(ready: ReadonlyMap<number, Rule>, { end }: ShardTarget): Map<number, RulePosition> {
-    const isBehind = ({ epoch, seq }: RulePosition): boolean => epoch !== end.epoch || seq < end.seq;
-    return new Map([...this.#positions].filter(([id, position]) => ready.has(id) && isBehind(position)));
+    return new Map([...this.#positions].filter(([id, position]) => ready.has(id) && isBehind(position, end)));
   }
 
   async #scan(rules: readonly Rule[], from: RulePosition, end: RulePosition): Promise<void> {
@@ -307,6 +306,10 @@ export class ShardFollower {
     this.#unstoredSinceMs = Infinity;
   }
 }
+
+/** A shard that has gone back can have new records below the position. */
+const isBehind = ({ epoch, seq, lastAppendMs = Infinity }: RulePosition, end: RulePosition): boolean =>
+  epoch !== end.epoch || seq < end.seq || lastAppendMs < (end.lastAppendMs ?? 0);
 
 /** A broken invariant is no problem of one rule, so it is thrown on to `step`. */
 function ruleProblemOf(error: unknown): string {

@@ -120,9 +120,9 @@ async function startsOf(
   // The last gap stands for a whole partition, and so names no topic that the caller may not read.
   const gap = gaps.findLast(({ topic }) => isOpen || topic === '' || named.has(topic));
   if (gap !== undefined) throw gap.error;
-  return Object.fromEntries(
-    [...ends].filter(([stream, { seq }]) => seq > 0 && (isOpen || named.has(topicOfStream(stream)))),
-  );
+  const read = [...ends].filter(([stream, { seq }]) => seq > 0 && (isOpen || named.has(topicOfStream(stream))));
+  // The starts of all shards must fit into one change, so they have no append times.
+  return Object.fromEntries(read.map(([stream, { epoch, seq }]) => [stream, { epoch, seq }]));
 }
 
 export async function deleteRuleGroups(

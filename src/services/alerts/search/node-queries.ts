@@ -47,7 +47,9 @@ export function nodeQueries(parts: Parts): AlertQueries {
       } as const;
       const { shards, gaps } = await asCall(parts, { signal }, (context) => listShards(parts, request, context));
       return {
-        ends: new Map(shards.map(({ stream, epoch, nextSeq }) => [stream, { epoch, seq: nextSeq }])),
+        ends: new Map(
+          shards.map(({ stream, epoch, nextSeq, lastAppendMs }) => [stream, { epoch, seq: nextSeq, lastAppendMs }]),
+        ),
         gaps: gaps.map((gap) => ({ topic: gap.topic, error: withoutAdvice(errorOfGap(gap)) })),
       };
     },

@@ -1,12 +1,17 @@
 /** Scans a shard through `Read`. The node and the simulator differ only in their `MatchBatches` function. */
-import { encodePageToken } from '../../../core/streams/index.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { asSeq } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
-import type { Api } from '../../../server/api/index.js';
+import type { Api, RequestContext } from '../../../server/api/index.js';
 import type { QueryBatch, SeqRange } from '../../query/common/records.js';
-import { acceptCodecs, sliceOf } from '../../query/for-services.js';
+import {
+  acceptCodecs,
+  firstUnseenSeq,
+  isUndone,
+  lastAppendBefore,
+  pageTokenAt,
+  sliceOf,
+} from '../../query/for-services.js';
 import { alertLimits } from '../common/limits.js';
 import type { AlertQueries, RulePosition, RuleScan, ScannedRule, RuleScanRequest } from '../common/queries.js';
 
@@ -38,36 +43,42 @@ const pageBytes = 1024 * 1024;
 function pageScanner(parts: PageParts, match: MatchBatches): AlertQueries['scan'] {
   return async (request, signal) => {
     const { stream, from, end, rules } = request;
-    // Unlike a seq, a token stays valid across a restore for as long as its records are the same.
-    const position = { direction: 'forward', seq: asSeq(from.seq), boundSeq: asSeq(0) } as const;
-    const pageToken = encodePageToken({ name: stream, epoch: from.epoch }, position, parts.environment.crc32);
+    const pageToken = pageTokenAt({ ...from, stream }, parts.environment.crc32);
     const limit = Math.max(1, Math.min(end.seq - from.seq, parts.configuration.limits.pageRecords));
     const read = { stream, pageToken, limit, maxBytes: pageBytes, acceptCodecs, wholeBatches: true };
+    const context = { authorization: parts.authorization(), signal };
     const page = await parts.api
-      .call('Read', read, { authorization: parts.authorization(), signal })
-      .catch((error: unknown) => skipped(request, error));
+      .call('Read', read, context)
+      .catch((error: unknown) => moved(parts.api, request, error, context));
     if ('position' in page) return page;
     const epoch = requireListed(end, page.streamEpoch);
     const batches = page.batches.map(sliceOf);
     const range = { fromSeq: from.seq, toSeq: Math.min(end.seq, batches.at(-1)?.window.toSeq ?? 0) };
     if (range.toSeq <= from.seq) {
       if (from.seq < end.seq) throw new Error(`it has no record ${from.seq} yet`);
-      return { position: { epoch, seq: from.seq }, missed: 0, results: [] };
+      return { position: from.seq === end.seq ? end : { epoch, seq: from.seq }, missed: 0, results: [] };
     }
     const input = { topic: topicOfStream(stream), shard: shardIndexOf(stream), batches, range, rules };
     const { nextSeq, results } = await match(input, signal);
-    return { position: { epoch, seq: nextSeq }, missed: 0, results };
+    // The listing has times only if the feature level allows them.
+    const lastAppendMs = end.lastAppendMs === undefined ? undefined : lastAppendBefore(batches, nextSeq);
+    return { position: { epoch, seq: nextSeq, lastAppendMs }, missed: 0, results };
   };
 }
 
-/** Skips the records that are gone, and rethrows any other error. */
-function skipped({ from, end }: RuleScanRequest, error: unknown): RuleScan {
-  if (!isLogboomError(error, 'RECORD_TRIMMED') && !isLogboomError(error, 'STREAM_EPOCH_MISMATCH')) throw error;
+/** Skips the records that are gone, goes back from those that were undone, and rethrows any other error. */
+async function moved(
+  api: Api,
+  { stream, from, end }: RuleScanRequest,
+  error: unknown,
+  context: RequestContext,
+): Promise<RuleScan> {
+  const position = { ...from, stream };
+  if (!isLogboomError(error) || (error.reason !== 'RECORD_TRIMMED' && !isUndone(position, error))) throw error;
   const { facts } = error;
   const epoch = requireListed(end, Number(facts['stream_epoch']));
-  // The stream was restored from a snapshot that ends before the position, or deleted and created again.
-  if (error.reason === 'STREAM_EPOCH_MISMATCH')
-    return { position: { epoch, seq: Number(facts['fork_seq'] ?? 0) }, missed: 0, results: [] };
+  if (error.reason !== 'RECORD_TRIMMED')
+    return { position: { epoch, seq: await firstUnseenSeq(api, position, error, context) }, missed: 0, results: [] };
   const seq = Number(facts['first_seq']);
   return { position: { epoch, seq }, missed: seq - from.seq, results: [] };
 }

@@ -12,6 +12,6 @@ export interface QueryParts extends NodeServiceParts {
 export const hasOlderNodes = ({ cluster }: Pick<QueryParts, 'cluster'>): boolean =>
   cluster.nodes.known.some(({ id }) => cluster.levelOfNode(id) < fifthFeatureLevel);
 
-/** Returns whether tokens may have stamps. A token can come back to any node, and those of earlier releases refuse it. */
-export const takesStamps = ({ cluster }: Pick<QueryParts, 'cluster'>): boolean =>
+/** Returns whether positions may have append times. A token can come back to any node, and earlier releases refuse such a one. */
+export const hasTimedPositions = ({ cluster }: Pick<QueryParts, 'cluster'>): boolean =>
   cluster.featureLevel() >= sixthFeatureLevel;

@@ -72,8 +72,9 @@ export async function logPage(
     const reported = horizon === undefined ? merge.restFromSeq(rank) : undefined;
     const restFromSeq = run.isDeleted(shard) || isGivenUp(shard, rank) ? shard.nextSeq : (reported ?? shard.firstSeq);
     const lost = trimmed.get(rank);
-    const { stream, topic, index, epoch, nextSeq, stamp, erasedLsn } = shard;
-    if (lost === undefined) return { stream, topic, index, epoch, firstSeq: restFromSeq, nextSeq, stamp, erasedLsn };
+    const { stream, topic, index, epoch, nextSeq, lastAppendMs, erasedLsn } = shard;
+    if (lost === undefined)
+      return { stream, topic, index, epoch, firstSeq: restFromSeq, nextSeq, lastAppendMs, erasedLsn };
     const fromSeq = Math.min(restFromSeq, lost[0]?.fromSeq ?? Infinity);
     const toSeq = lost.at(-1)?.toSeq ?? 0;
     const firstSeq = Math.max(restFromSeq, toSeq);

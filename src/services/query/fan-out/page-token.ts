@@ -1,7 +1,7 @@
 /**
  * A page token holds the position at which a log query continues. After its kind (token-bytes.ts) a token has: the
  * direction, a hash of the query's scope, the last hit's time, shard and seq, flags, and for each shard its name,
- * epoch, first seq and count of records, by the kind the stamp of its end, and with a flag its last erasure.
+ * epoch, first seq and count of records, by the kind its last append time, and with a flag its last erasure.
  *
  * A page with a time budget adds its progress after the flags: see `writeProgress`.
  */
@@ -82,10 +82,10 @@ export function encodeQueryPageToken(scope: PageScope, { shards, isPartial, last
   writeKey(writer, { ...last, seq: Math.max(0, last.seq) });
   writer.numbers(flags);
   if (progress !== undefined) writeProgress(writer, progress);
-  for (const { stream, epoch, firstSeq, nextSeq, stamp, erasedLsn = 0 } of shards) {
+  for (const { stream, epoch, firstSeq, nextSeq, lastAppendMs, erasedLsn = 0 } of shards) {
     writer.name(stream);
     writer.numbers(epoch, firstSeq, nextSeq - firstSeq);
-    writer.stamp(stamp);
+    writer.appendTime(lastAppendMs);
     if (hasErasures) writer.numbers(erasedLsn);
   }
   return writer.finish();
@@ -111,13 +111,13 @@ export function decodeQueryPageToken(scope: PageScope, token: string): PagePosit
     const epoch = reader.number();
     const firstSeq = reader.number();
     const nextSeq = firstSeq + reader.number();
-    const stamp = reader.stamp();
+    const lastAppendMs = reader.appendTime();
     const before = shards.at(-1);
     if (!Number.isSafeInteger(nextSeq) || (before !== undefined && compareShards(before, name) >= 0)) {
       throw reader.invalid('its content is impossible');
     }
     const erasure = (flags & flag.hasErasures) === 0 ? {} : { erasedLsn: reader.number() };
-    shards.push({ ...name, epoch, firstSeq, nextSeq, stamp, ...erasure });
+    shards.push({ ...name, epoch, firstSeq, nextSeq, lastAppendMs, ...erasure });
   }
   if (progress?.backlog?.unsearched.some((ranges, rank) => (ranges.at(-1)?.toSeq ?? 0) > (shards[rank]?.nextSeq ?? 0)))
     throw reader.invalid('its content is impossible');

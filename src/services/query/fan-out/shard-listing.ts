@@ -15,9 +15,9 @@ import { leaderWaitMs, type StreamsReplica } from '../../../server/cluster/index
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Stream } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import { methods } from '../../../lib/proto/methods.js';
-import { readLimits, stampAtEnd, type StreamView } from '../../../core/streams/index.js';
+import { readLimits, type StreamView } from '../../../core/streams/index.js';
 import { leavesOf, type Query } from '../common/syntax.js';
-import { takesStamps, type QueryParts } from '../common/parts.js';
+import { hasTimedPositions, type QueryParts } from '../common/parts.js';
 import { topicLabel } from '../common/records.js';
 import type { QueryPermit } from './admission.js';
 import { invalidField } from './requests.js';
@@ -140,21 +140,21 @@ class Lister {
 
   listing(): ShardListing {
     const shards: PinnedShard[] = [];
-    const isStamped = takesStamps(this.#parts);
+    const isTimed = hasTimedPositions(this.#parts);
     for (const {
       name,
       epoch,
       firstSeq,
       nextSeq,
-      lastAppendUnixMs: lastAppendMs,
+      lastAppendUnixMs,
       erasedLsn,
       deleting,
       localPartition: partition,
     } of this.#streams.values()) {
       const { topic, index } = shardOf(name);
-      const stamp = isStamped ? stampAtEnd({ nextSeq, lastAppendMs }) : undefined;
+      const lastAppendMs = isTimed && nextSeq > 0 ? lastAppendUnixMs : undefined;
       if (!(index === 0 ? deleting : this.isMissing(topic)))
-        shards.push({ stream: name, topic, index, epoch, firstSeq, nextSeq, stamp, erasedLsn, partition });
+        shards.push({ stream: name, topic, index, epoch, firstSeq, nextSeq, lastAppendMs, erasedLsn, partition });
     }
     const missed = [...this.#missed]
       .map(([name, failure]) => ({ ...shardOf(name), failure }))

@@ -16,8 +16,8 @@ export interface PinnedShard extends ShardName {
   readonly epoch: number;
   readonly firstSeq: number;
   readonly nextSeq: number;
-  /** The stamp of the position `nextSeq`, for a tail that begins there. */
-  readonly stamp?: number | undefined;
+  /** The append time of the record before `nextSeq`, for a reader that goes on from there. */
+  readonly lastAppendMs?: number | undefined;
   /** The LSN of the stream's last erasure. A replica that has not applied it would show erased records. */
   readonly erasedLsn?: number | undefined;
   /** The partition is known if the shard was listed from a replica, which saves hashing its name again. */

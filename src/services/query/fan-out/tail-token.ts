@@ -1,4 +1,4 @@
-/** A tail token holds the position at which a filtered tail continues: the name, epoch, seq and stamp of each shard. */
+/** A tail token holds the position at which a filtered tail continues: the name, epoch, seq and last append time of each shard. */
 import type { PinnedShard } from './shards.js';
 import { TokenReader, TokenWriter } from './token-bytes.js';
 
@@ -7,24 +7,24 @@ export interface TailPosition {
   readonly epoch: number;
   /** The seq of the first record that has not been seen. */
   readonly seq: number;
-  /** It stands for the record before the position, as in a page token of a stream. */
-  readonly stamp?: number | undefined;
+  /** The append time of the record before the position, which shows whether the stream has gone back. */
+  readonly lastAppendMs?: number | undefined;
 }
 
-export const endOf = ({ stream, epoch, nextSeq, stamp }: PinnedShard): TailPosition => ({
+export const endOf = ({ stream, epoch, nextSeq, lastAppendMs }: PinnedShard): TailPosition => ({
   stream,
   epoch,
   seq: nextSeq,
-  stamp,
+  lastAppendMs,
 });
 
 /** The token is never empty, even without positions. It is shortest when the shards of a topic are adjacent. */
 export function encodeTailToken(positions: readonly TailPosition[]): string {
   const writer = new TokenWriter('tail', positions);
-  for (const { stream, epoch, seq, stamp } of positions) {
+  for (const { stream, epoch, seq, lastAppendMs } of positions) {
     writer.name(stream);
     writer.numbers(epoch, seq);
-    writer.stamp(stamp);
+    writer.appendTime(lastAppendMs);
   }
   return writer.finish();
 }
@@ -34,6 +34,11 @@ export function decodeTailToken(token: string): TailPosition[] {
   const reader = new TokenReader('tail', token);
   const positions: TailPosition[] = [];
   while (reader.hasMore)
-    positions.push({ stream: reader.name(), epoch: reader.number(), seq: reader.number(), stamp: reader.stamp() });
+    positions.push({
+      stream: reader.name(),
+      epoch: reader.number(),
+      seq: reader.number(),
+      lastAppendMs: reader.appendTime(),
+    });
   return positions;
 }

@@ -6,24 +6,24 @@ import { defaultStreamsLimits } from '../../../core/streams/index.js';
 import { shardsMax } from './shards.js';
 import { ByteBuffer, utf8Bytes } from '../../../lib/base/byte-buffer.js';
 
-/** 1 and 2 are the page tokens of streams and topics. Releases up to 0.5.0 know only the kinds without stamps. */
-const kinds = { page: { plain: 3, stamped: 5 }, tail: { plain: 4, stamped: 6 } } as const;
+/** 1 and 2 are the page tokens of streams and topics. Releases up to 0.5.0 know only the plain kinds, without append times. */
+const kinds = { page: { plain: 3, timed: 5 }, tail: { plain: 4, timed: 6 } } as const;
 type Kind = keyof typeof kinds;
 
 const checksumBytes = 4;
 const nameBytesMax = defaultStreamsLimits.streamNameBytesMax;
 
 export class TokenWriter {
-  readonly #hasStamps: boolean;
+  readonly #isTimed: boolean;
   #bytes = Buffer.alloc(256);
   #length = 0;
   /** The last name, and the one before it. */
   #name = new ByteBuffer(64);
   #nameBefore = new ByteBuffer(64);
 
-  constructor(kind: Kind, shards: readonly { readonly stamp?: number | undefined }[]) {
-    this.#hasStamps = shards.some(({ stamp }) => stamp !== undefined);
-    this.numbers(this.#hasStamps ? kinds[kind].stamped : kinds[kind].plain);
+  constructor(kind: Kind, shards: readonly { readonly lastAppendMs?: number | undefined }[]) {
+    this.#isTimed = shards.some(({ lastAppendMs }) => lastAppendMs !== undefined);
+    this.numbers(this.#isTimed ? kinds[kind].timed : kinds[kind].plain);
   }
 
   /** The values must be non-negative safe integers. */
@@ -32,8 +32,8 @@ export class TokenWriter {
     for (const value of values) this.#length = writeVarint(this.#bytes, this.#length, value);
   }
 
-  stamp(stamp = 0): void {
-    if (this.#hasStamps) this.numbers(stamp);
+  appendTime(timeMs = 0): void {
+    if (this.#isTimed) this.numbers(timeMs);
   }
 
   /** A list begins with its length. */
@@ -86,7 +86,7 @@ export class TokenReader {
     this.#kind = kind;
     this.#bytes = bytes.subarray(0, -checksumBytes);
     const { length } = this.#bytes;
-    if (bytes[0] !== kinds[kind].plain && bytes[0] !== kinds[kind].stamped)
+    if (bytes[0] !== kinds[kind].plain && bytes[0] !== kinds[kind].timed)
       throw this.invalid(`it is no ${kind} token of a query`);
     const isWhole = length > 0 && bytes.toString('base64url') === token;
     if (!isWhole || bytes.readUInt32BE(length) !== crc32(this.#bytes)) {
@@ -104,8 +104,8 @@ export class TokenReader {
     return value;
   }
 
-  stamp(): number | undefined {
-    return this.#bytes[0] === kinds[this.#kind].stamped ? this.number() || undefined : undefined;
+  appendTime(): number | undefined {
+    return this.#bytes[0] === kinds[this.#kind].timed ? this.number() || undefined : undefined;
   }
 
   list<Item>(lengthMax: number, read: () => Item): Item[] {

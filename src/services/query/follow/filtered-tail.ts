@@ -8,15 +8,13 @@ import { setImmediate } from 'node:timers/promises';
 import type { CallContext, MessageSink, ServiceMethods } from '../../../server/api/index.js';
 import { linkAbort, orAborted, withAnySignal } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { asSeq } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { Gap, TailQueryRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { methods } from '../../../lib/proto/methods.js';
-import { encodePageToken, stampAfter } from '../../../core/streams/index.js';
 import { limitExceeded } from '../common/errors.js';
 import { encodeHits, resultMessageBytes } from '../common/messages.js';
-import { takesStamps, type QueryParts } from '../common/parts.js';
+import { hasTimedPositions, type QueryParts } from '../common/parts.js';
 import type { EncodedHit } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
 import { matchingShards, parseInWorker, type MatchingShards } from '../fan-out/plan.js';
@@ -24,6 +22,7 @@ import { errorOfGap, gapOf, shardOf } from '../fan-out/shards.js';
 import { decodeTailToken, encodeTailToken, endOf, type TailPosition } from '../fan-out/tail-token.js';
 import { filterTask } from '../shard/pool-tasks.js';
 import { acceptCodecs, onBehalfOf, sliceOf, type Slice } from './pages.js';
+import { firstUnseenSeq, isUndone, lastAppendBefore, pageTokenAt } from './positions.js';
 
 /**
  * The minimum interval between polls for new topics and shards. A new shard is followed from its first record, so
@@ -160,9 +159,7 @@ class FilteredTail {
     const { api, environment } = this.#parts;
     const context = onBehalfOf(this.#context, this.#ended.signal);
     for (let start = this.#positions.get(stream); start !== undefined; start = this.#positions.get(stream)) {
-      // Unlike a seq, a token holds through a restore for as long as its records are the same.
-      const position = { direction: 'forward', seq: asSeq(start.seq), boundSeq: asSeq(0), stamp: start.stamp } as const;
-      const pageToken = encodePageToken({ name: stream, epoch: start.epoch }, position, environment.crc32);
+      const pageToken = pageTokenAt(start, environment.crc32);
       try {
         for await (const page of api.stream('Tail', { stream, pageToken, acceptCodecs }, context)) {
           await this.#withLock(() => this.#pass(stream, page.streamEpoch, page.batches.map(sliceOf)));
@@ -190,9 +187,8 @@ class FilteredTail {
         throw limitExceeded('query.timeoutMs', timeoutMs, 'The filter is too slow for these records', 'Simplify it.');
       });
       fromSeq = nextSeq;
-      const { lsn, appendTimeMs } = batches.find(({ window }) => window.toSeq >= nextSeq) as Slice;
-      const stamp = takesStamps(this.#parts) ? stampAfter(nextSeq, lsn, appendTimeMs) : undefined;
-      this.#positions.set(stream, { stream, epoch, seq: nextSeq, stamp });
+      const lastAppendMs = hasTimedPositions(this.#parts) ? lastAppendBefore(batches, nextSeq) : undefined;
+      this.#positions.set(stream, { stream, epoch, seq: nextSeq, lastAppendMs });
       if (hits.length > 0) await this.#send(hits);
     }
   }
@@ -211,11 +207,15 @@ class FilteredTail {
       const deleted = `retention deleted seq ${fromSeq} to ${toSeq - 1} before they were read`;
       gap = { ...gap, message: deleted, fromSeq, toSeq };
       this.#positions.set(stream, { stream, epoch, seq: toSeq });
-    } else if (reason === 'STREAM_EPOCH_MISMATCH' && facts['seq'] === undefined) {
-      // The stream was restored from a snapshot that ends before the position, or deleted and created again. With the
-      // fact `seq` it has gone back to an unknown place, so the tail ends.
-      if (facts['fork_seq'] === undefined) gap = { ...gap, reason: 'STREAM_NOT_FOUND' };
-      this.#positions.set(stream, { stream, epoch, seq: Number(facts['fork_seq'] ?? 0) });
+    } else if (isUndone(position, error)) {
+      // Only a stream that was deleted and created again has neither fact.
+      if ((facts['fork_seq'] ?? facts['seq']) === undefined) gap = { ...gap, reason: 'STREAM_NOT_FOUND' };
+      const context = onBehalfOf(this.#context, this.#ended.signal);
+      this.#positions.set(stream, {
+        stream,
+        epoch,
+        seq: await firstUnseenSeq(this.#parts.api, position, error, context),
+      });
     } else if (reason === 'STREAM_NOT_FOUND') {
       this.#positions.delete(stream);
     } else if (reason === 'TOKEN_INVALID' || reason === 'TOKEN_EXPIRED') {

@@ -12,6 +12,8 @@ const invalid = expect.objectContaining({ reason: 'PAGE_TOKEN_INVALID' }) as Err
 describe('a tail token', () => {
   it('holds its positions, and is not empty without any', () => {
     expect(decodeTailToken(encodeTailToken(positions))).toEqual(positions);
+    const timed = [...positions, { stream: 'x', epoch: 1, seq: 1, lastAppendMs: 1_800_000_000_000 }];
+    expect(decodeTailToken(encodeTailToken(timed))).toEqual(timed);
     expect(encodeTailToken([])).not.toBe('');
     expect(decodeTailToken(encodeTailToken([]))).toEqual([]);
   });

@@ -1,7 +1,9 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomClient } from '../../../../src/client/index.js';
 import type { ResponseOf } from '../../../../src/lib/proto/methods.js';
+import { ClusterView } from '../../../../src/server/cluster/common/cluster-view.js';
 import { encodeTailToken } from '../../../../src/services/query/fan-out/tail-token.js';
+import { endEpoch } from '../../../support/end-epoch.js';
 import { startSecuredNode } from '../../../support/secured-node.js';
 import { startTestNode, type TestNode } from '../../../support/test-node.js';
 
@@ -122,6 +124,34 @@ test('a tail without hits moves its token on; metric queries and tails beyond th
   await expect(open(node, { query: '{}' }).next()).rejects.toMatchObject({ facts: { limit: 'query.tails' } });
   await tail.close();
   await expect.poll(() => open(node, { query: '{}' }).next()).toBeDefined();
+});
+
+test('a tail from beyond a fork that is too late goes back to the first record that is newer than its last', async () => {
+  const node = await startTestNode();
+  const client = clientOf(node);
+  await client.topics.create('web');
+  const { streamEpoch: epoch, appendTimeMs } = await client.append('web', ['a']);
+  await expect.poll(Date.now).toBeGreaterThan(appendTimeMs);
+  await client.append('web', ['b', 'c']);
+  await endEpoch(node.node.api, 'web', 2);
+  const tailToken = encodeTailToken([{ stream: 'web', epoch, seq: 5, lastAppendMs: appendTimeMs }]);
+  const messages = await open(node, { query: '{}', tailToken }).until((got) => linesOf(got).length > 0);
+  expect(messages.flatMap(({ gaps }) => gaps)).toMatchObject([{ reason: 'STREAM_EPOCH_MISMATCH' }]);
+  expect(linesOf(messages)).toEqual(['web/0/1 b', 'web/0/2 c']);
+});
+
+test('below feature level 6, tokens have no append times, which earlier releases would refuse', async () => {
+  const node = await startTestNode();
+  const level = vi.spyOn(ClusterView.prototype, 'featureLevel', 'get').mockReturnValue(5);
+  onTestFinished(() => level.mockRestore());
+  const client = clientOf(node);
+  await client.topics.create('web');
+  await client.append('web', ['a', 'b']);
+  const { tailToken, nextPageToken = '' } = await client.search.page('{}', { limit: 1 });
+  await client.append('web', ['c']);
+  const messages = await open(node, { query: '{}', tailToken }).until((got) => linesOf(got).length > 0);
+  const tokens = [nextPageToken, tailToken, messages.at(-1)!.tailToken];
+  expect(tokens.map((token) => Buffer.from(token, 'base64url')[0])).toEqual([3, 4, 4]);
 });
 
 test('a tail of many shards lets other work run between them, and one of too many is refused', async () => {
