@@ -71,7 +71,7 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   const topics = flags.topic === undefined ? undefined : await topicsOf(client, context, flags.topic);
   const times = { startNanos: nanosOf(flags.since), endNanos: nanosOf(flags.until) };
   const options = { topics, ...times, signal, deadlineMs: flags.searchDeadlineMs };
-  await nameExports(client, context);
+  await Promise.all([nameExports(client, context), nameRecoveries(client, context)]);
   const checked = <Found extends Matches>(found: Found): Found => {
     checkTopics(context, found, topics !== undefined);
     return found;
@@ -105,6 +105,20 @@ async function nameExports(client: LogboomClient, context: CommandContext): Prom
   // An erasure is urgent, so it waits only briefly for the coordinator of exports.
   const exports = await client.exports.list({ signal: context.signal, deadlineMs: 5000 }).catch(() => []);
   if (exports.length > 0) context.note(exportsText(exports));
+}
+
+/** A topic is hidden while it is recovered, but has records on the disks. */
+async function nameRecoveries(client: LogboomClient, { signal, note }: CommandContext): Promise<void> {
+  try {
+    for await (const { name, shards } of client.topics.list({ signal, deadlineMs: 5000 })) {
+      if (shards[0]?.recovering)
+        note(
+          `${escapeControls(name)} is being recovered, and is not searched. Repeat the erasure when that is finished.`,
+        );
+    }
+  } catch (error) {
+    if (!isLogboomError(error)) throw error;
+  }
 }
 
 /** The bytes of the text are not gone while another record has it. */

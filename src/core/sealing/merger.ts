@@ -269,5 +269,6 @@ export class Merger {
   }
 }
 
-const settingsOf = ({ config }: StreamView): string =>
-  `${config.retentionAgeMs} ${config.retentionBytes} ${config.localAgeMs} ${config.localBytes}`;
+/** A recovery puts segments before those that are settled, and changes the LSN of the last erasure. */
+const settingsOf = ({ config, recovery, erasures }: StreamView): string =>
+  `${config.retentionAgeMs} ${config.retentionBytes} ${config.localAgeMs} ${config.localBytes} ${recovery && erasures.lastLsn}`;

@@ -39,6 +39,7 @@ export class LayoutWriter {
 
   /** Writes the length as a u16, followed by the bytes. */
   text(utf8: Uint8Array): this {
+    assert(utf8.length <= 0xffff, () => `a text of ${utf8.length} bytes does not fit its length field`);
     return this.uint16(utf8.length).raw(utf8);
   }
 

@@ -387,7 +387,7 @@ export const methodTable: MethodTable = {
   },
   RecoverStreams: {
     requires: onStream('admin'),
-    route: routes.recoveryLeader({ isIdempotent: true, isLasting: true }),
+    route: routes.checkingConfig(routes.recoveryLeader({ isIdempotent: true, isLasting: true })),
   },
 
   ApplyIngestRules: { requires: onCluster('admin'), route: routes.ingestRulesLeader({ isIdempotent: true }) },

@@ -18,6 +18,14 @@ interface Destination {
   readonly nowMs: number;
 }
 
+interface PlanFacts {
+  readonly shards: PastShards;
+  readonly isSameTopic: boolean;
+  /** Whether a snapshot is gone from which an earlier run has begun a stream. */
+  readonly isOvertaken: boolean;
+  readonly diskPercent: number;
+}
+
 /** Under a shorter retention the records would be gone before anyone has looked at them. */
 const retentionAgeMsMin = 10 * 60_000;
 
@@ -46,19 +54,12 @@ export function haveExpired({ target, config, nowMs }: Destination, plans: reado
   return plans.every(({ lastAppendMs }) => lastAppendMs < nowMs - ageMs);
 }
 
-export function refusalOf(
-  destination: Destination,
-  plans: readonly ShardPlan[],
-  source: { readonly isState: boolean; readonly firstSeq: number },
-): string {
-  return refusalOfCopies(destination, plans.filter(hasCopies), source) || refusalOfRetention(destination, plans);
-}
-
-function refusalOfCopies(
+export function refusalOfCopies(
   { into, target, config }: Destination,
-  plans: readonly ShardPlan[],
-  { isState, firstSeq }: Parameters<typeof refusalOf>[2],
+  all: readonly ShardPlan[],
+  { isState, firstSeq }: { readonly isState: boolean; readonly firstSeq: number },
 ): string {
+  const plans = all.filter(hasCopies);
   if (plans.length === 0) return '';
   if (target?.shards.some(({ fencingToken }) => fencingToken !== '') === true)
     return `${into} has a fencing token. Recover the records into another topic.`;
@@ -71,7 +72,7 @@ function refusalOfCopies(
   return '';
 }
 
-function refusalOfRetention(destination: Destination, plans: readonly ShardPlan[]): string {
+export function refusalOfRetention(destination: Destination, plans: readonly ShardPlan[]): string {
   const { into, target, config } = destination;
   const { retentionAgeMs, retentionBytes } = target?.config ?? config;
   const command = `logboom topic ${target === undefined ? 'create' : 'update'} ${into}`;
@@ -86,15 +87,19 @@ function refusalOfRetention(destination: Destination, plans: readonly ShardPlan[
   return `${into} would keep only ${formatBytes(retentionBytes)} of a shard's ${formatBytes(neededBytes)}. First run \`${command} --retention-bytes SIZE\` with room to spare.`;
 }
 
-export function warningsOf(
-  destination: Destination,
-  plans: readonly ShardPlan[],
-  past: { readonly shards: PastShards; readonly isSameTopic: boolean; readonly diskPercent: number },
-): string[] {
+export function warningsOf(destination: Destination, plans: readonly ShardPlan[], facts: PlanFacts): string[] {
   const { into, target, config } = destination;
-  const { shards, isSameTopic, diskPercent } = past;
+  const { shards, isSameTopic, diskPercent } = facts;
   const warnings = warningsOfCopies(destination, plans);
+  if (facts.isOvertaken)
+    warnings.push(
+      `snapshots that the earlier run was reading are gone, so ${into} may stay without its older records, or some producers`,
+    );
   if (plans.every(({ ranges }) => ranges.length === 0)) return warnings;
+  if (plans.some(({ stream }) => stream !== undefined) && haveExpired(destination, plans))
+    warnings.push(
+      `the records have outlived their retention, and stay only for retention.afterRestoreMs unless you lengthen it`,
+    );
   const missing = [...shards.keys()].filter((shard) => shards[shard] === undefined);
   if (missing.length > 0)
     warnings.push(

@@ -26,16 +26,20 @@ export interface EarlierTime {
 export class PastTopic {
   readonly #parts: PastTopicParts;
   readonly #topic: string;
+  readonly #lsnsMax: ReadonlyMap<PartitionId, number>;
   readonly #timelines = new Map<PartitionId, Timeline>();
 
-  constructor(parts: PastTopicParts, topic: string) {
+  /** @param lsnsMax leaves out the later snapshots of these partitions */
+  constructor(parts: PastTopicParts, topic: string, lsnsMax: ReadonlyMap<PartitionId, number> = new Map()) {
+    this.#lsnsMax = lsnsMax;
     this.#parts = parts;
     this.#topic = topic;
   }
 
   async timelineOf(shard: number): Promise<Timeline> {
     const id = this.#parts.partitionOf(shardName(this.#topic, shard));
-    const timeline = this.#timelines.get(id) ?? (await Timeline.open(this.#parts.sourceOf(id), this.#topic));
+    const timeline =
+      this.#timelines.get(id) ?? (await Timeline.open(this.#parts.sourceOf(id), this.#topic, this.#lsnsMax.get(id)));
     this.#timelines.set(id, timeline);
     return timeline;
   }

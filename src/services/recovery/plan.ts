@@ -1,29 +1,26 @@
 /** Implements PlanRecovery. */
-import { isRecovering } from '../../core/streams/index.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
-import { shardName, stateStreamOf } from '../../lib/base/shards.js';
+import { stateStreamOf } from '../../lib/base/shards.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/recovery.js';
 import type { StreamEpoch } from '../../lib/proto/generated/logboom/v1/streams.js';
 import type { Topic } from '../../lib/proto/generated/logboom/v1/topics.js';
 import { configMessage, type Api, type RequestContext } from '../../server/api/index.js';
 import type { StoredErasure } from '../erasure/common/table.js';
-import { adviceOf, haveExpired, refusalOf, warningsOf } from './advice.js';
-import { PastTopic, type PastShards, type PastTopicParts } from './past-topic.js';
+import { adviceOf, haveExpired, refusalOfCopies, refusalOfRetention, warningsOf } from './advice.js';
+import type { PastShards, PastTopic } from './past-topic.js';
 import { placesOf, type PastShard, type Place } from './place.js';
 import { producerOf, progressReader, receivedOf, type Received } from './progress.js';
 import { countOf, overlaps } from './seq-ranges.js';
 import { damagedSnapshot, ShardPlan } from './shard-plan.js';
-import type { LiveShard, ShardSteps } from './shard-steps.js';
-import { erasuresDuringDeletion } from './snapshot-shard.js';
+import { erasuresDuringDeletion, erasuresSince } from './snapshot-shard.js';
+import { survey, type SurveyParts } from './survey.js';
 import type { Timeline } from './timeline.js';
 
-export interface PlanParts extends PastTopicParts {
+export interface PlanParts extends SurveyParts {
   readonly api: Api;
   readonly erasures: readonly StoredErasure[];
   readonly diskPercent: number;
   readonly nowMs: number;
-  /** The field is undefined below feature level 6. */
-  readonly inspect: ShardSteps['inspect'] | undefined;
 }
 
 type PlanContext = RequestContext & { readonly signal: AbortSignal };
@@ -35,11 +32,21 @@ export async function planRecovery(
 ): Promise<messages.PlanRecoveryResponse> {
   const { api, erasures, nowMs } = parts;
   const { topic, into, beforeUnixMs } = request;
-  const past = new PastTopic(parts, topic);
-  const shards = await past.shardsBefore(beforeUnixMs);
+  const { past, shards, lives } = await survey(parts, request, context.signal);
+  const pastShards: PastShard[] = [];
+  for (let shard = 0; shard < Math.max(shards.length, lives?.length ?? 0); shard += 1)
+    pastShards.push({ first: shards[shard], timeline: await past.timelineOf(shard), live: lives?.[shard] });
+  const hidden = pastShards.flatMap(({ live, timeline }, shard) => {
+    const { manifest = '', beganMs = 0 } = live?.recovery ?? {};
+    return live && manifest && lives?.[0]?.isDeleting !== true
+      ? { shard, manifest, endSeq: live.nextSeq, beganMs, isOvertaken: !timeline.has(manifest) }
+      : [];
+  });
   const earlier = await past.timeBeforeLoss(beforeUnixMs, shards);
   const known = shards.find((shard) => shard !== undefined);
-  if (known === undefined || earlier?.wasDeleted === true) {
+  // What an earlier run has put back may be all that is left, and must not stay hidden.
+  const isOvertaken = hidden.some((stream) => stream.isOvertaken);
+  if (!isOvertaken && (known === undefined || earlier?.wasDeleted === true)) {
     const other = earlier ?? (await past.timeBeforeLoss(Infinity, []));
     const [problem] = (await past.timelineOf(0)).damage.values();
     const subject = problem === undefined ? 'no snapshot' : `${problem}; no other snapshot`;
@@ -51,14 +58,10 @@ export async function planRecovery(
     );
   }
 
-  const lives = await inspect(parts, request, past, shards.length, context);
   // A topic cannot be described while one of its shards is hidden.
-  const target = lives?.some((live) => live && isRecovering(live)) ? undefined : await findTopic(api, into, context);
-  const pastShards: PastShard[] = [];
-  for (const [shard, first] of shards.entries())
-    pastShards.push({ first, timeline: await past.timelineOf(shard), live: lives?.[shard] });
+  const target = hidden.length > 0 ? undefined : await findTopic(api, into, context);
   // A copy under another name must be easy to delete.
-  const settings = into === topic ? known.stream.config : { ...known.stream.config, protected: undefined };
+  const settings = into === topic ? { ...known?.stream.config } : { ...known?.stream.config, protected: undefined };
   // A limit that is not named would get the server's default.
   const config = { localAgeMs: 0, localBytes: 0, ...configMessage(settings) };
   const planning = { ...parts, beforeUnixMs, target, context };
@@ -66,19 +69,25 @@ export async function planRecovery(
   // Nobody has chosen the settings of a topic that a sender has created, so they go with its empty shards.
   const isReplaced = lives?.[0]?.isAutomatic === true && plans[0]?.shard === 0 && plans[0].stream !== undefined;
   const destination = { topic, into, target: isReplaced ? undefined : target, config, nowMs };
-  const isUntouched = plans.every(
-    ({ shard, stream }) => stream === undefined && lives?.[shard]?.recovery === undefined,
-  );
-  // Only new append times keep records that have expired as they were meant to.
-  if (lives !== undefined && isUntouched && haveExpired(destination, plans))
+  const isFront = hidden.length === 0 && plans.every(({ stream }) => stream === undefined);
+  // Only new append times keep a front that has expired as it was meant to. A new epoch holds retention off.
+  if (
+    lives !== undefined &&
+    isFront &&
+    plans.some(({ ranges }) => ranges.length > 0) &&
+    haveExpired(destination, plans)
+  )
     ({ plans, gaps, isSameTopic } = await planShards(planning, pastShards, undefined));
 
   const ranges = plans.flatMap((plan) => plan.ranges);
-  const streams = plans.flatMap(({ stream }) => stream ?? []);
+  const streams = [
+    ...hidden.map(({ shard, manifest, endSeq }) => ({ shard, manifest, endSeq })),
+    ...plans.flatMap(({ stream }) => stream ?? []),
+  ];
   const copiedRecords = plans.reduce((sum, plan) => sum + plan.copiedRecords, 0);
   // A stream that had deleted all its records itself still has seqs and producers to give back.
   const hasPosition = plans.some(({ stream, isCut }) => stream !== undefined && stream.endSeq > 0 && !isCut);
-  if (ranges.length + copiedRecords === 0 && !hasPosition && !gaps.some(({ damaged }) => damaged)) {
+  if (ranges.length + copiedRecords + hidden.length === 0 && !hasPosition && !gaps.some(({ damaged }) => damaged)) {
     const what = `the snapshots have no ${into === topic ? 'deleted ' : ''}record of ${topic}`;
     throw nothingFound(request, what, earlier?.unixMs, await findPurge(past, shards, erasures));
   }
@@ -87,11 +96,13 @@ export async function planRecovery(
   const laterErasures = [
     ...plans.flatMap((plan) => [...plan.laterErasures]),
     ...(last === undefined ? [] : erasuresDuringDeletion(last, erasures)),
+    // No erasure searches a hidden stream.
+    ...hidden.flatMap(({ beganMs }) => erasuresSince(beganMs, topic, erasures)),
   ];
-  const source = { isState: await holdsState(api, request, ranges, context), firstSeq: known.stream.firstSeq };
+  const source = { isState: await holdsState(api, request, ranges, context), firstSeq: known?.stream.firstSeq ?? 0 };
   return {
     config,
-    shardCount: shards.length,
+    shardCount: pastShards.length,
     streams,
     targetShardCount: target?.shardCount ?? 0,
     ranges,
@@ -101,32 +112,18 @@ export async function planRecovery(
     gaps,
     erasures: erasures.map(({ id }) => id),
     laterErasures: [...new Set(laterErasures)],
-    refusal: ranges.length === 0 ? '' : refusalOf(destination, plans, source),
+    // A hidden topic has got its settings already.
+    refusal:
+      ranges.length === 0
+        ? ''
+        : refusalOfCopies(destination, plans, source) ||
+          (hidden.length > 0 ? '' : refusalOfRetention(destination, plans)),
     suggestedUnixMs: advice.suggestedUnixMs,
     warnings: [
       ...advice.warnings,
-      ...warningsOf(destination, plans, { shards, isSameTopic, diskPercent: parts.diskPercent }),
+      ...warningsOf(destination, plans, { shards, isSameTopic, isOvertaken, diskPercent: parts.diskPercent }),
     ],
   };
-}
-
-/** Returns the streams that have the shards' names now, or undefined if only copies are possible. */
-async function inspect(
-  parts: PlanParts,
-  { topic, into, inPlace }: messages.PlanRecoveryRequest,
-  past: PastTopic,
-  shardCount: number,
-  { signal }: PlanContext,
-): Promise<(LiveShard | undefined)[] | undefined> {
-  if (!inPlace || into !== topic || parts.inspect === undefined) return undefined;
-  const lives: (LiveShard | undefined)[] = [];
-  for (let shard = 0; shard < shardCount; shard += 1) {
-    const snapshotLsn = (await past.timelineOf(shard)).newestLsn;
-    const { live, isOwnHistory } = await parts.inspect({ stream: shardName(topic, shard), snapshotLsn }, signal);
-    if (!isOwnHistory) return undefined;
-    lives.push(live);
-  }
-  return lives;
 }
 
 interface Planning extends PlanParts {

@@ -6,7 +6,6 @@ import { invalidField, LogboomError } from '../../lib/base/errors.js';
 import { LruCache } from '../../lib/base/lru-cache.js';
 import { fifthFeatureLevel, requireFeatureLevel, sixthFeatureLevel } from '../../lib/base/feature-level.js';
 import { sleep } from '../../lib/base/ports/clock.js';
-import { nextIdentity } from '../../lib/base/ports/random.js';
 import { shardName, topicShardsMax } from '../../lib/base/shards.js';
 import type * as messages from '../../lib/proto/generated/logboom/v1/recovery.js';
 import { configMessage, type CallContext, type NodeService, type ServiceMethods } from '../../server/api/index.js';
@@ -20,7 +19,7 @@ import { progressReader } from './progress.js';
 import { ShardLeader, type ShardLeaderParts } from './shard-leader.js';
 import { serveShardSteps, stepTimeoutMs, type ShardSteps } from './shard-steps.js';
 import { SnapshotCache, type SnapshotCacheParts } from './snapshot-cache.js';
-import { erasuresDuringDeletion, type SnapshotShard } from './snapshot-shard.js';
+import { erasuresDuringDeletion, erasuresSince, type SnapshotShard } from './snapshot-shard.js';
 import { beganMsOf } from './timeline.js';
 
 export interface RecoveryServiceParts extends Omit<ShardLeaderParts, 'snapshots'>, SnapshotCacheParts {
@@ -52,6 +51,7 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
         requireFeatureLevel('recovering a stream itself', sixthFeatureLevel, this.#parts.cluster.featureLevel());
         if (shardCount > topicShardsMax || streams.length === 0 || streams.some(({ shard }) => shard >= shardCount))
           throw invalidField('streams', 'give the streams of a plan');
+        await this.#auditStreams(request, context);
         await (request.finish ? this.#finishStreams(request, context) : this.#beginStreams(request, context));
         return {};
       }),
@@ -158,10 +158,11 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
   /** The first shard is hidden first and shown last, so that nobody sees a part of the topic. */
   async #beginStreams(request: messages.RecoverStreamsRequest, context: CallContext): Promise<void> {
     const { topic: name, streams, shardCount } = request;
-    const topic = { id: nextIdentity(this.#parts.environment.random), shardCount };
     const config = configMessage((await this.#prepareTopic(request, context)) ?? {});
+    let topicId: number | undefined;
     for (const { shard, manifest, endSeq } of streams.toSorted((a, b) => a.shard - b.shard)) {
-      const step = { stream: shardName(name, shard), manifest, endSeq, topic, config };
+      if (shard > 0) topicId ??= (await this.#steps.inspect({ stream: name }, context.signal)).live?.topicId;
+      const step = { stream: shardName(name, shard), manifest, endSeq, shardCount, topicId, config };
       await this.#lockedStep(request, context, (erasures, each) => this.#steps.begin({ ...step, erasures }, each));
     }
   }
@@ -174,7 +175,7 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
     const { api } = this.#parts;
     const call = { authorization, signal };
     const hasFirst = streams.some(({ shard }) => shard === 0);
-    const { live } = await this.#steps.inspect({ stream: name, snapshotLsn: 0 }, signal);
+    const { live } = await this.#steps.inspect({ stream: name }, signal);
     if (live?.isDeleting === true) await api.call('DeleteTopic', { name, expectedEpoch: live.epoch }, call);
     if (live === undefined || live.isDeleting) {
       if (!hasFirst) await api.call('CreateTopic', { name, config, shards, ifNotExists: true }, call);
@@ -193,9 +194,7 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
       const stream = shardName(topic, shard);
       const endSeq = streams.find((each) => each.shard === shard)?.endSeq;
       if (endSeq !== undefined)
-        await this.#lockedStep(request, context, (erasures, each) =>
-          this.#steps.finish({ stream, endSeq, erasures }, each),
-        );
+        await this.#lockedStep(request, context, (_, each) => this.#steps.finish({ stream, endSeq }, each));
       // This creates a shard that no snapshot had, and gives the others the topic's id and settings.
       if (shard > 0) await this.#parts.api.call('SyncShard', { name: stream }, { authorization, signal });
     }
@@ -235,6 +234,17 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
         timer.cancel(),
       );
     });
+  }
+
+  /** The ranges have events of their own. A topic may have none, and an erasure may have passed it over while it was hidden. */
+  async #auditStreams(request: messages.RecoverStreamsRequest, context: CallContext): Promise<void> {
+    const { topic, finish } = request;
+    const erasures = await this.#locked(request, context, (all) => all);
+    const { live } = await this.#steps.inspect({ stream: topic }, context.signal);
+    const despite = finish && live?.recovery ? erasuresSince(live.recovery.beganMs, topic, erasures) : [];
+    if (finish && despite.length === 0) return;
+    const details = { stream: topic, into: topic, despite_erasures: despite };
+    await this.#parts.services.audit.record({ action: 'recover', topics: [topic], ...details }, context);
   }
 
   async #audit(

@@ -45,76 +45,93 @@ interface Filling extends StepRequest<'fill'> {
 /** Retention, sealing or another run may change a stream's front between a look and a command. */
 const attemptsMax = 5;
 const snapshotPollMs = 250;
+const snapshotWaitMsMax = 10 * 60_000;
 
 export class ShardLeader implements ShardSteps {
   readonly #parts: ShardLeaderParts;
   /** One step changes a stream at a time, which bounds the memory. */
   readonly #turn = new Semaphore(1);
+  /** The key is the partition id. */
+  readonly #waitsSinceMs = new Map<number, number>();
 
   constructor(parts: ShardLeaderParts) {
     this.#parts = parts;
   }
 
-  async inspect({ stream, snapshotLsn }: StepRequest<'inspect'>, signal: AbortSignal): Promise<StepAnswer<'inspect'>> {
+  async inspect({ stream }: StepRequest<'inspect'>, signal: AbortSignal): Promise<StepAnswer<'inspect'>> {
     const replica = await this.#leading(stream, signal);
-    const isOwnHistory = hasArchived(replica, snapshotLsn);
+    const { archivedLsn = 0 } = replica.status;
     const live = replica.machine.ownerOfName(stream);
-    if (live === undefined) return { isOwnHistory };
-    const { id, epoch, forks, firstSeq, nextSeq, recovery } = live;
+    if (live === undefined) return { archivedLsn };
+    const { id, epoch, forks, firstSeq, nextSeq, recovery, sharding } = live;
+    const { topicId = epoch, shardCount = 1, isDeleting = false } = sharding ?? {};
     const lost = replica.machine.segments.lostOf(id).map(({ fromSeq, toSeq }) => ({ fromSeq, toSeq }));
     const flags = {
+      isDeleting,
       isAutomatic: live.isAutomatic === true,
-      isDeleting: live.sharding?.isDeleting === true,
       isReserved: live.fencingToken === ownTopicMark,
     };
-    return { isOwnHistory, live: { id, epoch, forks, firstSeq, nextSeq, recovery, lost, ...flags } };
+    return {
+      archivedLsn,
+      live: { id, epoch, forks, firstSeq, nextSeq, recovery, lost, topicId, shardCount, ...flags },
+    };
   }
 
+  /** The producers come before any record, so that a stream with records can be finished when its snapshots are gone. */
   begin(request: StepRequest<'begin'>, signal: AbortSignal): Promise<null> {
-    const { environment, configuration } = this.#parts;
-    const { stream: name, manifest, endSeq, topic } = request;
-    return this.#inTurn(name, signal, async (replica, live) => {
-      const source = await this.#open(replica, request);
-      const isBegun = (stream: StreamView | undefined): boolean =>
-        stream?.recovery !== undefined && forkSeqOf(stream, source.stream.epoch) === endSeq;
-      if (isBegun(live)) return null;
-      const { timeResets, ...old } = await source.streamUpTo(endSeq);
-      const creation = { name: topicOfStream(name), config: request.config, fencingToken: '', ifNotExists: true };
-      const { config, streamsMax } = createStreamCommand(creation, old.epoch, streamsLimitsOf(configuration));
-      const shardCount = shardIndexOf(name) === 0 ? topic.shardCount : 0;
-      const sharding = { topicId: topic.id, revision: 1, shardCount, plannedShards: shardCount, isDeleting: false };
-      const result = await this.#propose(replica, {
-        type: 'recover-stream',
-        stream: {
-          ...old,
-          bytesBefore: old.bytesThrough,
-          config,
-          sharding: topic.shardCount > 1 ? sharding : undefined,
-          isClosed: undefined,
-          recovery: undefined,
-        },
-        timeResets,
-        manifest,
-        salt: restoreSalt(environment.clock.wallMs(), nextIdentity(environment.random)),
-        streamsMax,
+    return this.#inTurn(request.stream, signal, async (replica, live) => {
+      const isBegun = live?.recovery?.manifest === request.manifest && live.nextSeq === request.endSeq;
+      if (isBegun && live.firstSeq < live.nextSeq) return null;
+      const source = await this.#open(replica, request).catch((error: unknown) => {
+        if (!isBegun || !isLogboomError(error, 'SNAPSHOT_NOT_FOUND')) throw error;
       });
-      if (!isBegun(expectResult(result, 'stream-created').stream)) throw changedMeanwhile(name);
+      if (source === undefined) return null;
+      const stream = isBegun ? live : await this.#create(replica, live, source, request);
+      // Another run may have finished it.
+      if (!isRecovering(stream)) return null;
+      const command = { type: 'recover-producers', streamId: stream.id, isLast: false } as const;
+      await source.forEachProducerEntry((entries) => this.#change(replica, { ...command, entries }));
       return null;
     });
   }
 
+  async #create(
+    replica: StreamsReplica,
+    live: StreamView | undefined,
+    source: SnapshotShard,
+    request: StepRequest<'begin'>,
+  ): Promise<StreamView> {
+    const { environment, configuration } = this.#parts;
+    const { stream: name, manifest, endSeq, topicId = source.stream.epoch } = request;
+    const isSuccessor = (stream: StreamView): boolean =>
+      stream.recovery !== undefined &&
+      forkSeqOf(stream, source.stream.epoch) === endSeq &&
+      ['', manifest].includes(stream.recovery.manifest);
+    if (live !== undefined && isSuccessor(live)) return live;
+    const { timeResets, ...old } = await source.streamUpTo(endSeq);
+    const creation = { name: topicOfStream(name), config: request.config, fencingToken: '', ifNotExists: true };
+    const { config, streamsMax } = createStreamCommand(creation, old.epoch, streamsLimitsOf(configuration));
+    const shardCount = shardIndexOf(name) === 0 ? request.shardCount : 0;
+    const sharding = { topicId, revision: 1, shardCount, plannedShards: shardCount, isDeleting: false };
+    const changed = { config, sharding: request.shardCount > 1 ? sharding : undefined, isClosed: undefined };
+    const stream = { ...old, ...changed, bytesBefore: old.bytesThrough, recovery: undefined };
+    // The recovery and its epoch get one time, by which readers tell this epoch from that of a restore.
+    const nowMs = environment.clock.wallMs();
+    const salt = restoreSalt(nowMs, nextIdentity(environment.random));
+    const command = { type: 'recover-stream', stream, timeResets, manifest, salt, streamsMax } as const;
+    const created = expectResult(await this.#propose(replica, command, nowMs), 'stream-created').stream;
+    if (!isSuccessor(created)) throw changedMeanwhile(name);
+    return created;
+  }
+
   /** Puts the newest records of the range back that the stream lacks. The answer has the seq below which it may lack more. */
   fill(request: StepRequest<'fill'>, signal: AbortSignal): Promise<StepAnswer<'fill'>> {
-    const { sealing, environment } = this.#parts;
     return this.#inTurn(request.stream, signal, async (replica, live) => {
       const source = await this.#open(replica, request);
       source.requireRange(request);
       const sharedSeq = live?.id === source.stream.id ? Infinity : live && forkSeqOf(live, source.stream.epoch);
       if (live === undefined || request.toSeq > (sharedSeq ?? 0)) throw changedMeanwhile(request.stream);
-      if (await sealing.waitsForSnapshot(replica.partitionId)) {
-        await sleep(environment.clock, snapshotPollMs, signal);
-        return { nextSeq: request.toSeq, bytes: 0 };
-      }
+      if (await this.#waitsForSnapshot(replica, signal)) return { nextSeq: request.toSeq, bytes: 0 };
       for (let attempt = 1; ; attempt += 1) {
         try {
           return await this.#fillOnce({ ...request, replica, streamId: live.id, source, signal });
@@ -125,18 +142,31 @@ export class ShardLeader implements ShardSteps {
     });
   }
 
-  finish({ stream, erasures, endSeq }: StepRequest<'finish'>, signal: AbortSignal): Promise<null> {
+  finish({ stream, endSeq }: StepRequest<'finish'>, signal: AbortSignal): Promise<null> {
     return this.#inTurn(stream, signal, async (replica, live) => {
       if (live?.recovery === undefined) throw changedMeanwhile(stream);
       if (!isRecovering(live)) return null;
       if (live.nextSeq !== endSeq) throw changedMeanwhile(stream);
-      const source = await this.#open(replica, { stream, manifest: live.recovery.manifest, erasures });
-      const command = { type: 'recover-producers', streamId: live.id } as const;
-      await source.forEachProducerEntry((entries) => this.#change(replica, { ...command, entries, isLast: false }));
-      await this.#change(replica, { ...command, entries: [], isLast: true });
+      await this.#change(replica, { type: 'recover-producers', streamId: live.id, entries: [], isLast: true });
       this.#parts.snapshots.close();
       return null;
     });
+  }
+
+  /** The caller asks again, so that no erasure waits for the snapshot too. */
+  async #waitsForSnapshot({ partitionId }: StreamsReplica, signal: AbortSignal): Promise<boolean> {
+    const { sealing, environment } = this.#parts;
+    const nowMs = environment.clock.monotonicMs();
+    const sinceMs = this.#waitsSinceMs.get(partitionId) ?? nowMs;
+    this.#waitsSinceMs.delete(partitionId);
+    if (!(await sealing.waitsForSnapshot(partitionId))) return false;
+    if (nowMs - sinceMs > snapshotWaitMsMax) {
+      const message = `partition ${partitionId} has taken no snapshot of the recovered history, which must leave the disks before more returns; see \`logboom status\`, and run the recovery again`;
+      throw new LogboomError('REPOSITORY_UNAVAILABLE', message, { facts: { partition: partitionId } });
+    }
+    this.#waitsSinceMs.set(partitionId, sinceMs);
+    await sleep(environment.clock, snapshotPollMs, signal);
+    return true;
   }
 
   async #fillOnce(filling: Filling): Promise<StepAnswer<'fill'>> {
@@ -198,7 +228,7 @@ export class ShardLeader implements ShardSteps {
     { stream, manifest, erasures }: Pick<StepRequest<'fill'>, 'stream' | 'manifest' | 'erasures'>,
   ): Promise<SnapshotShard> {
     const source = await this.#parts.snapshots.open(stream, manifest, erasures);
-    if (hasArchived(replica, source.lsn)) return source;
+    if (source.lsn <= (replica.status.archivedLsn ?? 0)) return source;
     throw invalidField('manifest', `Snapshot ${manifest} is of another copy of the cluster; plan the recovery again.`);
   }
 
@@ -236,14 +266,15 @@ export class ShardLeader implements ShardSteps {
     expectResult(await this.#propose(replica, command), 'stream-updated');
   }
 
-  async #propose(replica: StreamsReplica, command: StreamsCommand): Promise<StreamsResult> {
-    const { environment, cluster } = this.#parts;
-    const stamp = { timeMs: environment.clock.wallMs(), featureLevel: cluster.featureLevel() };
+  async #propose(
+    replica: StreamsReplica,
+    command: StreamsCommand,
+    timeMs = this.#parts.environment.clock.wallMs(),
+  ): Promise<StreamsResult> {
+    const stamp = { timeMs, featureLevel: this.#parts.cluster.featureLevel() };
     return (await replica.propose(encodeCommand(command, stamp))).result;
   }
 }
-
-const hasArchived = ({ segments }: StreamsReplica, lsn: number): boolean => segments.cold.holds({ sealLsn: lsn });
 
 const changedMeanwhile = (stream: string): LogboomError =>
   new LogboomError('STREAM_EPOCH_MISMATCH', `${stream} has changed since the recovery was planned; run it again.`, {

@@ -49,7 +49,7 @@ export class ShardPlan {
   copiedRecords = 0;
   bytes = 0;
   lastAppendMs = 0;
-  /** The stream that is to be created again, or that an earlier run has left hidden. */
+  /** The stream that is to be created again. */
   stream: RecoveredStream | undefined;
   /** Whether the stream had records after the time, which are left out. */
   isCut = false;
@@ -59,7 +59,7 @@ export class ShardPlan {
   static async make(request: ShardRequest): Promise<ShardPlan> {
     const plan = new ShardPlan(request, await request.receivedOf(producerOf(request.first.stream)));
     const end = await plan.#walk();
-    if (request.place !== undefined) await plan.#placeRanges(request.place, end);
+    if (request.place !== undefined) plan.#placeRanges(request.place, end);
     return plan;
   }
 
@@ -108,20 +108,13 @@ export class ShardPlan {
     return { version, seq };
   }
 
-  async #placeRanges({ live }: Place, end: End): Promise<void> {
-    const { timeline, erasures } = this.#request;
+  #placeRanges({ live }: Place, end: End): void {
     const frontSeq = live?.firstSeq ?? end.seq;
     for (const [at, range] of this.ranges.entries()) {
       const lostToSeq = Math.min(frontSeq, this.ranges[at + 1]?.fromSeq ?? Infinity);
       if (range.inPlace && lostToSeq > range.toSeq) this.ranges[at] = { ...range, lostToSeq };
     }
-    const manifest = live === undefined ? end.version.manifest : live.recovery?.manifest;
-    if (!manifest) return;
-    this.stream = { shard: this.shard, manifest, endSeq: live?.nextSeq ?? end.seq };
-    if (live === undefined) return;
-    // No erasure searches a hidden stream, so what an earlier run has put back counts too.
-    const source = await SnapshotShard.open(timeline.source, manifest, end.version.stream.name);
-    for (const id of source.laterErasures(erasures)) this.laterErasures.add(id);
+    if (live === undefined) this.stream = { shard: this.shard, manifest: end.version.manifest, endSeq: end.seq };
   }
 
   async #addRange(source: SnapshotShard, manifest: string, range: SeqRange): Promise<void> {

@@ -16,6 +16,8 @@ const liveSchema = z.object({
   nextSeq: z.int(),
   lost: z.array(range),
   recovery: z.object({ belowSeq: z.int(), beganMs: z.int(), manifest: z.string() }).optional(),
+  topicId: z.int(),
+  shardCount: z.int(),
   isAutomatic: z.boolean(),
   isDeleting: z.boolean(),
   isReserved: z.boolean(),
@@ -23,16 +25,17 @@ const liveSchema = z.object({
 
 const schemas = {
   inspect: {
-    request: z.object({ stream, snapshotLsn: z.int() }),
-    /** A copy of a cluster that is outdated sees the snapshots of another history. */
-    answer: z.object({ live: liveSchema.optional(), isOwnHistory: z.boolean() }),
+    request: z.object({ stream }),
+    answer: z.object({ live: liveSchema.optional(), archivedLsn: z.int() }),
   },
   begin: {
     request: z.object({
       ...fromSnapshot,
       endSeq: z.int(),
       config: z.custom<StreamConfig>(),
-      topic: z.object({ id: z.int(), shardCount: z.int() }),
+      shardCount: z.int(),
+      /** The first shard has none, and gives its old epoch as the id. */
+      topicId: z.int().optional(),
     }),
     answer: z.null(),
   },
@@ -44,7 +47,7 @@ const schemas = {
       gap: range.extend({ shard: z.int(), message: z.string(), damaged: z.boolean() }).optional(),
     }),
   },
-  finish: { request: z.object({ stream, erasures: fromSnapshot.erasures, endSeq: z.int() }), answer: z.null() },
+  finish: { request: z.object({ stream, endSeq: z.int() }), answer: z.null() },
 };
 
 type Schemas = typeof schemas;

@@ -74,6 +74,13 @@ export function readManifest({ archive, signal }: SnapshotSource, name: string):
 const hasMatchesIn = ({ topics }: StoredErasure, name: string): boolean =>
   topics.some(({ topic, records }) => topic === name && records > 0);
 
+/** The two times may be of different clocks, so a near erasure counts unless it has found records of the topic. */
+export function erasuresSince(timeMs: number, topic: string, erasures: readonly StoredErasure[]): string[] {
+  const isLater = (erasure: StoredErasure): boolean =>
+    erasure.askedUnixMs >= timeMs - (hasMatchesIn(erasure, topic) ? 0 : clockToleranceMs);
+  return erasures.filter(isLater).map(({ id }) => id);
+}
+
 /**
  * Returns the ids of the erasures that may have come during an interrupted deletion. They pass over the whole topic, although later
  * snapshots still have its shards. The deletion began after the last append to the first shard, which takes none since.
@@ -128,11 +135,7 @@ export class SnapshotShard {
   laterErasures(erasures: readonly StoredErasure[]): string[] {
     const { history, manifest } = this.#opened;
     const presentMs = Math.min(manifest.createdUnixMs, Math.max(lastChangeMsOf(history), this.stream.lastAppendMs));
-    const name = topicOfStream(this.stream.name);
-    // The two times may be of different clocks, so a near erasure counts unless it has found records of the topic.
-    const isLater = (erasure: StoredErasure): boolean =>
-      erasure.askedUnixMs >= presentMs - (hasMatchesIn(erasure, name) ? 0 : clockToleranceMs);
-    return erasures.filter(isLater).map(({ id }) => id);
+    return erasuresSince(presentMs, topicOfStream(this.stream.name), erasures);
   }
 
   /** If the time falls into a damaged segment, this returns its end, so that the damage is reported. */
@@ -222,13 +225,13 @@ export class SnapshotShard {
   async boundaryAt(seq: number): Promise<Boundary> {
     const { stream } = this;
     const { machine, history } = this.#opened;
-    const segments = machine.segments.of(stream.id);
+    const segment = machine.segments.of(stream.id).above(seq - 1);
     const before = seq > stream.firstSeq ? await batchNear(history, stream, seq - 1) : undefined;
     const near = before ?? (seq < stream.nextSeq ? await batchNear(history, stream, seq) : undefined);
     return {
       bytes: before?.bytesThrough ?? stream.bytesThrough - stream.storedBytes,
       timeMs: near?.appendTimeMs ?? stream.lastAppendMs,
-      lsn: (segments.above(seq - 1) ?? segments.at(-1))?.last.lsn ?? 0,
+      lsn: segment?.last.lsn ?? (await batchHolding(history, stream, Math.max(stream.firstSeq, seq - 1)))?.lsn ?? 0,
     };
   }
 

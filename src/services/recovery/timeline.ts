@@ -32,9 +32,9 @@ export class Timeline {
   readonly #manifests: readonly string[];
   readonly #opened = new Map<number, Snapshot | undefined>();
 
-  static async open(source: SnapshotSource, topic: string): Promise<Timeline> {
+  static async open(source: SnapshotSource, topic: string, lsnMax = Infinity): Promise<Timeline> {
     const entries = await source.archive.candidates(asLsn(0), { signal: source.signal });
-    return new Timeline(source, topic, entries.map(({ name }) => name).reverse());
+    return new Timeline(source, topic, entries.flatMap(({ name, lsn }) => (lsn <= lsnMax ? name : [])).reverse());
   }
 
   private constructor(source: SnapshotSource, topic: string, manifests: readonly string[]) {
@@ -45,6 +45,10 @@ export class Timeline {
 
   get newestLsn(): number {
     return newestLsn(this.#manifests);
+  }
+
+  has(manifest: string): boolean {
+    return this.#manifests.includes(manifest);
   }
 
   /** Returns the time of the oldest snapshot. */

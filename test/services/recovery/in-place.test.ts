@@ -102,7 +102,8 @@ test('a deleted front returns to its seqs, also out of a file that is still ther
 test('records that no snapshot has keep their seqs as lost ones', async () => {
   const site = await startSite();
   const { client, snapshot, recover } = site;
-  await write(client, 'ab');
+  for (const [firstRecordNumber, text] of ['a', 'b'].entries())
+    await client.append('web', [text], { producer: { id: 'job', firstRecordNumber } });
   const beforeMs = await snapshot();
   await write(client, 'cde');
   await deleteBefore(site, 3);
@@ -111,6 +112,8 @@ test('records that no snapshot has keep their seqs as lost ones', async () => {
   await deleteBefore(site, 6);
   expect(await recover(0, beforeMs)).toMatch(/1 record of web from seq 2[^]*from seq 5[^]*keep their seqs as lost/);
   expect(await seqsOf(client)).toBe('ab?de?g');
+  const repeat = await client.append('web', ['a'], { producer: { id: 'job', firstRecordNumber: 0 } });
+  expect(repeat).toMatchObject({ repeated: true, firstSeq: 0 });
   await expectSound(site);
 });
 
@@ -293,4 +296,49 @@ test('copies are refused where they would give wrong answers, and a stream witho
   expect(await client.streams.get('web')).toMatchObject({ firstSeq: 2, nextSeq: 2 });
   await recover(0, beforeMs);
   expect(await seqsOf(client)).toBe('ab');
+});
+
+test('a recovery whose snapshots an erasure of another topic has deleted keeps what it has put back', async () => {
+  const site = await startSite(sealsPairs);
+  const { client, node, snapshot, recover } = site;
+  await client.topics.update('web', { shards: 2 });
+  await write(client, 'ab');
+  await sealed(client, 2);
+  await client.append('web', ['c'], { producer: { id: 'job', firstRecordNumber: 0 } });
+  await client.append('web#1', ['x']);
+  await client.streams.deleteBefore('web#1', 1);
+  const beforeMs = await snapshot();
+  await client.topics.delete('web');
+  await interrupt(site, beforeMs);
+  await client.topics.create('other');
+  await write(client, 'X', 'other');
+  const erased = await runHere(['erase', '{} |= "X"', '--yes', '--address', node.addresses.grpc]);
+  expect(erased.errors).toContain('web is being recovered, and is not searched');
+  await erasuresEnd(client);
+  expect(await recover(0, beforeMs, '--despite-erasures')).toContain('web may stay without its older records');
+  expect(await seqsOf(client)).toBe('--c');
+  expect((await client.topics.get('web')).shards).toMatchObject([{ producerCount: 1 }, { nextSeq: 1 }]);
+});
+
+test('a run that is interrupted between two shards resumes, and no request stores a bad setting', async () => {
+  const { client, node, snapshot, recover } = await startSite();
+  await client.topics.update('web', { shards: 2, retentionAgeMs: 60_000 });
+  await write(client, 'a');
+  await write(client, 'x', 'web#1');
+  await client.streams.deleteBefore('web#1', 1);
+  const beforeUnixMs = await snapshot();
+  await client.topics.delete('web');
+  const { streams, config, shardCount } = await client.recovery.plan('web', { beforeUnixMs });
+  const begin = (settings: object) =>
+    node.api.call(
+      'RecoverStreams',
+      { topic: 'web', streams: streams.slice(0, 1), config: { ...config, ...settings }, shardCount },
+      {},
+    );
+  await expect(begin({ time: 'auto', timeZone: 'x'.repeat(70_000) })).rejects.toMatchObject({
+    reason: 'INVALID_ARGUMENT',
+  });
+  await begin({ retentionAgeMs: 0 });
+  await recover(0, beforeUnixMs);
+  expect((await client.topics.get('web')).shards).toMatchObject([{ nextSeq: 1 }, { nextSeq: 1, retentionAgeMs: 0 }]);
 });

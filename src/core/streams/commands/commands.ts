@@ -258,7 +258,7 @@ export interface RecoverStreamCommand {
   readonly streamsMax: number;
 }
 
-/** Gives a hidden stream producers and pieces of their checkpoints. The last command shows the stream. */
+/** Gives a hidden stream producers and pieces of their checkpoints. With `isLast`, the command shows the stream. */
 export interface RecoverProducersCommand {
   readonly type: 'recover-producers';
   readonly streamId: number;

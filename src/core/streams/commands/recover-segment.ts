@@ -10,7 +10,7 @@ import { encodeSegmentValue } from '../format/segment-values.js';
 import { viewOf, type StreamState } from '../state/stream-table.js';
 import { refused, streamGone, type ApplyContext } from './apply-context.js';
 import type { LowerFirstSeqCommand, RecoverSegmentCommand } from './commands.js';
-import { decodeSealSegment, endBegun, noteLoss } from './segment-commands.js';
+import { decodeSealSegment, endBegun, noteOtherRecords } from './segment-commands.js';
 
 export const recoverSegmentType = 36;
 export const lowerFirstSeqType = 37;
@@ -39,6 +39,7 @@ export function applyLowerFirstSeq(command: LowerFirstSeqCommand, context: Apply
   if (stream.erasures.marks.length > 0) return erasureUnderWay(stream);
   const frontSeq = context.segments.applying(stream.id).runs[0]?.fromSeq ?? stream.firstSeq;
   if (command.firstSeq < frontSeq || command.firstSeq >= stream.firstSeq) return misplaced(stream, command.firstSeq);
+  noteOtherRecords(stream, context);
   return lowerFirstSeq(stream, command, context);
 }
 
@@ -55,8 +56,8 @@ export function applyRecoverSegment(command: RecoverSegmentCommand, context: App
   const isHole = !isLost && next?.isLost && Math.max(next.fromSeq, stream.firstSeq) <= fromSeq && toSeq <= next.toSeq;
   if (!(isFront || isHole) || !(isLost || segments.isBegun(id))) return misplaced(stream, fromSeq);
 
-  if (isLost) noteLoss(stream, context);
-  else endBegun(id, context);
+  if (!isLost) endBegun(id, context);
+  noteOtherRecords(stream, context);
   if (next === undefined || isFront) {
     segments.prepend(segment, transaction);
     if (toSeq === stream.nextSeq && !isLost)
@@ -65,17 +66,16 @@ export function applyRecoverSegment(command: RecoverSegmentCommand, context: App
   }
   segments.split(piecesOf(next, segment), transaction);
   segments.retire(streamId, stream.firstSeq);
-  streams.changed(stream);
   return { type: 'stream-updated', stream: viewOf(stream) };
 }
 
-/** What the segment leaves of the lost one stays lost. */
+/** What the segment leaves of the lost one stays lost. The LSNs of the last batches must go on ascending. */
 function piecesOf(lost: SealedSegment, segment: SealedSegment): SealedSegment[] {
   const { sealLsn, fromSeq, toSeq, last } = segment;
   const before = { ...lost, sealLsn, toSeq: fromSeq, bytesThrough: segment.bytesBefore };
   const behind = { ...lost, id: sealLsn, sealLsn, fromSeq: toSeq, bytesBefore: segment.bytesThrough };
   return [
-    lostPart({ ...before, last: { ...lost.last, appendTimeMs: segment.firstAppendTimeMs } }),
+    lostPart({ ...before, last: { lsn: Math.min(lost.last.lsn, last.lsn), appendTimeMs: segment.firstAppendTimeMs } }),
     segment,
     lostPart({ ...behind, firstAppendTimeMs: last.appendTimeMs, last: { ...lost.last, lsn: last.lsn } }),
   ].filter((piece) => piece.fromSeq < piece.toSeq);

@@ -1,6 +1,6 @@
 /**
- * The commands that give a deleted stream back. It is created empty at its old end, and hidden. Its records then return from the
- * newest to the oldest (recover-segment.ts), and its producers come last.
+ * The commands that give a deleted stream back. It is created empty at its old end, and hidden. It gets its producers, and then
+ * its records, from the newest to the oldest (recover-segment.ts).
  */
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';

@@ -74,7 +74,7 @@ export function applySealSegment(command: SealSegmentCommand, context: ApplyCont
     return { type: 'segment-sealed' };
   }
   segments.add(segment, transaction);
-  if (segment.isLost) noteLoss(stream, context);
+  if (segment.isLost) noteOtherRecords(stream, context);
   // A load takes the next seq from the newest batch, which may be gone from now on.
   streams.store(stream, transaction);
   clearing.sealedBelow(stream.id, segment.toSeq);
@@ -137,12 +137,12 @@ export function loseSegments(
     const lost = { ...segment, isLost: true, fileBytes: 0, sealLsn: lsn, generation: segment.generation + 1 } as const;
     segments.replace(lost, transaction);
   }
-  noteLoss(stream, { lsn, streams, transaction });
+  noteOtherRecords(stream, { lsn, streams, transaction });
   return true;
 }
 
-/** Whoever keeps a copy of records compares the last erasure, and so drops the lost ones too. */
-export function noteLoss(
+/** Whoever keeps a copy of records compares the last erasure, and so learns of lost and recovered ones too. */
+export function noteOtherRecords(
   stream: StreamState,
   { lsn, streams, transaction }: Pick<ApplyContext, 'lsn' | 'streams' | 'transaction'>,
 ): void {

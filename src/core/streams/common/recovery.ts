@@ -6,7 +6,7 @@ export interface StreamRecovery {
   readonly belowSeq: number;
   /** The time at which the whole stream came back, or 0 if only its front did. */
   readonly beganMs: number;
-  /** The snapshot whose producers the stream will get. It is empty once the stream has them, and is in use again. */
+  /** The snapshot that the stream's producers come from. It is empty once the stream is in use again. */
   readonly manifest: string;
 }
 

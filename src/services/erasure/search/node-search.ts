@@ -134,14 +134,15 @@ async function dated(
   });
 }
 
-/** No search shows a topic whose deletion was interrupted, but its shards keep their bytes until that is finished. */
+/** No search shows a topic whose deletion or recovery is unfinished, but its shards have their bytes. */
 async function refuseUnfinishedDeletion(parts: QueryParts, name: string, context: CallContext): Promise<void> {
   try {
     await getStream(parts, name, context);
   } catch (error) {
     if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
     if (!('deleting_epoch' in error.facts)) return;
-    const message = `Nothing was purged, because the deletion of topic ${JSON.stringify(name)} is not finished. Check that with \`logboom topic list\`, and finish it with \`logboom topic delete ${name}\`.`;
+    const unfinished = `the deletion of topic ${JSON.stringify(name)} is not finished, or it is being recovered`;
+    const message = `Nothing was purged, because ${unfinished}. Check that with \`logboom topic list\`, and finish it with \`logboom topic delete ${name}\`.`;
     throw invalidField('topics', message);
   }
 }

@@ -1128,7 +1128,7 @@ export const RecoveryServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Creates a plan's streams again, hidden. After their ranges in place, a call with `finish` gives them their producers and shows them. */
+    /** Creates a plan's streams again, with their producers, and hidden. After their ranges in place, a call with `finish` shows them. */
     recoverStreams: {
       name: "RecoverStreams",
       requestType: RecoverStreamsRequest as typeof RecoverStreamsRequest,
