@@ -108,11 +108,11 @@ async function nameExports(client: LogboomClient, context: CommandContext): Prom
 }
 
 /** A topic is hidden while it is recovered, but has records on the disks. */
-async function nameRecoveries(client: LogboomClient, { signal, note }: CommandContext): Promise<void> {
+async function nameRecoveries(client: LogboomClient, context: CommandContext): Promise<void> {
   try {
-    for await (const { name, shards } of client.topics.list({ signal, deadlineMs: 5000 })) {
+    for await (const { name, shards } of client.topics.list({ signal: context.signal, deadlineMs: 5000 })) {
       if (shards[0]?.recovering)
-        note(
+        context.note(
           `${escapeControls(name)} is being recovered, and is not searched. Repeat the erasure when that is finished.`,
         );
     }

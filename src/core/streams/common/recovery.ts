@@ -1,14 +1,5 @@
-/** What a stream knows about the records that it has got back from snapshots. See docs/decisions/0070-undo-gives-back-the-stream.md. */
-import type { SealedSegment } from './types.js';
-
-export interface StreamRecovery {
-  /** The records that have come back lie below this seq. */
-  readonly belowSeq: number;
-  /** The time at which the whole stream came back, or 0 if only its front did. */
-  readonly beganMs: number;
-  /** The snapshot that the stream's producers come from. It is empty once the stream is in use again. */
-  readonly manifest: string;
-}
+/** Streams that get deleted records back from snapshots. See docs/decisions/0070-undo-gives-back-the-stream.md. */
+import type { SealedSegment, StreamRecovery } from './types.js';
 
 /** Such a stream holds its name, but no reader or writer finds it by that. */
 export const isRecovering = ({ recovery }: { readonly recovery?: StreamRecovery | undefined }): boolean =>

@@ -6,7 +6,6 @@ import type { PlacedSegment, SearchFacts } from '../../../lib/base/ports/segment
 import type { TopicSettings } from '../../../lib/base/topic-settings.js';
 import type { StreamErasures } from './erasures.js';
 import type { StreamFork } from './fork.js';
-import type { StreamRecovery } from './recovery.js';
 import type { StreamWithResets } from './time-reset.js';
 
 /** The settings that a stream stores. Apart from retention, a setting that is not set is absent. */
@@ -34,6 +33,16 @@ export interface Sharding {
   readonly plannedShards: number;
   /** Whether the topic's deletion has begun, which cannot be undone. Only the first shard sets this flag. */
   readonly isDeleting: boolean;
+}
+
+/** What a stream knows about the records that it has got back from snapshots. */
+export interface StreamRecovery {
+  /** The records that have come back lie below this seq. */
+  readonly belowSeq: number;
+  /** The time at which the whole stream came back, or 0 if only its front did. */
+  readonly beganMs: number;
+  /** The snapshot that the stream's producers come from. It is empty once the stream is in use again. */
+  readonly manifest: string;
 }
 
 /** One stream as readers see it: immutable, replaced when the stream changes. */

@@ -4,8 +4,7 @@ import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-l
 import { asSeq } from '../../../lib/base/ids.js';
 import { topicSettingNames, withoutUnset, type TopicSettingName } from '../../../lib/base/topic-settings.js';
 import type { StreamFork } from '../common/fork.js';
-import type { StreamRecovery } from '../common/recovery.js';
-import type { LaterConfigFields, Sharding, StreamConfig } from '../common/types.js';
+import type { LaterConfigFields, Sharding, StreamConfig, StreamRecovery } from '../common/types.js';
 
 const version = 1;
 /** The layout for a stream that was restored. */
