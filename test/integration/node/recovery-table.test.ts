@@ -6,6 +6,7 @@ import type { LogboomClient } from '../../../src/client/index.js';
 import { nodeClock } from '../../../src/lib/platform/node-clock.js';
 import { runHere } from '../../cli/command-runner.js';
 import { eventually } from '../../support/patience.js';
+import { isSoak } from '../../support/rounds.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { configurationOf, firstTableOf, type TableRow } from '../support/doc-table.js';
 import { FaultyDisk } from '../support/faulty-disk.js';
@@ -20,12 +21,15 @@ import { exceedDiskShare } from './disk-share.js';
 
 const rows = firstTableOf('operate/recovery.md');
 const untried = new Set(rows);
+/** These take several starts of a cluster, and other files of CI go through the same events. */
+const onlyInSoak = ['DIVERGED_STATE_KEPT', 'DISK_ROLLED_BACK', 'HISTORY_DIVERGED', 'most nodes are'];
 
 /** Declares a test of the rows that have these words in their symptoms. It must type all their commands. */
 function wayOut(symptoms: readonly string[], body: (...rows: TableRow[]) => Promise<void>): void {
   const own = symptoms.flatMap((words) => rows.find(({ symptom }) => symptom.includes(words)) ?? []);
   for (const row of own) untried.delete(row);
-  test(`the way out of: ${symptoms.join('; ')}`, async () => {
+  const isRun = isSoak || !symptoms.some((words) => onlyInSoak.includes(words));
+  test.runIf(isRun)(`the way out of: ${symptoms.join('; ')}`, async () => {
     expect(own.filter(({ left }) => left.length > 0)).toHaveLength(symptoms.length);
     await body(...own);
     expect(own.flatMap(({ left }) => left)).toEqual([]);

@@ -10,6 +10,7 @@ import type { ExportDefinition } from '../../../src/lib/proto/generated/logboom/
 import { loadConfiguration, restoreNode, withRepository } from '../../../src/node/index.js';
 import { Exporter } from '../../../src/services/export/shard/exporter.js';
 import { eventually } from '../../support/patience.js';
+import { isSoak } from '../../support/rounds.js';
 import { isTieredRun } from '../../support/sealing/sealed-run.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
@@ -134,21 +135,24 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     expect(await archiveOf((winner === 0 ? original : copy).call)).toEqual([...shared, ...lines[winner]!]);
   });
 
-  test('a claim has no checksum, so records of the same seqs and millisecond share the first file', async () => {
-    const { place, shared, original, copy } = await twoCopies();
-    const appendMs = Date.now();
-    const clock = vi.spyOn(nodeClock, 'wallMs').mockReturnValue(appendMs);
-    const first = await original.append('one', 3);
-    await copy.append('two', 3);
-    clock.mockRestore();
-    await original.flush();
-    await copy.flush();
-    expect(linesIn(place)).toEqual([...shared, ...first].sort());
-    const claim = Object.keys(contentsOf(path.join(place, '_logboom', 'claims')))
-      .sort()
-      .at(-1)!;
-    expect(JSON.parse(readFileSync(claim, 'utf8'))).toEqual({ toSeq: 7, appendMs });
-  });
+  test.runIf(isSoak)(
+    'a claim has no checksum, so records of the same seqs and millisecond share the first file',
+    async () => {
+      const { place, shared, original, copy } = await twoCopies();
+      const appendMs = Date.now();
+      const clock = vi.spyOn(nodeClock, 'wallMs').mockReturnValue(appendMs);
+      const first = await original.append('one', 3);
+      await copy.append('two', 3);
+      clock.mockRestore();
+      await original.flush();
+      await copy.flush();
+      expect(linesIn(place)).toEqual([...shared, ...first].sort());
+      const claim = Object.keys(contentsOf(path.join(place, '_logboom', 'claims')))
+        .sort()
+        .at(-1)!;
+      expect(JSON.parse(readFileSync(claim, 'utf8'))).toEqual({ toSeq: 7, appendMs });
+    },
+  );
 
   test.each(['_logboom/index/', 'date='])('a file that was interrupted at %s is left to its writer', async (folder) => {
     const { place, shared, original, copy } = await twoCopies();
@@ -164,7 +168,7 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     expect(linesIn(place)).toEqual([...shared, ...own].sort());
   });
 
-  test('a file of records that both have is stored once, although one has erased its last', async () => {
+  test.runIf(isSoak)('a file of records that both have is stored once, although one has erased its last', async () => {
     const { place, shared, original, copy } = await twoCopies();
     await original.flush();
     const { erasure } = await copy.call('Erase', { query: '{topic="t"} |= "waiting t 1"' });
@@ -213,7 +217,7 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     },
   );
 
-  test('a second index entry of the file that the fork cuts does not move the fork', async () => {
+  test.runIf(isSoak)('a second index entry of the file that the fork cuts does not move the fork', async () => {
     const { place, shared, original, restoreCopy } = await twoCopies();
     await original.append('undone', 3);
     await original.flush();
@@ -228,7 +232,7 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     expect(await archiveOf(restored.call)).toEqual([...shared, ...own]);
   });
 
-  test('a range without rows that the fork cuts does not vouch for the files before it', async () => {
+  test.runIf(isSoak)('a range without rows that the fork cuts does not vouch for the files before it', async () => {
     const { shared, original, copy, restoreCopy } = await twoCopies({ filter: '!= "dropped"' });
     await original.append('undone', 2);
     await original.flush();
@@ -241,24 +245,27 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     expect(await archiveOf(restored.call)).toEqual([...shared, ...own]);
   });
 
-  test('the records of a file that the fork cuts are exported again if it is in an archive class', async () => {
-    const { shared, original, restoreCopy, place } = await twoCopies();
-    await original.append('undone', 3);
-    await original.flush();
-    const cut = objectsIn(place).at(-1);
-    const get = Reflect.get(FileObjectStore.prototype, 'get');
-    const gets = vi.spyOn(FileObjectStore.prototype, 'get');
-    onTestFinished(() => gets.mockRestore());
-    gets.mockImplementation(function (this: FileObjectStore, ...request) {
-      return request[0] === cut
-        ? Promise.reject(new ObjectStoreError('NEEDS_RESTORE', 'archived'))
-        : get.apply(this, request);
-    });
-    const restored = await restoreCopy();
-    const own = await restored.append('new', 2);
-    await restored.flush();
-    expect(await archiveOf(restored.call)).toEqual([...shared, ...own]);
-  });
+  test.runIf(isSoak)(
+    'the records of a file that the fork cuts are exported again if it is in an archive class',
+    async () => {
+      const { shared, original, restoreCopy, place } = await twoCopies();
+      await original.append('undone', 3);
+      await original.flush();
+      const cut = objectsIn(place).at(-1);
+      const get = Reflect.get(FileObjectStore.prototype, 'get');
+      const gets = vi.spyOn(FileObjectStore.prototype, 'get');
+      onTestFinished(() => gets.mockRestore());
+      gets.mockImplementation(function (this: FileObjectStore, ...request) {
+        return request[0] === cut
+          ? Promise.reject(new ObjectStoreError('NEEDS_RESTORE', 'archived'))
+          : get.apply(this, request);
+      });
+      const restored = await restoreCopy();
+      const own = await restored.append('new', 2);
+      await restored.flush();
+      expect(await archiveOf(restored.call)).toEqual([...shared, ...own]);
+    },
+  );
 
   test('an erasure lists the files of earlier epochs, but not for seqs beyond their fork', async () => {
     const { place, original, restoreCopy } = await twoCopies();
