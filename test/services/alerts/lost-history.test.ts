@@ -21,9 +21,11 @@ test('a rule whose positions have not gone back with the records fires on each n
     { name: 'g', rules: [{ alert: 'L', expr: '{}', labels: { of: '{{ $labels.topic }}' } }] },
   ]);
   const counts = async (): Promise<object> =>
-    Object.fromEntries((await client.alerts.list()).alerts.map(({ labels, value }) => [labels['of'], value]));
+    Object.fromEntries(
+      (await client.alerts.list()).alerts.map(({ labels, value }) => [String(labels['of']), value] as const),
+    );
   await node.backUp();
-  const { positionsOf } = AlertEntries.prototype;
+  const positionsOf = Reflect.get(AlertEntries.prototype, 'positionsOf');
   const reading = vi.spyOn(AlertEntries.prototype, 'positionsOf');
   onTestFinished(() => reading.mockRestore());
   for (const topic of topics) await append(client, topic, 'XY');
