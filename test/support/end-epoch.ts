@@ -5,11 +5,15 @@ import type { StreamsReplica } from '../../src/server/cluster/index.js';
 import { beginEpochs } from '../../src/server/cluster/rollback/new-epochs.js';
 import type { Api } from '../../src/server/api/index.js';
 
-/** Ends a stream's epoch at `seq` on a node of this process, as if the cluster had gone back. The records stay. */
-export async function endEpoch(api: Api, name: string, seq: number): Promise<void> {
+/**
+ * Ends a stream's epoch at `seq` on a node of this process, as if the cluster had gone back. The records stay.
+ *
+ * @param neighbour for a system stream, a topic of the same partition
+ */
+export async function endEpoch(api: Api, name: string, seq: number, neighbour = name): Promise<void> {
   // Only a proposal gives the replica away.
   const propose = vi.spyOn(Replica.prototype, 'propose');
-  await api.call('UpdateStream', { name, deleteBeforeSeq: 0 }, {});
+  await api.call('UpdateStream', { name: neighbour, deleteBeforeSeq: 0 }, {});
   const replicas = propose.mock.contexts as Partial<StreamsReplica>[];
   const replica = replicas.find(({ machine }) => machine?.streamByName?.(name) !== undefined) as StreamsReplica;
   propose.mockRestore();

@@ -1,9 +1,9 @@
 /**
  * Holds the work that a service does while its node leads a system stream. Each Raft term gets a new `Work`: another node may have
- * led in between, so nothing in memory may outlive a term.
+ * led in between, so nothing in memory may outlive a term. So does each epoch of the stream, which voids what was granted in the last.
  */
 import { InvariantViolation } from '../../lib/base/assert.js';
-import type { LogboomError } from '../../lib/base/errors.js';
+import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import type { SystemStream } from '../../lib/base/shards.js';
 import { shuttingDown } from './common/admission.js';
@@ -21,7 +21,8 @@ export class LeaderTerm<Work extends { end(reason: LogboomError): void }> {
   readonly #stream: SystemStream;
   readonly #parts: NodeServiceParts;
   readonly #options: TermOptions<Work>;
-  #active: { readonly work: Work; readonly unwatch: () => void } | undefined;
+  /** Its epoch is undefined until the stream has been seen. */
+  #active: { readonly work: Work; readonly unwatch: () => void; epoch?: number | undefined } | undefined;
   #isStopped = false;
 
   constructor(stream: SystemStream, parts: NodeServiceParts, options: TermOptions<Work>) {
@@ -41,8 +42,13 @@ export class LeaderTerm<Work extends { end(reason: LogboomError): void }> {
 
   /** Returns the work of this term, or undefined unless this node leads. The first call in a term begins the work. */
   current(): Work | undefined {
-    if (this.#isStopped || this.#isDrained || !this.isLeader) this.#end();
-    else if (this.#active === undefined) {
+    if (this.#isStopped || this.#isDrained || !this.isLeader) {
+      this.#end();
+      return undefined;
+    }
+    const epoch = this.#epoch ?? this.#active?.epoch;
+    if (epoch !== (this.#active?.epoch ?? epoch)) this.#end();
+    if (this.#active === undefined) {
       const replica = this.#parts.services.router.replica(this.partitionId);
       const { term } = replica.status;
       const unwatch = replica.watchLeadership(() => {
@@ -50,7 +56,8 @@ export class LeaderTerm<Work extends { end(reason: LogboomError): void }> {
       });
       this.#active = { work: this.#options.begin(), unwatch };
     }
-    return this.#active?.work;
+    this.#active.epoch = epoch;
+    return this.#active.work;
   }
 
   /** @throws LogboomError NOT_LEADER, SHUTTING_DOWN */
@@ -83,6 +90,16 @@ export class LeaderTerm<Work extends { end(reason: LogboomError): void }> {
 
   get #isDrained(): boolean {
     return this.#parts.drain.aborted && this.#options.outlastsDrain !== true;
+  }
+
+  /** The epoch is undefined while there is no stream, or the replica cannot be read. */
+  get #epoch(): number | undefined {
+    try {
+      return this.#parts.services.router.replica(this.partitionId).machine.streamByName(this.#stream)?.epoch;
+    } catch (error) {
+      if (isLogboomError(error)) return undefined;
+      throw error;
+    }
   }
 
   #end(): void {
