@@ -68,9 +68,10 @@ export const parts = {
     commands: [`${sim} mutants --tries 1 --seeds 300 --jobs 2`],
   },
   clusters: {
-    about: 'real clusters, all rounds: membership, snapshots, restore, S3 away for minutes',
+    about:
+      'real clusters, all rounds: membership, snapshots, restore, all events with all holders, S3 away for minutes',
     lane: 'clusters',
-    services: ['s3'],
+    services: ['s3', 'confluent'],
     commands: [`${fullRounds} --project long --maxWorkers 2`],
   },
   steps: {

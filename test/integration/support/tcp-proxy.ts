@@ -20,12 +20,13 @@ export class TcpProxy {
   faults = 0;
   /** Told of every fault; may set another mode. */
   onFault: () => void = () => {};
-  readonly #target: number;
+  /** The port to which new connections lead. */
+  target: number;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
 
   private constructor(target: number) {
-    this.#target = target;
+    this.target = target;
     this.#server = createServer((socket) => this.#accept(socket));
   }
 
@@ -37,8 +38,12 @@ export class TcpProxy {
     return proxy;
   }
 
+  get address(): string {
+    return `127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+  }
+
   get endpoint(): string {
-    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+    return `http://${this.address}`;
   }
 
   /** Open connections of clients. */
@@ -58,7 +63,7 @@ export class TcpProxy {
 
   #accept(client: Socket): void {
     this.#sockets.add(client);
-    const server = connect({ host: '127.0.0.1', port: this.#target });
+    const server = connect({ host: '127.0.0.1', port: this.target });
     const end = (): void => {
       this.#sockets.delete(client);
       client.destroy();
