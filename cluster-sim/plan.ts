@@ -457,6 +457,13 @@ export interface OperatorPlan {
   readonly mistakes: readonly Mistake[];
   /** The share of the usual crashes, cuts and outages that go with them. */
   readonly faultShare: number;
+  readonly holders?: HoldersPlan;
+}
+
+/** A consumer group, an export and a replicated state run through the mistakes. The first two share a topic. */
+export interface HoldersPlan {
+  readonly members: number;
+  readonly export: ExportPlan;
 }
 
 export interface BadNodePlan {

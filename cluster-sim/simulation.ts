@@ -211,7 +211,7 @@ class Simulation {
     const place = { cluster: this.#cluster, id: 1, isRunning: () => this.#clientsRun };
     if (plan.profile === 'state') return [new StoreWorkload(place)];
     if (access) return [new AccessWorkload(place, access)];
-    if (plan.export && exports) return [new ExportWorkload(place, plan.export, exports.book)];
+    if (plan.export && exports) return [new ExportWorkload(place, plan.export, exports)];
     if (plan.erasure && erasures) return [new ErasureWorkload(place, plan.erasure, erasures)];
     return plan.alerts && alerts ? [new AlertWorkload(place, plan.alerts, alerts)] : [];
   }

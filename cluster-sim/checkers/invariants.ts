@@ -149,6 +149,10 @@ export const invariants = {
     'A node that returns with records which the majority has lost keeps them all, and the status names it (rule 22).',
   'a-position-names-one-record':
     'Once a cluster knows that it went back, no position of the lost history is valid where it has another record (rule 27).',
+  'archives-have-one-history':
+    "After a flush, an export's files have every record of its cluster's history, and no other in its place. It stops only where another copy has used its epoch (rule 27).",
+  'states-follow-one-history':
+    'A replicated state answers with, and stores, only what a prefix of one history gives. An answer has all that its cluster had acknowledged (rule 27).',
   'one-history-a-prefix':
     'The confirmed snapshots under a prefix are of one history. A copy that is out of date changes nothing there, only a cluster with a copy reports one, and a restore does not choose (rule 18).',
   'damage-costs-only-its-records':

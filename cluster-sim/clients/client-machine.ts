@@ -7,6 +7,7 @@ import type { ClientCompressor, ClientPorts } from '../../src/client/common/port
 import type { RandomStream } from '../engine/random.js';
 import { clientAddressOf } from '../network/addresses.js';
 import { grpcClientsOf, type CallWatcher } from '../network/grpc.js';
+import type { Sockets } from '../network/sockets.js';
 import type { Cluster } from '../nodes/cluster.js';
 import { NodeClock } from '../nodes/node-clock.js';
 import { compressRuns, SimulatedCompressor } from '../simulated-compressor.js';
@@ -34,6 +35,13 @@ export interface ClientProcess {
   readonly ports: ClientPorts;
 }
 
+interface ProcessOptions {
+  readonly name: string;
+  readonly watch?: CallWatcher;
+  /** A process that outlives the cluster connects through these. */
+  readonly sockets?: Pick<Sockets, 'connect'>;
+}
+
 /** A client that knows all nodes there will ever be, on a machine of its own. */
 export function clientOn(cluster: Cluster, id: number, random: RandomStream, name: string): LogboomClient {
   return processOn(cluster, id, random, { name }).client;
@@ -44,9 +52,9 @@ export function processOn(
   cluster: Cluster,
   id: number,
   random: RandomStream,
-  { name, watch }: { readonly name: string; readonly watch?: CallWatcher },
+  { name, watch, sockets = cluster.sockets }: ProcessOptions,
 ): ClientProcess {
-  const { world, sockets, nodes } = cluster;
+  const { world, nodes } = cluster;
   const clock = new NodeClock(world, random.between(-skewMsMax, skewMsMax), 0, id * 131);
   const setTimer = clock.setTimer.bind(clock);
   const endpoint = { machine: firstMachine + id, inProcess: clock.inProcess };

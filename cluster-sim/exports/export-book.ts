@@ -10,6 +10,12 @@ export interface SimulatedFile {
   readonly values: readonly string[];
 }
 
+/** An epoch of a stream, with the end of what the stream has of it. */
+export interface StreamEpoch {
+  readonly epoch: number;
+  readonly endSeq: number;
+}
+
 interface Exported {
   readonly value: string;
   readonly name: string;
@@ -64,6 +70,28 @@ export class ExportBook {
     }
     const counts = (): string => `shard ${shard} lacks ${missing} records, and ${lostRecords} are reported`;
     this.#verdict.require(missing <= lostRecords, invariant, counts);
+  }
+
+  /**
+   * After a flush, a reader finds exactly these values. As docs/formats/export.md says, an epoch's objects count up to its fork, or
+   * up to the first object of a later epoch.
+   *
+   * @param epochs oldest first
+   */
+  archived(shard: number, epochs: readonly StreamEpoch[], values: readonly string[]): void {
+    let at = 0;
+    for (const [seq, value] of values.entries()) {
+      const has = ({ epoch }: StreamEpoch): boolean => this.#exported.has(keyOf(shard, epoch, seq));
+      at = Math.max(at, epochs.findLastIndex(has));
+      while (seq >= (epochs[at]?.endSeq ?? Infinity) && at < epochs.length - 1) at += 1;
+      const key = keyOf(shard, epochs[at]?.epoch ?? 0, seq);
+      const found = this.#exported.get(key);
+      this.#verdict.require(
+        found?.value === value,
+        'archives-have-one-history',
+        () => `${key} is "${value}", and ${found ? `"${found.value}" in ${found.name}` : 'in no object'}`,
+      );
+    }
   }
 
   #compare(key: string): void {

@@ -7,10 +7,11 @@ import { Actor, type ActorPlace } from '../clients/actor.js';
 import type { ClientProcess } from '../clients/client-machine.js';
 import type { ExportPlan } from '../plan.js';
 import type { ExportBook } from './export-book.js';
-import { exportsLocation } from './export-world.js';
+import { exportsLocation, type ExportWorld } from './export-world.js';
 
 const topic = 'exported';
 const name = 'archive';
+const location = `${exportsLocation}/${name}`;
 const recordBytes = 100;
 /** More than any run writes. */
 const holdBytes = 64 * 1024 * 1024;
@@ -32,10 +33,10 @@ export class ExportWorkload extends Actor {
   #isTopicChanging = false;
   #appending: Promise<unknown> = Promise.resolve();
 
-  constructor(place: ActorPlace, plan: ExportPlan, book: ExportBook) {
+  constructor(place: ActorPlace, plan: ExportPlan, world: ExportWorld) {
     super(place, 'export', 'operator of an export');
     this.#plan = plan;
-    this.#book = book;
+    this.#book = world.bookOf(location);
     this.#process = this.startProcess();
     this.#connection = this.connect(this.#process);
   }
@@ -68,7 +69,6 @@ export class ExportWorkload extends Actor {
 
   async #createExport(): Promise<void> {
     const { fileBytes, fileAgeMs, hasHold } = this.#plan;
-    const location = `${exportsLocation}/${name}`;
     const definition = { name, topic, location, fileBytes, fileAgeMs, holdBytes: hasHold ? holdBytes : 0 };
     // An attempt that failed may have left its marker.
     await this.#connection

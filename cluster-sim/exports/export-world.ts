@@ -1,4 +1,4 @@
-/** The store that an export writes to, with faults of its own, and a writer that needs no thread. */
+/** The stores that exports write to, with faults of their own, and a writer that needs no thread. */
 import { crc32 } from 'node:zlib';
 import { sleep, type Clock } from '../../src/lib/base/ports/clock.js';
 import type { ExportPorts } from '../../src/services/export/common/ports.js';
@@ -30,48 +30,53 @@ interface StoredFile extends SimulatedFile {
 }
 
 class WatchedObjects extends MemoryObjectStore {
-  onData: (name: string, file: SimulatedFile) => void = () => {};
+  readonly book: ExportBook;
+  readonly #cluster: ExportSurroundings;
+
+  constructor(cluster: ExportSurroundings) {
+    super();
+    this.#cluster = cluster;
+    this.book = new ExportBook(cluster.verdict);
+  }
 
   override put(name: string, parts: readonly Uint8Array[]): void {
     super.put(name, parts);
-    if (!name.startsWith(ownPrefix)) this.onData(name, JSON.parse(Buffer.concat(parts).toString()) as SimulatedFile);
+    if (name.startsWith(ownPrefix)) return;
+    this.#cluster.count('objects exported');
+    this.book.created(name, JSON.parse(Buffer.concat(parts).toString()) as SimulatedFile);
   }
 }
 
+/** By the last folder of a location. All clusters of a run share them. */
+export type ExportLocations = Map<string, WatchedObjects>;
+
+const folderOf = (path: string): string => path.split('/').findLast((part) => part !== '') ?? '';
+
 export class ExportWorld {
-  readonly book: ExportBook;
-  readonly store: SimulatedObjectStore;
   readonly #cluster: ExportSurroundings;
   readonly #plan: ExportPlan;
   readonly #random: RandomStream;
   readonly #stalls: RandomStream;
-  readonly #objects = new WatchedObjects();
+  readonly #locations: ExportLocations;
   #awayUntilMs = 0;
 
-  constructor(cluster: ExportSurroundings, plan: ExportPlan) {
-    const { world } = cluster;
+  constructor(cluster: ExportSurroundings, plan: ExportPlan, locations: ExportLocations = new Map()) {
     this.#cluster = cluster;
     this.#plan = plan;
     this.#random = cluster.random('export store');
     this.#stalls = cluster.random('export writers');
-    this.book = new ExportBook(cluster.verdict);
-    this.#objects.onData = (name, file) => {
-      cluster.count('objects exported');
-      this.book.created(name, file);
-    };
-    const clock: Clock = {
-      wallMs: () => world.nowMs,
-      monotonicMs: () => world.nowMs,
-      setTimer: (delayMs, callback) => world.after(delayMs, callback),
-    };
-    this.store = new SimulatedObjectStore(clock, this.#random, { networkMsMax: plan.networkMsMax }, this.#objects);
-    this.store.intercept = (operation) => this.#faultOf(operation);
+    this.#locations = locations;
+  }
+
+  bookOf(location: string): ExportBook {
+    return this.#objectsAt(location).book;
   }
 
   /** For one process. Its requests may arrive after it has ended. */
   portsOf(clock: Clock, inProcess: (callback: () => void) => void): ExportPorts {
     return {
-      openStore: () => Promise.resolve(this.store.mount(inProcess)),
+      openStore: (location) =>
+        Promise.resolve(this.#storeAt('prefix' in location ? location.prefix : '').mount(inProcess)),
       isLink: () => Promise.resolve(false),
       writers: {
         check: () => Promise.resolve(undefined),
@@ -85,13 +90,32 @@ export class ExportWorld {
     };
   }
 
+  #objectsAt(location: string): WatchedObjects {
+    const objects = this.#locations.get(folderOf(location)) ?? new WatchedObjects(this.#cluster);
+    this.#locations.set(folderOf(location), objects);
+    return objects;
+  }
+
+  #storeAt(location: string): SimulatedObjectStore {
+    const { world } = this.#cluster;
+    const clock: Clock = {
+      wallMs: () => world.nowMs,
+      monotonicMs: () => world.nowMs,
+      setTimer: (delayMs, callback) => world.after(delayMs, callback),
+    };
+    const objects = this.#objectsAt(location);
+    const store = new SimulatedObjectStore(clock, this.#random, { networkMsMax: this.#plan.networkMsMax }, objects);
+    store.intercept = (operation) => this.#faultOf(operation, objects);
+    return store;
+  }
+
   /** Some files take so long that their shard has another leader by then, and two writers compete. */
   #workMs(): number {
     const isSlow = this.#cluster.faultsOn && this.#stalls.chance(0.1);
     return this.#random.between(0, isSlow ? 10_000 : 30);
   }
 
-  #faultOf({ kind, name }: ObjectOperation): ObjectFault | undefined {
+  #faultOf({ kind, name }: ObjectOperation, { objects }: WatchedObjects): ObjectFault | undefined {
     const { faultsOn, world } = this.#cluster;
     const random = this.#random;
     if (!faultsOn) return undefined;
@@ -100,7 +124,7 @@ export class ExportWorld {
       this.#cluster.count('outages of the store of an export');
     }
     if (world.nowMs < this.#awayUntilMs) return { kind: 'hang', delayMs: random.between(0, 2000) };
-    if (kind === 'put' && this.#objects.objects.has(name)) this.#cluster.count('puts of exports that were repeated');
+    if (kind === 'put' && objects.has(name)) this.#cluster.count('puts of exports that were repeated');
     if (!random.chance(this.#plan.faultChance)) return undefined;
     const delayMs = random.between(0, 8000);
     return random.pick<ObjectFault>([

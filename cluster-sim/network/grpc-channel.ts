@@ -16,7 +16,7 @@ const pingEveryMs = 10_000;
 const pingTimeoutMs = 5000;
 
 export interface ChannelParts {
-  readonly sockets: Sockets;
+  readonly sockets: Pick<Sockets, 'connect'>;
   readonly endpoint: Endpoint;
   readonly clock: Clock;
   /** `node-N:PORT` */

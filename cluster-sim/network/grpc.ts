@@ -29,7 +29,7 @@ const interceptorOf =
 /** @param onRequest is told of every message that is sent, with the path of its method */
 export const grpcClientsOf =
   (
-    machine: GrpcMachine,
+    machine: Omit<GrpcMachine, 'sockets'> & { readonly sockets: Pick<GrpcMachine['sockets'], 'connect'> },
     onRequest: (path: string, message: Buffer) => void = () => {},
     watch?: CallWatcher,
   ): MakeGrpcClient =>

@@ -17,7 +17,7 @@ import type { World } from '../engine/world.js';
 import { AccessBook } from '../access/access-book.js';
 import { AlertWorld } from '../alerts/alert-world.js';
 import { ErasureBook } from '../erasure/erasure-book.js';
-import { ExportWorld } from '../exports/export-world.js';
+import { ExportWorld, type ExportLocations } from '../exports/export-world.js';
 import type { StoredObject } from '../memory-object-store.js';
 import { Network } from '../network/network.js';
 import { LinkFabric } from '../network/simulated-links.js';
@@ -56,7 +56,11 @@ export interface ClusterParts {
   readonly timeLine: TimeLine;
   readonly mutant: SimulationMutant | undefined;
   /** What a later cluster of the run takes over from an earlier one. */
-  readonly inherited?: { readonly verdict: Verdict; readonly bucket: Map<string, StoredObject> };
+  readonly inherited?: {
+    readonly verdict: Verdict;
+    readonly bucket: Map<string, StoredObject>;
+    readonly exportLocations: ExportLocations;
+  };
 }
 
 export class Cluster implements Surroundings {
@@ -129,7 +133,7 @@ export class Cluster implements Surroundings {
       isDamaged: (nodeId) => this.node(nodeId)?.damaged === true,
     });
     this.objects = new SharedObjects(() => world.nowMs, 'simulated://', inherited?.bucket);
-    this.exports = plan.export && new ExportWorld(this, plan.export);
+    this.exports = plan.export && new ExportWorld(this, plan.export, inherited?.exportLocations);
     this.access = plan.profile === 'access' ? new AccessBook(this) : undefined;
     this.alerts = plan.alerts && new AlertWorld(this, plan.alerts);
     this.erasures = plan.erasure && new ErasureBook(this);

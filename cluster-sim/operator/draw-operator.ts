@@ -2,8 +2,8 @@
 import { RandomStream } from '../engine/random.js';
 import { withTiering } from '../faults/draw-sealing.js';
 import { streamPlan } from '../faults/draw-weather.js';
-import type { Action, ActionKind, Mistake, Plan, SnapshotPlan, StreamPlan } from '../plan.js';
-import { storedSeeds } from '../seeds/seeds.js';
+import type { Action, ActionKind, HoldersPlan, Mistake, Plan, SnapshotPlan, StreamPlan } from '../plan.js';
+import { storedSeeds, type StoredSeed } from '../seeds/seeds.js';
 import { placedByName } from '../stream-places.js';
 
 /** These faults destroy nothing, so whatever is lost was lost by the operator or the server. */
@@ -38,6 +38,9 @@ export function withOperator(drawn: Plan): Plan {
   const faultShare = random.pick([0, 0.3, 1]);
   const mistakes = Array.from({ length: 2 }, () => drawMistake(random, plan.nodes));
   const restore = drawRestore(random);
+  const holders = drawHolders(drawn);
+  if (holders !== undefined && !mistakes.some(({ kind }) => kind === 'old-disks' || kind === 'clone'))
+    mistakes[drawn.seed % 2] = { kind: 'old-disks', isHot: drawn.seed % 4 < 2, erases: false };
   const losesEntries = plan.nodes === 3 && new RandomStream(drawn.seed, 'lost entries').chance(0.5);
   return {
     ...plan,
@@ -66,6 +69,7 @@ export function withOperator(drawn: Plan): Plan {
         ...drawDeletion(drawn),
       ],
       faultShare,
+      ...(holders && { holders }),
     },
   };
 }
@@ -91,10 +95,33 @@ function forCopies(snapshots: SnapshotPlan): SnapshotPlan {
   };
 }
 
-function drawDeletion({ seed, profile }: Plan): Mistake[] {
-  const random = new RandomStream(seed, 'deletion');
-  const stored = storedSeeds.find((each) => each.seed === seed && each.profile === profile);
-  if ((stored !== undefined && stored.deletes !== true) || random.chance(0.4)) return [];
+/** A stored seed runs without what its profile has gained since it was found. */
+const isStoredWithout = ({ seed, profile }: Plan, feature: keyof StoredSeed): boolean =>
+  storedSeeds.some((each) => each.seed === seed && each.profile === profile && each[feature] !== true);
+
+function drawHolders(plan: Plan): HoldersPlan | undefined {
+  if (isStoredWithout(plan, 'holds')) return undefined;
+  const random = new RandomStream(plan.seed, 'holders');
+  const shards = random.integer(1, 2);
+  return {
+    members: random.integer(1, 2),
+    export: {
+      shards,
+      shardsMax: shards,
+      retentionBytes: 0,
+      hasHold: false,
+      fileBytes: 1024,
+      fileAgeMs: random.pick([1000, 5000]),
+      networkMsMax: 20,
+      faultChance: random.pick([0, 0.03, 0.15]),
+      outageChance: 0,
+    },
+  };
+}
+
+function drawDeletion(plan: Plan): Mistake[] {
+  const random = new RandomStream(plan.seed, 'deletion');
+  if (isStoredWithout(plan, 'deletes') || random.chance(0.4)) return [];
   const how = random.pick(['deleted', 'shortened'] as const);
   const erases = random.pick(['never', 'before', 'after', 'after', 'midway'] as const);
   return [{ kind: 'deletion', how, shards: random.integer(1, 3), erases }];

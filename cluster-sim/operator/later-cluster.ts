@@ -10,6 +10,7 @@ import { isLogboomError } from '../../src/lib/base/errors.js';
 import type { KnownSegment } from '../checkers/history-book.js';
 import { replicaOn } from '../checkers/segment-checker.js';
 import { tinySegmentTable, type ObservedMachine } from '../clients/observed-machine.js';
+import type { ExportLocations } from '../exports/export-world.js';
 import { drawActions } from '../faults/draw-actions.js';
 import { Nemesis } from '../faults/nemesis.js';
 import type { StoredObject } from '../memory-object-store.js';
@@ -27,6 +28,7 @@ export interface LaterClusterParts {
   readonly number: number;
   readonly nodes: number;
   readonly bucket: Map<string, StoredObject>;
+  readonly exportLocations: ExportLocations;
   /** The cluster whose disks were copied, and where its logs ended then. */
   readonly origin: { readonly cluster: LaterCluster; readonly lsns: Lsns } | undefined;
   /** A clone gets addresses of its own, and a backup that is put back has those of its origin. */
@@ -58,20 +60,21 @@ export class LaterCluster extends Cluster {
   #prefixes: readonly string[] = [];
   #periods = 0;
 
-  constructor({ earlier, number, nodes, bucket, origin, isClone, changes }: LaterClusterParts) {
+  constructor({ earlier, number, nodes, bucket, exportLocations, origin, isClone, changes }: LaterClusterParts) {
     const { plan, verdict } = earlier;
     super({
       ...earlier.parts,
       plan: {
         ...plan,
         ...changes,
+        ...(plan.operator?.holders && { export: plan.operator.holders.export }),
         // No two clusters draw the same random numbers.
         seed: (plan.seed % 2 ** 32) + number * 2 ** 32,
         nodes,
         initialVoters: Array.from({ length: nodes }, (_, index) => index + 1),
         ...(plan.membership && { membership: { ...plan.membership, replicationFactor: Math.min(3, nodes) } }),
       },
-      inherited: { verdict, bucket },
+      inherited: { verdict, bucket, exportLocations },
     });
     this.name = `cluster ${number}`;
     this.madeAtMs = this.world.nowMs;

@@ -2,6 +2,7 @@
 import { encodeRepository } from '../../src/core/snapshot/repository.js';
 import type { StreamBooks } from '../checkers/stream-books.js';
 import type { RandomStream } from '../engine/random.js';
+import type { ExportLocations } from '../exports/export-world.js';
 import type { Cluster } from '../nodes/cluster.js';
 import { SharedObjects } from '../nodes/shared-objects.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
@@ -10,6 +11,8 @@ import { Backup } from './backup.js';
 import { identityObject, objectsOf, type Bucket } from './bucket.js';
 import { DeletedTopic, forRecovery } from './deleted-topic.js';
 import { isTiered, keptStreams, lateMsMax } from './draw-operator.js';
+import { Holders } from './holders/holders.js';
+import { Holdings } from './holders/holdings.js';
 import { LaterCluster, type LaterClusterParts } from './later-cluster.js';
 import { loseEntries } from './lost-entries.js';
 import { LostHistory } from './lost-history.js';
@@ -30,6 +33,7 @@ interface Site {
   readonly cluster: LaterCluster;
   readonly operator: Operator;
   readonly checker: RepositoryChecker;
+  readonly holdings: Holdings | undefined;
 }
 
 /** The disks of a cluster at one instant, and what it had acknowledged then. */
@@ -44,7 +48,10 @@ export class Mistakes {
   readonly #books: StreamBooks;
   readonly #random: RandomStream;
   readonly #bucketBook = new BucketBook();
+  readonly #exportLocations: ExportLocations = new Map();
   #clusters = 1;
+  /** They follow the cluster that the operator keeps. */
+  #holders: Holders | undefined;
   #bucket: Bucket;
   /** The cluster that the operator keeps. */
   #site: Site;
@@ -92,6 +99,7 @@ export class Mistakes {
       // Without a finding that leads to a fork, the cluster cannot know that it went back.
       if (this.#site.operator.hasForked) this.#lost?.check(this.#site.operator);
       this.#lost = undefined;
+      await this.#holders?.check();
       this.#site.operator.hasRival = false;
     }
     const { cluster, operator } = this.#site;
@@ -101,7 +109,7 @@ export class Mistakes {
 
   /** The book begins with what the clients of the first cluster were promised. */
   async #takeOver(): Promise<void> {
-    const { operator, cluster } = this.#site;
+    const { operator, cluster, holdings } = this.#site;
     const { client, book } = operator;
     for (const stream of keptStreams(cluster.plan)) {
       const { name } = stream;
@@ -114,6 +122,11 @@ export class Mistakes {
       this.#books.readBack(index, view, read);
       book.of(name).records.push(...records.map(({ text, lsn }) => ({ value: text, lsn, nextNumber: 0 })));
     }
+    await holdings?.create();
+    this.#holders = holdings && new Holders(() => this.#site.holdings as Holdings);
+    // A restore may fall back on the snapshot before the newest, which must have the topics too.
+    if (holdings !== undefined) await operator.insist('snapshots of the topics', () => operator.snapshotAll());
+    await this.#holders?.check();
     await operator.insist('the first snapshots', () => operator.snapshotAll());
   }
 
@@ -194,6 +207,8 @@ export class Mistakes {
     const image = this.#image();
     if (this.#random.chance(0.5)) await this.#pass(4000);
     const clone = this.#start(image, { isClone: true });
+    const { holdings } = clone;
+    const ownHolders = holdings && new Holders(() => holdings);
     const both = this.#random.shuffled([original, clone]) as [Site, Site];
     for (const { cluster, operator } of both) {
       operator.hasRival = true;
@@ -210,6 +225,8 @@ export class Mistakes {
       await Promise.all(both.map(({ operator }) => operator.recover()));
       clone.cluster.count('erasures on a clone');
     }
+    await Promise.all([this.#holders?.check(), ownHolders?.check()]);
+    ownHolders?.kill();
     clone.cluster.count('clones that ran beside their original');
     this.#site = both[0];
     await this.#switchOff(both[1]);
@@ -427,13 +444,18 @@ export class Mistakes {
       number: ++this.#clusters,
       nodes,
       bucket: this.#bucket,
+      exportLocations: this.#exportLocations,
       origin,
       isClone,
       changes,
     });
+    const operator = new Operator(cluster, book);
+    const plan = cluster.plan.operator?.holders;
+    const earlier = this.#holders && this.#site.holdings;
     return {
       cluster,
-      operator: new Operator(cluster, book),
+      operator,
+      holdings: plan && new Holdings(operator, plan, earlier),
       checker: new RepositoryChecker(cluster, this.#bucketBook, book),
     };
   }

@@ -6,13 +6,15 @@ import type { BookedStream, RecordBook } from './record-book.js';
 
 const appendEveryMs = 400;
 
+type WriterState = 'writing' | 'paused' | 'abandoned';
+
 export class Writer extends Actor {
   readonly #book: RecordBook;
   readonly #client: LogboomClient;
   readonly #clusterName: string;
   /** The streams whose loop runs. */
   readonly #written = new Set<string>();
-  #state: 'writing' | 'paused' | 'abandoned' = 'paused';
+  #state: WriterState = 'paused';
   #values = 0;
 
   constructor(cluster: LaterCluster, book: RecordBook) {
@@ -20,6 +22,10 @@ export class Writer extends Actor {
     this.#book = book;
     this.#client = this.startProcess().client;
     this.#clusterName = cluster.name;
+  }
+
+  get state(): WriterState {
+    return this.#state;
   }
 
   /** Whether it is paused, and all its batches are acknowledged. */

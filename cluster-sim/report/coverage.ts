@@ -395,6 +395,11 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'restores onto another number of nodes',
     'records read after a restore',
     'files evicted by later clusters',
+    'archives checked',
+    'answers of states checked',
+    'exports that stopped for a lost history',
+    'instances that stopped for a lost history',
+    'members that stopped for a lost history',
   ],
   'bad-node': [...defectCounts, 'appends acknowledged', 'crashes', 'network cuts', 'slow links'],
   congestion: [

@@ -16,6 +16,8 @@ export interface StoredSeed {
   readonly merges?: true;
   /** Without this, its operator deletes and recovers no topic. */
   readonly deletes?: true;
+  /** Without this, no group, export or state runs through its operator's mistakes. */
+  readonly holds?: true;
   readonly found: string;
 }
 
