@@ -2,7 +2,7 @@
 import { isLogboomError } from '../../../src/lib/base/errors.js';
 import { Actor } from '../../clients/actor.js';
 import { processOn, type ClientProcess } from '../../clients/client-machine.js';
-import type { Sockets } from '../../network/sockets.js';
+import type { SocketEnd, Sockets } from '../../network/sockets.js';
 import type { Holdings } from './holdings.js';
 
 export interface Life extends ClientProcess {
@@ -63,18 +63,18 @@ export abstract class Holder extends Actor {
     return !isLogboomError(error, 'DATA_CORRUPT') && super.isExpected(error);
   }
 
-  /** A machine that was switched off for good never answers, and the one that has its address now refuses the attempt. */
+  /** A machine that is off for good never answers, but the one that has taken its address resets the connections to it. */
   readonly #connect: Sockets['connect'] = (from, to, onAnswer) => {
     const { cluster } = this.at().operator;
-    let isAnswered = false;
+    let connection: SocketEnd | 'awaited' | undefined = 'awaited';
     const answer: typeof onAnswer = (end) => {
-      if (isAnswered) return;
-      isAnswered = true;
-      onAnswer(end);
+      if (connection === 'awaited') onAnswer((connection = end));
     };
     const watch = (): void => {
-      if (this.at().operator.cluster !== cluster) from.inProcess(() => answer(undefined));
-      else if (!isAnswered) cluster.world.after(1000, watch);
+      if (connection === undefined || (connection !== 'awaited' && connection.isOver)) return;
+      if (this.at().operator.cluster === cluster) cluster.world.after(1000, watch);
+      else if (connection === 'awaited') from.inProcess(() => answer(undefined));
+      else connection.closed();
     };
     cluster.sockets.connect(from, to, answer);
     watch();
