@@ -429,11 +429,18 @@ export type Harm = 'damaged' | 'cut short' | 'gone missing';
 
 /** What an operator does wrong, or runs into. cluster-sim/operator/mistakes.ts describes each. */
 export type Mistake =
-  | { readonly kind: 'old-disks'; readonly isHot: boolean; readonly erases: boolean }
+  | {
+      readonly kind: 'old-disks';
+      readonly isHot: boolean;
+      readonly erases: boolean;
+      /** The repository is full after the backup, so no snapshot tells the cluster that it has gone back. */
+      readonly isUnnoticed?: boolean;
+    }
   | { readonly kind: 'old-disk' }
   | { readonly kind: 'lost-entries' }
   | { readonly kind: 'clone'; readonly erases: boolean }
   | { readonly kind: 'cloned-node' }
+  | { readonly kind: 'needless-fork' }
   | {
       readonly kind: 'deletion';
       readonly how: 'deleted' | 'shortened';

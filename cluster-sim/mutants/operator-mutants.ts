@@ -3,6 +3,7 @@ import { remove, replace } from './patches.js';
 import type { ProvenMutant } from './sealing-mutants.js';
 
 const historyGuard = 'src/core/partition/repository/history-guard.ts';
+const localCopy = 'src/client/state/local-copy.ts';
 
 export const operatorMutants = {
   'any-repository-will-do': {
@@ -61,6 +62,41 @@ export const operatorMutants = {
     description: 'streams keep their epochs when the cluster learns that it went back',
     provenBy: 'a-position-names-one-record',
     patches: [replace('src/server/cluster/rollback/new-epochs.ts', 'cuts: cuts.slice(from, to)', 'cuts: []')],
+  },
+  'state-ignores-lost-records': {
+    description: 'an instance of a state goes on at its seq after its stream has gone back',
+    provenBy: 'states-follow-one-history',
+    patches: [
+      remove(localCopy, "if (stream.epoch !== this.epoch) throw this.#outdated('was created again or restored');"),
+      replace(localCopy, '...continuing(nextSeq, nextPage), expectedEpoch: this.epoch', 'fromSeq: nextSeq'),
+    ],
+  },
+  'stamps-are-not-checked': {
+    description: 'a page token is taken although the record before it is not the one that its reader saw',
+    provenBy: 'states-follow-one-history',
+    patches: [replace('src/core/streams/read/stamp.ts', 'stamp === stampOf(seq, timeMs)) return', 'true) return')],
+  },
+  'member-follows-any-fork': {
+    description: 'a member of a group goes on at its seq although the records before it are lost',
+    provenBy: 'every-record-reaches-the-group',
+    patches: [
+      replace(
+        'src/client/consume/shard-reader.ts',
+        "if (seq <= Number(error.facts['fork_seq'])) {",
+        'if (true) { this.#lease.pageToken = undefined;',
+      ),
+    ],
+  },
+  'export-trusts-names': {
+    description: "an export takes another history's objects for its own",
+    provenBy: 'archives-have-one-history',
+    patches: [
+      replace(
+        'src/services/export/shard/fingerprints.ts',
+        "appendMs)) ? 'same' : 'different';",
+        "appendMs)) ? 'same' : 'same';",
+      ),
+    ],
   },
   'restore-takes-any-history': {
     description: 'a restore takes the first of several histories without asking',

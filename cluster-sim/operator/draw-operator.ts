@@ -39,8 +39,6 @@ export function withOperator(drawn: Plan): Plan {
   const mistakes = Array.from({ length: 2 }, () => drawMistake(random, plan.nodes));
   const restore = drawRestore(random);
   const holders = drawHolders(drawn);
-  if (holders !== undefined && !mistakes.some(({ kind }) => kind === 'old-disks' || kind === 'clone'))
-    mistakes[drawn.seed % 2] = { kind: 'old-disks', isHot: drawn.seed % 4 < 2, erases: false };
   const losesEntries = plan.nodes === 3 && new RandomStream(drawn.seed, 'lost entries').chance(0.5);
   return {
     ...plan,
@@ -63,7 +61,7 @@ export function withOperator(drawn: Plan): Plan {
       mistakes: [
         ...(losesEntries ? [{ kind: 'lost-entries' } as const] : []),
         ...(random.chance(0.15) ? [drawRestore(random)] : []),
-        ...mistakes,
+        ...(holders === undefined ? mistakes : forHolders(new RandomStream(drawn.seed, 'for holders'), mistakes)),
         restore,
         ...drawLostMajority(new RandomStream(drawn.seed, 'lost majority'), restore.nodes),
         ...drawDeletion(drawn),
@@ -117,6 +115,15 @@ function drawHolders(plan: Plan): HoldersPlan | undefined {
       outageChance: 0,
     },
   };
+}
+
+/** Most mistakes take no stream back, so the holders get one of their own. */
+function forHolders(random: RandomStream, mistakes: readonly Mistake[]): Mistake[] {
+  const oldDisks = { kind: 'old-disks', isHot: random.chance(0.5), erases: false } as const;
+  const unnoticed = { ...oldDisks, isUnnoticed: true };
+  const others = [oldDisks, { kind: 'clone', erases: false }, { kind: 'needless-fork' }] as const;
+  const mistake = random.chance(0.55) ? unnoticed : random.pick<Mistake>(others);
+  return mistakes.toSpliced(random.integer(0, mistakes.length), 0, mistake);
 }
 
 function drawDeletion(plan: Plan): Mistake[] {

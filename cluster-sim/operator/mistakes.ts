@@ -142,6 +142,8 @@ export class Mistakes {
         return this.#clone(mistake);
       case 'cloned-node':
         return this.#cloneOne();
+      case 'needless-fork':
+        return this.#forkNeedlessly();
       case 'deletion':
         return this.#delete(mistake);
       case 'unmounted':
@@ -160,13 +162,18 @@ export class Mistakes {
   }
 
   /** A backup of all nodes is put back, after the cluster has gone on. */
-  async #putBackAll({ isHot, erases }: Of<'old-disks'>): Promise<void> {
+  async #putBackAll({ isHot, erases, isUnnoticed = false }: Of<'old-disks'>): Promise<void> {
     const { cluster, operator } = this.#site;
     cluster.beginFaults();
     await this.#pass(4000);
     if (!isHot) cluster.stop();
     const image = this.#image();
     cluster.start();
+    if (isUnnoticed) {
+      cluster.endFaults();
+      cluster.objectsOutage = { how: 'full', untilMs: Infinity };
+      await this.#site.holdings?.writeToAll();
+    }
     await this.#pass(8000);
     if (erases) await this.#erase(true);
     const lost = new LostHistory(operator);
@@ -243,6 +250,16 @@ export class Mistakes {
     await this.#pass(10_000);
     clone.operator.stop();
     cluster.count('clones of one node');
+  }
+
+  /** A healthy cluster forks. Its streams lose nothing, but their epochs end where the nodes last started. */
+  async #forkNeedlessly(): Promise<void> {
+    const { cluster, operator, holdings } = this.#site;
+    cluster.beginFaults();
+    await this.#pass(3000);
+    holdings?.unsettle();
+    await operator.insist('a fork', () => operator.fork());
+    cluster.count('healthy clusters forked');
   }
 
   /** The nodes restart with the settings for a recovery. Their clocks may then be ahead of the plan's, so no other mistake can follow. */

@@ -131,6 +131,15 @@ export class Operator extends Actor {
     }
   }
 
+  async fork(): Promise<void> {
+    const { cluster } = this;
+    const { history } = await this.client.cluster.forkHistory({ deadlineMs });
+    cluster.note(0, `operator: forks to ${history}`);
+    cluster.count('histories forked');
+    this.hasForked = true;
+    await cluster.world.sleep(500);
+  }
+
   /** Lists what would be lost, and then declares it lost. Without ids, the leader chooses the segments. */
   async declareLost(partitionId: number, segments: readonly number[]): Promise<void> {
     for (const dryRun of [true, false]) {
@@ -212,11 +221,7 @@ export class Operator extends Actor {
   async #answer(findings: readonly Finding[]): Promise<void> {
     const { cluster } = this;
     if (findings.some(({ code }) => code === 'HISTORY_DIVERGED')) {
-      const { history } = await this.client.cluster.forkHistory({ deadlineMs });
-      cluster.note(0, `operator: forks to ${history}`);
-      cluster.count('histories forked');
-      this.hasForked = true;
-      await cluster.world.sleep(500);
+      await this.fork();
       return this.snapshotAll();
     }
     const found = findings.filter(({ code }) => losses.includes(code));

@@ -395,6 +395,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'restores onto another number of nodes',
     'records read after a restore',
     'files evicted by later clusters',
+    'healthy clusters forked',
     'archives checked',
     'answers of states checked',
     'exports that stopped for a lost history',

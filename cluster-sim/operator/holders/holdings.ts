@@ -8,7 +8,7 @@ import { HeldStream } from './held-stream.js';
 
 export const heldTopic = 'held';
 const stateStream = 'held-state';
-const appendEveryMs = 600;
+const appendEveryMs = 800;
 
 export class Holdings extends Actor {
   readonly operator: Operator;
@@ -60,6 +60,11 @@ export class Holdings extends Actor {
   /** Returns whether a holder that began at that time may have a position that is not valid any more. */
   mayHaveGoneBackSince(timeMs: number): boolean {
     return this.operator.hasRival || timeMs < this.#settledAtMs;
+  }
+
+  /** Call it before the streams begin new epochs for no fault of their own. */
+  unsettle(): void {
+    this.#settledAtMs = Infinity;
   }
 
   /** Call it when the cluster has recovered from a mistake. */
