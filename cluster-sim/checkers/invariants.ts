@@ -48,7 +48,7 @@ export const invariants = {
     'Replicas at the same applied LSN hold the same entries and records, whether they applied them or installed a snapshot.',
   'equal-lsn-equal-state': 'Replicas at the same applied LSN have the same state and configuration.',
   'every-record-reaches-the-group':
-    'A consumer group gets every record of a shard in order, unless a reset skips it, or retention deletes it and a member is told. With a hold, nothing is lost.',
+    'A consumer group gets every record of a shard in order, unless a reset skips it, or retention deletes it and a member is told. With a hold, nothing is lost. No member goes on from one history into another.',
   'group-checkpoints-never-regress': "A group's checkpoint that was acknowledged or read goes back only by a reset.",
   'one-owner-a-shard':
     'A generation of a shard is given to one member. Its commits are refused once a later generation was given out or a reset was acknowledged.',

@@ -3,7 +3,6 @@ import { remove, replace } from './patches.js';
 import type { ProvenMutant } from './sealing-mutants.js';
 
 const historyGuard = 'src/core/partition/repository/history-guard.ts';
-const localCopy = 'src/client/state/local-copy.ts';
 
 export const operatorMutants = {
   'any-repository-will-do': {
@@ -63,17 +62,14 @@ export const operatorMutants = {
     provenBy: 'a-position-names-one-record',
     patches: [replace('src/server/cluster/rollback/new-epochs.ts', 'cuts: cuts.slice(from, to)', 'cuts: []')],
   },
-  'state-ignores-lost-records': {
-    description: 'an instance of a state goes on at its seq after its stream has gone back',
+  'state-reads-by-seq': {
+    description: 'an instance of a state goes on at its seq, without the token that shows a stream that went back',
     provenBy: 'states-follow-one-history',
-    patches: [
-      remove(localCopy, "if (stream.epoch !== this.epoch) throw this.#outdated('was created again or restored');"),
-      replace(localCopy, '...continuing(nextSeq, nextPage), expectedEpoch: this.epoch', 'fromSeq: nextSeq'),
-    ],
+    patches: [replace('src/client/state/local-copy.ts', '...continuing(nextSeq, nextPage),', 'fromSeq: nextSeq,')],
   },
   'stamps-are-not-checked': {
     description: 'a page token is taken although the record before it is not the one that its reader saw',
-    provenBy: 'states-follow-one-history',
+    provenBy: 'every-record-reaches-the-group',
     patches: [replace('src/core/streams/read/stamp.ts', 'stamp === stampOf(seq, timeMs)) return', 'true) return')],
   },
   'member-follows-any-fork': {

@@ -76,7 +76,8 @@ export abstract class Holder extends Actor {
       else if (connection === 'awaited') from.inProcess(() => answer(undefined));
       else connection.closed();
     };
-    cluster.sockets.connect(from, to, answer);
+    if (this.at().isReachable) cluster.sockets.connect(from, to, answer);
+    else cluster.world.after(1, () => from.inProcess(() => answer(undefined)));
     watch();
   };
 }

@@ -21,6 +21,7 @@ export class Holdings extends Actor {
   readonly #client: LogboomClient;
   /** The streams that are to get a record although the operator has paused. */
   readonly #wanted = new Set<HeldStream>();
+  readonly #reachableAtMs: number;
   #exists: boolean;
   /** No stream has gone back or begun an epoch since this time. */
   #settledAtMs = Infinity;
@@ -38,9 +39,15 @@ export class Holdings extends Actor {
     this.state = new HeldStream(stateStream, operator, earlier?.state);
     this.delivered = earlier?.delivered ?? new Set();
     this.#exists = earlier !== undefined;
+    this.#reachableAtMs = cluster.world.nowMs + this.random.pick([0, 12_000, 12_000]);
     this.#client = this.startProcess().client;
     const writing = [...this.shards, this.state].map((stream) => this.#write(stream));
     void Promise.all(writing).then(() => this.#client.close());
+  }
+
+  /** Holders often reach a copy of the cluster late, so that its records have passed their positions and only a stamp can tell. */
+  get isReachable(): boolean {
+    return !this.operator.hasRival || this.cluster.world.nowMs >= this.#reachableAtMs;
   }
 
   async create(): Promise<void> {
