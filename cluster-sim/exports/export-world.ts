@@ -58,6 +58,7 @@ export class ExportWorld {
   readonly #random: RandomStream;
   readonly #stalls: RandomStream;
   readonly #locations: ExportLocations;
+  readonly #stores = new Map<string, SimulatedObjectStore>();
   #awayUntilMs = 0;
 
   constructor(cluster: ExportSurroundings, plan: ExportPlan, locations: ExportLocations = new Map()) {
@@ -72,11 +73,27 @@ export class ExportWorld {
     return this.#objectsAt(location).book;
   }
 
+  storeAt(location: string): SimulatedObjectStore {
+    const known = this.#stores.get(folderOf(location));
+    if (known !== undefined) return known;
+    const { world } = this.#cluster;
+    const clock: Clock = {
+      wallMs: () => world.nowMs,
+      monotonicMs: () => world.nowMs,
+      setTimer: (delayMs, callback) => world.after(delayMs, callback),
+    };
+    const objects = this.#objectsAt(location);
+    const store = new SimulatedObjectStore(clock, this.#random, { networkMsMax: this.#plan.networkMsMax }, objects);
+    store.intercept = (operation) => this.#faultOf(operation, objects);
+    this.#stores.set(folderOf(location), store);
+    return store;
+  }
+
   /** For one process. Its requests may arrive after it has ended. */
   portsOf(clock: Clock, inProcess: (callback: () => void) => void): ExportPorts {
     return {
       openStore: (location) =>
-        Promise.resolve(this.#storeAt('prefix' in location ? location.prefix : '').mount(inProcess)),
+        Promise.resolve(this.storeAt('prefix' in location ? location.prefix : '').mount(inProcess)),
       isLink: () => Promise.resolve(false),
       writers: {
         check: () => Promise.resolve(undefined),
@@ -94,19 +111,6 @@ export class ExportWorld {
     const objects = this.#locations.get(folderOf(location)) ?? new WatchedObjects(this.#cluster);
     this.#locations.set(folderOf(location), objects);
     return objects;
-  }
-
-  #storeAt(location: string): SimulatedObjectStore {
-    const { world } = this.#cluster;
-    const clock: Clock = {
-      wallMs: () => world.nowMs,
-      monotonicMs: () => world.nowMs,
-      setTimer: (delayMs, callback) => world.after(delayMs, callback),
-    };
-    const objects = this.#objectsAt(location);
-    const store = new SimulatedObjectStore(clock, this.#random, { networkMsMax: this.#plan.networkMsMax }, objects);
-    store.intercept = (operation) => this.#faultOf(operation, objects);
-    return store;
   }
 
   /** Some files take so long that their shard has another leader by then, and two writers compete. */

@@ -12,7 +12,7 @@ const plan = { export: { ...makePlan(1, 'exports', 0).export!, faultChance: 0, o
 test.each([true, false])('a refused creation whose deletions arrive late does not harm the next (adopt: %s)', (adopt) =>
   simulate(async ({ call, cluster, world }) => {
     let late = 0;
-    cluster.exports!.store.intercept = ({ kind }) => {
+    cluster.exports!.storeAt(definition.location).intercept = ({ kind }) => {
       if (kind !== 'delete') return undefined;
       late += 1;
       return { kind: 'happen-later', delayMs: 5000 };
