@@ -43,7 +43,8 @@ export function beginEpoch(
   { seq, salt }: { readonly seq: number; readonly salt: number },
   { streams, transaction }: Pick<ApplyContext, 'streams' | 'transaction'>,
 ): void {
-  const ended = { epoch: stream.epoch, seq: asSeq(Math.min(seq, stream.nextSeq)) };
+  // A trim may have overtaken the cut, and the snapshot that a state has stored for that trim must stay valid.
+  const ended = { epoch: stream.epoch, seq: asSeq(Math.min(Math.max(seq, stream.firstSeq), stream.nextSeq)) };
   stream.forks = [...stream.forks, ended].slice(-forksKept);
   stream.epoch = forkedEpoch(stream.epoch, salt);
   streams.store(stream, transaction);

@@ -81,6 +81,8 @@ export function encodeCommand(
     requireFeatureLevel('sealed history', thirdFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
   if (command.type === 'set-first-seq' && command.unlessProtected)
     requireFeatureLevel("a topic's protection", fifthFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
+  if (command.type === 'set-first-seq' && command.expectedEpoch !== undefined)
+    requireFeatureLevel('the epoch of a deletion', sixthFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
   const optionalConfig = encodeOptionalConfig(command, stamp.featureLevel ?? firstFeatureLevel);
   const { type, version, fields } = headerOf(command);
   const header = packr.pack([version, Math.max(0, Math.floor(stamp.timeMs)), ...fields, ...optionalConfig]);

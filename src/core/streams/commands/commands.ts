@@ -158,6 +158,8 @@ export interface SetFirstSeqCommand {
   readonly bytesBefore?: number | undefined;
   /** Every deletion but that of the stream's own retention sets this field, which needs feature level 5. */
   readonly unlessProtected?: boolean;
+  /** The field needs feature level 6. */
+  readonly expectedEpoch?: number | undefined;
 }
 
 /** Expiry: drops the state of each named producer that has no retained record and has been idle long enough. */

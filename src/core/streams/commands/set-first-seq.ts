@@ -1,5 +1,5 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { refused, streamGone, type ApplyContext } from './apply-context.js';
+import { epochMismatch, refused, streamGone, type ApplyContext } from './apply-context.js';
 import type { SetFirstSeqCommand } from './commands.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import { decodeBatchValue } from '../format/index-values.js';
@@ -12,8 +12,9 @@ export const setFirstSeqType = 5;
 export const setFirstSeqVersion = 1;
 
 export function encodeSetFirstSeq(command: SetFirstSeqCommand): readonly HeaderField[] {
-  const { streamId, firstSeq, bytesBefore } = command;
-  if (command.unlessProtected) return [streamId, firstSeq, bytesBefore ?? null, true];
+  const { streamId, firstSeq, bytesBefore, unlessProtected = false, expectedEpoch } = command;
+  if (expectedEpoch !== undefined) return [streamId, firstSeq, bytesBefore ?? null, unlessProtected, expectedEpoch];
+  if (unlessProtected) return [streamId, firstSeq, bytesBefore ?? null, true];
   return bytesBefore === undefined ? [streamId, firstSeq] : [streamId, firstSeq, bytesBefore];
 }
 
@@ -21,7 +22,8 @@ export function decodeSetFirstSeq(header: HeaderReader): SetFirstSeqCommand {
   const command = { type: 'set-first-seq', streamId: header.integer(), firstSeq: header.integer() } as const;
   if (header.isAtEnd) return command;
   const bytesBefore = header.optionalInteger();
-  return { ...command, bytesBefore, ...(!header.isAtEnd && { unlessProtected: header.boolean() }) };
+  const older = { ...command, bytesBefore, ...(!header.isAtEnd && { unlessProtected: header.boolean() }) };
+  return header.isAtEnd ? older : { ...older, expectedEpoch: header.integer() };
 }
 
 /** The first seq never decreases: a value at or below the current one changes nothing and returns the current one. */
@@ -29,6 +31,8 @@ export function applySetFirstSeq(command: SetFirstSeqCommand, context: ApplyCont
   const { streams, transaction } = context;
   const stream = streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
+  const { expectedEpoch = stream.epoch } = command;
+  if (expectedEpoch !== stream.epoch) return epochMismatch(stream, expectedEpoch);
   if (command.unlessProtected && stream.config.protected) return topicProtected(stream.name, 'delete-records');
   if (command.firstSeq > stream.firstSeq) {
     const segment = context.segments.applying(stream.id).above(command.firstSeq);

@@ -5,6 +5,7 @@ import {
   fourthFeatureLevel,
   requireFeatureLevel,
   secondFeatureLevel,
+  sixthFeatureLevel,
   thirdFeatureLevel,
 } from '../../../lib/base/feature-level.js';
 import {
@@ -169,7 +170,7 @@ export class StreamMethods {
     const reset = resetMs === undefined ? undefined : resetTimeCommand(command.streamId, resetMs);
     if (reset) requireFeatureLevel('a reset of append times', secondFeatureLevel, this.#parts.featureLevel());
     const { deleteBeforeSeq } = request;
-    const cut = deleteBeforeSeq === undefined ? undefined : await this.#cutAt(request.name, deleteBeforeSeq, signal);
+    const cut = deleteBeforeSeq === undefined ? undefined : await this.#cutAt(request, deleteBeforeSeq, signal);
     let stream = await this.update(request.name, command);
     // The reset and the deletion come after the update, which checks the fencing token.
     if (reset) stream = await this.update(request.name, reset);
@@ -255,7 +256,12 @@ export class StreamMethods {
   }
 
   /** Returns undefined if no whole batch is before `seq`. */
-  async #cutAt(name: string, seq: number, signal: AbortSignal): Promise<StreamsCommand | undefined> {
+  async #cutAt(
+    request: messages.UpdateStreamRequest,
+    seq: number,
+    signal: AbortSignal,
+  ): Promise<StreamsCommand | undefined> {
+    const { name } = request;
     const replica = this.#parts.router.replicaOfStream(name);
     await replica.awaitLinearizable(signal);
     const stream = requireStream(replica.machine, name);
@@ -275,8 +281,10 @@ export class StreamMethods {
     const maySeal = this.#parts.featureLevel() >= thirdFeatureLevel;
     const bytesBefore = batch && maySeal ? batch.bytesThrough - batch.storedBytes : undefined;
     const unlessProtected = this.#parts.featureLevel() >= fifthFeatureLevel;
+    // A running stream may begin a new epoch before the command is applied.
+    const expectedEpoch = this.#parts.featureLevel() >= sixthFeatureLevel ? request.expectedEpoch : undefined;
     return firstSeq > stream.firstSeq
-      ? { type: 'set-first-seq', streamId: stream.id, firstSeq, bytesBefore, unlessProtected }
+      ? { type: 'set-first-seq', streamId: stream.id, firstSeq, bytesBefore, unlessProtected, expectedEpoch }
       : undefined;
   }
 

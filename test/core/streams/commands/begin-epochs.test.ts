@@ -24,6 +24,21 @@ test('the epoch ends at the cut, and records and producers stay, also over a res
   expect(await partition.mustAppend('s', ['d'], { producer })).toMatchObject({ firstSeq: 3 });
 });
 
+test('an epoch ends no earlier than a deletion that has overtaken its cut', async () => {
+  const { partition, command, epoch } = await threeRecords();
+  partition.run({ type: 'set-first-seq', streamId: partition.view('s').id, firstSeq: 3, expectedEpoch: epoch });
+  partition.run(command);
+  expect(partition.view('s')).toMatchObject({ forks: [{ epoch, seq: 3 }], firstSeq: 3 });
+});
+
+test('a deletion that expects an epoch is refused once that has ended', async () => {
+  const { partition, command, epoch } = await threeRecords();
+  partition.run(command);
+  const late = { type: 'set-first-seq', streamId: partition.view('s').id, firstSeq: 3, expectedEpoch: epoch } as const;
+  expect(partition.run(late)).toMatchObject({ reason: 'STREAM_EPOCH_MISMATCH' });
+  expect(partition.view('s').firstSeq).toBe(0);
+});
+
 test('a repeated command changes nothing', async () => {
   const { partition, command } = await threeRecords();
   partition.run(command);
