@@ -443,7 +443,8 @@ export type Mistake =
   | { readonly kind: 'needless-fork' }
   | {
       readonly kind: 'deletion';
-      readonly how: 'deleted' | 'shortened';
+      /** A topic that is replaced has records of its own by then, and so gets copies. */
+      readonly how: 'deleted' | 'replaced' | 'shortened';
       readonly shards: number;
       readonly erases: 'never' | 'before' | 'after' | 'midway';
     }

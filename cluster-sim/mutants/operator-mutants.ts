@@ -29,6 +29,11 @@ export const operatorMutants = {
     provenBy: 'nothing-is-there-twice',
     patches: [replace('src/services/recovery/copy.ts', 'difference(wanted, saved.copied)', '[wanted]')],
   },
+  'half-recovered-topics-are-read': {
+    description: 'a deleted topic can be read while its records are still coming back',
+    provenBy: 'topics-are-whole',
+    patches: [remove('src/core/streams/state/stream-table.ts', '|| isRecovering(stream)')],
+  },
   'recovery-ignores-erasures': {
     description: 'the recovery of a topic does not name the erasures that came after its deletion',
     provenBy: 'erased-records-are-hidden',

@@ -1,27 +1,17 @@
 /** The operator deletes a topic or shortens its retention, and recovers it in runs that are killed, beside erasures and collection. */
-import type { RecoveryPlan } from '../../src/client/index.js';
+import type { LogRecord, RecoveryPlan } from '../../src/client/index.js';
 import { isLogboomError } from '../../src/lib/base/errors.js';
 import { shardName } from '../../src/lib/base/shards.js';
 import type { RandomStream } from '../engine/random.js';
 import type { Mistake, Plan } from '../plan.js';
+import { call, isSecret, MistakenRecords, unlessAbsent } from './mistaken-records.js';
 import { NotYet, type Operator } from './operator.js';
 
 type Deletion = Extract<Mistake, { readonly kind: 'deletion' }>;
 
-interface Sent {
-  readonly stream: string;
-  readonly number: number;
-  readonly timeMs: number;
-  /** Only a record that a snapshot had before the mistake must come back. */
-  readonly isPromised: boolean;
-}
-
 const topic = 'mistaken';
 const recoverableMs = 40_000;
 const skewMsMax = 400;
-const call = { deadlineMs: 10_000 };
-
-const isSecret = (text: string): boolean => text.startsWith('secret');
 
 /** The cluster collects each snapshot soon after its time. Its clocks catch up with the fastest, because the operator has to name a time. */
 export function forRecovery({ snapshots, clocks }: Plan, random: RandomStream): Partial<Plan> {
@@ -36,8 +26,7 @@ export class DeletedTopic {
   readonly #operator: Operator;
   readonly #random: RandomStream;
   readonly #mistake: Deletion;
-  /** The records, by their text. */
-  readonly #sent = new Map<string, Sent>();
+  readonly #records: MistakenRecords;
   #hasErased = false;
   /** Whether the recovery has asked for an erasure to be repeated. */
   #owesErasure = false;
@@ -48,6 +37,7 @@ export class DeletedTopic {
     this.#operator = operator;
     this.#random = random;
     this.#mistake = mistake;
+    this.#records = new MistakenRecords(operator, random);
   }
 
   async run(): Promise<void> {
@@ -75,11 +65,16 @@ export class DeletedTopic {
     if (erases === 'after') await this.#erase();
     operator.writer.resume();
     await world.sleep(random.pick([0, 5000, 15_000]));
-    await this.#recover(beforeUnixMs);
+    await this.#watched(() => this.#recover(beforeUnixMs));
     const mayBeGone = world.nowMs >= this.#keptUntilMs;
     if (this.#owesErasure) await this.#erase();
     await operator.insist('the recovered records', () => this.#check(mayBeGone));
+    await operator.insist('the contents of the replicas', () => cluster.compareContents());
     if (!mayBeGone) cluster.count(`${this.#mistake.how} topics recovered`);
+  }
+
+  get #streams(): string[] {
+    return Array.from({ length: this.#mistake.shards }, (_, shard) => shardName(topic, shard));
   }
 
   async #underFaults(work: () => Promise<unknown>): Promise<void> {
@@ -96,17 +91,8 @@ export class DeletedTopic {
     const { client, cluster } = operator;
     const { shards } = await operator.insist('the shards', () => client.topics.ensure(topic, call));
     for (let batch = 0; batch < batches; batch += 1) {
-      const { name: stream, epoch: expectedEpoch } = this.#random.pick(shards);
-      const first = this.#sent.size;
-      const texts = Array.from(
-        { length: this.#random.integer(1, 3) },
-        (_, at) => `${isPromised && this.#random.chance(0.15) ? 'secret' : 'record'} ${first + at}`,
-      );
-      const producer = { id: `sender ${first}`, firstRecordNumber: 0 };
-      const options = { ...call, producer, expectedEpoch, labels: { stream } };
-      const { appendTimeMs } = await operator.insist('an append', () => client.append(stream, texts, options));
-      for (const text of texts)
-        this.#sent.set(text, { stream, number: this.#sent.size, timeMs: appendTimeMs, isPromised });
+      const { name, epoch } = this.#random.pick(shards);
+      await this.#records.append(name, epoch, isPromised);
       await cluster.world.sleep(this.#random.between(0, 400));
     }
   }
@@ -114,9 +100,11 @@ export class DeletedTopic {
   async #err(): Promise<void> {
     const operator = this.#operator;
     const { topics } = operator.client;
-    if (this.#mistake.how === 'deleted') {
+    const { how } = this.#mistake;
+    if (how !== 'shortened') {
       await operator.insist('a deletion', () => topics.delete(topic, call).catch(unlessAbsent));
-      if (this.#random.chance(0.5)) await this.#write(3, false);
+      // A sender creates the topic again, and the recovery takes its place for as long as it has no records.
+      if (how === 'replaced' || this.#random.chance(0.3)) await this.#write(how === 'replaced' ? 3 : 0, false);
       return;
     }
     const retentionBytes = this.#random.pick([200, 400]);
@@ -128,20 +116,48 @@ export class DeletedTopic {
     await operator.insist('a correction', () => topics.update(topic, { ...call, retentionBytes: 0 }));
   }
 
+  /** A reader and the producers try the topic all through a recovery in place. */
+  async #watched(recover: () => Promise<void>): Promise<void> {
+    if (this.#mistake.how === 'replaced') return recover();
+    const operator = this.#operator;
+    const recovery = { isOver: false };
+    const watch = async (): Promise<void> => {
+      while (!recovery.isOver) {
+        await operator.tryOnce(() => this.#look(this.#random.pick(this.#streams)).catch(unlessAbsent));
+        await operator.cluster.world.sleep(this.#random.between(0, 300));
+      }
+    };
+    await Promise.all([watch(), recover().finally(() => (recovery.isOver = true))]);
+  }
+
+  async #look(stream: string): Promise<void> {
+    const operator = this.#operator;
+    const { client, cluster } = operator;
+    // This is a sender's empty topic.
+    if ((await client.streams.get(stream, call)).nextSeq === 0) return;
+    const records = await operator.read(stream);
+    this.#records.checkPlaces(stream, records);
+    const isDue = this.#mistake.how === 'deleted' && cluster.world.nowMs < this.#keptUntilMs;
+    const missing = isDue ? this.#records.missingAt(stream, records) : undefined;
+    const what = (): string => `${stream} can be read before the recovery has put "${missing}" back`;
+    cluster.verdict.require(missing === undefined, 'topics-are-whole', what);
+    await this.#records.repeatOneOf(records);
+  }
+
   /** Two commands run side by side, and a third after their success. Their time moves a little. */
   async #recover(beforeUnixMs: number): Promise<void> {
     const operator = this.#operator;
     const command = (killChance: number): Promise<void> =>
       operator.insist('the recovery of a topic', async () => {
         const plan = await this.#plan(beforeUnixMs + this.#random.integer(0, skewMsMax));
-        if (plan !== undefined) await this.#copy(plan, killChance);
+        if (plan !== undefined) await this.#run(plan, killChance);
       });
     if (this.#mistake.erases === 'midway') {
       const plan = await operator.insist('a plan', () => this.#plan(beforeUnixMs));
-      if (plan !== undefined) await operator.tryOnce(() => this.#copy(plan, 1));
+      if (plan !== undefined) await operator.tryOnce(() => this.#run(plan, 1));
       await this.#erase();
       // This stands for a command that was suspended during the erasure.
-      if (plan !== undefined) await operator.tryOnce(() => this.#copy(plan, 0));
+      if (plan !== undefined) await operator.tryOnce(() => this.#run(plan, 0));
     }
     await this.#underFaults(() => Promise.all([command(0.5), command(0.2)]));
     await command(0);
@@ -157,7 +173,7 @@ export class DeletedTopic {
     }
   }
 
-  async #copy(plan: RecoveryPlan, killChance: number): Promise<void> {
+  async #run(plan: RecoveryPlan, killChance: number): Promise<void> {
     const { client, cluster } = this.#operator;
     const despiteErasures = plan.laterErasures.length > 0;
     this.#owesErasure ||= despiteErasures && this.#hasErased && this.#mistake.erases !== 'before';
@@ -191,34 +207,23 @@ export class DeletedTopic {
   }
 
   async #check(mayBeGone: boolean): Promise<void> {
-    const { verdict } = this.#operator.cluster;
-    const seen = new Set<string>();
-    for (let shard = 0; shard < this.#mistake.shards; shard += 1) {
-      const stream = shardName(topic, shard);
-      const records = (await this.#operator.read(stream).catch(unlessAbsent)) ?? [];
-      let lastCopied = -1;
-      for (const { text, labels, timestampNanos, appendTimeMs } of records.filter(({ erased }) => !erased)) {
-        const says = (what: string) => (): string => `after a recovery, "${text}" of ${stream} ${what}`;
-        const sent = this.#sent.get(text);
-        const timeMs = timestampNanos === undefined ? appendTimeMs : Number(timestampNanos / 1_000_000n);
-        const isSame = sent?.stream === stream && labels[0]?.value === stream && sent.timeMs === timeMs;
-        verdict.require(isSame, 'content-never-changes', says('has another shard, label or time'));
-        verdict.require(!seen.has(text), 'nothing-is-there-twice', says('is there twice'));
-        verdict.require(!(this.#hasErased && isSecret(text)), 'erased-records-are-hidden', says('is back'));
-        seen.add(text);
-        if (timestampNanos === undefined || sent?.isPromised !== true) continue;
-        verdict.require(sent.number > lastCopied, 'content-never-changes', says('is out of order'));
-        lastCopied = sent.number;
-      }
-    }
-    for (const [text, { isPromised }] of this.#sent) {
-      const isDue = isPromised && !mayBeGone && !(this.#hasErased && isSecret(text));
-      verdict.require(!isDue || seen.has(text), 'nothing-acknowledged-is-lost', () => `"${text}" was not recovered`);
+    const { cluster } = this.#operator;
+    const reads = new Map<string, LogRecord[]>();
+    for (const stream of this.#streams)
+      reads.set(stream, (await this.#operator.read(stream).catch(unlessAbsent)) ?? []);
+    this.#records.checkTexts(reads, { mayBeGone, hasErased: this.#hasErased });
+    if (this.#mistake.how === 'replaced') return;
+    for (const [stream, records] of reads) {
+      this.#records.checkPlaces(stream, records);
+      const missing = mayBeGone ? undefined : this.#records.missingAt(stream, records);
+      const what = (): string => `after a recovery, ${stream} lacks the seq of "${missing}"`;
+      cluster.verdict.require(missing === undefined, 'nothing-acknowledged-is-lost', what);
+      await this.#records.repeatOneOf(records);
+      if (this.#mistake.erases === 'before')
+        cluster.count(
+          'erased records left out of a recovery',
+          records.filter(({ erased, lost }) => erased && !lost).length,
+        );
     }
   }
-}
-
-function unlessAbsent(error: unknown): undefined {
-  if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
-  return undefined;
 }

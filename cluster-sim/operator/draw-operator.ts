@@ -129,7 +129,7 @@ function forHolders(random: RandomStream, mistakes: readonly Mistake[]): Mistake
 function drawDeletion(plan: Plan): Mistake[] {
   const random = new RandomStream(plan.seed, 'deletion');
   if (isStoredWithout(plan, 'deletes') || random.chance(0.4)) return [];
-  const how = random.pick(['deleted', 'shortened'] as const);
+  const how = random.pick(['deleted', 'replaced', 'shortened'] as const);
   const erases = random.pick(['never', 'before', 'after', 'after', 'midway'] as const);
   return [{ kind: 'deletion', how, shards: random.integer(1, 3), erases }];
 }

@@ -7,6 +7,7 @@ import { historiesOf } from '../../src/core/metadata/index.js';
 import type { WireMessage } from '../../src/core/raft/types.js';
 import { StreamsStateMachine } from '../../src/core/streams/index.js';
 import { isLogboomError } from '../../src/lib/base/errors.js';
+import { contentDigest } from '../checkers/content-digest.js';
 import type { KnownSegment } from '../checkers/history-book.js';
 import { replicaOn } from '../checkers/segment-checker.js';
 import { tinySegmentTable, type ObservedMachine } from '../clients/observed-machine.js';
@@ -119,6 +120,22 @@ export class LaterCluster extends Cluster {
     return (
       lsn <= (origin?.lsns.get(partitionId) ?? 0) && origin?.cluster.descendsFrom(other, partitionId, lsn) === true
     );
+  }
+
+  /** The state hash covers only what entries write, and not what each replica has deleted or kept on its own. */
+  async compareContents(): Promise<void> {
+    for (const partitionId of this.partitionIds) {
+      const replicas = this.nodes.flatMap((node) => replicaOn(node, partitionId) ?? []);
+      const contents = await Promise.all(replicas.map((replica) => contentDigest(replica)));
+      this.verdict.require(
+        contents.every((one) => contents.every(({ lsn, digest }) => lsn !== one.lsn || digest === one.digest)),
+        'equal-lsn-equal-content',
+        () =>
+          `${this.name}, partition ${partitionId}: ${contents.map(({ lsn, digest }) => `${digest} at LSN ${lsn}`).join(', ')}`,
+      );
+      if (new Set(contents.map(({ lsn }) => lsn)).size < contents.length)
+        this.count('contents compared after a recovery');
+    }
   }
 
   start(nodes: readonly SimulatedNode[] = this.nodes): void {
