@@ -102,6 +102,8 @@ export class SegmentTable {
   /** Stores the descriptor of a segment that continues the stream's others. */
   add(segment: SealedSegment, transaction: Writes): void {
     const { length } = this.applying(segment.streamId).runs;
+    // A first segment may begin with deleted records, which a recovery can show again.
+    if (length === 0) this.retired.makeRoom(segment.streamId, segment.fromSeq);
     this.#put(segment, transaction);
     this.#splice(segment.streamId, length, length, [summaryOf(segment)]);
   }
