@@ -13,7 +13,10 @@ import { rounds } from '../../../support/rounds.js';
 import { descriptorOf, StoredTable } from '../support/stored-table.js';
 
 const change = fc.record({
-  type: fc.constantFrom('add', 'add', 'add', 'add', 'add', 'add', 'merge', 'merge', 'lose', 'retire'),
+  type: fc.constantFrom(
+    ...(['add', 'add', 'add', 'add', 'add', 'add', 'merge', 'merge', 'lose', 'retire'] as const),
+    ...(['retire', 'prepend', 'prepend', 'split'] as const),
+  ),
   streamId: fc.constantFrom(1, 1, 2),
   at: fc.nat(30),
   size: fc.integer({ min: 1, max: 5 }),
@@ -45,7 +48,23 @@ class Model {
     const id = (this.#id += idStep);
     const make = (fromSeq: number, toSeq: number) =>
       descriptorOf({ id, streamId, fromSeq, toSeq, ...(at % 5 === 0 && { search: undefined }) }, at - 9);
-    if (type === 'add' || first === undefined) {
+    const frontSeq = own[0]?.fromSeq ?? this.#nextSeqs[streamId]!;
+    // The first segment may begin below the first seq, which the table does not know.
+    const lost = own
+      .slice(1)
+      .filter(({ isLost }) => isLost)
+      .at(-(at % 2));
+    if (type === 'prepend' && frontSeq > 0) {
+      stored.prepend(this.#put(make(Math.max(0, frontSeq - size), frontSeq)));
+    } else if (type === 'split' && lost !== undefined) {
+      const fromSeq = lost.fromSeq + (at % (lost.toSeq - lost.fromSeq));
+      const toSeq = Math.min(fromSeq + size, lost.toSeq);
+      const before = { ...lost, toSeq: fromSeq, sealLsn: id };
+      const behind = { ...lost, id: (this.#id += 1), fromSeq: toSeq, sealLsn: id };
+      const pieces = [before, make(fromSeq, toSeq), behind].filter((piece) => piece.fromSeq < piece.toSeq);
+      stored.table.split(pieces, stored.transaction);
+      for (const piece of pieces) this.#put(piece);
+    } else if (type === 'add' || first === undefined) {
       stored.table.add(
         this.#put(make(this.#nextSeqs[streamId]!, (this.#nextSeqs[streamId]! += size))),
         stored.transaction,
@@ -55,9 +74,9 @@ class Model {
       this.segments = this.segments.filter((each) => each.streamId !== streamId || each.toSeq > seq);
       stored.retire(streamId, seq);
     } else {
-      const lost = { ...first, isLost: true, fileBytes: 0, sealLsn: id } as const;
+      const declared = { ...first, isLost: true, fileBytes: 0, sealLsn: id } as const;
       stored.table.replace(
-        this.#put(type === 'lose' ? lost : make(first.fromSeq, chosen.at(-1)!.toSeq)),
+        this.#put(type === 'lose' || type === 'split' ? declared : make(first.fromSeq, chosen.at(-1)!.toSeq)),
         stored.transaction,
       );
     }

@@ -38,6 +38,7 @@ export class StoredTable {
   table: SegmentTable;
   readonly #firstSeqs = new Map<number, number>();
   readonly #sizes: SegmentTableSizes;
+  #hasPrepended = false;
 
   constructor(sizes: SegmentTableSizes = {}) {
     this.#sizes = sizes;
@@ -64,10 +65,19 @@ export class StoredTable {
     this.table.retire(streamId, seq);
   }
 
+  prepend(segment: SealedSegment): void {
+    this.#firstSeqs.set(segment.streamId, segment.fromSeq);
+    this.#hasPrepended = true;
+    this.table.prepend(segment, this.transaction);
+  }
+
+  /** Without the directory, retired descriptors wait too, as behind those of a large stream, unless their seqs are used again. */
   commit({ savesDirectory = true } = {}): void {
     this.transaction.lsn = asLsn(this.store.appliedLsn + 1);
     this.transaction.commit();
     if (savesDirectory) this.store.write(this.table.localWrites(this.transaction.lsn));
+    else if (this.#hasPrepended) this.store.write(this.table.retired.takeWrites());
+    this.#hasPrepended = false;
     this.table.publish();
     this.transaction = new MemoryTransaction(this.store);
   }
