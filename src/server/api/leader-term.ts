@@ -46,8 +46,9 @@ export class LeaderTerm<Work extends { end(reason: LogboomError): void }> {
       this.#end();
       return undefined;
     }
-    const epoch = this.#epoch ?? this.#active?.epoch;
-    if (epoch !== (this.#active?.epoch ?? epoch)) this.#end();
+    const before = this.#active?.epoch;
+    const epoch = this.#epoch ?? before;
+    if (before !== undefined && epoch !== before) this.#end();
     if (this.#active === undefined) {
       const replica = this.#parts.services.router.replica(this.partitionId);
       const { term } = replica.status;

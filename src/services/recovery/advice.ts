@@ -21,6 +21,8 @@ interface Destination {
 interface PlanFacts {
   readonly shards: PastShards;
   readonly isSameTopic: boolean;
+  /** Whether no deleted stream comes back. */
+  readonly isFront: boolean;
   /** Whether a snapshot is gone from which an earlier run has begun a stream. */
   readonly isOvertaken: boolean;
   readonly diskPercent: number;
@@ -79,7 +81,8 @@ export function refusalOfRetention(destination: Destination, plans: readonly Sha
   const ageMs = retentionAgeMs || Infinity;
   // A shortened retention that all the records have outlived is the mistake, and still in force.
   const isMistake = ageMs < (config.retentionAgeMs || Infinity) && haveExpired(destination, plans);
-  if (isMistake || ageMs < retentionAgeMsMin)
+  const isInPlace = plans.every((plan) => plan.stream === undefined && !hasCopies(plan));
+  if (isMistake || (isInPlace && haveExpired(destination, plans)) || ageMs < retentionAgeMsMin)
     return `${into} would delete the records again after ${formatDuration(ageMs)}. First run \`${command} --retention-age AGE\` with a longer one.`;
   const sizes = plans.map(({ shard, bytes }) => (bytes === 0 ? 0 : bytes + (target?.shards[shard]?.storedBytes ?? 0)));
   const neededBytes = Math.max(...sizes);
@@ -96,9 +99,9 @@ export function warningsOf(destination: Destination, plans: readonly ShardPlan[]
       `snapshots that the earlier run was reading are gone, so ${into} may stay without its older records, or some producers`,
     );
   if (plans.every(({ ranges }) => ranges.length === 0)) return warnings;
-  if (plans.some(({ stream }) => stream !== undefined) && haveExpired(destination, plans))
+  if (!facts.isFront && haveExpired(destination, plans))
     warnings.push(
-      `the records have outlived their retention, and stay only for retention.afterRestoreMs unless you lengthen it`,
+      `the records have outlived their retention, and unless you lengthen it they stay only for retention.afterRestoreMs from the first run`,
     );
   const missing = [...shards.keys()].filter((shard) => shards[shard] === undefined);
   if (missing.length > 0)

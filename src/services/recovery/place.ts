@@ -27,8 +27,10 @@ export async function placesOf(shards: readonly PastShard[]): Promise<(Place | u
   if (shards[0]?.live?.isDeleting === true) return shards.map(() => freeName);
   const places: (Place | undefined)[] = [];
   for (const shard of shards) places.push(await placeIn(shard));
-  const isTaken = ({ live }: PastShard, shard: number): boolean =>
-    live !== undefined && places[shard] === undefined && (live.nextSeq > 0 || live.isReserved || isRecovering(live));
+  const isTaken = ({ first, live }: PastShard, shard: number): boolean =>
+    live !== undefined &&
+    places[shard] === undefined &&
+    (isRecovering(live) ? first !== undefined : live.nextSeq > 0 || live.isReserved);
   const isFree = !shards.some(isTaken);
   return places.map((place) => place ?? (isFree ? freeName : undefined));
 }

@@ -70,11 +70,13 @@ export async function planRecovery(
   const isReplaced = lives?.[0]?.isAutomatic === true && plans[0]?.shard === 0 && plans[0].stream !== undefined;
   const destination = { topic, into, target: isReplaced ? undefined : target, config, nowMs };
   const isFront = hidden.length === 0 && plans.every(({ stream }) => stream === undefined);
+  const isNew = ({ shard, toSeq }: messages.RecoveryRange): boolean =>
+    toSeq > (lives?.[shard]?.recovery?.belowSeq ?? 0);
   // Only new append times keep a front that has expired as it was meant to. A new epoch holds retention off.
   if (
     lives !== undefined &&
     isFront &&
-    plans.some(({ ranges }) => ranges.length > 0) &&
+    plans.some(({ ranges }) => ranges.some(isNew)) &&
     haveExpired(destination, plans)
   )
     ({ plans, gaps, isSameTopic } = await planShards(planning, pastShards, undefined));
@@ -121,7 +123,7 @@ export async function planRecovery(
     suggestedUnixMs: advice.suggestedUnixMs,
     warnings: [
       ...advice.warnings,
-      ...warningsOf(destination, plans, { shards, isSameTopic, isOvertaken, diskPercent: parts.diskPercent }),
+      ...warningsOf(destination, plans, { shards, isSameTopic, isFront, isOvertaken, diskPercent: parts.diskPercent }),
     ],
   };
 }

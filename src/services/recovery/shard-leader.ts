@@ -25,7 +25,7 @@ import { requireUnreserved, type NodeServiceParts } from '../../server/api/index
 import { streamsLimitsOf } from '../../server/cluster/common/partition-options.js';
 import type { StreamsReplica } from '../../server/cluster/index.js';
 import { overlaps, type SeqRange } from './seq-ranges.js';
-import type { ShardSteps, StepAnswer, StepRequest } from './shard-steps.js';
+import { stepTimeoutMs, type ShardSteps, type StepAnswer, type StepRequest } from './shard-steps.js';
 import type { SnapshotCache } from './snapshot-cache.js';
 import type { SnapshotShard } from './snapshot-shard.js';
 
@@ -52,7 +52,7 @@ export class ShardLeader implements ShardSteps {
   /** One step changes a stream at a time, which bounds the memory. */
   readonly #turn = new Semaphore(1);
   /** The key is the partition id. */
-  readonly #waitsSinceMs = new Map<number, number>();
+  readonly #waits = new Map<number, { readonly sinceMs: number; readonly askedMs: number }>();
 
   constructor(parts: ShardLeaderParts) {
     this.#parts = parts;
@@ -157,14 +157,15 @@ export class ShardLeader implements ShardSteps {
   async #waitsForSnapshot({ partitionId }: StreamsReplica, signal: AbortSignal): Promise<boolean> {
     const { sealing, environment } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
-    const sinceMs = this.#waitsSinceMs.get(partitionId) ?? nowMs;
-    this.#waitsSinceMs.delete(partitionId);
+    const wait = this.#waits.get(partitionId);
+    const sinceMs = wait !== undefined && nowMs - wait.askedMs < stepTimeoutMs ? wait.sinceMs : nowMs;
+    this.#waits.delete(partitionId);
     if (!(await sealing.waitsForSnapshot(partitionId))) return false;
     if (nowMs - sinceMs > snapshotWaitMsMax) {
       const message = `partition ${partitionId} has taken no snapshot of the recovered history, which must leave the disks before more returns; see \`logboom status\`, and run the recovery again`;
       throw new LogboomError('REPOSITORY_UNAVAILABLE', message, { facts: { partition: partitionId } });
     }
-    this.#waitsSinceMs.set(partitionId, sinceMs);
+    this.#waits.set(partitionId, { sinceMs, askedMs: nowMs });
     await sleep(environment.clock, snapshotPollMs, signal);
     return true;
   }

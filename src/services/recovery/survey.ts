@@ -32,7 +32,7 @@ export async function survey(parts: SurveyParts, request: PlanRecoveryRequest, s
   for (let { past, shards } = copying; ;) {
     const lives: (LiveShard | undefined)[] = [];
     let isArchived = true;
-    for (let shard = 0; shard < Math.max(shards.length, hiddenShardsOf(lives[0])); shard += 1) {
+    for (let shard = 0; shard < Math.max(shards.length, lives[0]?.shardCount ?? 1); shard += 1) {
       const stream = shardName(topic, shard);
       const { newestLsn } = await past.timelineOf(shard);
       const { live, archivedLsn } = await inspect({ stream }, signal);
@@ -40,12 +40,15 @@ export async function survey(parts: SurveyParts, request: PlanRecoveryRequest, s
       lsnsMax.set(partitionOf(stream), archivedLsn);
       isArchived &&= newestLsn <= archivedLsn;
     }
-    if (isArchived) return { past, shards, lives };
+    if (isArchived) return { past, shards, lives: lives.slice(0, countOf(shards, lives)) };
     past = new PastTopic(parts, topic, lsnsMax);
     shards = await past.shardsBefore(beforeUnixMs);
     if (shards.length === 0 && copying.shards.length > 0) return copying;
   }
 }
 
-/** The snapshots of a topic that is being recovered may be gone, so its first shard is looked at in any case. */
-const hiddenShardsOf = (first: LiveShard | undefined): number => (first && isRecovering(first) ? first.shardCount : 1);
+/** Of the shards that no snapshot has, only those count that an earlier run has begun. */
+function countOf(shards: PastShards, lives: readonly (LiveShard | undefined)[]): number {
+  const last = lives.findLastIndex((live) => live !== undefined && isRecovering(live));
+  return last < 0 ? shards.length : Math.max(shards.length, lives[0]?.shardCount ?? last + 1);
+}

@@ -16,6 +16,7 @@ import { partitions, textsOf, topicPartition, type Scene, type SceneOptions } fr
 
 export interface Topic {
   readonly name: string;
+  readonly firstEpoch: number | undefined;
   readonly model: Model;
   readonly keepAll: boolean;
   /** An export holds its retention. */
@@ -124,6 +125,12 @@ function untilEmpty(scene: Scene, topics: readonly Topic[]): Promise<unknown> {
   return forEach(topics, ({ name }) => expect.poll(() => textsOf(scene.operator, name), { message: name }).toEqual([]));
 }
 
+/** A leader serves without its new epochs if they take over a second, which is the row of a late fork. */
+const untilForked = ({ operator }: Scene, topics: readonly Topic[]): Promise<unknown> =>
+  forEach(topics, ({ name, firstEpoch }) =>
+    eventually(async () => expect(await operator.streams.get(name)).not.toMatchObject({ epoch: firstEpoch })),
+  );
+
 export const events = {
   /** The positions that the server stores are restored from a later snapshot than the topics. */
   restore: {
@@ -172,6 +179,7 @@ export const events = {
           await clone.start();
           scene.moveTo(clone);
           lose(topics, 'undone', sinceBackup);
+          await untilForked(scene, topics);
         },
       };
     },
@@ -193,12 +201,13 @@ export const events = {
           backup.putBack();
           await Promise.all([2, 3].map((id) => scene.cluster.node(id).start()));
           await eventually(() => scene.operator.cluster.acceptRollback(2));
+          await untilForked(scene, topics);
         },
       };
     },
   },
 
-  /** The same, but node 3 knows nothing. So the two go on, until node 1 returns with the records that they lack. */
+  /** Here node 3 knows nothing of the old disk. So the two go on, until node 1 returns with the records that they lack. */
   salvage: {
     scene: threeNodes,
     steps(scene, topics) {
@@ -216,9 +225,8 @@ export const events = {
         },
         async finish() {
           const { name, model } = topics[0]!;
-          const { epoch } = await operator.streams.get(name);
           await cluster.start();
-          await expect.poll(async () => (await operator.streams.get(name)).epoch).not.toBe(epoch);
+          await untilForked(scene, topics.slice(0, 1));
           // The command calls node 1 at its advertised address.
           scene.openGates();
           await eventually(() => scene.run('partition', 'salvage', '--topic', 'salvaged'));

@@ -145,7 +145,7 @@ function exporting(
   };
 }
 
-/** For a holder whose records have no order of their own. */
+/** Some holders keep their records in no order. */
 const inOrderOf = ({ entries }: Model, texts: readonly string[]): string[] =>
   texts.toSorted((a, b) => entries.findIndex(({ text }) => text === a) - entries.findIndex(({ text }) => text === b));
 

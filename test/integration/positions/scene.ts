@@ -130,8 +130,8 @@ export class Scene {
 }
 
 /** Returns what a topic has, without erased records. */
-export async function textsOf(client: LogboomClient, topic: string, archive?: string): Promise<string[]> {
+export async function textsOf(client: LogboomClient, topic: string): Promise<string[]> {
   const texts: string[] = [];
-  for await (const { text, erased } of client.readTopic(topic, { archive })) if (!erased) texts.push(text);
+  for await (const { text, erased } of client.readTopic(topic)) if (!erased) texts.push(text);
   return texts;
 }

@@ -31,6 +31,7 @@ export class Trial implements Topic {
   readonly model = new Model();
   readonly keepAll: boolean;
   readonly isHeld: boolean;
+  firstEpoch: number | undefined;
   readonly #scene: Scene;
   readonly #holder: Holder;
   readonly #mode: Mode;
@@ -50,6 +51,7 @@ export class Trial implements Topic {
 
   async begin(): Promise<void> {
     await eventually(() => this.#scene.operator.topics.create(this.name, { keepAll: this.keepAll, ifNotExists: true }));
+    this.firstEpoch = (await eventually(() => this.#scene.operator.streams.get(this.name))).epoch;
     await eventually(this.#holding.start);
   }
 

@@ -13,7 +13,7 @@ export interface StoredRulePositions {
   readonly revision: number;
 }
 
-export const positionKey = ({ epoch, seq }: RulePosition): string => `${epoch}/${seq}`;
+export const positionKey = ({ epoch, seq, lastAppendMs }: RulePosition): string => `${epoch}/${seq}/${lastAppendMs}`;
 
 /** Returns undefined if the rule is at its start. */
 export function storedRulePosition(
