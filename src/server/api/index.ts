@@ -28,3 +28,4 @@ export { callLeaderOf } from './topics/shard-calls.js';
 export { topicIdsOf } from './topics/shard-sync.js';
 export { refuseShardName, topicNotFound } from './topics/topic-catalog.js';
 export { decodeReadArchiveRequest, type ReadRequest } from './wire/requests.js';
+export { recoveredSeqOf } from './streams/stream-message.js';

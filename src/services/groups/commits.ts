@@ -3,7 +3,7 @@ import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { shardName, topicShardsMax } from '../../lib/base/shards.js';
 import type { CommitResult, GroupCheckpoint } from '../../lib/proto/generated/logboom/v1/groups.js';
 import type { NativeCoordinator } from './members/coordinator.js';
-import { seqIn } from './shards/positions.js';
+import { moveCheckpoint, seqIn } from './shards/positions.js';
 import { isReport, requireReport, type ProbeResult } from './shards/shard-probe.js';
 import { leaseOf, type GroupDraft } from './table/draft.js';
 import { commitsMax, groupLimits, invalid, requireTopicName, requireWithin } from './table/limits.js';
@@ -137,8 +137,7 @@ function judge(draft: GroupDraft, stream: string, commit: Commit, result: ProbeR
   if (lease !== undefined && goesBack) return;
   // Idle Kafka consumers repeat their commits for ever.
   if (before?.seq === seq && (before.metadata ?? '') === metadata) return;
-  const position = { seq, epoch: shard.epoch, timeMs: draft.nowUnixMs };
-  draft.set('checkpoint', stream, metadata === '' ? position : { ...position, metadata });
+  moveCheckpoint(draft, stream, shard, seq, metadata);
 }
 
 function isFenced(draft: GroupDraft, stream: string, { member, generation }: NonNullable<Commit['lease']>): boolean {

@@ -38,7 +38,7 @@ export function checkpointIn(
   const seq = seqIn(shard, stored);
   if (stored === undefined || seq === undefined) return undefined;
   // Metadata describes the position that it was committed with.
-  const metadata = seq === stored.seq ? (stored.metadata ?? '') : '';
+  const metadata = seqIn(shard, { seq: stored.seq, epoch: stored.epoch }) === stored.seq ? (stored.metadata ?? '') : '';
   return messageOf(stream, { seq, epoch: shard.epoch, timeMs: stored.timeMs, metadata });
 }
 
@@ -86,7 +86,10 @@ export async function measureLag(
   };
   const measure = async (rows: readonly Row[]): Promise<void> => {
     const results = await ask(
-      rows.map(({ stream, stored }) => ({ stream, lagOf: stored ? { seq: stored.seq, epoch: stored.epoch } : null })),
+      rows.map(({ stream, stored }) => ({
+        stream,
+        lagOf: stored ? { seq: stored.seq, epoch: stored.epoch, displaced: stored.displaced } : null,
+      })),
     );
     for (const [index, row] of rows.entries()) {
       const result = results[index] as ProbeResult;

@@ -46,6 +46,7 @@ class Rig {
       environment,
       table: memoryTable(entries),
       probe,
+      cluster: { featureLevel: () => 6 },
       stopIfBroken: () => {},
     });
     onTestFinished(() => this.coordinator.end(new LogboomError('NOT_LEADER', 'the test is over', { retryAfterMs: 1 })));

@@ -73,6 +73,7 @@ class Rig {
         name,
         this.wallMs,
         2 ** 20,
+        6,
       );
       const result = plan(draft);
       for (const [key, value] of draft.edits) {

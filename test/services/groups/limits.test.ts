@@ -6,7 +6,7 @@ import { groupLimits } from '../../../src/services/groups/table/limits.js';
 
 const checkpoint = { seq: 0, epoch: 1, timeMs: 0 };
 const draftOf = (entries: GroupEntries, group: string, bytesMax = 1 << 20): GroupDraft =>
-  new GroupDraft({ epoch: 1, revision: 0, entries }, group, 0, bytesMax);
+  new GroupDraft({ epoch: 1, revision: 0, entries }, group, 0, bytesMax, 6);
 
 function filled(groups: number, topics: number, metadata = ''): GroupEntries {
   const entries = new GroupEntries();

@@ -14,7 +14,12 @@ export function configMessage(
   return reportedSettings(config);
 }
 
+/** Returns undefined unless the whole stream has come back. */
+export const recoveredSeqOf = ({ recovery }: StreamView): number | undefined =>
+  recovery?.beganMs ? recovery.belowSeq : undefined;
+
 export function streamMessage(stream: StreamView, replica: StreamsReplica, tiers: TierSizes): messages.Stream {
+  const recoveredSeq = recoveredSeqOf(stream);
   return {
     name: stream.name,
     epoch: stream.epoch,
@@ -31,6 +36,7 @@ export function streamMessage(stream: StreamView, replica: StreamsReplica, tiers
     shardCount: stream.sharding?.shardCount ?? 1,
     deleting: isHidden(stream),
     ...(isRecovering(stream) && { recovering: true }),
+    ...(recoveredSeq !== undefined && { recoveredSeq }),
     ...(stream.erasures.lastLsn > 0 && { erasedLsn: stream.erasures.lastLsn }),
   };
 }

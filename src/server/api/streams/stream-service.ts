@@ -349,9 +349,11 @@ export function requireShardsLevel(level: number): void {
 }
 
 function epochsOf(stream: StreamView): messages.StreamEpoch[] {
+  const recoveredMs = Math.floor((stream.recovery?.beganMs ?? 0) / 1000) * 1000;
   return [...stream.forks, stream].map(({ epoch }, index) => {
     const before = stream.forks[index - 1];
     const beganUnixMs = before === undefined ? stream.createdMs : (restoreTimeMs(before.epoch, epoch) ?? 0);
-    return { epoch, beganUnixMs, endSeq: forkSeqOf(stream, epoch) ?? stream.nextSeq };
+    const recovered = before !== undefined && recoveredMs > 0 && beganUnixMs === recoveredMs;
+    return { epoch, beganUnixMs, endSeq: forkSeqOf(stream, epoch) ?? stream.nextSeq, ...(recovered && { recovered }) };
   });
 }

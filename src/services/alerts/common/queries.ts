@@ -49,6 +49,8 @@ export interface RulePosition {
 
 export interface ShardEnds {
   readonly ends: ReadonlyMap<string, RulePosition>;
+  /** The `recoveredSeq` of each shard that was deleted and recovered. */
+  readonly recovered?: ReadonlyMap<string, number>;
   /** The topics with shards that did not respond. An empty name stands for any topic. */
   readonly gaps: readonly { readonly topic: string; readonly error: Error }[];
 }

@@ -59,7 +59,7 @@ export class LogRules {
     const { clock } = this.#parts.environment;
     const atMs = nowMsOf(this.#parts);
     const startedMs = clock.monotonicMs();
-    const { ends, gaps } = await this.#list().catch((error: unknown): ShardEnds => {
+    const { ends, recovered, gaps } = await this.#list().catch((error: unknown): ShardEnds => {
       this.#parts.stopIfBroken(error);
       this.#parts.signal.throwIfAborted();
       return { ends: new Map(), gaps: [{ topic: '', error: error as Error }] };
@@ -69,8 +69,9 @@ export class LogRules {
     this.pauseMs = gaps.length > 0 ? listEveryMs : Math.max(listEveryMs, Math.min(listingShare * tookMs, 5000));
     this.#listed = { atMs, tookMs, gaps };
     for (const [stream, end] of ends) {
-      const target = { end, listedMs: atMs, rules: this.#byTopic.get(topicOfStream(stream)) ?? [] };
-      if (target.rules.length === 0) continue;
+      const rules = this.#byTopic.get(topicOfStream(stream)) ?? [];
+      if (rules.length === 0) continue;
+      const target = { end, recoveredSeq: recovered?.get(stream), listedMs: atMs, rules };
       const follower = this.#followers.get(stream) ?? new ShardFollower(this.#parts, this.#presenter, stream, target);
       this.#followers.set(stream, follower);
       follower.target = target;

@@ -25,6 +25,8 @@ const shardRetry = { minMs: 250, maxMs: 2000 };
 /** The shard's state in the newest listing. */
 export interface ShardTarget {
   readonly end: RulePosition;
+  /** The records below this seq have come back with their deleted stream. */
+  readonly recoveredSeq?: number | undefined;
   readonly listedMs: number;
   /** The rules that may match the shard's topic. The array keeps its identity until they change. */
   readonly rules: readonly Rule[];
@@ -138,15 +140,18 @@ export class ShardFollower {
     return `${where} cannot be read: ${problemOf(error)}`;
   }
 
-  #load(entries: AlertEntries, { rules, end }: ShardTarget): void {
+  #load(entries: AlertEntries, { rules, end, recoveredSeq = 0 }: ShardTarget): void {
     const stored = entries.positionsOf(this.#stream);
     // If the revision differs, a change with an unknown outcome was stored after all, and the stored positions apply.
     const known = stored?.revision === this.#revision ? this.#positions : new Map<number, RulePosition>();
     this.#revision = stored?.revision;
+    // A deleted shard loses its positions, and the records that come back with it must not fire again.
+    const startOf = (rule: Rule): RulePosition => {
+      const start = entries.startOf(rule, this.#stream);
+      return start !== undefined && start.seq >= recoveredSeq ? start : { epoch: end.epoch, seq: recoveredSeq };
+    };
     const positionOf = (rule: Rule): RulePosition =>
-      known.get(rule.id) ??
-      storedRulePosition(stored, rule.id) ??
-      entries.startOf(rule, this.#stream) ?? { epoch: end.epoch, seq: 0 };
+      known.get(rule.id) ?? storedRulePosition(stored, rule.id) ?? startOf(rule);
     this.#positions = new Map(rules.map((rule) => [rule.id, positionOf(rule)]));
     for (const id of this.ruleFailures.keys()) if (!this.#positions.has(id)) this.ruleFailures.delete(id);
   }

@@ -50,6 +50,9 @@ export function nodeQueries(parts: Parts): AlertQueries {
         ends: new Map(
           shards.map(({ stream, epoch, nextSeq, lastAppendMs }) => [stream, { epoch, seq: nextSeq, lastAppendMs }]),
         ),
+        recovered: new Map(
+          shards.flatMap(({ stream, recoveredSeq }) => (recoveredSeq ? [[stream, recoveredSeq]] : [])),
+        ),
         gaps: gaps.map((gap) => ({ topic: gap.topic, error: withoutAdvice(errorOfGap(gap)) })),
       };
     },

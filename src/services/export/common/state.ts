@@ -1,6 +1,7 @@
 /** The replicated state of an export. It is stored in `@groups`, and travels between nodes, as JSON. */
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
+import { seqIn, type ShardFacts } from '../../groups/shards/positions.js';
 import { positionSchema } from '../../groups/shards/shard-probe.js';
 
 export const specSchema = z.object({
@@ -104,6 +105,27 @@ export function withGap(progress: ExportProgress, gap: StoredGap): ExportProgres
   const gaps = isJoined ? [...progress.gaps.slice(0, -1), { ...gap, fromSeq: last.fromSeq }] : [...progress.gaps, gap];
   const lostRecords = progress.lostRecords + (gap.toSeq ?? gap.fromSeq) - gap.fromSeq;
   return { ...progress, gaps: gaps.slice(-gapsKept), lostRecords };
+}
+
+/**
+ * Withdraws the report of a deletion once the stream is back, and returns where the export was then. A gap that ends there may be a
+ * file that the deletion has cut off, so it is tried again if the stream has its records.
+ */
+export function withoutDeletion(
+  state: ExportShardState,
+  stream: Pick<ShardFacts, 'epoch' | 'forks' | 'firstSeq'>,
+): { readonly progress: ExportProgress; readonly seq: number | undefined } {
+  const { position, progress } = state;
+  const seqOf = ({ epoch, fromSeq }: StoredGap): number | undefined => seqIn(stream, { epoch, seq: fromSeq });
+  const end = progress.gaps.findLast((gap) => gap.toSeq === undefined && seqOf(gap) !== undefined);
+  const hasGoneOn = !hasEnded(state) && seqIn(stream, position) !== undefined;
+  if (end === undefined || hasGoneOn) return { progress, seq: undefined };
+  const isCutOff = ({ epoch, fromSeq, toSeq }: StoredGap): boolean =>
+    epoch === end.epoch && toSeq === end.fromSeq && fromSeq >= stream.firstSeq && fromSeq < (seqOf(end) ?? 0);
+  const first = progress.gaps.find(isCutOff) ?? end;
+  const gaps = progress.gaps.filter((gap) => gap !== first && gap !== end);
+  const lostRecords = progress.lostRecords - (end.fromSeq - first.fromSeq);
+  return { progress: { ...progress, gaps, lostRecords }, seq: seqOf(first) };
 }
 
 /** A new range replaces the known range of its epoch, unless the two are equal. */

@@ -51,7 +51,12 @@ export async function assess(
   idleMs: number,
 ): Promise<Assessment> {
   const hasIntent = state.progress.intent !== undefined;
-  if (stream === undefined) return { isDue: hasIntent || !hasEnded(state), lagMs: 0 };
+  // A recovery may yet replace an empty stream of the same name, so the export moves there only with the first record.
+  if (
+    stream === undefined ||
+    (stream.nextSeq === 0 && state.position !== undefined && seqIn(stream, state.position) === undefined)
+  )
+    return { isDue: hasIntent || !hasEnded(state), lagMs: 0 };
   const position = seqIn(stream, state.position) ?? 0;
   // A shard without a position gets one at once, so that its deletion would be reported.
   const isUnsettled = hasIntent || state.position === undefined || position < stream.firstSeq;

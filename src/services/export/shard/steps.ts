@@ -18,7 +18,7 @@ import { seqIn } from '../../groups/shards/positions.js';
 import type { GroupPosition } from '../../groups/table/group-entries.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { StreamView } from '../../../core/streams/index.js';
-import { hasEnded, needsRecovery, withGap, withUndone } from '../common/state.js';
+import { hasEnded, needsRecovery, withGap, withoutDeletion, withUndone } from '../common/state.js';
 import type { StoredGap, ObjectIntent, ExportProgress, ExportShardState, Fingerprint } from '../common/state.js';
 import { claimName, isObjectOf, objectName } from '../files/names.js';
 import type { ExportFileWriters, FinishedFile } from '../files/types.js';
@@ -180,8 +180,9 @@ export class ShardStep {
     return this.#save({ epoch, seq: toSeq }, this.#state.progress, [{ epoch, fromSeq: seq, toSeq }]);
   }
 
-  async #recover(stream: StreamView, storedSeq: number): Promise<boolean> {
+  async #recover(stream: StreamView, positionSeq: number): Promise<boolean> {
     const { store, signal } = this.#parts;
+    const { seq: storedSeq = positionSeq, progress: stored } = withoutDeletion(this.#state, stream);
     const { definition, tableEpoch } = this.#task;
     // The position itself may be of records that the stream no longer has, so the check does not begin there.
     const { histories, foreignSeq } = await ownHistories({ ...this.#source(stream), expectsObjects: true }, 0);
@@ -196,7 +197,7 @@ export class ShardStep {
     const undone = mayReport ? await findUndone(store, definition.spec, histories, signal) : [];
     const timeMs = Math.floor(this.#parts.nowMs());
     const progress = withUndone(
-      this.#state.progress,
+      stored,
       undone.map((range) => ({ ...range, timeMs })),
     );
     return this.#continueAt(stream, found, { ...progress, tableEpoch });

@@ -18,6 +18,7 @@ export interface NativeCoordinatorParts {
   readonly environment: Environment;
   readonly table: GroupTable;
   readonly probe: ShardProbe;
+  readonly cluster: { readonly featureLevel: () => number };
   /** See `LeaderTerm.stopIfBroken`. */
   readonly stopIfBroken: (error: unknown) => void;
 }
@@ -104,10 +105,16 @@ export class NativeCoordinator {
 
   /** Stores what `plan` drafts, as `SystemTable.change` does. A broken invariant stops this node's replica of `@groups`. */
   change<Result>(group: string, signal: AbortSignal, plan: (draft: GroupDraft) => Result): Promise<Result> {
-    const { table, environment } = this.#parts;
+    const { table, environment, cluster } = this.#parts;
     return table.change(signal, (state) => {
       const nowUnixMs = Math.floor(environment.clock.wallMs());
-      const draft = new GroupDraft(this.#adopted(state), group, nowUnixMs, table.changeBytesMax);
+      const draft = new GroupDraft(
+        this.#adopted(state),
+        group,
+        nowUnixMs,
+        table.changeBytesMax,
+        cluster.featureLevel(),
+      );
       try {
         return { result: plan(draft), edits: draft.edits };
       } catch (error) {

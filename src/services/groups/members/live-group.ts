@@ -6,7 +6,7 @@ import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
 import type { AssignedShard, ShardLease } from '../../../lib/proto/generated/logboom/v1/groups.js';
-import { leaseStartOf } from '../shards/positions.js';
+import { leaseStartOf, moveCheckpoint } from '../shards/positions.js';
 import type { ShardCache } from '../shards/shard-cache.js';
 import { isReport, type ShardReport } from '../shards/shard-probe.js';
 import { leaseOf, requireCapacityFor, type GroupDraft, type GroupsState } from '../table/draft.js';
@@ -257,8 +257,7 @@ export class LiveGroup {
       seq <= shard.endSeq,
       () => `group ${this.name}: ${stream} ends at ${shard.endSeq}, and its lease starts at ${seq}`,
     );
-    if (checkpoint?.epoch !== shard.epoch || checkpoint.seq !== seq)
-      draft.set('checkpoint', stream, { seq, epoch: shard.epoch, timeMs: draft.nowUnixMs });
+    if (checkpoint?.epoch !== shard.epoch || checkpoint.seq !== seq) moveCheckpoint(draft, stream, shard, seq);
     draft.grant(stream, { member: id, timeoutMs });
   }
 }

@@ -25,7 +25,7 @@ export const positionSchema = z.object({ seq: z.int(), epoch: z.int() });
 const questionSchema = z.object({
   stream: z.string(),
   /** Asks for `lagMs` of a group with this checkpoint, or with none. */
-  lagOf: positionSchema.nullable().optional(),
+  lagOf: positionSchema.extend({ displaced: positionSchema.optional() }).nullable().optional(),
   /** Asks for `seqSince`. */
   sinceUnixMs: z.number().optional(),
   /** Asks for `hasGoneBack`: whether the record before this position of a page token is lost. */

@@ -28,16 +28,18 @@ export class GroupDraft {
   /** The group as it was before this change. */
   readonly stored: StoredGroup;
   readonly nowUnixMs: number;
+  readonly featureLevel: number;
   readonly edits = new Map<string, GroupTableValue | undefined>();
   readonly #bytesMax: number;
   #bytes = 0;
 
   /** @param bytesMax of one change of the table */
-  constructor(state: GroupsState, name: string, nowUnixMs: number, bytesMax: number) {
+  constructor(state: GroupsState, name: string, nowUnixMs: number, bytesMax: number, featureLevel: number) {
     this.state = state;
     this.name = name;
     this.stored = state.entries.group(name);
     this.nowUnixMs = nowUnixMs;
+    this.featureLevel = featureLevel;
     this.#bytesMax = bytesMax;
   }
 

@@ -14,6 +14,8 @@ export interface GroupPosition {
 export interface CommittedPosition extends GroupPosition {
   readonly timeMs: number;
   readonly metadata?: string;
+  /** The last position in another stream of this name, which a recovery may bring back. It is stored from feature level 6 on. */
+  readonly displaced?: GroupPosition | undefined;
 }
 
 export interface GroupGeneration {

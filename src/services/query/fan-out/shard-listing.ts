@@ -3,7 +3,13 @@
  * the records that this node has applied.
  */
 import { setImmediate } from 'node:timers/promises';
-import { callLeaderOf, refuseShardName, topicNotFound, type CallContext } from '../../../server/api/index.js';
+import {
+  callLeaderOf,
+  recoveredSeqOf,
+  refuseShardName,
+  topicNotFound,
+  type CallContext,
+} from '../../../server/api/index.js';
 import { linkAbort, orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
@@ -43,7 +49,15 @@ export interface ShardListing {
 
 type ListedStream = Pick<
   Stream,
-  'name' | 'epoch' | 'firstSeq' | 'nextSeq' | 'lastAppendUnixMs' | 'shardCount' | 'deleting' | 'erasedLsn'
+  | 'name'
+  | 'epoch'
+  | 'firstSeq'
+  | 'nextSeq'
+  | 'lastAppendUnixMs'
+  | 'shardCount'
+  | 'deleting'
+  | 'erasedLsn'
+  | 'recoveredSeq'
 > & { readonly localPartition?: PartitionId };
 
 export const readPermission = { on: 'stream', anyOf: ['read'] } as const;
@@ -148,13 +162,25 @@ class Lister {
       nextSeq,
       lastAppendUnixMs,
       erasedLsn,
+      recoveredSeq,
       deleting,
       localPartition: partition,
     } of this.#streams.values()) {
       const { topic, index } = shardOf(name);
       const lastAppendMs = isTimed && nextSeq > 0 ? lastAppendUnixMs : undefined;
       if (!(index === 0 ? deleting : this.isMissing(topic)))
-        shards.push({ stream: name, topic, index, epoch, firstSeq, nextSeq, lastAppendMs, erasedLsn, partition });
+        shards.push({
+          stream: name,
+          topic,
+          index,
+          epoch,
+          firstSeq,
+          nextSeq,
+          lastAppendMs,
+          recoveredSeq,
+          erasedLsn,
+          partition,
+        });
     }
     const missed = [...this.#missed]
       .map(([name, failure]) => ({ ...shardOf(name), failure }))
@@ -216,10 +242,8 @@ class Lister {
     }
   }
 
-  #addLocal(
-    { name, epoch, firstSeq, nextSeq, lastAppendMs, sharding, erasures }: StreamView,
-    localPartition: PartitionId,
-  ): void {
+  #addLocal(stream: StreamView, localPartition: PartitionId): void {
+    const { name, epoch, firstSeq, nextSeq, lastAppendMs, sharding, erasures } = stream;
     const shardCount = sharding?.shardCount ?? 1;
     const deleting = sharding?.isDeleting ?? false;
     this.#add({
@@ -231,6 +255,7 @@ class Lister {
       shardCount,
       deleting,
       erasedLsn: erasures.lastLsn || undefined,
+      recoveredSeq: recoveredSeqOf(stream),
       localPartition,
     });
   }

@@ -18,6 +18,8 @@ export interface PinnedShard extends ShardName {
   readonly nextSeq: number;
   /** The append time of the record before `nextSeq`, for a reader that goes on from there. */
   readonly lastAppendMs?: number | undefined;
+  /** The records below this seq have come back with their deleted stream, so they are not new to a reader. */
+  readonly recoveredSeq?: number | undefined;
   /** The LSN of the stream's last erasure. A replica that has not applied it would show erased records. */
   readonly erasedLsn?: number | undefined;
   /** The partition is known if the shard was listed from a replica, which saves hashing its name again. */

@@ -18,6 +18,13 @@ export const endOf = ({ stream, epoch, nextSeq, lastAppendMs }: PinnedShard): Ta
   lastAppendMs,
 });
 
+/** Returns where a reader begins in a shard that has appeared since it started. */
+export const startOf = ({ stream, epoch, recoveredSeq = 0 }: PinnedShard): TailPosition => ({
+  stream,
+  epoch,
+  seq: recoveredSeq,
+});
+
 /** The token is never empty, even without positions. It is shortest when the shards of a topic are adjacent. */
 export function encodeTailToken(positions: readonly TailPosition[]): string {
   const writer = new TokenWriter('tail', positions);

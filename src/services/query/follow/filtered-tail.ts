@@ -18,14 +18,14 @@ import { hasTimedPositions, type QueryParts } from '../common/parts.js';
 import type { EncodedHit } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
 import { matchingShards, parseInWorker, type MatchingShards } from '../fan-out/plan.js';
-import { errorOfGap, gapOf, shardOf } from '../fan-out/shards.js';
-import { decodeTailToken, encodeTailToken, endOf, type TailPosition } from '../fan-out/tail-token.js';
+import { errorOfGap, gapOf, shardOf, type PinnedShard } from '../fan-out/shards.js';
+import { decodeTailToken, encodeTailToken, endOf, startOf, type TailPosition } from '../fan-out/tail-token.js';
 import { filterTask } from '../shard/pool-tasks.js';
 import { acceptCodecs, onBehalfOf, sliceOf, type Slice } from './pages.js';
 import { firstUnseenSeq, isUndone, lastAppendBefore, pageTokenAt } from './positions.js';
 
 /**
- * The minimum interval between polls for new topics and shards. A new shard is followed from its first record, so
+ * The minimum interval between polls for new topics and shards. A new shard is followed from its first new record, so
  * nothing is lost.
  */
 const listEveryMs = 2000;
@@ -87,8 +87,7 @@ class FilteredTail {
       if (query.type !== 'log') {
         throw new LogboomError('QUERY_INVALID', 'Only a log query can be followed, and this is a metric query.');
       }
-      this.#add(await this.#startsOf(query));
-      await this.#send([]);
+      await this.#send([], ...(await this.#begin(query)));
       await this.#followAll([...this.#positions.keys()]);
       this.#inBackground(this.#keepAlive());
       return await this.#followNewShards(query);
@@ -98,19 +97,23 @@ class FilteredTail {
     }
   }
 
-  async #startsOf(query: LogQuery): Promise<TailPosition[]> {
+  /** Sets the first positions, and returns the gaps before them. */
+  async #begin(query: LogQuery): Promise<Gap[]> {
     const { tailToken, topics } = this.#request;
     const resumed = tailToken === '' ? undefined : decodeTailToken(tailToken);
     const { shards, gaps } = await this.#list(query);
     if (resumed === undefined) {
       if (gaps[0] !== undefined) throw unknownEnd(gaps[0]);
-      return shards.map(endOf);
+      this.#add(shards.map(endOf));
+      return [];
     }
     // The token's positions come last, and so replace the others.
-    return [
-      ...shards.map(({ stream, epoch }) => ({ stream, epoch, seq: 0 })),
+    this.#add([
+      ...shards.map(startOf),
       ...resumed.filter(({ stream }) => topics.length === 0 || topics.includes(shardOf(stream).topic)),
-    ];
+    ]);
+    const known = new Set(resumed.map(({ stream }) => stream));
+    return shards.filter(({ stream, recoveredSeq = 0 }) => recoveredSeq > 0 && !known.has(stream)).map(recoveredGap);
   }
 
   async #followNewShards(query: LogQuery): Promise<never> {
@@ -124,7 +127,7 @@ class FilteredTail {
       // The wait for a partition without a leader is no work.
       tookMs = gaps.length > 0 ? 0 : clock.monotonicMs() - startedMs;
       const added = shards.filter(({ stream }) => !this.#positions.has(stream));
-      this.#add(added.map(({ stream, epoch }) => ({ stream, epoch, seq: 0 })));
+      this.#add(added.map(startOf));
       await this.#followAll(added.map(({ stream }) => stream));
     }
   }
@@ -262,6 +265,13 @@ class FilteredTail {
   #inBackground(work: Promise<unknown>): void {
     work.catch((error: unknown) => this.#ended.abort(error));
   }
+}
+
+/** A token without the shard may be older than the shard's records, so they are not left out silently. */
+function recoveredGap(shard: PinnedShard): Gap {
+  const toSeq = shard.recoveredSeq ?? 0;
+  const message = `the topic was deleted and recovered, and the tail goes on at seq ${toSeq}; a search finds the older records`;
+  return { ...gapOf(shard, { reason: 'STREAM_NOT_FOUND', message }), toSeq };
 }
 
 /** A tail that starts now needs to know where every shard ends. */

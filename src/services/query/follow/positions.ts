@@ -1,6 +1,6 @@
 /** Filtered tails and log rules follow a shard from a position, which may turn out to be in a history that was undone. */
 import type { Api, RequestContext } from '../../../server/api/index.js';
-import type { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import { encodePageToken, stampAtEnd } from '../../../core/streams/index.js';
@@ -25,8 +25,8 @@ export const isUndone = ({ lastAppendMs }: TailPosition, { reason }: LogboomErro
   reason === 'STREAM_EPOCH_MISMATCH' || (reason === 'SEQ_BEYOND_END' && lastAppendMs !== undefined);
 
 /**
- * Returns where a reader goes on after such a failure: at the fork, at the position if no epoch has ended there, or at the start
- * of a new stream. The server may know no fork, or one that is too late. But the records that have replaced undone ones are
+ * Returns where a reader goes on after such a failure: at the fork, at the position if no epoch has ended there, or at the first
+ * new record of another stream. The server may know no fork, or one that is too late. But the records that have replaced undone ones are
  * newer than the last that the reader saw, so it goes back to the first of those.
  */
 export async function firstUnseenSeq(
@@ -35,7 +35,14 @@ export async function firstUnseenSeq(
   { facts }: LogboomError,
   context: RequestContext,
 ): Promise<number> {
-  const seqMax = Number(facts['fork_seq'] ?? facts['seq'] ?? 0);
+  if ((facts['fork_seq'] ?? facts['seq']) === undefined) {
+    const found = await api.call('GetStream', { name: stream }, context).catch((error: unknown) => {
+      if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+    });
+    const { epoch, recoveredSeq = 0 } = found?.stream ?? {};
+    return epoch === Number(facts['stream_epoch']) ? recoveredSeq : 0;
+  }
+  const seqMax = Number(facts['fork_seq'] ?? facts['seq']);
   if (lastAppendMs === undefined || seqMax === 0) return seqMax;
   const page = await api.call('Read', { stream, sinceUnixMs: lastAppendMs + 1, limit: 1, acceptCodecs }, context);
   return Math.min(seqMax, page.batches.map(sliceOf)[0]?.window.fromSeq ?? page.nextSeq);

@@ -12,6 +12,8 @@ export interface LeaderEpoch {
   readonly leaderEpoch: number;
   /** The records that a client has read in this epoch are still valid below this offset. */
   readonly endOffset: number;
+  /** Another topic may have had the name just before this epoch. */
+  readonly recovered?: boolean | undefined;
 }
 
 export const noEpoch = -1;
@@ -24,10 +26,10 @@ const electionsMax = 10_000_000;
 /** Returns ascending epochs above 0. The result is empty if a node of an earlier release has responded. */
 export function leaderEpochsOf(epochs: readonly StreamEpoch[]): LeaderEpoch[] {
   let leaderEpoch = 0;
-  return epochs.map(({ beganUnixMs, endSeq }) => {
+  return epochs.map(({ beganUnixMs, endSeq, recovered }) => {
     const seconds = Math.min(Math.floor((beganUnixMs - epochClock.fromUnixMs) / 1000), epochClock.secondsMax);
     leaderEpoch = Math.max(leaderEpoch + 1, seconds);
-    return { leaderEpoch, endOffset: endSeq };
+    return { leaderEpoch, endOffset: endSeq, recovered };
   });
 }
 
@@ -51,12 +53,15 @@ export function requireCurrentEpoch(epochs: readonly LeaderEpoch[], ofClient: nu
 
 /**
  * Returns where the shard's records cease to be those that a client has read in its epoch. An epoch that the shard does
- * not have counts as the one before it, and nothing is left of an earlier topic of the same name. Returns undefined if
- * the client has no epoch.
+ * not have counts as the one before it, but nothing is left of another topic that had the name before the shard was
+ * created or recovered. Returns undefined if the client has no epoch.
  */
 export function endOfEpoch(epochs: readonly LeaderEpoch[], ofClient: number): LeaderEpoch | undefined {
   if (!isEpoch(ofClient)) return undefined;
-  return epochs.findLast(({ leaderEpoch }) => leaderEpoch <= ofClient) ?? { leaderEpoch: ofClient, endOffset: 0 };
+  const at = epochs.findLastIndex(({ leaderEpoch }) => leaderEpoch <= ofClient);
+  const [own, next] = [epochs[at], epochs[at + 1]];
+  const isOfOtherTopic = own === undefined || (own.leaderEpoch < ofClient && next?.recovered === true);
+  return isOfOtherTopic ? { leaderEpoch: ofClient, endOffset: 0 } : own;
 }
 
 /** Works like `endOfEpoch`, but only if a restore or a deletion has cut off records before the client's offset. */

@@ -219,7 +219,11 @@ export interface Stream {
     | number
     | undefined;
   /** It was deleted, and stays hidden until its recovery is finished. */
-  readonly recovering?: boolean | undefined;
+  readonly recovering?:
+    | boolean
+    | undefined;
+  /** Set if it was deleted and recovered: the records below this position are old ones that have come back. */
+  readonly recoveredSeq?: number | undefined;
 }
 
 export interface CreateStreamRequest {
@@ -286,6 +290,8 @@ export interface StreamEpoch {
   readonly beganUnixMs: number;
   /** The records that the stream had in this epoch are still the same below this position. */
   readonly endSeq: number;
+  /** The stream's last recovery began this epoch, so another stream may have had the name just before it. */
+  readonly recovered?: boolean | undefined;
 }
 
 export interface GetStreamResponse {
@@ -1438,6 +1444,7 @@ function createBaseStream(): Stream {
     remoteBytes: 0,
     erasedLsn: undefined,
     recovering: undefined,
+    recoveredSeq: undefined,
   };
 }
 
@@ -1496,6 +1503,9 @@ export const Stream: MessageFns<Stream> = {
     }
     if (message.recovering !== undefined) {
       writer.uint32(144).bool(message.recovering);
+    }
+    if (message.recoveredSeq !== undefined) {
+      writer.uint32(152).uint64(message.recoveredSeq);
     }
     return writer;
   },
@@ -1657,6 +1667,14 @@ export const Stream: MessageFns<Stream> = {
             message.recovering = reader.bool();
             continue;
           }
+          case 19: {
+            if (tag !== 152) {
+              break;
+            }
+
+            message.recoveredSeq = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1694,6 +1712,7 @@ export const Stream: MessageFns<Stream> = {
     message.remoteBytes = object.remoteBytes ?? 0;
     message.erasedLsn = object.erasedLsn ?? undefined;
     message.recovering = object.recovering ?? undefined;
+    message.recoveredSeq = object.recoveredSeq ?? undefined;
     return message;
   },
 };
@@ -2114,7 +2133,7 @@ export const GetStreamRequest: MessageFns<GetStreamRequest> = {
 };
 
 function createBaseStreamEpoch(): StreamEpoch {
-  return { epoch: 0, beganUnixMs: 0, endSeq: 0 };
+  return { epoch: 0, beganUnixMs: 0, endSeq: 0, recovered: undefined };
 }
 
 export const StreamEpoch: MessageFns<StreamEpoch> = {
@@ -2127,6 +2146,9 @@ export const StreamEpoch: MessageFns<StreamEpoch> = {
     }
     if (message.endSeq !== 0) {
       writer.uint32(24).uint64(message.endSeq);
+    }
+    if (message.recovered !== undefined) {
+      writer.uint32(32).bool(message.recovered);
     }
     return writer;
   },
@@ -2168,6 +2190,14 @@ export const StreamEpoch: MessageFns<StreamEpoch> = {
             message.endSeq = longToNumber(reader.uint64());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.recovered = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2188,6 +2218,7 @@ export const StreamEpoch: MessageFns<StreamEpoch> = {
     message.epoch = object.epoch ?? 0;
     message.beganUnixMs = object.beganUnixMs ?? 0;
     message.endSeq = object.endSeq ?? 0;
+    message.recovered = object.recovered ?? undefined;
     return message;
   },
 };
