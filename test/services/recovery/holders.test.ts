@@ -139,7 +139,7 @@ async function startExport(): Promise<Site & { readonly status: () => Promise<un
 async function expectExportedOnce({ client, status }: Awaited<ReturnType<typeof startExport>>): Promise<void> {
   await client.exports.flush('e');
   expect(await status()).toMatchObject({ gaps: [], lostRecords: 0, nextSeq: 4, objects: 1 });
-  expect(await status()).toMatchObject({ lastObject: expect.stringMatching(/0002-0+3\./) });
+  expect(await status()).toHaveProperty('lastObject', expect.stringMatching(/0002-0+3\./));
 }
 
 test.each(cases)('an export goes on where it was and withdraws its gap, with %s in between', async (between) => {
@@ -159,7 +159,7 @@ test('an export writes the file that the deletion has interrupted', async () => 
   const site = await startExport();
   const { client, status } = site;
   const beforeMs = await site.snapshot();
-  const { putIfAbsent } = FileObjectStore.prototype;
+  const putIfAbsent = Reflect.get(FileObjectStore.prototype, 'putIfAbsent');
   const putting = vi.spyOn(FileObjectStore.prototype, 'putIfAbsent');
   onTestFinished(() => putting.mockRestore());
   putting.mockImplementation(async function (this: FileObjectStore, name, ...rest) {
