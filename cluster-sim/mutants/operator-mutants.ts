@@ -75,7 +75,7 @@ export const operatorMutants = {
   'stamps-are-not-checked': {
     description: 'a page token is taken although the record before it is not the one that its reader saw',
     provenBy: 'every-record-reaches-the-group',
-    patches: [replace('src/core/streams/read/stamp.ts', 'stamp === stampOf(seq, timeMs)) return', 'true) return')],
+    patches: [replace('src/core/streams/read/stamp.ts', 'if (isSame) return', 'if (true) return')],
   },
   'member-follows-any-fork': {
     description: 'a member of a group goes on at its seq although the records before it are lost',

@@ -109,12 +109,10 @@ export class LocalCopy<State> {
     }
   }
 
-  async #catchUp({ firstSeq, nextSeq, lastAppendMs }: StreamInfo, options: CallOptions): Promise<void> {
+  async #catchUp({ nextSeq, lastAppendMs }: StreamInfo, options: CallOptions): Promise<void> {
     this.#endSeq = Math.max(this.#endSeq, nextSeq);
     const isUnchanged = nextSeq === this.#nextSeq && lastAppendMs === this.#lastAppendMs;
     if (this.#nextSeq >= this.#endSeq && !isUnchanged) await this.#checkOwnPosition(options);
-    // The server cannot check a record that a trim has deleted, but the snapshot of that trim stands for it.
-    else if (firstSeq > 0 && firstSeq === this.#nextSeq && firstSeq < nextSeq) await this.#loadSnapshot(options);
     while (this.#nextSeq < this.#endSeq) {
       const gap = await this.#applyRecords(options);
       if (gap !== undefined && !(await this.#loadSnapshot(options))) throw gap;
@@ -142,6 +140,8 @@ export class LocalCopy<State> {
     try {
       for await (const page of readPages(this.#parts.reader, source, range)) {
         if (page.nextSeq < this.#endSeq) throw this.#stopAsLost();
+        // The server cannot check a record that a trim has deleted, but the snapshot of that trim stands for it.
+        if (page.firstSeq > 0 && page.firstSeq === this.#nextSeq && (await this.#loadSnapshot(options))) break;
         const records = [...page];
         const erased = this.#options.skipErased ? undefined : records.find((record) => record.erased);
         if (erased !== undefined)

@@ -79,6 +79,7 @@ export { batchHolding, batchNear, findBatch, seqAtTime } from './read/batch-sear
 export { historyReader } from './read/history.js';
 export type { HistoryReader } from './read/history.js';
 export { asSent, findProducerBatch, findSealedRepeat } from './read/producer-batches.js';
+export { hasCheckpointAcross, producerEntriesAt } from './read/past-producers.js';
 export { batchCountOf, indexFrom } from './read/sealed-batches.js';
 export { readBatchesToSeal, readTailBatches } from './read/tail-batches.js';
 export { scanStoredBatches, scanStoredBatchesBackward } from './state/batch-index.js';
@@ -88,7 +89,6 @@ export { segmentKey } from './format/keys.js';
 export { recordSetOf, type StoredRecords } from './format/stored-records.js';
 export {
   checkpointsByPrefix,
-  forEachProducerEntry,
   lastChangeMsOf,
   narrowToStream,
   outlineStreams,

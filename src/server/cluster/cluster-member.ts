@@ -1,4 +1,5 @@
 /** Assembles the components of a cluster member, and starts and stops them in order. */
+import { LogboomError } from '../../lib/base/errors.js';
 import { BackgroundJobs } from '../../lib/async/background-jobs.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import { advertisedLinkAddress, type Configuration } from '../config/index.js';
@@ -326,7 +327,7 @@ export class ClusterMember {
 
   /** Stops the tasks that use replicas. Call it before the replicas are stopped. */
   async detach(): Promise<void> {
-    this.#jobs.abort();
+    this.#jobs.abort(stopping());
     this.#tables.unwatch();
     const tasks = [
       this.#controller,
@@ -344,7 +345,7 @@ export class ClusterMember {
 
   /** Closes the peer connections. Call it after the replicas have stopped. */
   async stop(): Promise<void> {
-    this.#jobs.abort();
+    this.#jobs.abort(stopping());
     await this.rollback.stop();
     await this.#links.stop();
   }
@@ -423,4 +424,9 @@ function describe({
     featureLevel,
     repositoryId: '',
   };
+}
+
+/** A peer's call that the signal ends gets this as its answer. */
+function stopping(): LogboomError {
+  return new LogboomError('SHUTTING_DOWN', 'the node is stopping');
 }

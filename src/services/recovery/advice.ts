@@ -117,8 +117,10 @@ export function warningsOf(destination: Destination, plans: readonly ShardPlan[]
       'the records that are not found between others keep their seqs as lost records, which readers report',
     );
   if (plans.some(({ stream, isCut }) => stream !== undefined && isCut))
+    warnings.push('the records that came later are left out, and their seqs will be used again');
+  if (plans.some(({ isExtended }) => isExtended))
     warnings.push(
-      'the records that came later are left out: their seqs are used again, and their senders do not send them again',
+      "later records come back too, because a producer's checkpoint cannot go back; `--into` stops at the time",
     );
   if (diskPercent > 0)
     warnings.push(

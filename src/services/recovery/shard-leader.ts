@@ -21,6 +21,7 @@ import { invalidField, isLogboomError, LogboomError } from '../../lib/base/error
 import { sleep } from '../../lib/base/ports/clock.js';
 import { nextIdentity } from '../../lib/base/ports/random.js';
 import { ownTopicMark, shardIndexOf, topicOfStream } from '../../lib/base/shards.js';
+import type { IndexEntry } from '../../lib/base/state-machine.js';
 import { requireUnreserved, type NodeServiceParts } from '../../server/api/index.js';
 import { streamsLimitsOf } from '../../server/cluster/common/partition-options.js';
 import type { StreamsReplica } from '../../server/cluster/index.js';
@@ -44,6 +45,8 @@ interface Filling extends StepRequest<'fill'> {
 
 /** Retention, sealing or another run may change a stream's front between a look and a command. */
 const attemptsMax = 5;
+/** So many pieces of checkpoints take about 1 MiB. */
+const producerEntriesMax = 128;
 const snapshotPollMs = 250;
 const snapshotWaitMsMax = 10 * 60_000;
 
@@ -90,7 +93,11 @@ export class ShardLeader implements ShardSteps {
       // Another run may have finished it.
       if (!isRecovering(stream)) return null;
       const command = { type: 'recover-producers', streamId: stream.id, isLast: false } as const;
-      await source.forEachProducerEntry((entries) => this.#change(replica, { ...command, entries }));
+      const entries: IndexEntry[] = [];
+      const store = (): Promise<void> => this.#change(replica, { ...command, entries: entries.splice(0) });
+      for await (const entry of source.producerEntriesAt(request.endSeq))
+        if (entries.push(entry) === producerEntriesMax) await store();
+      if (entries.length > 0) await store();
       return null;
     });
   }

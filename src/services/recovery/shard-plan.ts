@@ -53,6 +53,8 @@ export class ShardPlan {
   stream: RecoveredStream | undefined;
   /** Whether the stream had records after the time, which are left out. */
   isCut = false;
+  /** Whether they come back too, because a producer would otherwise take them for stored. */
+  isExtended = false;
   readonly #request: ShardRequest;
   readonly #received: Received;
 
@@ -81,6 +83,7 @@ export class ShardPlan {
     // No snapshot stands in for the damaged ones that come before the first version.
     if (first.createdUnixMs >= beforeUnixMs && seq > 0) this.#addDamage(first.index - 1);
     let version = first;
+    let timeMs = beforeUnixMs;
     while (seq < (retainedSeq ?? Infinity)) {
       // After a recovery, the stream may have lost records in the place of those that an earlier snapshot has.
       const { belowSeq } = version.stream.recovery ?? {};
@@ -90,9 +93,18 @@ export class ShardPlan {
       );
       const source = await SnapshotShard.open(timeline.source, version.manifest, name);
       const { nextSeq, lastAppendMs } = source.stream;
-      const toSeq = Math.min(nextSeq, retainedSeq ?? Math.max(frontSeq, await source.seqAt(beforeUnixMs)));
+      let toSeq = Math.min(nextSeq, retainedSeq ?? Math.max(frontSeq, await source.seqAt(timeMs)));
+      if (
+        place !== undefined &&
+        place.live === undefined &&
+        toSeq < nextSeq &&
+        (await source.hasCheckpointAcross(toSeq))
+      ) {
+        this.isExtended = true;
+        [timeMs, toSeq] = [Infinity, nextSeq];
+      }
       await this.#addRange(source, version.manifest, { fromSeq: seq, toSeq });
-      if (retainedSeq === undefined && lastAppendMs >= beforeUnixMs && toSeq >= frontSeq)
+      if (retainedSeq === undefined && lastAppendMs >= timeMs && toSeq >= frontSeq)
         return this.#addLater(toSeq, version);
       seq = toSeq;
       const last = await timeline.lastWhere(version, (stream) => stream.nextSeq <= nextSeq);

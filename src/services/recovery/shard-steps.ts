@@ -1,6 +1,7 @@
 /** The steps of a recovery in place, which the coordinator requests from the leader of a shard. Each is safe to repeat. */
 import * as z from 'zod';
 import type { StreamConfig } from '../../core/streams/index.js';
+import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { asSeq } from '../../lib/base/ids.js';
 import { serveLeaderCall, type NodeServiceParts } from '../../server/api/index.js';
 
@@ -72,7 +73,7 @@ export function serveShardSteps(parts: Pick<NodeServiceParts, 'cluster' | 'servi
   ) => {
     const call = serveLeaderCall(parts.cluster, { name, ...messages, timeoutMs: stepTimeoutMs, handle });
     return (request: Request, signal: AbortSignal): Promise<Answer> =>
-      call(parts.services.router.partitionOf(request.stream), request, signal);
+      call(parts.services.router.partitionOf(request.stream), request, signal).catch(asWithoutLeader);
   };
   return {
     inspect: serve('recovery-inspect', schemas.inspect, (...call) => leader.inspect(...call)),
@@ -80,4 +81,12 @@ export function serveShardSteps(parts: Pick<NodeServiceParts, 'cluster' | 'servi
     fill: serve('recovery-fill', schemas.fill, (...call) => leader.fill(...call)),
     finish: serve('recovery-finish', schemas.finish, (...call) => leader.finish(...call)),
   };
+}
+
+/** The client then repeats its call, and does not mistake the shard's leader for the coordinator. */
+function asWithoutLeader(error: unknown): never {
+  if (!isLogboomError(error, 'NOT_LEADER') && !isLogboomError(error, 'NODE_UNREACHABLE')) throw error;
+  throw new LogboomError('NOT_LEADER', `a shard of the topic cannot be reached: ${error.message}`, {
+    retryAfterMs: 500,
+  });
 }

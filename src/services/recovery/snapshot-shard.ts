@@ -7,13 +7,14 @@ import {
   checkpointsByPrefix,
   clockToleranceMs,
   findBatch,
-  forEachProducerEntry,
+  hasCheckpointAcross,
   historyReader,
   isRecovering,
   isUnreadable,
   lastChangeMsOf,
   narrowToStream,
   outlineStreams,
+  producerEntriesAt,
   readBatches,
   readBatchesToSeal,
   requireStreamById,
@@ -31,6 +32,7 @@ import { asSeq } from '../../lib/base/ids.js';
 import { loadWeightOf, type TailBatch } from '../../lib/base/ports/segment-codec.js';
 import type { FetchedFile, PlacedSegment, SegmentCodec, SegmentReader } from '../../lib/base/ports/segment-codec.js';
 import { shardIndexOf, topicOfStream } from '../../lib/base/shards.js';
+import type { IndexEntry } from '../../lib/base/state-machine.js';
 import type { RecoveryGap } from '../../lib/proto/generated/logboom/v1/recovery.js';
 import { cachingLast, snapshotReader } from '../../server/restore/snapshot-reader.js';
 import type { StoredErasure } from '../erasure/common/table.js';
@@ -248,8 +250,16 @@ export class SnapshotShard {
     return { ...stream, nextSeq: asSeq(endSeq), bytesThrough, lastAppendMs, timeResets };
   }
 
-  forEachProducerEntry(visit: Parameters<typeof forEachProducerEntry>[2]): Promise<void> {
-    return forEachProducerEntry(this.#opened.history, this.stream.id, visit);
+  /** A segment that cannot be read leaves that open, and the stream then goes on to its end. */
+  hasCheckpointAcross(endSeq: number): Promise<boolean> {
+    return hasCheckpointAcross(this.#opened.history, this.stream, endSeq).catch((error: unknown) => {
+      if (!isUnreadable(error)) throw error;
+      return true;
+    });
+  }
+
+  producerEntriesAt(endSeq: number): AsyncIterable<IndexEntry> {
+    return producerEntriesAt(this.#opened.history, this.stream, endSeq);
   }
 
   gapOf({ fromSeq, toSeq }: SeqRange, message: string, damaged: boolean): RecoveryGap {

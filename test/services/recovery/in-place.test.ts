@@ -153,7 +153,7 @@ test('the time cuts the stream, and what came later can follow as copies, once',
   await write(client, 'b');
   const lateMs = await snapshot();
   await client.topics.delete('web');
-  expect(await recover(0, earlyMs)).toContain('their senders do not send them again');
+  expect(await recover(0, earlyMs)).toContain('their seqs will be used again');
   expect((await node.api.call('GetStream', { name: 'web' }, {})).epochs[0]).toMatchObject({ endSeq: 1 });
   await write(client, 'X');
   const forkedMs = await snapshot();
@@ -341,4 +341,29 @@ test('a run that is interrupted between two shards resumes, and no request store
   await begin({ retentionAgeMs: 0 });
   await recover(0, beforeUnixMs);
   expect((await client.topics.get('web')).shards).toMatchObject([{ nextSeq: 1 }, { nextSeq: 1, retentionAgeMs: 0 }]);
+});
+
+test('producers go back to the time with their stream, unless a checkpoint reaches across it', async () => {
+  const { client, node, snapshot, recover } = await startSite(sealsPairs);
+  await client.topics.update('web', { shards: 2 });
+  const send = (stream: string, id: string, number: number, hasCheckpoint = false) => {
+    const batch = { records: Buffer.from([10, 3, 10, 1, 97 + number]) };
+    const checkpoint = { version: number + 1, set: [{ key: 'file', value: Buffer.of(number) }] };
+    const content = hasCheckpoint ? { checkpointedBatch: batch, checkpoint } : { batch };
+    return node.api.call('Append', { stream, producer: { id, firstRecordNumber: number }, ...content }, {});
+  };
+  await send('web', 'plain', 0);
+  await send('web#1', 'agent', 0, true);
+  const earlyMs = await moment();
+  await send('web', 'later', 0, true);
+  for (const number of [1, 2, 3]) await send('web', 'plain', number);
+  await send('web#1', 'agent', 1, true);
+  await sealed(client, 2);
+  await snapshot();
+  await client.topics.delete('web');
+  expect(await recover(0, earlyMs)).toContain('later records come back too');
+  expect([await seqsOf(client), await seqsOf(client, 'web#1')]).toEqual(['a', 'ab']);
+  expect(await send('web', 'plain', 1)).toMatchObject({ firstSeq: 1, repeated: false });
+  expect(await send('web', 'later', 0, true)).toMatchObject({ firstSeq: 2, repeated: false });
+  expect(await send('web#1', 'agent', 1, true)).toMatchObject({ firstSeq: 1, repeated: true });
 });

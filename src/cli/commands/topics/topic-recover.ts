@@ -121,9 +121,10 @@ function planLines(plan: RecoveryPlan): string[] {
   return lines;
 }
 
-function resultLines({ topic, into, laterErasures }: RecoveryPlan, result: RecoveryProgress): string[] {
+function resultLines({ topic, into, laterErasures, streams }: RecoveryPlan, result: RecoveryProgress): string[] {
   const { records, erasedRecords, untimedRecords, gaps } = result;
   const lines = [`recovered ${plural(records, 'record')} into ${into}`, ...gapLines(topic, gaps)];
+  if (streams.length > 0) lines.push(`  ${topic} can be read and written again`);
   if (erasedRecords > 0) lines.push(`  left out ${plural(erasedRecords, 'erased record')}`);
   if (untimedRecords > 0)
     lines.push(`  searches find ${plural(untimedRecords, 'record')} of the maximum size at the present time`);
@@ -171,6 +172,13 @@ function advise(error: LogboomError): void {
       error,
       'Run the command again when `logboom erase list` shows it as done. If records were copied already, repeat the erasure on them.',
     );
+  } else if (reason === 'HISTORY_DIVERGED') {
+    setHint(
+      error,
+      'Snapshots from before a fork are reached only by `logboom snapshot restore --before`, into another cluster.',
+    );
+  } else if (error.retryable) {
+    setHint(error, 'What came back stays. Run the command again, with the time that it has printed.');
   } else if (reason === 'REPOSITORY_NOT_CONFIGURED') {
     setHint(error, 'Only a repository keeps deleted records, so these cannot be recovered.');
   }

@@ -123,7 +123,8 @@ function withHints<Name>(
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       const hint = hints[error.reason];
-      if (hint !== undefined) setHint(error, (await suggestName(client, error, 'topic')) ?? hint);
+      if ('deleting_epoch' in error.facts) setHint(error, 'See `logboom topic list`.');
+      else if (hint !== undefined) setHint(error, (await suggestName(client, error, 'topic')) ?? hint);
       throw error;
     }
   };

@@ -254,7 +254,7 @@ class PageInProgress {
     if (this.#isBackward) return undefined;
     const last = this.slices.at(-1);
     if (last !== undefined) return stampAfter(this.seq, last.lsn, last.appendTimeMs);
-    return this.seq === this.stream.nextSeq ? stampAtEnd(this.stream) : this.#startStamp;
+    return this.#startStamp ?? (this.seq === this.stream.nextSeq ? stampAtEnd(this.stream) : undefined);
   }
 
   get budget(): { bytesLeft: number; bytesMax: number; fromEnd: boolean } {

@@ -1,5 +1,5 @@
 /** Reads a few streams of a state whose scans are slow, as those of a snapshot in the repository are. */
-import type { IndexEntry, StateReader } from '../../../lib/base/state-machine.js';
+import type { StateReader } from '../../../lib/base/state-machine.js';
 import type { CheckpointPage, StreamView } from '../common/types.js';
 import { decodeProducerValue, decodeStreamValue } from '../format/index-values.js';
 import { entryTimeKey, keyEndSeq, keyProducerId, Keyspace, producerKey, streamRange } from '../format/keys.js';
@@ -16,8 +16,6 @@ interface ProducerCheckpoint extends CheckpointPage {
 }
 
 const producersMax = 1000;
-/** So many pieces of checkpoints take about 1 MiB. */
-const producerEntriesMax = 128;
 
 export async function outlineStreams(
   reader: StateReader,
@@ -53,24 +51,6 @@ export async function checkpointsByPrefix(
     if (page !== undefined) found.push({ ...page, producerId, lastSeq: decodeProducerValue(value).lastSeq });
   }
   return found;
-}
-
-/** Visits the stream's producers and the pieces of their checkpoints, some at a time. */
-export async function forEachProducerEntry(
-  reader: StateReader,
-  streamId: number,
-  visit: (entries: IndexEntry[]) => Promise<void>,
-): Promise<void> {
-  for (const keyspace of [Keyspace.producer, Keyspace.checkpointPiece]) {
-    const { from: first, to } = streamRange(keyspace, streamId);
-    for (let from = first; ;) {
-      const entries = await reader.scanIndex({ from, to, limit: producerEntriesMax });
-      const last = entries.at(-1);
-      if (last === undefined) break;
-      await visit(entries);
-      from = Uint8Array.of(...last.key, 0);
-    }
-  }
 }
 
 /** Returns a state that has only this stream. Its descriptors are held in memory, because they are looked up synchronously. */

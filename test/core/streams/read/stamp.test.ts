@@ -110,3 +110,13 @@ test('a stamp that an earlier release has copied into a later token raises no al
   const copied = { direction: 'forward', seq: 4, boundSeq: stamp } as ReadPosition;
   await expectToPass(partition, [encodePageToken(partition.view('s'), copied, crc)]);
 });
+
+test('a token is refused where an append time that is ahead of the clock gives both histories the same times', async () => {
+  const token = await tokenAt(await partitionWith(100, 1), 4);
+  const backup = await partitionWith(100);
+  // A node that starts again writes an entry of its own.
+  backup.create('other');
+  await append(backup, 2);
+  expect(backup.view('s').lastAppendMs).toBe(baseMs + 100);
+  await expect(read(backup, token)).rejects.toMatchObject(wentBack);
+});
