@@ -8,7 +8,9 @@ import { bounds } from './streams.js';
 import type { TopicInfo, Topics } from './topics.js';
 
 /** proto/logboom/v1/recovery.proto explains the fields. */
-export type RecoveryPlan = Omit<messages.PlanRecoveryRequest, 'inPlace'> & messages.PlanRecoveryResponse;
+export type RecoveryPlan = messages.PlanRecoveryRequest &
+  Omit<messages.PlanRecoveryResponse, 'streams'> &
+  Partial<Pick<messages.PlanRecoveryResponse, 'streams'>>;
 export type RecoveryGap = messages.RecoveryGap;
 
 export interface PlanRecoveryOptions extends CallOptions {

@@ -112,7 +112,7 @@ export function warningsOf(destination: Destination, plans: readonly ShardPlan[]
     warnings.push(
       `${into} keeps its own settings, and so another retention than the records had; \`-o json\` shows the old settings`,
     );
-  if (plans.some(({ ranges }) => ranges.some(({ toSeq, lostToSeq }) => lostToSeq > toSeq)))
+  if (plans.some(({ ranges }) => ranges.some(({ lostToSeq }) => lostToSeq !== undefined)))
     warnings.push(
       'the records that are not found between others keep their seqs as lost records, which readers report',
     );

@@ -150,7 +150,7 @@ export class RecoveryService implements NodeService<'RecoveryService'> {
       context,
     );
     const step = await this.#lockedStep(request, context, (ids, signal) =>
-      this.#steps.fill({ ...range, stream, erasures: ids }, signal),
+      this.#steps.fill({ ...range, lostToSeq: range.lostToSeq ?? 0, stream, erasures: ids }, signal),
     );
     return { gap: undefined, ...step, erasedRecords: 0, untimedRecords: 0, throttleMs: 0 };
   }

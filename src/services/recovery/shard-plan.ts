@@ -150,8 +150,7 @@ export class ShardPlan {
           shard: this.shard,
           manifest,
           ...readable,
-          inPlace: readable.toSeq <= sharedSeq,
-          lostToSeq: 0,
+          ...(readable.toSeq <= sharedSeq && { inPlace: true }),
         });
         for (const id of source.laterErasures(this.#request.erasures)) this.laterErasures.add(id);
       }

@@ -72,7 +72,7 @@ async function recover(
   if (plan.refusal !== '') throw new CommandError('INVALID_ARGUMENT', 'nothing was recovered', plan.refusal);
   if (!despiteErasures) refuseLaterErasures(plan.laterErasures);
   // A relative time will have moved, perhaps beyond the mistake, and a killed command cannot say so any more.
-  if (!dryRun && plan.records + plan.streams.length > 0)
+  if (!dryRun && (plan.records > 0 || plan.streams?.length))
     context.note(`copying; if this is interrupted, run it again with --before ${formatTime(plan.beforeUnixMs)}`);
   const recovered = dryRun ? undefined : await copy(context, client, plan, despiteErasures);
   if (context.format === 'json') await context.output.write(toJsonLine({ plan, dryRun, recovered }));
@@ -106,7 +106,7 @@ function planLines(plan: RecoveryPlan): string[] {
   const found = `${plural(records, 'record')} (${formatBytes(plan.bytes)}) to recover`;
   const lines = [`${topic} before ${formatTime(plan.beforeUnixMs)}: ${found}`];
   if (copiedRecords > 0) lines.push(`  an earlier run has copied ${plural(copiedRecords, 'record')} to ${into}`);
-  if (plan.streams.length > 0)
+  if (plan.streams?.length)
     lines.push(`  ${topic} comes back itself, with its seqs and producers, and is hidden until that is finished`);
   else if (plan.ranges.some(({ inPlace }) => inPlace)) lines.push('  the records return to their own seqs');
   if (records > 0 && into !== topic)
@@ -121,7 +121,7 @@ function planLines(plan: RecoveryPlan): string[] {
   return lines;
 }
 
-function resultLines({ topic, into, laterErasures, streams }: RecoveryPlan, result: RecoveryProgress): string[] {
+function resultLines({ topic, into, laterErasures, streams = [] }: RecoveryPlan, result: RecoveryProgress): string[] {
   const { records, erasedRecords, untimedRecords, gaps } = result;
   const lines = [`recovered ${plural(records, 'record')} into ${into}`, ...gapLines(topic, gaps)];
   if (streams.length > 0) lines.push(`  ${topic} can be read and written again`);

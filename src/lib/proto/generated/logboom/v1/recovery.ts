@@ -22,9 +22,11 @@ export interface RecoveryRange {
   /** The snapshot that has the records. */
   readonly manifest: string;
   /** The records get their own seqs, append times and producers back. */
-  readonly inPlace: boolean;
+  readonly inPlace?:
+    | boolean
+    | undefined;
   /** In place, the records from `to_seq` up to this seq are in no snapshot, and become lost records. */
-  readonly lostToSeq: number;
+  readonly lostToSeq?: number | undefined;
 }
 
 /** Records that do not come back. */
@@ -44,7 +46,7 @@ export interface PlanRecoveryRequest {
   readonly into: string;
   readonly beforeUnixMs: number;
   /** The caller can carry out a plan with `streams` and ranges in place. */
-  readonly inPlace: boolean;
+  readonly inPlace?: boolean | undefined;
 }
 
 export interface PlanRecoveryResponse {
@@ -193,7 +195,7 @@ export const RecoveredStream: MessageFns<RecoveredStream> = {
 };
 
 function createBaseRecoveryRange(): RecoveryRange {
-  return { shard: 0, fromSeq: 0, toSeq: 0, manifest: "", inPlace: false, lostToSeq: 0 };
+  return { shard: 0, fromSeq: 0, toSeq: 0, manifest: "", inPlace: undefined, lostToSeq: undefined };
 }
 
 export const RecoveryRange: MessageFns<RecoveryRange> = {
@@ -210,10 +212,10 @@ export const RecoveryRange: MessageFns<RecoveryRange> = {
     if (message.manifest !== "") {
       writer.uint32(34).string(message.manifest);
     }
-    if (message.inPlace !== false) {
+    if (message.inPlace !== undefined) {
       writer.uint32(40).bool(message.inPlace);
     }
-    if (message.lostToSeq !== 0) {
+    if (message.lostToSeq !== undefined) {
       writer.uint32(48).uint64(message.lostToSeq);
     }
     return writer;
@@ -301,8 +303,8 @@ export const RecoveryRange: MessageFns<RecoveryRange> = {
     message.fromSeq = object.fromSeq ?? 0;
     message.toSeq = object.toSeq ?? 0;
     message.manifest = object.manifest ?? "";
-    message.inPlace = object.inPlace ?? false;
-    message.lostToSeq = object.lostToSeq ?? 0;
+    message.inPlace = object.inPlace ?? undefined;
+    message.lostToSeq = object.lostToSeq ?? undefined;
     return message;
   },
 };
@@ -411,7 +413,7 @@ export const RecoveryGap: MessageFns<RecoveryGap> = {
 };
 
 function createBasePlanRecoveryRequest(): PlanRecoveryRequest {
-  return { topic: "", into: "", beforeUnixMs: 0, inPlace: false };
+  return { topic: "", into: "", beforeUnixMs: 0, inPlace: undefined };
 }
 
 export const PlanRecoveryRequest: MessageFns<PlanRecoveryRequest> = {
@@ -425,7 +427,7 @@ export const PlanRecoveryRequest: MessageFns<PlanRecoveryRequest> = {
     if (message.beforeUnixMs !== 0) {
       writer.uint32(24).int64(message.beforeUnixMs);
     }
-    if (message.inPlace !== false) {
+    if (message.inPlace !== undefined) {
       writer.uint32(32).bool(message.inPlace);
     }
     return writer;
@@ -496,7 +498,7 @@ export const PlanRecoveryRequest: MessageFns<PlanRecoveryRequest> = {
     message.topic = object.topic ?? "";
     message.into = object.into ?? "";
     message.beforeUnixMs = object.beforeUnixMs ?? 0;
-    message.inPlace = object.inPlace ?? false;
+    message.inPlace = object.inPlace ?? undefined;
     return message;
   },
 };

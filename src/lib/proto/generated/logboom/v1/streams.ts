@@ -214,7 +214,7 @@ export interface Stream {
   readonly diskBytes: number;
   /** The files of sealed segments that the answering replica reads from the snapshot repository. They are no part of disk_bytes. */
   readonly remoteBytes: number;
-  /** The LSN at which records of the stream were last erased, if any were. A copy of records from before it may be outdated. */
+  /** The LSN at which records of the stream were last erased, declared lost or recovered, if any were. A copy of records from before it may be outdated. */
   readonly erasedLsn?:
     | number
     | undefined;
