@@ -1735,6 +1735,10 @@ components:
               records: { type: integer }
               topics: { type: array, items: { $ref: '#/components/schemas/ErasedTopic' } }
               scope_token: { type: string }
+              remains:
+                type: array
+                description: Of a dry run. Sentences that name the snapshots of replicated states which the erasure would leave.
+                items: { type: string }
               missing_topics:
                 type: array
                 description: The names and patterns that fit no topic that was searched. They may be mistyped.
@@ -2183,6 +2187,9 @@ components:
         sealed_records: { type: integer, format: int64 }
         disk_bytes: { type: integer, format: int64 }
         remote_bytes: { type: integer, format: int64, description: What is read from the snapshot repository. }
+        disk_share:
+          type: string
+          description: With retention.diskPercent, `applies`, or why the shard is spared. See the message Stream of streams.proto.
     Panel:
       type: object
       description: The message Panel of dashboards.proto, which explains its fields.

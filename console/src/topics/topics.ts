@@ -13,6 +13,7 @@ export interface Shard {
   readonly remote_bytes: number;
   readonly last_append_unix_ms: number;
   readonly recovering?: boolean;
+  readonly disk_share?: string;
 }
 
 export interface Topic {
@@ -51,8 +52,11 @@ function limitsText(ageMs = 0, bytes = 0): string {
   return [...age, ...size].join(', ');
 }
 
-export const retentionOf = ({ config }: Topic): string =>
-  (limitsText(config.retention_age_ms, config.retention_bytes) || 'Forever') + (config.protected ? ', protected' : '');
+export function retentionOf({ config, shards }: Topic): string {
+  const share = shards.some((one) => one.disk_share === 'applies') ? 'disk share' : '';
+  const limits = [limitsText(config.retention_age_ms, config.retention_bytes), share].filter(Boolean).join(', ');
+  return (limits || 'Forever') + (config.protected ? ', protected' : '');
+}
 
 /** Empty without limits. */
 export const localLimitsOf = ({ config }: Topic): string => limitsText(config.local_age_ms, config.local_bytes);

@@ -23,7 +23,7 @@ export interface StreamInfo {
   /** The epoch changes when a stream of this name is deleted and created again. */
   readonly epoch: number;
   readonly partition: number;
-  /** 0 keeps records for ever. */
+  /** 0 sets no limit. See also `diskShare`. */
   readonly retentionAgeMs: number;
   readonly retentionBytes: number;
   /** Search builds no index of it; `client.topics.update` changes that. */
@@ -44,6 +44,11 @@ export interface StreamInfo {
   readonly keepAll?: boolean;
   /** Whether it was deleted, and stays hidden until its recovery is finished. Only a listing shows such a stream. */
   readonly recovering?: boolean | undefined;
+  /**
+   * A server with `retention.diskPercent` sets this. `applies` means that the oldest records may be deleted whatever the
+   * retention, unless a group or an export holds them. Any other word says why the stream is spared.
+   */
+  readonly diskShare?: string | undefined;
   /** The position of the oldest record; equal to `nextSeq` when there is none. */
   readonly firstSeq: number;
   /** The position that the next record will have. */

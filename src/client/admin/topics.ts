@@ -21,7 +21,7 @@ import { leaderNeeded } from '../wire/read-bound.js';
 export interface TopicInfo {
   readonly name: string;
   readonly shardCount: number;
-  /** 0 keeps records for ever. */
+  /** 0 sets no limit. See also `diskShare` of the shards. */
   readonly retentionAgeMs: number;
   /** The limit for each shard; 0 is no limit. */
   readonly retentionBytes: number;

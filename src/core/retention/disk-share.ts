@@ -3,7 +3,9 @@ import { isLogboomError } from '../../lib/base/errors.js';
 import { fifthFeatureLevel } from '../../lib/base/feature-level.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Gauge } from '../../lib/base/ports/metrics.js';
+import { topicOfStream } from '../../lib/base/shards.js';
 import { findCutoff, type DeletableStream } from './cutoff.js';
+import { deletionLimit, type Keeper } from './deletion-rule.js';
 import { diskBytesOf } from './disk-usage.js';
 import type { RetentionTask } from './retention-task.js';
 
@@ -16,18 +18,29 @@ export interface DiskShareParts {
   readonly tasks: () => readonly RetentionTask[];
 }
 
-export type ShareObstacle = 'FEATURE_LEVEL' | 'CLOCK' | 'NOTHING_DELETABLE' | 'NOT_DELETED';
+/** MOSTLY_SPARED is a warning: the share still holds, but it leaves little to the topics that it may delete from. */
+export type ShareObstacle = 'FEATURE_LEVEL' | 'CLOCK' | 'NOTHING_DELETABLE' | 'NOT_DELETED' | 'MOSTLY_SPARED';
+
+export interface SparedTopic {
+  readonly topic: string;
+  readonly keptBy: Keeper;
+  readonly bytes: number;
+}
 
 export interface ShareProblem {
   readonly obstacle: ShareObstacle;
   readonly recordBytes: number;
   readonly shareBytes: number;
+  /** The topics that take space and are exempt, largest first. */
+  readonly spared: readonly SparedTopic[];
 }
 
 /** A deletion goes down to this part of the share, so that not every round needs entries in the log and the audit. */
 const targetFraction = 0.98;
 /** For the same reason, records pass the minimum age in steps of this part of it. */
 const ageStepFraction = 1 / 24;
+/** The node warns when the spared topics take this part of the share. */
+const sparedFractionMax = 0.75;
 /** The leaders have this many rounds to carry out a cutoff, before the node reports that they do not. */
 const patienceRounds = 6;
 /** While they do not, each search covers the same records again. So a pause follows it, which grows with its duration. */
@@ -36,12 +49,13 @@ const searchPause = { factor: 20, msMax: 20_000 };
 export class DiskShare {
   /** The node asks for the deletion of what was appended before this time. It is 0 while the node asks for nothing. */
   cutoffMs = 0;
-  /** Why the records stay above the share; undefined if they do not. */
+  /** Why the records stay above the share, or soon will; undefined if they do not. */
   problem: ShareProblem | undefined;
   readonly #parts: DiskShareParts;
   readonly #usedRatio: Gauge;
   /** The last cutoffs since the share was exceeded, oldest first. */
   #askedMs: number[] = [];
+  #obstacle: ShareObstacle | undefined;
   #searchAtMs = 0;
 
   constructor(parts: DiskShareParts) {
@@ -61,17 +75,18 @@ export class DiskShare {
     if (shareBytes === 0) return;
     const { tasks, recordBytes } = this.#measure();
     this.#usedRatio.set(recordBytes / shareBytes);
-    if (recordBytes <= shareBytes) {
-      this.cutoffMs = 0;
-      this.problem = undefined;
-      this.#askedMs = [];
-      return;
-    }
+    const isAbove = recordBytes > shareBytes;
     const startedMs = clock.monotonicMs();
-    if (this.problem !== undefined && startedMs < this.#searchAtMs && recordBytes >= this.problem.recordBytes) return;
+    const isPaused = this.#obstacle !== undefined && startedMs < this.#searchAtMs;
+    if (isAbove && isPaused && recordBytes >= (this.problem?.recordBytes ?? 0)) return;
     this.cutoffMs = 0;
-    const obstacle = await this.#chooseCutoff(tasks, recordBytes, shareBytes);
-    this.problem = obstacle && { obstacle, recordBytes, shareBytes };
+    if (!isAbove) this.#askedMs = [];
+    const sparedBytesMax = shareBytes * sparedFractionMax;
+    const { deletable, spared } = await sortStreams(recordBytes > sparedBytesMax ? tasks : [], clock.wallMs());
+    this.#obstacle = isAbove ? await this.#chooseCutoff(tasks, deletable, recordBytes, shareBytes) : undefined;
+    const isMostlySpared = spared.reduce((sum, { bytes }) => sum + bytes, 0) > sparedBytesMax;
+    const obstacle = this.#obstacle ?? (isMostlySpared ? 'MOSTLY_SPARED' : undefined);
+    this.problem = obstacle && { obstacle, recordBytes, shareBytes, spared };
     this.#searchAtMs = startedMs + Math.min(searchPause.factor * (clock.monotonicMs() - startedMs), searchPause.msMax);
   }
 
@@ -97,6 +112,7 @@ export class DiskShare {
 
   async #chooseCutoff(
     tasks: readonly RetentionTask[],
+    streams: readonly DeletableStream[],
     recordBytes: number,
     shareBytes: number,
   ): Promise<ShareObstacle | undefined> {
@@ -108,11 +124,10 @@ export class DiskShare {
     const stepMs = Math.ceil(minAgeMs * ageStepFraction);
     const cutoffMsMax = Math.floor((nowMs - minAgeMs) / stepMs) * stepMs;
     const bytes = recordBytes - shareBytes * targetFraction;
-    const streams = await deletableStreams(tasks);
     const { cutoffMs, freedBytes, oldestMs } = await findCutoff(streams, { bytes, cutoffMsMax }, environment.clock);
     // If a deletion has overtaken the search, that has counted newer records in place of the deleted ones.
     const isOvertaken = this.#measure().recordBytes < recordBytes - shareBytes * (1 - targetFraction);
-    if (isOvertaken) return this.problem?.obstacle;
+    if (isOvertaken) return this.#obstacle;
     this.cutoffMs = cutoffMs;
     this.#askedMs.push(cutoffMs);
     const overdueMs = this.#askedMs.length > patienceRounds ? this.#askedMs.shift() : undefined;
@@ -121,13 +136,25 @@ export class DiskShare {
   }
 }
 
-async function deletableStreams(tasks: readonly RetentionTask[]): Promise<DeletableStream[]> {
-  const streams: DeletableStream[] = [];
+async function sortStreams(
+  tasks: readonly RetentionTask[],
+  nowMs: number,
+): Promise<{ readonly deletable: DeletableStream[]; readonly spared: SparedTopic[] }> {
+  const deletable: DeletableStream[] = [];
+  const spared = new Map<string, SparedTopic>();
   for (const task of tasks) {
     const { replica } = task;
-    // A stream whose holds are not known counts too. Its leader decides, and no newer records go in its place.
-    for (const stream of [...replica.machine.streams()])
-      if ((await task.isExemptFromShare(stream)) !== true) streams.push({ replica, stream });
+    for (const stream of [...replica.machine.streams()]) {
+      const { keptBy, isTemporary } = deletionLimit('disk-share', await task.shareFactsOf(stream));
+      // A stream that is only kept for now counts too. Its leader decides, and no newer records go in its place.
+      if (keptBy === undefined || isTemporary) {
+        deletable.push({ replica, stream });
+        continue;
+      }
+      const topic = topicOfStream(stream.name);
+      const bytes = diskBytesOf(replica, stream, nowMs) + (spared.get(topic)?.bytes ?? 0);
+      if (bytes > 0) spared.set(topic, { topic, keptBy, bytes });
+    }
   }
-  return streams;
+  return { deletable, spared: [...spared.values()].toSorted((left, right) => right.bytes - left.bytes) };
 }

@@ -9,7 +9,6 @@ import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { sleep, toSystemMs, trustedWallMs } from '../../lib/base/ports/clock.js';
-import { isSystemStream, ownTopicMark } from '../../lib/base/shards.js';
 import {
   batchHolding,
   encodeCommand,
@@ -18,7 +17,6 @@ import {
   firstSeqHeld,
   historyReader,
   isRecovering,
-  isTiered,
   nextPhysicalDeletion,
   restoreTimeMs,
   retentionCommand,
@@ -41,6 +39,7 @@ import type { StateReader } from '../../lib/base/state-machine.js';
 import type { StateStore } from '../state-store/index.js';
 import type { Applied, ProposalOptions, ReadableSegments } from '../partition/index.js';
 import { firstSeqAtCutoff } from './cutoff.js';
+import { deletionFactsOf, deletionLimit, mayDelete, shareFactsOf, type DeletionFacts } from './deletion-rule.js';
 
 export interface RetentionTaskOptions {
   readonly limits: Pick<StreamsLimits, 'producerIdleMs'>;
@@ -193,16 +192,12 @@ export class RetentionTask {
     if (this.#failure !== undefined) throw this.#failure as LogboomError;
   }
 
-  /** Returns whether retention by disk share must leave the stream alone; undefined while its holds are not known. */
-  async isExemptFromShare(stream: StreamView): Promise<boolean | undefined> {
-    const { name, config, fencingToken } = stream;
-    if (config.protected || config.keepAll || isSystemStream(name) || fencingToken === ownTopicMark) return true;
-    // Records go from the front, so freeing local ones would cost all the history that is only in the repository.
-    const { machine, segments } = this.replica;
-    const oldest = machine.segments.of(stream.id).at(0);
-    if (isTiered(config) || (oldest !== undefined && !oldest.isLost && segments.reads.isRemote(oldest))) return true;
+  /** The disk share spares a held stream whole, so this does not look for the position of a hold. */
+  async shareFactsOf(stream: StreamView): Promise<DeletionFacts> {
+    const facts = shareFactsOf(this.replica, stream);
     const holds = await this.#holdsOf(stream);
-    return holds && holds.length > 0;
+    if (holds === undefined) return { ...facts, heldFromSeq: 'unknown' };
+    return holds.length === 0 ? facts : { ...facts, heldFromSeq: stream.firstSeq };
   }
 
   /** Carries out a cutoff of retention by disk share on the leader. A failure on one stream does not stop the others. */
@@ -225,11 +220,14 @@ export class RetentionTask {
   async #cutOff(streamId: number, cutoffMs: number, signal: AbortSignal): Promise<ShareDeletion | undefined> {
     const { machine } = this.replica;
     const stream = machine.streamById(streamId);
-    if (stream === undefined || (await this.isExemptFromShare(stream)) !== false) return undefined;
+    const facts = stream && (await this.shareFactsOf(stream));
+    if (!stream || !facts || !mayDelete('disk-share', facts)) return undefined;
     const firstSeq = await firstSeqAtCutoff(this.#history, stream, machine.segments.of(streamId), cutoffMs);
-    if (firstSeq <= stream.firstSeq || (await this.#keepsRestored(stream))) return undefined;
-    // The setting may have changed during the reads.
-    if (machine.streamById(streamId)?.config.keepAll) return undefined;
+    if (firstSeq <= stream.firstSeq) return undefined;
+    const isRestored = await this.#isRestored(stream);
+    // The stream may have been marked during the reads.
+    const newest = deletionFactsOf(machine, machine.streamById(streamId) ?? stream);
+    if (!mayDelete('disk-share', { ...facts, ...newest, isRestored })) return undefined;
     const deletion = { stream: stream.name, firstSeq, records: firstSeq - stream.firstSeq };
     try {
       const proposal = this.#propose({ type: 'set-first-seq', streamId, firstSeq, unlessProtected: true });
@@ -332,10 +330,12 @@ export class RetentionTask {
       await this.#attempt(async () => {
         // Look the stream up again: it may have changed, or the store may have been reopened, since the round began.
         const stream = this.replica.machine.streamById(streamId);
-        if (!stream) return;
+        const facts = stream && deletionFactsOf(this.replica.machine, stream);
+        if (!stream || !facts || !mayDelete('retention', facts)) return;
         const command = await retentionCommand(this.#history, stream, nowMs, this.#oldest);
-        if (!command || (await this.#keepsRestored(stream))) return;
-        const firstSeq = Math.min(command.firstSeq, await this.#firstSeqHeld(stream));
+        if (!command) return;
+        const fetched = { isRestored: await this.#isRestored(stream), heldFromSeq: await this.#heldFromSeq(stream) };
+        const firstSeq = Math.min(command.firstSeq, deletionLimit('retention', { ...facts, ...fetched }).beforeSeq);
         if (firstSeq <= stream.firstSeq) return;
         const isComplete = firstSeq === command.firstSeq && command.bytesBefore !== undefined;
         const held = isComplete ? command : await firstSeqCommand(this.#history, stream, firstSeq);
@@ -348,7 +348,7 @@ export class RetentionTask {
   }
 
   /** A hold or a longer retention may have been lost with the old cluster, and the operator needs time to set it again. */
-  async #keepsRestored(stream: StreamView): Promise<boolean> {
+  async #isRestored(stream: StreamView): Promise<boolean> {
     const { clock, logger } = this.#environment;
     const fork = stream.forks.at(-1);
     if (fork === undefined) return false;
@@ -370,10 +370,10 @@ export class RetentionTask {
     return this.#options.holdsOf?.(stream) ?? Promise.resolve([]);
   }
 
-  async #firstSeqHeld(stream: StreamView): Promise<number> {
+  async #heldFromSeq(stream: StreamView): Promise<DeletionFacts['heldFromSeq']> {
     const holds = await this.#holdsOf(stream);
-    if (holds === undefined) return stream.firstSeq;
-    return holds.length === 0 ? stream.nextSeq : firstSeqHeld(this.#history, stream, holds);
+    if (holds === undefined) return 'unknown';
+    return holds.length === 0 ? undefined : firstSeqHeld(this.#history, stream, holds);
   }
 
   #producersAreDue(): boolean {
@@ -392,7 +392,7 @@ export class RetentionTask {
     let after: string | undefined;
     do {
       const stream = this.replica.machine.streamById(streamId);
-      if (!stream || stream.producerCount === 0 || this.#isStopping) return;
+      if (!stream || stream.producerCount === 0 || isRecovering(stream) || this.#isStopping) return;
       const { store } = this.replica;
       const { command, next } = await expiredProducers(store, stream, nowMs, this.#options.limits, after);
       after = next;
@@ -424,7 +424,7 @@ export class RetentionTask {
   }
 
   async *#streamIds(): AsyncIterable<number> {
-    const ids = [...this.replica.machine.streams()].flatMap((stream) => (isRecovering(stream) ? [] : stream.id));
+    const ids = [...this.replica.machine.streams()].map(({ id }) => id);
     for (const [index, id] of ids.entries()) {
       if (index % streamsPerSlice === streamsPerSlice - 1)
         await sleep(this.#environment.clock, 1, this.#stopping.signal);

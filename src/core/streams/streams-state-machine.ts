@@ -183,6 +183,11 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     return this.#streams.byId(id);
   }
 
+  /** Returns whether a `replicatedState` has marked the stream. The stream of its snapshots is in the same partition. */
+  hasSnapshotsOf(name: string): boolean {
+    return this.#streams.hasSnapshotsOf(name);
+  }
+
   get streamCount(): number {
     return this.#streams.count;
   }

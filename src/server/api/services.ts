@@ -269,7 +269,8 @@ function streamServices(parts: ServicesParts, shared: SharedServices, masks: Dir
   const bounds = new ReadBounds({ clock, confirm });
   const { featureLevel } = cluster;
   const writing = { environment, router, admission, featureLevel, limits: streamsLimitsOf(configuration) };
-  const streams = new StreamMethods({ ...writing, sealing, streamsMax: limits.streams, bounds, confirm });
+  const hasDiskShare = configuration.retention.diskPercent > 0;
+  const streams = new StreamMethods({ ...writing, sealing, hasDiskShare, streamsMax: limits.streams, bounds, confirm });
   // The largest request of a listener must pass whole, even if the rate limit has gone into debt meanwhile.
   const rateLimits = new RateLimits(environment, 2 * configuration.ingest.bodyBytes);
   const mayGrow = configuration.newTopics.maxShards > 1;

@@ -16,6 +16,7 @@ import type {
   RetentionTaskOptions,
   ShareDeletion,
 } from '../../../src/core/retention/retention-task.js';
+import { shareCause } from '../../../src/server/api/diagnosis/disk-findings.js';
 import { getProducer, type ConfigChange } from '../../../src/core/streams/index.js';
 import { keyStreamId } from '../../../src/core/streams/format/keys.js';
 import { MemoryTransaction } from '../streams/support/memory-store.js';
@@ -470,17 +471,75 @@ describe('retention by disk share', () => {
     const { share, enforce } = makeShare(1, { minAgeMs: 4, holdsOf });
     await enforce();
     expect(firstSeqs(...names)).toEqual([0, 0, 0, 0, 6]);
-    expect(share.problem).toEqual({ obstacle: 'NOTHING_DELETABLE', recordBytes: 50 * batchBytes, shareBytes: 1 });
+    const bytes = 10 * batchBytes;
+    const spared = [
+      { topic: 'protected', keptBy: 'protected', bytes },
+      { topic: 'kept', keptBy: 'keep-all', bytes },
+      { topic: 'held', keptBy: 'hold', bytes },
+    ];
+    expect(share.problem).toEqual({ obstacle: 'NOTHING_DELETABLE', recordBytes: 5 * bytes, shareBytes: 1, spared });
+  });
+
+  test('a state and its snapshots stay, until the last stream of its snapshots is deleted', async () => {
+    const names = ['s', 's.v1.snapshots-1', 's.v2.snapshots-2', 's.other'];
+    for (const name of names) {
+      partition.create(name);
+      await fill(name, 3);
+    }
+    const { enforce } = makeShare(1);
+    const drop = async (name: string): Promise<void> => {
+      partition.run({ type: 'delete-stream', streamId: partition.view(name).id, expectedEpoch: undefined });
+      await enforce();
+    };
+    clock.nowMs += 10;
+    await enforce();
+    expect(firstSeqs(...names)).toEqual([0, 0, 0, 3]);
+    await drop('s.v1.snapshots-1');
+    expect(firstSeqs('s')).toEqual([0]);
+    await drop('s.v2.snapshots-2');
+    expect(firstSeqs('s')).toEqual([3]);
+  });
+
+  test('the node names the spared topics before they fill the share, and still deletes from the others', async () => {
+    for (const name of ['held', 'plain']) partition.create(name);
+    const holdsOf: RetentionTaskOptions['holdsOf'] = async ({ name }) =>
+      name === 'held' ? [{ seq: 0, bytes: 1 }] : [];
+    const { share, enforce } = makeShare(20 * batchBytes, { holdsOf });
+    await fill('held', 15);
+    await fill('plain', 2);
+    await enforce();
+    expect(share.problem).toBeUndefined();
+    await fill('held', 1);
+    expect(await enforce()).toEqual([]);
+    expect(shareCause(share.problem!)).toMatchObject({
+      code: 'MOSTLY_SPARED',
+      message: expect.stringContaining('it spares held (hold, ') as string,
+    });
+    await fill('plain', 10);
+    await enforce();
+    expect([...firstSeqs('held', 'plain'), share.problem?.obstacle]).toEqual([0, 9, 'MOSTLY_SPARED']);
+  });
+
+  test('a state that is marked during the search stays', async () => {
+    partition.create('s');
+    await fill('s', 3);
+    const holdsOf = async (): Promise<[]> => {
+      partition.create('s.v1.snapshots-1');
+      return [];
+    };
+    expect(await cutOff(makeShare(1, { holdsOf }).task, clock.nowMs)).toEqual([]);
   });
 
   test('a protection that overtakes the proposal wins', async () => {
     const { id: streamId } = partition.create('s');
     await fill('s', 3);
-    const holdsOf = async (): Promise<[]> => {
+    const { task } = makeShare(1);
+    const propose = task.replica.propose.bind(task.replica);
+    task.replica.propose = (command) => {
       configure(streamId, { protected: true });
-      return [];
+      return propose(command);
     };
-    expect(await cutOff(makeShare(1, { holdsOf }).task, clock.nowMs)).toEqual([]);
+    expect(await cutOff(task, clock.nowMs)).toEqual([]);
     expect(partition.view('s')).toMatchObject({ firstSeq: 0, config: { protected: true } });
   });
 

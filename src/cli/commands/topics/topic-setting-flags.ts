@@ -13,6 +13,7 @@ import type { StreamInfo, TopicInfo } from '../../../client/index.js';
 import { durationArgument, rateArgument, sizeArgument } from '../../common/context.js';
 import { UsageError } from '../../common/failure.js';
 import { formatBytes, formatDuration } from '../../common/format.js';
+import { diskShareRows, keepsForEver } from './retention-text.js';
 
 type Row = [label: string, value: string];
 
@@ -30,9 +31,14 @@ const emptyIfNone = (text: string): string => (text === 'none' ? '' : text);
 
 const presentations: { readonly [Name in TopicSettingName]: Presentation<TopicSettingValue<Name>> } = {
   retentionAgeMs: {
-    rows: ({ retentionAgeMs }) => [['retention age', retentionAgeMs ? formatDuration(retentionAgeMs) : 'for ever']],
+    rows: (info) => {
+      const unlimited = keepsForEver(info) ? 'for ever' : 'no limit';
+      return [['retention age', info.retentionAgeMs ? formatDuration(info.retentionAgeMs) : unlimited]];
+    },
   },
-  retentionBytes: { rows: ({ retentionBytes }, suffix) => [['retention bytes', sizeText(retentionBytes, suffix)]] },
+  retentionBytes: {
+    rows: (info, suffix) => [['retention bytes', sizeText(info.retentionBytes, suffix)], ...diskShareRows(info)],
+  },
   localAgeMs: {
     rows: (info) =>
       isTiered(info) ? [['local age', info.localAgeMs ? formatDuration(info.localAgeMs) : 'no limit']] : [],

@@ -136,8 +136,8 @@ exists, the command succeeds only if its shards and retention are the same.
 
 Without --retention-age and --retention-bytes, a server with
 newTopics.retentionForAll applies its default, or accepts the retention of an
-existing topic. Any other server keeps the records for ever, as both do with
---retention-age 0.
+existing topic. Any other server sets no limit, and --retention-age 0 sets none
+on either. retention.diskPercent still applies, except with --keep-all on.
 
 History beyond --local-age or --local-bytes leaves the disks, and is read from
 the snapshot repository, which then has its only copy. They default to the

@@ -4,7 +4,7 @@
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asSeq } from '../../../lib/base/ids.js';
-import { topicOfStream } from '../../../lib/base/shards.js';
+import { stateStreamOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { StateTransaction } from '../../../lib/base/state-machine.js';
 import { forkSeqOf } from '../common/fork.js';
 import { isRecovering } from '../common/recovery.js';
@@ -27,6 +27,8 @@ export class StreamTable {
   readonly #publishedByName = new Map<string, StreamView>();
   /** The published names, ascending by UTF-16 code units; undefined if they must be sorted again. */
   #sortedNames: string[] | undefined = [];
+  /** The number of published streams with snapshots of a replicated state, by the name of the state's stream. */
+  readonly #snapshotStreams = new Map<string, number>();
 
   // Apply uses the following methods.
 
@@ -97,6 +99,10 @@ export class StreamTable {
     return this.#publishedByName.get(name);
   }
 
+  hasSnapshotsOf(name: string): boolean {
+    return this.#snapshotStreams.has(name);
+  }
+
   get count(): number {
     return this.#publishedById.size;
   }
@@ -123,7 +129,7 @@ export class StreamTable {
 
   #publish(state: StreamState): void {
     const view = viewOf(state);
-    if (!this.#publishedByName.has(view.name)) this.#sortedNames = undefined;
+    if (!this.#publishedByName.has(view.name)) this.#countName(view.name, 1);
     this.#publishedById.set(view.id, view);
     this.#publishedByName.set(view.name, view);
   }
@@ -135,7 +141,16 @@ export class StreamTable {
     // The name may already belong to a re-created stream, if that one was published first.
     if (this.#publishedByName.get(view.name) !== view) return;
     this.#publishedByName.delete(view.name);
+    this.#countName(view.name, -1);
+  }
+
+  #countName(name: string, change: 1 | -1): void {
     this.#sortedNames = undefined;
+    const state = stateStreamOf(name);
+    if (state === undefined) return;
+    const count = (this.#snapshotStreams.get(state) ?? 0) + change;
+    if (count > 0) this.#snapshotStreams.set(state, count);
+    else this.#snapshotStreams.delete(state);
   }
 }
 

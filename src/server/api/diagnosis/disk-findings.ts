@@ -1,4 +1,4 @@
-/** Reports disks that will be full soon, and those on which records stay above their share. */
+/** Reports disks that will be full soon, and those on which records stay above their share, or soon will. */
 import type { ShareObstacle, ShareProblem } from '../../../core/retention/disk-share.js';
 import { formatBytes, formatDuration } from '../../../lib/base/format.js';
 import type { Cause, Node } from '../../../lib/proto/generated/logboom/v1/cluster.js';
@@ -7,6 +7,7 @@ import { finding, type Finding } from './finding.js';
 const soonMs = 24 * 60 * 60_000;
 /** A burst of two minutes says nothing about tomorrow, so a trend is trusted for this many times as long as it has lasted. */
 const trustFactor = 30;
+const namedTopicsMax = 5;
 
 export const freeSpaceAction =
   'Enlarge the disk, or move other programs’ files off it; neither needs a restart. If you can do without some records, shorten a ' +
@@ -15,9 +16,14 @@ export const freeSpaceAction =
 
 const obstacles: Readonly<Record<ShareObstacle, { readonly why: string; readonly action: string }>> = {
   NOTHING_DELETABLE: {
-    why: 'the rest is younger than retention.diskMinAgeMs, or in topics that are protected or held, keep all records, or have local limits',
+    why: 'the rest is younger than retention.diskMinAgeMs, or in topics that it spares',
     action:
-      'Enlarge the disk, or limit the senders. Otherwise lower that age, or the retention or the local limits of those topics.',
+      'Enlarge the disk, or limit the senders. Otherwise lower that age, or the retention or the local limits of the spared topics.',
+  },
+  MOSTLY_SPARED: {
+    why: 'most of that goes to topics that it spares, so the others lose their records early',
+    action:
+      'Enlarge the disk, or raise retention.diskPercent. Otherwise shorten the retention or the local limits of the spared topics.',
   },
   NOT_DELETED: {
     why: 'the leaders do not delete what it asks for',
@@ -35,10 +41,14 @@ const obstacles: Readonly<Record<ShareObstacle, { readonly why: string; readonly
   },
 };
 
-export function shareCause({ obstacle, recordBytes, shareBytes }: ShareProblem): Cause {
+export function shareCause({ obstacle, recordBytes, shareBytes, spared }: ShareProblem): Cause {
+  const largest = spared.slice(0, namedTopicsMax);
+  const names = largest.map(({ topic, keptBy, bytes }) => `${topic} (${keptBy}, ${formatBytes(bytes)})`);
+  if (spared.length > largest.length) names.push(`and ${spared.length - largest.length} more`);
+  const sparedText = names.length === 0 ? '' : `; it spares ${names.join(', ')}`;
   return {
     code: obstacle,
-    message: `records take ${formatBytes(recordBytes)} and retention.diskPercent allows ${formatBytes(shareBytes)}, but ${obstacles[obstacle].why}`,
+    message: `records take ${formatBytes(recordBytes)} and retention.diskPercent allows ${formatBytes(shareBytes)}, but ${obstacles[obstacle].why}${sparedText}`,
     details: { record_bytes: `${recordBytes}`, share_bytes: `${shareBytes}` },
   };
 }

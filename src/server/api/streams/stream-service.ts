@@ -16,6 +16,7 @@ import {
   unlistedTopics,
 } from '../../../lib/base/shards.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
+import { deletionFactsOf, deletionLimit, mayDelete, shareFactsOf } from '../../../core/retention/deletion-rule.js';
 import {
   awayMarkOf,
   batchHolding,
@@ -72,6 +73,8 @@ export interface StreamServiceParts {
   readonly featureLevel: () => number;
   /** The maximum number of streams on the whole node. */
   readonly streamsMax: number;
+  /** Whether `retention.diskPercent` is set. */
+  readonly hasDiskShare: boolean;
   readonly bounds: ReadBounds;
   /** Resolves when a replica here shows everything that was acknowledged before the call. */
   readonly confirm: (replica: StreamsReplica, signal: AbortSignal) => Promise<void>;
@@ -118,7 +121,7 @@ export class StreamMethods {
     return bounds.readConfirmingAbsence(replica, minLsn, context, () => {
       const stream = requireStream(replica.machine, name);
       return {
-        stream: streamMessage(stream, replica, this.#parts.sealing),
+        stream: this.messageOf(stream, replica),
         epochs: epochsOf(stream),
         appliedLsn: replica.lsns.applied,
       };
@@ -142,7 +145,7 @@ export class StreamMethods {
       !isSystemStream(name) && !hidden.includes(name) && caller.mayOn(name, streamPermissions);
     const { streams, nextPageToken } = listAllStreams(replicas, request, this.#parts.environment.crc32, isVisible);
     return {
-      streams: streams.map(({ replica, stream }) => streamMessage(stream, replica, this.#parts.sealing)),
+      streams: streams.map(({ replica, stream }) => this.messageOf(stream, replica)),
       nextPageToken,
     };
   }
@@ -178,7 +181,7 @@ export class StreamMethods {
       expectResult(await this.#proposeFor(request.name, cut), 'first-seq-set');
       stream = requireStream(replica.machine, request.name);
     }
-    return { stream: streamMessage(stream, replica, this.#parts.sealing) };
+    return { stream: this.messageOf(stream, replica) };
   }
 
   async deleteStream(
@@ -251,8 +254,14 @@ export class StreamMethods {
     return { firstSeq, nextSeq };
   }
 
-  messageOf(stream: StreamView): messages.Stream {
-    return streamMessage(stream, this.#parts.router.replicaOfStream(stream.name), this.#parts.sealing);
+  messageOf(
+    stream: StreamView,
+    replica: StreamsReplica = this.#parts.router.replicaOfStream(stream.name),
+  ): messages.Stream {
+    const message = streamMessage(stream, replica, this.#parts.sealing);
+    if (!this.#parts.hasDiskShare) return message;
+    const { keptBy = 'applies', isTemporary } = deletionLimit('disk-share', shareFactsOf(replica, stream));
+    return { ...message, diskShare: isTemporary ? 'applies' : keptBy };
   }
 
   /** Returns undefined if no whole batch is before `seq`. */
@@ -266,7 +275,8 @@ export class StreamMethods {
     await replica.awaitLinearizable(signal);
     const stream = requireStream(replica.machine, name);
     // Apply checks this too, but only after the rest of the request has taken effect.
-    if (stream.config.protected) throw protectionError(name, 'delete-records');
+    if (!mayDelete('delete-records', deletionFactsOf(replica.machine, stream)))
+      throw protectionError(name, 'delete-records');
     if (seq > stream.nextSeq) {
       throw new LogboomError('SEQ_BEYOND_END', `${name} ends at ${stream.nextSeq}, and has no position ${seq}`, {
         facts: { stream: name, seq, next_seq: stream.nextSeq },

@@ -11,6 +11,7 @@
  * No caller lends a token to this work, so it uses the peer connections.
  */
 import * as z from 'zod';
+import { deletionFactsOf, mayDelete, type DeletionFacts } from '../../../core/retention/deletion-rule.js';
 import { isEmptySince, type StreamView } from '../../../core/streams/index.js';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
@@ -39,6 +40,11 @@ export interface EmptyTopicsParts extends LeaderCallParts {
   readonly audit: Audit;
   /** Returns the topics of all consumer groups and exports. These stay, because a deletion would fail their consumers. */
   readonly consumedTopics: (signal: AbortSignal) => Promise<readonly string[]>;
+}
+
+interface LedStream {
+  readonly stream: StreamView;
+  readonly facts: DeletionFacts;
 }
 
 const stepSchema = z.object({
@@ -115,13 +121,14 @@ export class EmptyTopics {
       stream.isAutomatic === true && stream.sharding?.isDeleting !== true && isEmptySince(stream, sinceMs);
     let consumed = new Set<string>();
     let askedMs = Number.NEGATIVE_INFINITY;
-    for (const first of this.#ledStreams(isDue)) {
+    for (const { stream: first, facts } of this.#ledStreams(isDue)) {
       if (clock.monotonicMs() - askedMs > consumedFreshMs) {
         const topics = await this.#attempt(first, stopping, this.#parts.consumedTopics);
         if (topics === undefined) return;
         [consumed, askedMs] = [new Set(topics), clock.monotonicMs()];
       }
-      if (!consumed.has(first.name)) await this.#delete(first, stopping);
+      if (mayDelete('empty-topic', { ...facts, isConsumed: consumed.has(first.name) }))
+        await this.#delete(first, stopping);
     }
   }
 
@@ -153,7 +160,7 @@ export class EmptyTopics {
   }
 
   async #recover(stopping: AbortSignal): Promise<void> {
-    for (const stream of this.#ledStreams(({ isClosed }) => isClosed === true)) {
+    for (const { stream } of this.#ledStreams(({ isClosed }) => isClosed === true)) {
       await this.#attempt(stream, stopping, (signal) =>
         shardIndexOf(stream.name) === 0 ? this.#finish(stream, signal) : this.#sync(stream.name, signal),
       );
@@ -208,13 +215,15 @@ export class EmptyTopics {
     return Buffer.from(planCodec.encode(await shards.plan(topic, { signal }))).toString('base64');
   }
 
-  #ledStreams(matches: (stream: StreamView) => boolean): StreamView[] {
+  #ledStreams(matches: (stream: StreamView) => boolean): LedStream[] {
     const { partitions } = this.#parts;
-    const found: StreamView[] = [];
+    const found: LedStream[] = [];
     for (const partitionId of partitions.partitionIds) {
       try {
         const replica = partitions.replicaOf(partitionId);
-        if (replica?.isLeader) for (const stream of replica.machine.streams()) if (matches(stream)) found.push(stream);
+        if (!replica?.isLeader) continue;
+        for (const stream of replica.machine.streams())
+          if (matches(stream)) found.push({ stream, facts: deletionFactsOf(replica.machine, stream) });
       } catch (error) {
         // The replica has stopped, or its store is being reopened.
         if (!isLogboomError(error)) throw error;

@@ -1,4 +1,5 @@
 /** Applies the settings `newTopics.*`, above all in EnsureTopic, which creates a topic when a sender names it. */
+import { mayDelete } from '../../../core/retention/deletion-rule.js';
 import type { StreamPermission } from '../../auth/permissions.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { pickSettings, retentionNames, type TopicSettings } from '../../../lib/base/topic-settings.js';
@@ -18,9 +19,13 @@ type Creation = Pick<messages.CreateTopicRequest, 'name' | 'config' | 'defaultRe
 export function defaultRetentionOf(
   settings: Configuration['newTopics'],
   name: string,
-  { keepAll }: TopicSettings = {},
+  config?: TopicSettings,
 ): TopicSettings {
-  return settings.retentionForAll && !keepAll && !systemTopics.has(name) ? pickSettings(settings, retentionNames) : {};
+  return settings.retentionForAll ? allowedRetentionOf(settings, name, config) : {};
+}
+
+function allowedRetentionOf(settings: Configuration['newTopics'], name: string, config?: TopicSettings): TopicSettings {
+  return mayDelete('default-retention', { name, config }) ? pickSettings(settings, retentionNames) : {};
 }
 
 export class NewTopics {
@@ -62,7 +67,8 @@ export class NewTopics {
     // System topics are few and of bounded size, and nothing should go unrecorded for lack of one.
     if (!systemTopics.has(name) && !context.caller.mayOn(name, this.rightsToCreate))
       throw mayNotCreate(name, 'newTopics.right');
-    const { shards, retentionAgeMs, retentionBytes } = systemTopics.get(name) ?? this.#settings;
+    const { shards } = systemTopics.get(name) ?? this.#settings;
+    const { retentionAgeMs, retentionBytes } = systemTopics.get(name) ?? allowedRetentionOf(this.#settings, name);
     const config = configMessage({ retentionAgeMs, retentionBytes });
     const origin = { isAutomatic: !systemTopics.has(name) };
     const create = async (count: number): Promise<messages.EnsureTopicResponse> => {

@@ -1,5 +1,6 @@
 /** `newTopics.deleteEmptyAfterMs`: on a real node with a real sender, and at each step of a deletion in a simulated cluster. */
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { snapshotStreamOf } from '../../../../src/client/state/snapshot-store.js';
 import type { StreamsCommand } from '../../../../src/core/streams/index.js';
 import type { LogboomError } from '../../../../src/lib/base/errors.js';
 import { StreamMethods } from '../../../../src/server/api/streams/stream-service.js';
@@ -64,6 +65,7 @@ test.each([1, 3])('of topics with %i shards, only the automatic and unused one g
         grown: (name) => call('UpdateTopic', { name, shards: 4 }),
         'logboom.losses': () => Promise.resolve(),
         produced: (name) => call('FenceProducer', { stream: lastOf(name), producerId: 'agent', epoch: 1 }),
+        state: async (name) => void (await call('EnsureTopic', { name: snapshotStreamOf(name, 'v1') })),
         subscribed: (name) => new TestMember(call, 'm', { group: 'h', topics: [name] }).beat(),
       };
       for (const [name, use] of Object.entries(uses)) await call('EnsureTopic', { name }).then(() => use(name));
@@ -73,7 +75,7 @@ test.each([1, 3])('of topics with %i shards, only the automatic and unused one g
       expect(await recordsIn(call, 'web')).toEqual(Array<number>(shards).fill(0));
       await world.sleep(3000);
       expect(await recordsIn(call, 'web')).toEqual([]);
-      expect(await topicsOf(call)).toEqual([...Object.keys(uses), 't']);
+      expect(await topicsOf(call)).toEqual([...Object.keys(uses), snapshotStreamOf('state', 'v1'), 't'].toSorted());
     },
     { newTopics: { shards, retentionAgeMs: 5000, deleteEmptyAfterMs: 3000 } },
   ),

@@ -397,7 +397,7 @@ export interface Node {
   readonly divergedStates: readonly DivergedState[];
   /**
    * Why records stay above retention.diskPercent: NOTHING_DELETABLE, NOT_DELETED, CLOCK or FEATURE_LEVEL.
-   * Not set: they do not.
+   * MOSTLY_SPARED warns earlier, when the topics that it spares take three quarters of the share. Not set: none of these.
    */
   readonly diskShareProblem:
     | Cause

@@ -41,8 +41,9 @@ export interface Erasure {
   /** When it is finished: the exports that have positions of its records. Their files are not changed. */
   readonly exports: readonly ErasureExport[];
   /**
-   * When it is finished: sentences that name the old versions and soft-deleted objects of the repository's bucket which may still have
-   * the records, and the histories from which the cluster has forked. Empty if there are none.
+   * Sentences that name what may still have the records: the snapshots of replicated states that it has left, and when it is finished,
+   * the old versions and soft-deleted objects of the repository's bucket, and the histories from which the cluster has forked.
+   * Empty if there are none.
    */
   readonly remains: readonly string[];
 }
@@ -62,7 +63,10 @@ export interface EraseRequest {
    * because a stage has failed on them.
    */
   readonly query: string;
-  /** Empty: all that the caller may read or erase, except logboom.audit. */
+  /**
+   * Empty: all that the caller may read or erase, except logboom.audit. The snapshots of a replicated state are erased only if they are
+   * named here, or by the selector's `topic=`.
+   */
   readonly topics: readonly string[];
   readonly startUnixNanos?: string | undefined;
   readonly endUnixNanos?:
@@ -101,6 +105,8 @@ export interface EraseResponse {
     | undefined;
   /** The names and patterns, of `topics` or of the selector's label `topic`, that fit no topic that was searched. They may be mistyped. */
   readonly missingTopics: readonly string[];
+  /** Of a dry run: the snapshots of replicated states that the erasure would leave, as in `Erasure.remains`. */
+  readonly remains: readonly string[];
 }
 
 /**
@@ -637,6 +643,7 @@ function createBaseEraseResponse(): EraseResponse {
     scopeToken: "",
     others: undefined,
     missingTopics: [],
+    remains: [],
   };
 }
 
@@ -662,6 +669,9 @@ export const EraseResponse: MessageFns<EraseResponse> = {
     }
     for (const v of message.missingTopics) {
       writer.uint32(58).string(v!);
+    }
+    for (const v of message.remains) {
+      writer.uint32(66).string(v!);
     }
     return writer;
   },
@@ -735,6 +745,14 @@ export const EraseResponse: MessageFns<EraseResponse> = {
             message.missingTopics.push(reader.string());
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.remains.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -763,6 +781,7 @@ export const EraseResponse: MessageFns<EraseResponse> = {
       ? OtherRecords.fromPartial(object.others)
       : undefined;
     message.missingTopics = object.missingTopics?.map((e) => e) || [];
+    message.remains = object.remains?.map((e) => e) || [];
     return message;
   },
 };

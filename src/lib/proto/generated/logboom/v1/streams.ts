@@ -223,7 +223,14 @@ export interface Stream {
     | boolean
     | undefined;
   /** Set if it was deleted and recovered: the records below this position are old ones that have come back. */
-  readonly recoveredSeq?: number | undefined;
+  readonly recoveredSeq?:
+    | number
+    | undefined;
+  /**
+   * Set if the answering node has retention.diskPercent. "applies" means that its oldest records may be deleted whatever its retention,
+   * unless a group or an export holds it. Any other word says why it is spared: protected, keep-all, state, snapshots, internal or tiered.
+   */
+  readonly diskShare?: string | undefined;
 }
 
 export interface CreateStreamRequest {
@@ -1445,6 +1452,7 @@ function createBaseStream(): Stream {
     erasedLsn: undefined,
     recovering: undefined,
     recoveredSeq: undefined,
+    diskShare: undefined,
   };
 }
 
@@ -1506,6 +1514,9 @@ export const Stream: MessageFns<Stream> = {
     }
     if (message.recoveredSeq !== undefined) {
       writer.uint32(152).uint64(message.recoveredSeq);
+    }
+    if (message.diskShare !== undefined) {
+      writer.uint32(162).string(message.diskShare);
     }
     return writer;
   },
@@ -1675,6 +1686,14 @@ export const Stream: MessageFns<Stream> = {
             message.recoveredSeq = longToNumber(reader.uint64());
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.diskShare = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1713,6 +1732,7 @@ export const Stream: MessageFns<Stream> = {
     message.erasedLsn = object.erasedLsn ?? undefined;
     message.recovering = object.recovering ?? undefined;
     message.recoveredSeq = object.recoveredSeq ?? undefined;
+    message.diskShare = object.diskShare ?? undefined;
     return message;
   },
 };
