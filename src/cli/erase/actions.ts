@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError, type Erasure, type ErasurePreview, type LogboomClient } from '../../client/index.js';
 import { LogboomError } from '../../lib/base/errors.js';
-import { auditTopics } from '../../lib/base/shards.js';
+import { auditTopics, stateStreamOf } from '../../lib/base/shards.js';
 import { ask, asksBeforeDeleting, canAsk } from '../common/ask.js';
 import { toJsonLine, type CommandContext, type CommonOptions } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
@@ -10,7 +10,15 @@ import { escapeControls, formatTime, plural } from '../common/format.js';
 import { suggestName } from '../common/stream-names.js';
 import { isGlob, topicNames } from '../search/logql.js';
 import { expandGlobs } from '../search/run-search.js';
-import { erasureListText, exportsText, leftoversText, othersText, previewJson, previewText } from './views.js';
+import {
+  erasureListText,
+  exportsText,
+  leftoversText,
+  othersText,
+  previewJson,
+  previewText,
+  statesText,
+} from './views.js';
 
 export interface EraseFlags extends CommonOptions {
   readonly topic?: string;
@@ -71,7 +79,7 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   const topics = flags.topic === undefined ? undefined : await topicsOf(client, context, flags.topic);
   const times = { startNanos: nanosOf(flags.since), endNanos: nanosOf(flags.until) };
   const options = { topics, ...times, signal, deadlineMs: flags.searchDeadlineMs };
-  await Promise.all([nameExports(client, context), nameRecoveries(client, context)]);
+  await Promise.all([nameExports(client, context), nameLeftTopics(client, context, topics)]);
   const checked = <Found extends Matches>(found: Found): Found => {
     checkTopics(context, found, topics !== undefined);
     return found;
@@ -89,7 +97,7 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   if (confirmed === undefined) checked(erasure);
   const what = erasure.records === undefined ? 'the matches' : plural(erasure.records, 'record');
   // A user who has mistyped the query must not be told that the secret is gone.
-  const isMiss = erasure.records === 0;
+  const isMiss = erasure.records === 0 && erasure.remains.length === 0;
   if (isMiss) context.note(noMatchHint);
   else if (confirmed === undefined) context.note(erasureWarning);
   const done = isMiss ? 'nothing matched, so nothing was removed' : outcomeOf(erasure);
@@ -107,10 +115,16 @@ async function nameExports(client: LogboomClient, context: CommandContext): Prom
   if (exports.length > 0) context.note(exportsText(exports));
 }
 
-/** A topic is hidden while it is recovered, but has records on the disks. */
-async function nameRecoveries(client: LogboomClient, context: CommandContext): Promise<void> {
+/** A topic is hidden while it is recovered, but has records on the disks. A snapshot may have the text in a form that no query finds. */
+async function nameLeftTopics(
+  client: LogboomClient,
+  context: CommandContext,
+  named: readonly string[] = [],
+): Promise<void> {
+  const snapshots: string[] = [];
   try {
     for await (const { name, shards } of client.topics.list({ signal: context.signal, deadlineMs: 5000 })) {
+      if (stateStreamOf(name) !== undefined && shards[0]?.nextSeq && !named.includes(name)) snapshots.push(name);
       if (shards[0]?.recovering)
         context.note(
           `${escapeControls(name)} is being recovered, and is not searched. Repeat the erasure when that is finished.`,
@@ -119,6 +133,7 @@ async function nameRecoveries(client: LogboomClient, context: CommandContext): P
   } catch (error) {
     if (!isLogboomError(error)) throw error;
   }
+  if (snapshots.length > 0) context.note(statesText(snapshots));
 }
 
 /** The bytes of the text are not gone while another record has it. */
@@ -163,8 +178,9 @@ function checkTopics(context: CommandContext, { records, missingTopics = [] }: M
 async function topicsOf(client: LogboomClient, context: CommandContext, given: string): Promise<string[]> {
   const names = topicNames(given);
   if (!names.some(isGlob)) return names;
+  // The server would take what a pattern has matched for named.
   const topics = (await expandGlobs({ client, context, options: {} }, names)).filter(
-    (topic) => !auditTopics.includes(topic) || names.includes(topic),
+    (topic) => (!auditTopics.includes(topic) && stateStreamOf(topic) === undefined) || names.includes(topic),
   );
   // An empty list would mean all topics.
   if (topics.length === 0) throw new CommandError('STREAM_NOT_FOUND', `no topic that can be erased matches ${given}`);
@@ -194,10 +210,10 @@ async function report(
   if (format !== 'json') await output.write(`erasure ${erasure.id} ${begun}\n`);
   if (!wait && isRemoving) context.note('The bytes are being removed; `logboom erase list` shows when that is done.');
   const last = wait ? await untilDone(client, context, erasure) : erasure;
-  const outcome =
-    last.remains.length === 0 ? `is done: ${done}` : 'is done on the nodes, but the bucket may still have the bytes';
+  const outcome = last.remains.length === 0 ? `is done: ${done}` : 'is done, but these may still have the bytes:';
   if (format === 'json') await output.write(toJsonLine({ ...erasure, ...last }));
   else if (wait) await output.write(`erasure ${last.id} ${outcome}\n${leftoversText(last)}`);
+  else await output.write(leftoversText(last));
 }
 
 /** Polls until the erasure is done, and keeps waiting through elections and restarts. */

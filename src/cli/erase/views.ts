@@ -3,11 +3,11 @@ import { toJsonLine } from '../common/context.js';
 import { escapeControls, formatCount, formatTable, formatTime, plural } from '../common/format.js';
 
 const lineLengthMax = 300;
-const namedExportsMax = 10;
+const namedMax = 10;
 
 const timeOf = ({ timeNanos }: Hit): string => formatTime(Number(timeNanos / 1_000_000n));
 
-export function previewText({ records, topics, samples, others }: ErasurePreview): string {
+export function previewText({ records, topics, samples, others, remains = [] }: ErasurePreview): string {
   const lines = samples.map((hit) => {
     const text = hit.text.length > lineLengthMax ? `${hit.text.slice(0, lineLengthMax)}...` : hit.text;
     return `${hit.topic}#${hit.shard}:${hit.seq}: ${timeOf(hit)} ${text}`;
@@ -20,7 +20,7 @@ export function previewText({ records, topics, samples, others }: ErasurePreview
   const found = records === undefined ? 'the token may not read the matches' : `found ${plural(records, 'record')}`;
   lines.push(counts.length === 0 ? found : `${found} in ${counts.join(', ')}`);
   if (others !== undefined) lines.push(othersText(others));
-  return lines.map((line) => `${escapeControls(line)}\n`).join('');
+  return [...lines, ...remains].map((line) => `${escapeControls(line)}\n`).join('');
 }
 
 /** The sentence does not repeat the text, which is often a secret. */
@@ -35,7 +35,7 @@ export function othersText({ records, isIncomplete }: NonNullable<ErasurePreview
 }
 
 export function exportsText(exports: readonly Pick<ExportInfo, 'name' | 'topic'>[]): string {
-  const names = exports.slice(0, namedExportsMax).map(({ name, topic }) => `${name} (topic ${topic})`);
+  const names = exports.slice(0, namedMax).map(({ name, topic }) => `${name} (topic ${topic})`);
   if (exports.length > names.length) names.push('and more in `logboom export list`');
   return (
     `An erasure neither searches nor changes exported files, which also keep expired and deleted records. The exports are: ${escapeControls(names.join(', '))}. ` +
@@ -43,7 +43,16 @@ export function exportsText(exports: readonly Pick<ExportInfo, 'name' | 'topic'>
   );
 }
 
-export function previewJson({ records, topics, samples, others }: ErasurePreview): string {
+export function statesText(snapshots: readonly string[]): string {
+  const names = snapshots.slice(0, namedMax);
+  if (snapshots.length > names.length) names.push('and more in `logboom topic list`');
+  return (
+    `An erasure leaves the snapshots of a replicated state unless it names them, and cannot search compressed ones. They are in: ${escapeControls(names.join(', '))}. ` +
+    'See "Erasing a person" in docs/read/state.md.'
+  );
+}
+
+export function previewJson({ records, topics, samples, others, remains }: ErasurePreview): string {
   const shown = samples.map((hit) => ({
     topic: hit.topic,
     shard: hit.shard,
@@ -51,7 +60,7 @@ export function previewJson({ records, topics, samples, others }: ErasurePreview
     time: timeOf(hit),
     value: hit.text,
   }));
-  return toJsonLine({ records, topics, samples: shown, others });
+  return toJsonLine({ records, topics, samples: shown, others, remains });
 }
 
 export function erasureListText(erasures: readonly Erasure[], columns: number | undefined): string {

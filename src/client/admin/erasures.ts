@@ -28,6 +28,8 @@ export interface ErasurePreview extends Pick<messages.EraseResponse, 'records' |
   readonly samples: readonly Hit[];
   /** The names and patterns of the selector that fit no topic that was searched. It is absent if there are none. */
   readonly missingTopics?: readonly string[];
+  /** Sentences that name the snapshots of replicated states which the erasure would leave. It is absent if there are none. */
+  readonly remains?: readonly string[];
 }
 
 export class Erasures {
@@ -39,7 +41,7 @@ export class Erasures {
 
   /** Reports what `erase` would erase, without changing anything. */
   async preview(query: string, options: EraseOptions = {}): Promise<ErasurePreview> {
-    const { records, topics, samples, scopeToken, others, missingTopics } = await this.#erase(
+    const { records, topics, samples, scopeToken, others, missingTopics, remains } = await this.#erase(
       { query, dryRun: true },
       options,
     );
@@ -50,6 +52,7 @@ export class Erasures {
       scopeToken,
       others,
       ...(missingTopics.length > 0 && { missingTopics }),
+      ...(remains.length > 0 && { remains }),
     };
   }
 

@@ -20,6 +20,7 @@ export interface MethodParts extends Pick<ErasureCoordinatorParts, 'environment'
 }
 
 const eraseRight = { on: 'stream', anyOf: ['erase'] } as const;
+const sparedNamedMax = 10;
 
 export async function erase(
   parts: MethodParts,
@@ -50,7 +51,8 @@ export async function erase(
     others: found.others,
     missingTopics: found.missingTopics ?? [],
   };
-  if (request.dryRun) return { ...counts, samples: found.samples, scopeToken: found.scopeToken };
+  const remains = sparedSentences(found.spared ?? []);
+  if (request.dryRun) return { ...counts, remains, samples: found.samples, scopeToken: found.scopeToken };
 
   signal.throwIfAborted();
   const chunks = inChunks(request.purgeOnly ? shards : inPartitionsWithMatches(parts, shards));
@@ -64,6 +66,7 @@ export async function erase(
     endUnixNanos: request.endUnixNanos,
     chunks: chunks.length,
     isNarrow: !request.purgeOnly,
+    ...(remains.length > 0 && { remains }),
   };
   const coordinator = parts.coordinator();
   const event = {
@@ -93,6 +96,16 @@ export async function listErasures(
   const { entries } = await parts.table.read(signal);
   const listed = erasuresOf(entries).filter((erasure) => (id === '' || erasure.id === id) && maySee(erasure));
   return { erasures: listed.map((erasure) => messageOf(coordinator, caller, erasure)) };
+}
+
+/** Returns one sentence at most, because an erasure's entry has a bounded size. */
+function sparedSentences(spared: readonly string[]): string[] {
+  if (spared.length === 0) return [];
+  const more = spared.length > sparedNamedMax ? ` and ${spared.length - sparedNamedMax} more` : '';
+  return [
+    `The snapshots of a replicated state stay, and may have the text: ${spared.slice(0, sparedNamedMax).join(', ')}${more}. ` +
+      'Erasing one would destroy its whole state. See "Erasing a person" in docs/read/state.md.',
+  ];
 }
 
 function requireErasable(caller: Caller, topic: string): void {

@@ -19,6 +19,8 @@ export interface ErasureMatches {
   readonly samples: readonly Hit[];
   readonly scopeToken: string;
   readonly others?: OtherRecords | undefined;
+  /** The topics with snapshots of a replicated state whose matches stay. They are not among the ranges and the samples. */
+  readonly spared?: readonly string[] | undefined;
   /** See `EraseResponse.missing_topics`. */
   readonly missingTopics?: string[] | undefined;
 }

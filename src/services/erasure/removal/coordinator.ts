@@ -235,7 +235,8 @@ export class ErasureCoordinator {
         .toSorted((a, b) => (b.finishedUnixMs ?? 0) - (a.finishedUnixMs ?? 0));
       const dropped = [...chunkKeys(erasure), ...finished.slice(limits.finishedMax - 1).map((each) => each.id)];
       const edits = new Map<string, ErasureTableValue | undefined>(dropped.map((key) => [key, undefined]));
-      edits.set(id, { ...erasure, exports, remains, finishedUnixMs: Math.floor(environment.clock.wallMs()) });
+      const result = { exports, remains: [...(erasure.remains ?? []), ...remains] };
+      edits.set(id, { ...erasure, ...result, finishedUnixMs: Math.floor(environment.clock.wallMs()) });
       return { edits, result: undefined };
     });
     if (remains.length === 0) environment.logger.info('the bytes of an erasure are removed', { erasure: id });

@@ -1,9 +1,10 @@
 /** Collects the hits of an erasure's searches. Except for samples, only their positions are decoded. */
+import { mayDelete } from '../../../core/retention/deletion-rule.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { formatCount } from '../../../lib/base/format.js';
 import { ProtobufReader } from '../../../lib/base/protobuf.js';
 import { firstIndexWhere } from '../../../lib/base/binary-search.js';
-import { shardName } from '../../../lib/base/shards.js';
+import { shardName, topicOfStream } from '../../../lib/base/shards.js';
 import type { OtherRecords } from '../../../lib/proto/generated/logboom/v1/erasures.js';
 import { Hit } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
@@ -45,13 +46,16 @@ function positionOf(hit: Uint8Array): { readonly topic: string; readonly stream:
 export class Found implements HitSink {
   readonly #caller: Caller;
   readonly #scope: ReadonlyMap<string, TailPosition> | undefined;
+  readonly #named: readonly string[];
   readonly #seqs = new Map<string, SeqSet>();
+  readonly #sparedWithMatches = new Set<string>();
   readonly #samples: Hit[] = [];
   #samplesBytes = 0;
   #rangeCount = 0;
 
-  constructor(caller: Caller, scope: readonly TailPosition[] | undefined) {
+  constructor(caller: Caller, scope: readonly TailPosition[] | undefined, named: readonly string[] = []) {
     this.#caller = caller;
+    this.#named = named;
     this.#scope = scope && new Map(scope.map((end) => [end.stream, end]));
   }
 
@@ -69,15 +73,25 @@ export class Found implements HitSink {
       const message = `Stream ${JSON.stringify(end.stream)} was restored or created again since the dry run. Nothing was erased: ask again.`;
       throw new LogboomError('STREAM_EPOCH_MISMATCH', message, { facts: { stream_epoch: end.epoch } });
     });
+    // A caller who may not read a topic must not learn whether it has a match.
+    const spared = [...new Set(searched.map(({ stream }) => topicOfStream(stream)))].filter(
+      (topic) => this.#sparedWithMatches.has(topic) || (this.#spares(topic) && !this.#caller.mayOn(topic, ['read'])),
+    );
     return {
+      spared,
       shards: ends.map(({ stream, epoch }) => ({ stream, epoch, ranges: ranges.get(stream) ?? [] })),
       samples: this.#samples,
       scopeToken: encodeTailToken(ends),
     };
   }
 
+  #spares(topic: string): boolean {
+    return !mayDelete('unnamed-erasure', { name: topic }) && !this.#named.includes(topic);
+  }
+
   #add(hit: Uint8Array): void {
     const { topic, stream, seq } = positionOf(hit);
+    if (this.#spares(topic)) return void this.#sparedWithMatches.add(topic);
     if (this.#scope !== undefined && seq >= (this.#scope.get(stream)?.seq ?? 0)) return;
     const seqs = this.#seqs.get(stream) ?? new SeqSet();
     this.#seqs.set(stream, seqs);

@@ -53,9 +53,10 @@ export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch 
     },
     async find(request, context) {
       const scope = request.scopeToken === '' ? undefined : decodeTailToken(request.scopeToken);
-      const found = new Found(context.caller, scope);
       const query = request.purgeOnly ? undefined : await parseInWorker(parts, request.query, context.signal);
       if (query?.type === 'log') requireExactNodes(parts, query);
+      const named = [...request.topics, ...((query && selectedTopicsOf(query)) ?? [])];
+      const found = new Found(context.caller, scope, named);
       const asked = { ...request, query: inErasureMode(request.query) };
       const ends = decodeTailToken(await readPages(parts, pass, asked, context, found));
       const topics = { named: request.topics, searched: [...new Set(ends.map(({ stream }) => topicOfStream(stream)))] };

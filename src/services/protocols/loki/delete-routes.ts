@@ -9,6 +9,7 @@ import { badParameter, parametersOf, UrlParameters } from '../http/server/query.
 import { LokiRequest, tenantTopics } from './search/request.js';
 
 const path = '/loki/api/v1/delete';
+const remainsWarning = '299 logboom "The snapshots of a replicated state stay, and may have the text. GET names them."';
 
 export function deleteRoutes({ api, environment }: ListenerParts): HttpRoute[] {
   const ask = async (exchange: Exchange): Promise<void> => {
@@ -32,6 +33,7 @@ export function deleteRoutes({ api, environment }: ListenerParts): HttpRoute[] {
     // Few callers read a `Warning`, so a deletion that has missed its topics altogether is an error.
     if (missingTopics.length > 0 && erasure?.records === 0) throw nothingErased(missingTopics);
     const warnings = [...missingTopics.slice(0, 10).map(missingWarningOf), ...(others ? [warningOf(others)] : [])];
+    if (erasure?.remains.length) warnings.push(remainsWarning);
     exchange.send(204, undefined, {
       'x-delete-request-id': erasure?.id,
       ...(warnings.length > 0 && { warning: warnings.join(', ') }),
