@@ -59,6 +59,10 @@ export class LocalCopy<State> {
     return copy;
   }
 
+  get streamAtStart(): StreamInfo {
+    return this.#stream;
+  }
+
   get epoch(): number {
     return this.#stream.epoch;
   }

@@ -18,6 +18,8 @@ const defaultSnapshotEvery = 10_000;
 const writerSilenceMs = 2000;
 /** A follower asks at least this often, because no tail tells it that the topic has got more shards. */
 const followCheckMs = 30_000;
+/** A full disk refuses the mark, and must not hold up the start for long. */
+const markMsMax = 5000;
 
 /**
  * An application's state, which every instance builds from the same stream; see docs/read/state.md. The state that a
@@ -49,9 +51,31 @@ export async function openReplicatedState<State>(
 ): Promise<ReplicatedState<State>> {
   checkOptions(options);
   const store = new SnapshotStore(parts, snapshotStreamOf(stream, options.name));
-  const instance = new Instance(parts, stream, store, await LocalCopy.open(parts, stream, store, options), options);
+  const copy = await LocalCopy.open(parts, stream, store, options);
+  const instance = new Instance(parts, stream, store, copy, options);
   await instance.read(options);
+  if (copy.snapshotSeq === 0) await mark(parts, copy.streamAtStart, store, options);
   return instance;
+}
+
+/**
+ * The stream of the snapshots tells the server that both streams are needed whole, so it is created before the first
+ * snapshot. The setting `keepAll` would fail a program that repeats the creation of its stream at each start.
+ */
+async function mark(parts: StateParts, stream: StreamInfo, store: SnapshotStore, given: CallOptions): Promise<void> {
+  const { signal, deadlineMs = Infinity } = given;
+  const options = { signal, deadlineMs: Math.min(deadlineMs, markMsMax) };
+  try {
+    if ((await store.find(options)) === undefined) await store.create(options);
+  } catch (error) {
+    if (signal?.aborted || !(isLogboomError(error) || isClientError(error))) throw error;
+    // An instance may be meant only to read, so it starts all the same.
+    if (stream.diskShare !== 'applies') return;
+    parts.warn(
+      `Retention by disk share may delete the state in ${stream.name}, because ${store.name} cannot be created: ${(error as Error).message} ` +
+        `Run \`logboom topic update ${stream.name} --keep-all on\`.`,
+    );
+  }
 }
 
 class Instance<State> implements ReplicatedState<State> {

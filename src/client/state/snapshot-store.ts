@@ -111,10 +111,7 @@ export class SnapshotStore {
   /** Finds and reads the newest intact snapshot, if it is a wanted one. */
   async newest(wanted: WantedSnapshot, options: CallOptions): Promise<SnapshotSearch> {
     for (;;) {
-      const stream = await this.#parts.streams.get(this.name, options).catch((error: unknown) => {
-        if (isLogboomError(error, 'STREAM_NOT_FOUND')) return undefined;
-        throw error;
-      });
+      const stream = await this.find(options);
       if (stream === undefined) return { stream, snapshot: undefined, endsUnfinished: false };
       try {
         return await this.#search(stream, wanted, options);
@@ -123,6 +120,13 @@ export class SnapshotStore {
         if (!isLogboomError(error, 'RECORD_TRIMMED')) throw error;
       }
     }
+  }
+
+  find(options: CallOptions): Promise<StreamInfo | undefined> {
+    return this.#parts.streams.get(this.name, options).catch((error: unknown) => {
+      if (isLogboomError(error, 'STREAM_NOT_FOUND')) return undefined;
+      throw error;
+    });
   }
 
   async create(options: CallOptions): Promise<void> {

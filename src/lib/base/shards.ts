@@ -121,7 +121,10 @@ export const asksForUnlisted = (prefix: string): boolean => unlistedTopics.some(
 export const isUnlisted = (stream: { readonly name: string; readonly fencingToken: string } | undefined): boolean =>
   stream?.fencingToken === ownTopicMark && unlistedTopics.includes(stream.name);
 
-/** Returns the stream of a `replicatedState` if this is the name that the client gives the stream of its snapshots. */
+/**
+ * Returns the stream of a `replicatedState` if this is the name that the client gives the stream of its snapshots. That
+ * stream marks both as needed whole, also for clients of release 0.5.0.
+ */
 export function stateStreamOf(name: string): string | undefined {
   return /^(.+)\.[^.]+\.snapshots-\d+$/.exec(name)?.[1];
 }

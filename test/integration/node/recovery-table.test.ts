@@ -457,9 +457,14 @@ wayOut(['DIVERGED_STATE_KEPT'], async (kept) => {
   expect(await run('partition', 'salvage', '--topic', 'saved')).toMatchObject({ code: 0 });
   const saved = [...(await client.readPage('saved', { fromSeq: 0 }))];
   expect(saved.map(({ text }) => text)).toEqual([lineOf('c'), lineOf('d'), 'e']);
+  expect(await client.topics.get('saved')).toMatchObject({ keepAll: true, retentionAgeMs: 0, retentionBytes: 0 });
   expect(saved[2]!.timestampNanos).toBe(7n);
   expect(saved[2]!.labels.map(({ key, value }) => `${key}=${value}`)).toEqual(['host=h', 'salvaged_from=late']);
   expect(saved[2]!.ownAttributes).toEqual([{ key: 'user', value: 'u' }]);
+
+  await keepAgain();
+  await client.topics.create('brief', { retentionAgeMs: 3_600_000 });
+  expect((await run('partition', 'salvage', '--topic', 'brief')).errors).toContain('its retention deletes them (1h)');
 
   await keepAgain();
   await client.erasures.erase('{topic="app"} |= "bbb"');

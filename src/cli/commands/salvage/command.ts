@@ -10,7 +10,7 @@ a flag, this lists the records in that data which the cluster lacks.
 
 --topic and --file save them with their labels, attributes and event times, and
 then delete the kept data. If the command is interrupted, run it again: it saves
-no record twice.
+no record twice. A new topic gets --keep-all on, so no retention deletes them.
 
 Examples:
   logboom partition salvage

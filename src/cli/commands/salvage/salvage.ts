@@ -17,6 +17,7 @@ import { CommandError } from '../../common/failure.js';
 import { escapeControls, formatTime, plural } from '../../common/format.js';
 import { ProgressBar } from '../../output/progress.js';
 import { recordJson } from '../../output/record-output.js';
+import { keepsForEver, retentionText } from '../topics/retention-text.js';
 import { refuseLaterErasures } from './later-erasures.js';
 
 export interface SalvageOptions extends CommonOptions {
@@ -128,13 +129,15 @@ const recordsIn = (ranges: readonly DivergedRange[]): number =>
 
 /** Returns the number of records. It throws unless all are saved. */
 async function save(
-  { io, signal }: CommandContext,
+  context: CommandContext,
   client: LogboomClient,
   states: readonly KeptState[],
   { topic, file, despiteErasures }: SalvageOptions,
 ): Promise<number> {
+  const { io, signal } = context;
   const ranges = states.flatMap((state) => state.ranges);
   if (despiteErasures !== true) await requireNoLaterErasure(client, ranges, signal);
+  if (topic !== undefined) await prepareTopic(context, client, topic);
   const reader = new StateReader(client, signal);
   const total = Math.max(1, recordsIn(ranges));
   const { done, gaps } = reader;
@@ -153,6 +156,21 @@ async function save(
     'SEGMENT_UNAVAILABLE',
     `saved ${plural(done.records, 'record')}, but the kept data lacks ${gaps.join(', ')}`,
     'Nothing was deleted. See "A node keeps a diverged state" in docs/operate/recovery.md.',
+  );
+}
+
+/** The topic gets the only copy, so a new one keeps all records. An existing one has other uses, and keeps its settings. */
+async function prepareTopic(context: CommandContext, client: LogboomClient, topic: string): Promise<void> {
+  const { signal } = context;
+  const settings = { keepAll: true, retentionAgeMs: 0, retentionBytes: 0 };
+  const info = await client.topics.create(topic, { ...settings, ifNotExists: true, signal }).catch((error: unknown) => {
+    if (!isLogboomError(error, 'PERMISSION_DENIED') && !isLogboomError(error, 'FEATURE_LEVEL_UNSUPPORTED')) throw error;
+    return client.topics.ensure(topic, { signal });
+  });
+  if (keepsForEver(info)) return;
+  context.note(
+    `${topic} will have the only copy of the records, but its retention deletes them (${retentionText(info)}); ` +
+      `\`logboom topic update ${topic} --keep-all on --retention-age 0 --retention-bytes 0\` keeps them`,
   );
 }
 
@@ -226,7 +244,6 @@ async function saveToTopic(
   pages: AsyncIterable<SalvagedPage>,
   signal: AbortSignal,
 ): Promise<void> {
-  await client.topics.ensure(topic, { signal });
   for await (const { stream, run, firstNumber, records } of pages) {
     const appender = await client.appender(topic, { producer: { id: `salvage-${run}` }, signal });
     for (const record of records.slice(appender.nextRecordNumber - firstNumber)) {
