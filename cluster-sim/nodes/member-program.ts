@@ -63,6 +63,8 @@ export class MemberProgram implements ServerProgram {
   installation = 0;
   /** From its next start, the node advertises this address in place of its own. */
   advertisedAddress: string | undefined;
+  /** From its next start, the node has these settings in place of the plan's. */
+  oddSettings: { readonly [Group in 'newTopics' | 'groups']?: Partial<Configuration[Group]> } = {};
   readonly receivers: ReceiverChecker;
   /** How the node is told to find the others: the founders' list, or addresses of members. */
   #finds: 'list' | 'members';
@@ -327,7 +329,8 @@ export class MemberProgram implements ServerProgram {
       trim: { ...defaults.trim, mode: founders.length > 1 || plan.operator !== undefined ? 'auto' : 'persisted' },
       snapshots: { ...defaults.snapshots, repository: plan.snapshots === undefined ? '' : 'file:///simulated' },
       ...sealingSettings(plan.sealing),
-      newTopics: { ...defaults.newTopics, ...plan.newTopics },
+      newTopics: { ...defaults.newTopics, ...plan.newTopics, ...this.oddSettings.newTopics },
+      groups: { ...defaults.groups, ...this.oddSettings.groups },
       ...(plan.profile === 'state' && { limits: { ...defaults.limits, ...smallRecordLimits } }),
       shutdown: { drainMs },
       export: { allowedLocations: [exportsLocation], concurrentFiles: 4 },

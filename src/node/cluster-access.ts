@@ -62,6 +62,7 @@ export function openClusterAccess(parts: ClusterAccessParts): {
       nodes,
       membership,
       peers: member.peerCalls,
+      settings: member.settings,
       featureLevel,
       levelOfNode,
       requireSpace,

@@ -35,6 +35,7 @@ import {
   serveAgentFindings,
   ShareRetention,
   TopicGrowth,
+  settingsFindings,
 } from '../server/api/for-node.js';
 import type { NodeFacts, Services, ServicesParts } from '../server/api/for-node.js';
 import { ExportService } from '../services/export/exports.js';
@@ -317,6 +318,7 @@ export class NodeServer {
         ...common,
         nodeId,
         view: member.view,
+        settings: member.settings,
         peers: member.peerCalls,
         audit: services.audit,
         tasks: () => this.#storage.retentionTasks,
@@ -398,6 +400,7 @@ export class NodeServer {
       ...Object.values(opened(this.#nodeServices)),
       { findings: this.#agentFindings },
       this.#topicGrowth,
+      { findings: () => settingsFindings(opened(this.#storage.member).settings.reports) },
     ];
     return (await Promise.all(services.map(async (service) => (await service?.findings?.(context)) ?? []))).flat();
   }

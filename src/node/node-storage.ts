@@ -240,7 +240,7 @@ export class NodeStorage {
     const { environment, configuration, connectRepository, storeProvider, version, dataDirectory, onReplay } =
       this.#parts;
     const { adjust = (options) => options } = this.#parts;
-    const storage = { storeProvider, space: this.space };
+    const storage = { storeProvider, space: this.space, agreed: () => opened(this.#member).settings.agreed };
     const options = partitionManagerOptions(configuration, identity.nodeId, storage, onReplay, membership);
     const repository = connectRepository(membership.clusterId, () => opened(this.#member).view.repository);
     this.#repository = repository;
@@ -279,15 +279,18 @@ export class NodeStorage {
   }
 
   #retentionOf(replica: OwnStreamsReplica): RetentionTask {
-    const { environment, configuration } = this.#parts;
+    const { environment } = this.#parts;
+    const { settings } = opened(this.#member);
     return new RetentionTask(environment, replica, {
-      limits: streamsLimitsOf(configuration),
+      get limits() {
+        return streamsLimitsOf(settings.agreed);
+      },
       featureLevel: () => this.#featureLevel,
       holdsOf: this.#parts.holdsOf ?? (() => Promise.resolve([])),
       // A restore forms a new cluster, which dates it even if an older release has left no time in the epoch.
       restoredKeptUntilMs: (epochBeganMs) =>
         Math.max(epochBeganMs, this.#member?.enrollment.record?.formedUnixMs ?? 0) +
-        configuration.retention.afterRestoreMs,
+        settings.agreed.retention.afterRestoreMs,
     });
   }
 }

@@ -68,10 +68,14 @@ export function exportPortsOf(environment: Environment, workers: Workers): Expor
 }
 
 /** The Kafka listener's view of the cluster. */
-export function kafkaCluster({ view, leaders, enrollment, kafkaAddresses }: ClusterMember, crc32: Crc32): KafkaCluster {
+export function kafkaCluster(
+  { view, leaders, enrollment, kafkaAddresses, settings }: ClusterMember,
+  crc32: Crc32,
+): KafkaCluster {
   return {
     id: () => enrollment.record?.clusterId ?? '',
     addresses: kafkaAddresses,
+    settings,
     silentNodes: () => view.silentNodes,
     placementOf: (stream) => {
       const { slotPartitions } = view;

@@ -17,7 +17,7 @@ export {
   type RepositoryAccess,
   type RepositoryPin,
 } from './archive/repository-access.js';
-export { defaultArchivingOptions, type ArchivingOptions } from './common/snapshot-options.js';
+export { defaultArchivingOptions, type ArchivingOptions, type KeptSnapshots } from './common/snapshot-options.js';
 export { beginLogs, restoreReplica, type RestoredLog, type RestoredReplica } from './install/restored-replica.js';
 export { segmentTarget } from './install/snapshot-import.js';
 export { SegmentFiles, segmentsDirectory } from './segments/segment-files.js';

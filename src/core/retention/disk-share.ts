@@ -13,7 +13,7 @@ export interface DiskShareParts {
   readonly environment: Environment;
   readonly dataDirectory: string;
   readonly percent: number;
-  readonly minAgeMs: number;
+  readonly minAgeMs: () => number;
   readonly featureLevel: () => number;
   readonly tasks: () => readonly RetentionTask[];
 }
@@ -116,7 +116,8 @@ export class DiskShare {
     recordBytes: number,
     shareBytes: number,
   ): Promise<ShareObstacle | undefined> {
-    const { environment, minAgeMs, featureLevel } = this.#parts;
+    const { environment, featureLevel } = this.#parts;
+    const minAgeMs = this.#parts.minAgeMs();
     if (featureLevel() < fifthFeatureLevel) return 'FEATURE_LEVEL';
     // A pause of one partition stops only its leader. Its records still count, so no newer ones go in their place.
     const nowMs = tasks.map((task) => task.trustedTime()).find((timeMs) => timeMs !== undefined);

@@ -12,3 +12,4 @@ export { editsOf } from './streams/system-stream.js';
 export { EmptyTopics } from './topics/empty-topics.js';
 export { ShareRetention } from './topics/share-retention.js';
 export { TopicGrowth } from './topics/topic-growth.js';
+export { settingsFindings } from './diagnosis/settings-findings.js';

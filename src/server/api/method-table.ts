@@ -76,7 +76,8 @@ export const methodTable: MethodTable = {
   CreateStream: {
     requires: onStream('admin'),
     route: routes.checkingConfig(routes.streamLeader({ isIdempotent: false })),
-    handle: ({ newTopics, streams }, request) => streams.createStream(newTopics.withDefaultRetention(request)),
+    handle: async ({ newTopics, streams }, request) =>
+      streams.createStream(await newTopics.withDefaultRetention(request)),
   },
   GetStream: {
     // Any permission on a stream allows reading its state.
@@ -156,8 +157,8 @@ export const methodTable: MethodTable = {
     route: routes.checkingConfig(
       routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.create(...call)),
     ),
-    handle: ({ newTopics, topicChanges }, request, context) =>
-      topicChanges.create(newTopics.withDefaultRetention(request), context),
+    handle: async ({ newTopics, topicChanges }, request, context) =>
+      topicChanges.create(await newTopics.withDefaultRetention(request), context),
   },
   EnsureTopic: {
     requires: onStream('append', 'admin'),

@@ -9,7 +9,7 @@ import type { Sealing } from '../../core/sealing/sealing.js';
 import type { VerifyInWorker } from '../../core/streams/index.js';
 import { streamsLimitsOf } from '../cluster/common/partition-options.js';
 import { metadataPartition } from '../cluster/index.js';
-import type { Leaders, Partitions, PeerCalls, StreamsReplica } from '../cluster/index.js';
+import type { AgreedSettings, Leaders, Partitions, PeerCalls, StreamsReplica } from '../cluster/index.js';
 import type { AppendLoad, MembershipAdmin } from '../cluster/for-admin.js';
 import type { Configuration } from '../config/index.js';
 import type { ClusterNodes } from './admin/cluster-nodes.js';
@@ -99,6 +99,7 @@ export interface ClusterAccess {
   readonly nodes: ClusterNodes;
   readonly membership: MembershipAdmin;
   readonly peers: PeerCalls;
+  readonly settings: AgreedSettings;
   readonly featureLevel: () => number;
   /** The feature level that a node's build supports, as it last reported. */
   readonly levelOfNode: (nodeId: NodeId) => number;
@@ -326,7 +327,7 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
   const { clock, crc32 } = parts.environment;
   const shards = new ShardSync(streams, forwarding, parts.environment.logger);
   const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32 });
-  const localLimits = new LocalLimitPolicy(parts.configuration, local.featureLevel);
+  const localLimits = new LocalLimitPolicy(parts.cluster.settings, local.featureLevel);
   const changes = new TopicChanges({ streams, shards, catalog, forwarding, localLimits });
   return {
     localLimits,
@@ -336,7 +337,7 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
     topicChanges: changes,
     newTopics: new NewTopics(
       { get: catalog.get.bind(catalog), create: changes.create.bind(changes) },
-      parts.configuration.newTopics,
+      parts.cluster.settings,
     ),
     topicReads: new TopicReads({
       ...streamCalls(forwarding, local),

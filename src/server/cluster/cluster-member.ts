@@ -30,6 +30,7 @@ import { PlacementController } from './placement/placement-controller.js';
 import { Rebuilder } from './placement/rebuilder.js';
 import { ReplicaReconciler } from './placement/replica-reconciler.js';
 import { RollbackGuard } from './rollback/rollback-guard.js';
+import { SettingsComparison } from './settings/settings-comparison.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import type { RepositoryAccess } from '../../core/partition/index.js';
 import type { MakeLinks } from '../../core/transport/index.js';
@@ -79,6 +80,7 @@ export class ClusterMember {
   /** The partitions of this node, as the API sees them. */
   readonly partitions: Partitions;
   readonly kafkaAddresses: ListenerAddresses;
+  readonly settings: SettingsComparison;
   readonly #parts: ClusterMemberParts;
   readonly #jobs = new BackgroundJobs();
   readonly #replicas = new LocalReplicas();
@@ -152,6 +154,7 @@ export class ClusterMember {
     this.leaders = new Leaders(leadership.routingView(view), clock);
     this.partitions = partitionsOf(view, replicas);
     this.kafkaAddresses = new ListenerAddresses('kafka', links, clock);
+    this.settings = new SettingsComparison({ clock, configuration, nodeId, view, links });
     this.#tables = new TableFollower({
       environment,
       enrollment,
@@ -304,6 +307,7 @@ export class ClusterMember {
     this.#runLoop(this.#tryOtherAddresses());
     await this.#tables.known;
     await this.#clocks.run();
+    this.settings.run();
     await this.#replicaReconciler.settled;
     for (const replica of manager.replicas) {
       if (this.view.isSettled(replica.partitionId)) leadership.catchUp.watch(replica);
@@ -335,6 +339,7 @@ export class ClusterMember {
       this.#rebuilder,
       this.#tables,
       this.#clocks,
+      this.settings,
       this.leadership,
     ];
     await Promise.all(tasks.map((task) => task.stop()));

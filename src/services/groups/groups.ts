@@ -54,7 +54,7 @@ export class GroupService implements NodeService<'GroupService'> {
 
   constructor(parts: NodeServiceParts) {
     this.#parts = parts;
-    const { environment, configuration, cluster, drain } = parts;
+    const { environment, cluster, drain } = parts;
     const { featureLevel } = cluster;
     const { router, hasReplica, tableParts } = parts.services;
     const { signal } = this.#stopping;
@@ -66,7 +66,15 @@ export class GroupService implements NodeService<'GroupService'> {
     });
     const probe = new ShardProbe({ ...parts, ...cluster, router });
     const coordination = new Coordination({ ...parts, table, probe });
-    const expiry = new Expiry({ environment, coordination, table, featureLevel, ...configuration.groups });
+    const expiry = new Expiry({
+      environment,
+      coordination,
+      table,
+      featureLevel,
+      get expiryMs() {
+        return cluster.settings.agreed.groups.expiryMs;
+      },
+    });
     const consumers = new ConsumerMethods(coordination, expiry, environment.metrics, drain);
     const operators = new OperatorMethods(coordination, probe);
     const lag = new LagMetrics(coordination, probe, environment.metrics);

@@ -376,7 +376,7 @@ describe('retention by disk share', () => {
       environment,
       dataDirectory: '',
       percent: 50,
-      minAgeMs,
+      minAgeMs: () => minAgeMs,
       featureLevel,
       tasks: () => [task],
     });

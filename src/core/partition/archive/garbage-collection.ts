@@ -80,7 +80,7 @@ export class GarbageCollection {
     const place = `${archive.tools.repositoryId}/${archive.clusterId}`;
     if (place !== this.#observedPlace) this.#memory = new CollectionMemory();
     this.#observedPlace = place;
-    const { manifestsKept: keep, hoursKept: keepHourly, recoverableMs, graceMs } = options;
+    const { manifestsKept: keep, hoursKept: keepHourly, recoverableMs, graceMs } = options.keptByCluster?.() ?? options;
     const isPinned = (manifest: ManifestEntry): boolean => this.#isPinned(manifest);
     const rule = { keep, keepHourly, recoverableMs, graceMs, isPinned, archived: committed.state.manifest };
     const report = await archive.collect(this.#memory, { ...rule, isScanOnly, signal });

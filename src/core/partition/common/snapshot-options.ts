@@ -30,6 +30,8 @@ export interface ArchivingOptions {
   /** Minimum interval between garbage collections. */
   readonly collectEveryMs: number;
   readonly graceMs: number;
+  /** Garbage collection follows these values instead, because another node's settings may keep more. */
+  readonly keptByCluster?: () => KeptSnapshots;
   /** The leader reads all segments and chunks of the archived snapshot at least once in this time. 0 disables this scrub. */
   readonly scrubIntervalMs: number;
   readonly trimMarginEntries: number;
@@ -44,6 +46,8 @@ export interface ArchivingOptions {
   /** A pinned state is released at this age, even if it is still being requested. */
   readonly offerMaxAgeMs: number;
 }
+
+export type KeptSnapshots = Pick<ArchivingOptions, 'manifestsKept' | 'hoursKept' | 'recoverableMs' | 'graceMs'>;
 
 export const defaultArchivingOptions: ArchivingOptions = {
   automatic: true,

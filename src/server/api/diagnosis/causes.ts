@@ -23,6 +23,7 @@ const causeCodes: readonly string[] = [
   'TOKEN_FILE_REFUSED',
   'REPLICA_BOOTSTRAPPING',
   'REPLICA_LAGGING',
+  'SETTINGS_DIFFER',
   'DISK_SHARE_EXCEEDED',
   'DISK_FILLING',
 ] satisfies FindingCode[];

@@ -17,6 +17,7 @@ export type FindingCode =
   | 'LOG_GROWS_UNBOUNDED'
   | 'APPEND_TIME_AHEAD'
   | 'CLOCKS_DIFFER'
+  | 'SETTINGS_DIFFER'
   | 'RETENTION_PAUSED'
   | 'NO_MAJORITY'
   | 'NO_LEADER'

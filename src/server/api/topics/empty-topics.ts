@@ -21,7 +21,7 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
 import { methods } from '../../../lib/proto/methods.js';
 import { anyone } from '../../auth/authenticator.js';
-import type { Partitions } from '../../cluster/index.js';
+import type { AgreedSettings, Partitions } from '../../cluster/index.js';
 import type { Configuration } from '../../config/index.js';
 import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../common/leader-call.js';
 import type { Router } from '../common/routing.js';
@@ -33,6 +33,7 @@ import { isOvertaken, type ShardSync } from './shard-sync.js';
 export interface EmptyTopicsParts extends LeaderCallParts {
   readonly environment: Environment;
   readonly configuration: Configuration;
+  readonly settings: AgreedSettings;
   readonly partitions: Partitions;
   readonly router: Router;
   readonly streams: StreamMethods;
@@ -68,7 +69,8 @@ const consumedFreshMs = 1000;
 
 export class EmptyTopics {
   readonly #parts: EmptyTopicsParts;
-  readonly #emptyMs: number;
+  /** Each search takes the agreed value anew, and keeps it to its end. It is never below this node's own. */
+  #emptyMs: number;
   readonly #callStep: LeaderCall<ShardStep, boolean>;
   readonly #callPlan: LeaderCall<PlanRequest, string>;
   readonly #tasks: PeriodicTask[];
@@ -115,7 +117,9 @@ export class EmptyTopics {
   async #deleteDue(stopping: AbortSignal): Promise<void> {
     const { clock } = this.#parts.environment;
     const nowMs = trustedWallMs(clock);
-    if (nowMs === undefined) return;
+    const { deleteEmptyAfterMs } = this.#parts.settings.agreed.newTopics;
+    if (nowMs === undefined || deleteEmptyAfterMs === 0) return;
+    this.#emptyMs = deleteEmptyAfterMs;
     const sinceMs = nowMs - this.#emptyMs;
     const isDue = (stream: StreamView): boolean =>
       stream.isAutomatic === true && stream.sharding?.isDeleting !== true && isEmptySince(stream, sinceMs);

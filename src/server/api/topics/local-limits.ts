@@ -10,15 +10,15 @@ import {
   type LocalLimitSettings,
 } from '../../../lib/base/topic-settings.js';
 import type { StreamConfig } from '../../../core/streams/index.js';
-import type { Configuration } from '../../config/index.js';
+import type { AgreedSettings } from '../../cluster/index.js';
 import { systemTopics } from '../../../lib/base/system-topics.js';
 
 export class LocalLimitPolicy {
-  readonly #configuration: Configuration;
+  readonly #settings: AgreedSettings;
   readonly #featureLevel: () => number;
 
-  constructor(configuration: Configuration, featureLevel: () => number) {
-    this.#configuration = configuration;
+  constructor(settings: AgreedSettings, featureLevel: () => number) {
+    this.#settings = settings;
     this.#featureLevel = featureLevel;
   }
 
@@ -31,7 +31,7 @@ export class LocalLimitPolicy {
   require(change: LocalLimitSettings | undefined): void {
     if (change === undefined || !isTiered(change)) return;
     requireSettingLevels(change, localLimitNames, this.#featureLevel());
-    const { snapshots, nodeId } = this.#configuration;
+    const { snapshots, nodeId } = this.#settings.agreed;
     if (snapshots.repository !== '') return;
     throw new LogboomError(
       'REPOSITORY_NOT_CONFIGURED',
@@ -42,7 +42,7 @@ export class LocalLimitPolicy {
   /** There is no default during an upgrade, because a default must not keep a topic from being created. */
   defaultOf(topic: string): LocalLimitSettings {
     if (systemTopics.has(topic) || this.#featureLevel() < thirdFeatureLevel) return {};
-    return pickSettings(this.#configuration.newTopics, localLimitNames);
+    return pickSettings(this.#settings.agreed.newTopics, localLimitNames);
   }
 }
 

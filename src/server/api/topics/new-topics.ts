@@ -3,6 +3,7 @@ import { mayDelete } from '../../../core/retention/deletion-rule.js';
 import type { StreamPermission } from '../../auth/permissions.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { pickSettings, retentionNames, type TopicSettings } from '../../../lib/base/topic-settings.js';
+import type { AgreedSettings } from '../../cluster/index.js';
 import type { Configuration } from '../../config/index.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
 import type { CallContext } from '../common/context.js';
@@ -30,11 +31,15 @@ function allowedRetentionOf(settings: Configuration['newTopics'], name: string, 
 
 export class NewTopics {
   readonly #topics: Topics;
-  readonly #settings: Configuration['newTopics'];
+  readonly #cluster: AgreedSettings;
 
-  constructor(topics: Topics, settings: Configuration['newTopics']) {
+  constructor(topics: Topics, cluster: AgreedSettings) {
     this.#topics = topics;
-    this.#settings = settings;
+    this.#cluster = cluster;
+  }
+
+  get #settings(): Configuration['newTopics'] {
+    return this.#cluster.agreed.newTopics;
   }
 
   get rightsToCreate(): readonly StreamPermission[] {
@@ -45,7 +50,8 @@ export class NewTopics {
    * A limit of 0 looks like a missing one on the wire, and released clients send it to mean "for ever". So a request with a
    * configuration gets the default only if it asks for it. In the result, `defaultRetention` says whether the server has chosen.
    */
-  withDefaultRetention<Request extends Creation>(request: Request): Request {
+  async withDefaultRetention<Request extends Creation>(request: Request): Promise<Request> {
+    await this.#cluster.compare();
     const { name, config, defaultRetention = config === undefined } = request;
     const isChosen = !defaultRetention || retentionNames.some((limit) => config?.[limit]);
     if (isChosen || !this.#settings.retentionForAll) return { ...request, defaultRetention: false };
@@ -67,6 +73,7 @@ export class NewTopics {
     // System topics are few and of bounded size, and nothing should go unrecorded for lack of one.
     if (!systemTopics.has(name) && !context.caller.mayOn(name, this.rightsToCreate))
       throw mayNotCreate(name, 'newTopics.right');
+    await this.#cluster.compare();
     const { shards } = systemTopics.get(name) ?? this.#settings;
     const { retentionAgeMs, retentionBytes } = systemTopics.get(name) ?? allowedRetentionOf(this.#settings, name);
     const config = configMessage({ retentionAgeMs, retentionBytes });

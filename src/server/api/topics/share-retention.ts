@@ -18,13 +18,20 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Counter } from '../../../lib/base/ports/metrics.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import { anyone } from '../../auth/authenticator.js';
-import { serveJsonCall, type ClusterView, type JsonCall, type PeerCalls } from '../../cluster/index.js';
+import {
+  serveJsonCall,
+  type AgreedSettings,
+  type ClusterView,
+  type JsonCall,
+  type PeerCalls,
+} from '../../cluster/index.js';
 import type { Configuration } from '../../config/index.js';
 import type { Audit, AuditEvent } from './audit.js';
 
 export interface ShareRetentionParts {
   readonly environment: Environment;
   readonly configuration: Configuration;
+  readonly settings: AgreedSettings;
   readonly dataDirectory: string;
   readonly nodeId: NodeId;
   readonly view: ClusterView;
@@ -49,7 +56,8 @@ export class ShareRetention {
   constructor(parts: ShareRetentionParts) {
     this.#parts = parts;
     const { clock, metrics } = parts.environment;
-    const { diskPercent: percent, diskMinAgeMs: minAgeMs, checkIntervalMs } = parts.configuration.retention;
+    const { diskPercent: percent, checkIntervalMs } = parts.configuration.retention;
+    const minAgeMs = (): number => parts.settings.agreed.retention.diskMinAgeMs;
     this.#share = new DiskShare({ ...parts, percent, minAgeMs, featureLevel: () => parts.view.featureLevel });
     this.#send = serveJsonCall(parts.peers, {
       name: 'retention-cutoff',

@@ -8,7 +8,7 @@ import { entryOverheadBytes, hoursKeptOf, recoverableMsOf, trimModeOf } from '..
 import type { Configuration } from '../../config/index.js';
 import { createMachine } from './replicas.js';
 import type { NodeId } from '../../../lib/base/ids.js';
-import type { ArchivingOptions, PartitionManagerOptions } from '../../../core/partition/index.js';
+import type { ArchivingOptions, KeptSnapshots, PartitionManagerOptions } from '../../../core/partition/index.js';
 import type { SealingOptions } from '../../../core/sealing/types.js';
 import type { StreamsLimits, StreamsResult, StreamsStateMachine } from '../../../core/streams/index.js';
 
@@ -47,7 +47,17 @@ export type MemberOptions = Pick<
   'replicas' | 'transport' | 'nodeHeartbeats' | 'nodesKnown' | 'hasSeenFork' | 'clusterId' | 'recordedRepository'
 >;
 
-function archivingOptions({ snapshots, stateStore, trim }: Configuration): ArchivingOptions {
+function keptSnapshotsOf({ snapshots }: Configuration): KeptSnapshots {
+  return {
+    manifestsKept: snapshots.keep,
+    hoursKept: hoursKeptOf({ snapshots }),
+    recoverableMs: recoverableMsOf({ snapshots }),
+    graceMs: snapshots.collectGraceMs,
+  };
+}
+
+function archivingOptions(configuration: Configuration, agreed: () => Configuration): ArchivingOptions {
+  const { snapshots, stateStore, trim } = configuration;
   return {
     ...defaultArchivingOptions,
     automatic: snapshots.automatic,
@@ -56,10 +66,8 @@ function archivingOptions({ snapshots, stateStore, trim }: Configuration): Archi
     compareMs: stateStore.compareEveryMs,
     bytesPerSecondMax: snapshots.bytesPerSecond === 0 ? Number.POSITIVE_INFINITY : snapshots.bytesPerSecond,
     busyShare: snapshots.throttle ? defaultArchivingOptions.busyShare : 1,
-    manifestsKept: snapshots.keep,
-    hoursKept: hoursKeptOf({ snapshots }),
-    recoverableMs: recoverableMsOf({ snapshots }),
-    graceMs: snapshots.collectGraceMs,
+    ...keptSnapshotsOf(configuration),
+    keptByCluster: () => keptSnapshotsOf(agreed()),
     // If two runs are more than half the grace period apart, the grace period of unused objects starts over.
     collectEveryMs: Math.min(defaultArchivingOptions.collectEveryMs, snapshots.collectGraceMs / 4),
     scrubIntervalMs: snapshots.scrubIntervalMs,
@@ -78,7 +86,11 @@ const ticksPerHeartbeat = 2;
 export function partitionManagerOptions(
   configuration: Configuration,
   nodeId: NodeId,
-  { storeProvider, space }: Pick<ManagerOptions, 'storeProvider' | 'space'>,
+  {
+    storeProvider,
+    space,
+    agreed = () => configuration,
+  }: Pick<ManagerOptions, 'storeProvider' | 'space'> & { readonly agreed?: () => Configuration },
   onReplay: NonNullable<ManagerOptions['onReplay']>,
   member: MemberOptions,
 ): ManagerOptions {
@@ -126,7 +138,7 @@ export function partitionManagerOptions(
       reads:
         cluster.leaseDriftBound === undefined ? {} : { readMode: 'lease', clockDriftBound: cluster.leaseDriftBound },
       trimMode: trimModeOf(configuration),
-      archiving: archivingOptions(configuration),
+      archiving: archivingOptions(configuration, agreed),
       // Clients hit the node's admission limit first. The replica's own limit only guards against a bug there.
       proposalsMax: append.inFlightItems + 1024,
       proposalBytesMax: append.inFlightBytes + limits.batchBytes + entryOverheadBytes,

@@ -472,6 +472,25 @@ describe('a snapshot of a group of three', () => {
     });
   });
 
+  it("is kept for as long as another node's settings ask for it", async () => {
+    const objects = sharedObjects();
+    const own = { manifestsKept: 1, hoursKept: 0, recoverableMs: 0, graceMs: 10_000 };
+    let agreed = { ...own, manifestsKept: 2 };
+    const over = { ...own, collectEveryMs: 1000, keptByCluster: () => agreed };
+    await three(16, archived(objects, over), async (group, leader) => {
+      const kept = (): number => [...objects.objects.keys()].filter((name) => name.includes('/manifests/')).length;
+      for (const value of ['one', 'two']) {
+        await group.propose(leader, value);
+        await leader.replica.snapshot();
+      }
+      await group.world.sleep(20_000);
+      expect(kept()).toBe(2);
+      agreed = own;
+      await group.world.sleep(20_000);
+      expect(kept()).toBe(1);
+    });
+  });
+
   it('stays recoverable after the next one was taken, however old it is itself, and is then collected', async () => {
     const objects = sharedObjects();
     const over = { manifestsKept: 1, recoverableMs: 40_000, collectEveryMs: 1000, graceMs: 10_000 };

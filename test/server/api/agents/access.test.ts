@@ -121,7 +121,10 @@ test('a sender creates a topic of one shard while the feature level allows no mo
         return Promise.resolve({ topic: undefined, created: true });
       },
     },
-    { right: 'append', shards: 4, retentionAgeMs: 0, retentionBytes: 0 },
+    {
+      agreed: { newTopics: { right: 'append', shards: 4, retentionAgeMs: 0, retentionBytes: 0 } },
+      compare: () => Promise.resolve(),
+    },
   );
   await newTopics.ensure({ name: 'new' }, { caller: { mayOn: () => true } } as unknown as CallContext);
   expect(counts).toEqual([1]);

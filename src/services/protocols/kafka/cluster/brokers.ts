@@ -1,4 +1,5 @@
 /** The nodes of the cluster as Kafka's brokers. A broker's id is its node's. */
+import type { AgreedSettings } from '../../../../server/cluster/index.js';
 import { listenerAddress, type Configuration } from '../../../../server/config/index.js';
 import { formatAddress, reachableAddress } from '../../../../lib/platform/listen.js';
 import type { Broker, Brokers } from '../wire/handler.js';
@@ -6,6 +7,7 @@ import type { Broker, Brokers } from '../wire/handler.js';
 /** This node's view of its cluster, any part of which may be stale. */
 export interface KafkaCluster {
   id(): string;
+  readonly settings: AgreedSettings;
   /** The addresses of the Kafka listeners, as `HOST:PORT`. */
   readonly addresses: { own: string; others(): Promise<ReadonlyMap<number, string>> };
   /** Returns the nodes that this one is not connected to. */

@@ -83,10 +83,12 @@ async function create(
   if (replicationFactor < 1 && replicationFactor !== -1) {
     throw new KafkaRefusal(ErrorCode.invalidReplicationFactor, 'the replication factor is at least 1, or -1');
   }
-  const defaults = pickSettings(parts.configuration.newTopics, localLimitNames);
+  await parts.cluster.settings.compare();
+  const { newTopics } = parts.cluster.settings.agreed;
+  const defaults = pickSettings(newTopics, localLimitNames);
   const named = changedSettingsOf(configs, defaults);
   // The default is filled in here, because a request that only validates must report it too.
-  const retention = leavesRetentionOpen(named) ? defaultRetentionOf(parts.configuration.newTopics, name) : {};
+  const retention = leavesRetentionOpen(named) ? defaultRetentionOf(newTopics, name) : {};
   const config = { ...named, ...retention };
   requireRepository(parts.configuration, config);
   const wasMissing = await repeat(() => isMissing(parts, name, context));

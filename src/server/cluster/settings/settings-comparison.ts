@@ -1,0 +1,108 @@
+/**
+ * Exchanges the compared settings with each peer, once for each connection, because they change only with a restart. A
+ * peer's values count until it reports others or is removed, so that a node that is down still holds back a deletion.
+ */
+import * as z from 'zod';
+import { PeriodicTask } from '../../../lib/async/periodic-task.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import type { NodeId } from '../../../lib/base/ids.js';
+import type { Clock } from '../../../lib/base/ports/clock.js';
+import type { Configuration } from '../../config/index.js';
+import type { ClusterView } from '../common/cluster-view.js';
+import type { ClusterLinks } from '../peers/cluster-links.js';
+import { serveJsonCall, type JsonCall } from '../peers/json-call.js';
+import { agreedConfiguration, reportOf, type SettingsReport } from './compared-settings.js';
+
+export interface SettingsComparisonParts {
+  readonly clock: Clock;
+  readonly configuration: Configuration;
+  readonly nodeId: NodeId;
+  readonly view: Pick<ClusterView, 'state' | 'presentNodes'>;
+  readonly links: Pick<ClusterLinks, 'hellos' | 'call' | 'handle'>;
+}
+
+/** Whatever deletes by a setting, or gives one to a new topic, reads it here. */
+export type AgreedSettings = Pick<SettingsComparison, 'agreed' | 'compare'>;
+
+const checkEveryMs = 1000;
+const reportSchema = z.record(z.string(), z.union([z.number(), z.boolean(), z.string()]));
+
+export class SettingsComparison {
+  readonly #parts: SettingsComparisonParts;
+  readonly #own: SettingsReport;
+  readonly #reports = new Map<NodeId, SettingsReport>();
+  /** The exchange over each connection, by its hello. One that has failed is dropped, so that it is repeated. */
+  readonly #exchanges = new WeakMap<object, Promise<void>>();
+  readonly #send: JsonCall<SettingsReport, SettingsReport>;
+  readonly #checks: PeriodicTask;
+  #cached: { readonly state: ClusterView['state']; readonly agreed: Configuration } | undefined;
+
+  constructor(parts: SettingsComparisonParts) {
+    this.#parts = parts;
+    this.#own = reportOf(parts.configuration);
+    this.#note(parts.nodeId, this.#own);
+    this.#checks = new PeriodicTask(parts.clock, checkEveryMs, () => void this.compare());
+    this.#send = serveJsonCall<SettingsReport, SettingsReport>(parts.links, {
+      name: 'settings',
+      request: reportSchema,
+      answer: reportSchema,
+      handle: (report, from) => {
+        this.#note(from, report);
+        return Promise.resolve(this.#own);
+      },
+    });
+  }
+
+  /** The reports of the members that this node has heard since its start, and its own. */
+  get reports(): ReadonlyMap<NodeId, SettingsReport> {
+    const { nodeId, view } = this.#parts;
+    const members = new Set([nodeId, ...(view.presentNodes ?? []).map(({ id }) => id)]);
+    return new Map([...this.#reports].filter(([id]) => members.has(id)));
+  }
+
+  /** The configuration with the values that delete least. Until a majority has reported, they delete nothing. */
+  get agreed(): Configuration {
+    const { configuration, view } = this.#parts;
+    if (this.#cached === undefined || this.#cached.state !== view.state) {
+      const reports = [...this.reports.values()];
+      const isMajority = 2 * reports.length > (view.presentNodes?.length ?? Infinity);
+      const agreed = agreedConfiguration(configuration, isMajority ? reports : undefined);
+      this.#cached = { state: view.state, agreed };
+    }
+    return this.#cached.agreed;
+  }
+
+  run(): void {
+    this.#checks.run();
+  }
+
+  stop(): Promise<void> {
+    return this.#checks.stop();
+  }
+
+  /** Resolves when every connected peer has reported, or has failed to. That is usually so already. */
+  async compare(): Promise<void> {
+    const exchanges = [...this.#parts.links.hellos].map(([nodeId, hello]) => {
+      const exchange = this.#exchanges.get(hello) ?? this.#exchange(nodeId, hello);
+      this.#exchanges.set(hello, exchange);
+      return exchange;
+    });
+    await Promise.all(exchanges);
+  }
+
+  #exchange(nodeId: NodeId, hello: object): Promise<void> {
+    return this.#send(nodeId, this.#own).then(
+      (report) => this.#note(nodeId, report),
+      (error: unknown) => {
+        // A node of an earlier release abstains, so that an upgrade does not suspend the defaults.
+        if (isLogboomError(error, 'UNIMPLEMENTED')) this.#note(nodeId, {});
+        else this.#exchanges.delete(hello);
+      },
+    );
+  }
+
+  #note(nodeId: NodeId, report: SettingsReport): void {
+    this.#reports.set(nodeId, report);
+    this.#cached = undefined;
+  }
+}
