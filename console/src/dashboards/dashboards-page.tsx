@@ -127,8 +127,8 @@ function Listing(): JSX.Element {
         <Dialog title={`Delete the ${deleting.kind}`} onClose={() => setDeleting(undefined)}>
           <Form action="Delete it" onSubmit={(signal) => deleteSaved(deleting, signal).finally(listed.reload)}>
             <p>
-              This deletes <Text value={`"${deleting.name}"`} /> and its earlier versions for everyone, and cannot be
-              undone.
+              This deletes <Text value={`"${deleting.name}"`} /> for everyone, with the earlier versions that you may
+              see, and cannot be undone.
             </p>
           </Form>
         </Dialog>

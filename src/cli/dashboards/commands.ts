@@ -75,7 +75,7 @@ export function addDashboardCommands(program: Command, io: CommandIo): void {
 
   const deleting = parent
     .command('delete')
-    .description('delete a dashboard or a saved search, with its earlier versions')
+    .description('delete a dashboard or a saved search, with the versions that you may see')
     .argument('<name>', 'as `logboom dashboard list` shows it')
     .option('--search', 'delete a saved search, not a dashboard');
   finish(deleting, 'remove', examples('delete Shop', 'delete --search "Failed requests"'));

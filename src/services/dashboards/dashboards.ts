@@ -31,6 +31,8 @@ export class DashboardService implements NodeService<'DashboardService'> {
     });
     const storedAs = (views: Views, names: readonly ViewName[]): StoredView[] =>
       names.flatMap((name) => views.get(keyOf(name)) ?? []);
+    const withVersions = (views: Views, name: ViewName): StoredView[] =>
+      storedAs(views, [name]).flatMap((each) => [each, ...earlierOf(views, each)]);
     const viewOf = ({ view }: StoredView): SavedView => view;
     this.owned = {
       stream: systemStreams.dashboards,
@@ -58,10 +60,7 @@ export class DashboardService implements NodeService<'DashboardService'> {
       getView: async (request, context) => {
         const views = await read(context.signal);
         const { withEarlier } = request;
-        const wanted = storedAs(views, [request]).flatMap((each) => [
-          each,
-          ...(withEarlier ? earlierOf(views, each) : []),
-        ]);
+        const wanted = withEarlier ? withVersions(views, request) : storedAs(views, [request]);
         const viewer = await viewerOf(context, wanted.map(viewOf));
         return {
           status: getView(views, viewer, request),
@@ -102,7 +101,7 @@ export class DashboardService implements NodeService<'DashboardService'> {
       deleteView: async (request, context) => {
         const { caller, signal } = context;
         requireLevel();
-        const viewer = await viewerOf(context, storedAs(await read(signal), [request]).map(viewOf));
+        const viewer = await viewerOf(context, withVersions(await read(signal), request).map(viewOf));
         await table.change(signal, ({ entries }) => ({ edits: planDelete(entries, viewer, request), result: {} }));
         const { kind, name } = request;
         await services.audit.record({ action: 'delete-view', kind, name: normalName(name) }, { caller });

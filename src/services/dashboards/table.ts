@@ -12,6 +12,7 @@ import {
   earlierOf,
   keepVersion,
   keyOf,
+  leftOf,
   type StoredView,
   type Views,
 } from './versions.js';
@@ -139,13 +140,15 @@ export function getEarlier(views: Views, viewer: Viewer, name: ViewName): messag
     .map((each) => ({ ...shown(viewer, each), mayChange: mayChange && seesAll(viewer, each), mayDelete: false }));
 }
 
+/** An earlier version stays unless the viewer sees all of it. */
 export function planDelete(views: Views, viewer: Viewer, request: messages.DeleteViewRequest): TableEdits<StoredView> {
   const stored = find(views, viewer, request);
   const obstacle = obstacleToDelete(viewer, stored);
   if (obstacle !== undefined) throw denied(viewer.caller, 'delete', request, obstacle);
   if (request.version !== '' && request.version !== stored.view.version) throw conflict(stored.view, stored);
+  const seen = earlierOf(views, stored).filter((each) => seesAll(viewer, each));
   // `planCopy` may have copied the present version for a change that then failed.
-  const keys = [keyOf(request), ...[stored, ...earlierOf(views, stored)].map(earlierKeyOf)];
+  const keys = [keyOf(request), ...[stored, ...seen].map(earlierKeyOf)];
   return new Map(keys.filter((key) => views.has(key)).map((key) => [key, undefined]));
 }
 
@@ -178,6 +181,7 @@ export function planApply(
     if (stored !== undefined && contentOf(stored.view) === contentOf(view))
       return { kind, name, change: 'unchanged', warnings: [] };
     requireReplaceable(viewer, stored, view, request);
+    const left = stored === undefined ? leftOf(entries, view) : [];
     edits.set(key, {
       // A restore can repeat a revision, but changes the epoch.
       view: { ...view, version: `${epoch.toString(36)}-${revision}` },
@@ -185,6 +189,7 @@ export function planApply(
       changedBy,
       changedUnixMs: nowMs,
       fromFile: request.fromFile,
+      ...(left.length > 0 && { earlier: left }),
       ...(stored !== undefined &&
         keepsVersions && {
           authors: view.panels.map((panel) => authorOf(stored, panel) ?? changedBy),

@@ -25,6 +25,13 @@ export const currentViews = (views: Views): StoredView[] =>
 export const earlierOf = (views: Views, { view, earlier = [] }: StoredView): StoredView[] =>
   earlier.flatMap((version) => views.get(`@${version}/${keyOf(view)}`) ?? []);
 
+/** Returns the versions that the deletion of a view has left, newest first. They are the history of the next view of that name. */
+export const leftOf = (views: Views, name: ViewName): string[] =>
+  [...views.values()]
+    .filter(({ view }) => keyOf(view) === keyOf(name))
+    .sort((one, other) => other.changedUnixMs - one.changedUnixMs)
+    .map(({ view }) => view.version);
+
 /** Returns the edit that stores a view as an earlier version, unless that is done. */
 export function copyOf(views: Views, stored: StoredView): Map<string, StoredView> {
   const key = earlierKeyOf(stored);

@@ -103,6 +103,22 @@ test('readers change a view until it is locked; only its owner and administrator
   }
 });
 
+test('a deletion leaves the versions that the deleter may not see to the next view of that name', () => {
+  const { views, apply, version } = withShop();
+  const secret = version();
+  const remove = (viewer: Viewer): void => {
+    for (const key of planDelete(views, viewer, shop).keys()) views.delete(key);
+  };
+  for (const from of ['6h', '7d']) apply(colleague, { from, panels: [panels[0]], version: version() });
+  remove(reader('admin', 'web'));
+  expect(listViews(views, owner)).toEqual([]);
+  expect(apply(owner, { panels: [panels[0]] })).toBe('created');
+  expect(getEarlier(views, owner, shop).map(({ view }) => view)).toEqual([{ ...viewOf(), version: secret }]);
+  expect(JSON.stringify(getEarlier(views, partial, shop))).not.toMatch(/secret|pay/i);
+  remove(owner);
+  expect(views.size).toBe(0);
+});
+
 test('an old version replaces nothing, also after a deletion, but a request can be repeated', () => {
   const { views, apply, version } = withShop();
   const edit = { from: '6h', version: version() };
