@@ -1,25 +1,25 @@
 /**
- * Tests that the snapshot repository still takes writes, so that a full or read-only one shows before a snapshot needs
- * it. Such a repository stays in use: it still serves installations, and deleting may free space in it.
+ * Tests that the snapshot repository still takes writes and honours put-if-absent, so that a fault shows before a snapshot
+ * needs it. Such a repository stays in use: it still serves reads and installations.
  */
-import type { ObjectStore } from '../core/object-store/index.js';
+import type { GuardedObjectStore } from '../core/object-store/index.js';
 import { repositoryProblemOf } from '../core/partition/index.js';
 import { BackgroundJobs, SingleFlight } from '../lib/async/background-jobs.js';
 import { PeriodicTask } from '../lib/async/periodic-task.js';
 import type { Environment } from '../lib/base/ports/environment.js';
-import { nextIdentity } from '../lib/base/ports/random.js';
 
 /** Writes cost more than reads, and leave versions behind in some buckets, so they are rare while they succeed. */
 const pauseMs = { well: 300_000, failing: 20_000 };
 
-type CheckEnvironment = Pick<Environment, 'clock' | 'random' | 'logger'>;
+type CheckEnvironment = Pick<Environment, 'clock' | 'logger'>;
+type CheckedStore = Pick<GuardedObjectStore, 'probe'>;
 
 export class WriteCheck {
   readonly #environment: CheckEnvironment;
   #rounds: PeriodicTask | undefined;
   readonly #jobs = new BackgroundJobs();
   readonly #checking = new SingleFlight(this.#jobs);
-  #store: ObjectStore | undefined;
+  #store: CheckedStore | undefined;
   #problem = '';
 
   constructor(environment: CheckEnvironment) {
@@ -32,7 +32,7 @@ export class WriteCheck {
   }
 
   /** Checks now and then periodically. Later calls do nothing. */
-  watch(store: ObjectStore): void {
+  watch(store: CheckedStore): void {
     if (this.#rounds !== undefined) return;
     this.#store = store;
     const pause = (): number => (this.#problem === '' ? pauseMs.well : pauseMs.failing);
@@ -50,12 +50,10 @@ export class WriteCheck {
     await Promise.all([this.#jobs.stop(), this.#rounds?.stop()]);
   }
 
-  async #check(store: ObjectStore, signal: AbortSignal): Promise<void> {
-    const { random, logger } = this.#environment;
-    const name = `logboom-probe/${nextIdentity(random).toString(36)}`;
+  async #check(store: CheckedStore, signal: AbortSignal): Promise<void> {
+    const { logger } = this.#environment;
     try {
-      await store.putIfAbsent(name, [Uint8Array.of(1)], { signal });
-      await store.delete([name], { signal });
+      await store.probe({ signal });
       if (this.#problem !== '') logger.info('the snapshot repository takes writes again');
       this.#problem = '';
     } catch (error) {

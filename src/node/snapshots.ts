@@ -1,6 +1,10 @@
 /** Connects a node to the snapshot repository that its settings name. */
 import { stat } from 'node:fs/promises';
-import { openObjectStore, parseObjectStoreLocation, type ObjectStore } from '../core/object-store/index.js';
+import {
+  openGuardedObjectStore,
+  parseObjectStoreLocation,
+  type GuardedObjectStore,
+} from '../core/object-store/index.js';
 import { RepositoryConnection, type RepositoryAccess } from '../core/partition/index.js';
 import { folderLevels, onObjectStore, SnapshotRepository } from '../core/snapshot/index.js';
 import type { Environment } from '../lib/base/ports/environment.js';
@@ -47,7 +51,7 @@ export function connectRepository(
   if (snapshots.repository === '') return undefined;
   const location = parseObjectStoreLocation('snapshots.repository', snapshots.repository, process.cwd());
   const { clock, random, crc32, sha256, compressor, logger } = environment;
-  let store: ObjectStore | undefined;
+  let store: GuardedObjectStore | undefined;
   let others: OtherClusters | undefined;
   const lookForOthers = async (repository: SnapshotRepository, signal: AbortSignal): Promise<void> => {
     // A warning must not keep the repository from being used. The next check looks again.
@@ -66,7 +70,7 @@ export function connectRepository(
     location: snapshots.repository,
     open: async (signal) => {
       store ??= await onObjectStore(snapshots.repository, () =>
-        openObjectStore(location, environment, { signal, linkLevels: folderLevels }),
+        openGuardedObjectStore(location, environment, { signal, linkLevels: folderLevels }),
       );
       const graceMs = snapshots.collectGraceMs;
       const options = { store, clock, random, crc32, sha256, compressor, logger, graceMs };

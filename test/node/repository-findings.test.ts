@@ -1,6 +1,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { FileObjectStore } from '../../src/core/object-store/file.js';
 import { noLogger, type Logger } from '../../src/lib/base/ports/logger.js';
 import { noMetrics } from '../../src/lib/base/ports/metrics.js';
 import { loadConfiguration } from '../../src/server/config/index.js';
@@ -26,6 +27,27 @@ test('an unusable repository is reported before a snapshot is due, until it is m
     .toMatchObject([{ code: 'REPOSITORY_UNUSABLE', severity: 'degraded', nodes: [1], details }]);
   rmSync(identity);
   await expect.poll(() => findingsOf(node)).toEqual([]);
+});
+
+test('a node that starts on a store without put-if-absent reads its snapshots, and takes none', async () => {
+  const flags = [`--snapshots-repository=${await temporaryDirectory()}`];
+  const before = await startTestNode({ flags });
+  await vi.waitFor(() => before.node.api.call('CreateSnapshot', { partition: 1 }, {}), { timeout: patienceMs });
+  await before.stop();
+
+  const put = Reflect.get(FileObjectStore.prototype, 'putIfAbsent');
+  const spy = vi.spyOn(FileObjectStore.prototype, 'putIfAbsent');
+  spy.mockImplementation(function (this: FileObjectStore, name, parts) {
+    return put.call(this, name, parts, { isRepair: true }).then(() => 'created');
+  });
+  onTestFinished(() => spy.mockRestore());
+  const after = await startTestNode({ flags, directory: before.directory });
+  const details = { cause: expect.stringContaining('lacks put-if-absent') as string };
+  await expect.poll(() => findingsOf(after)).toMatchObject([{ code: 'REPOSITORY_UNUSABLE', details }]);
+  const { api } = after.node;
+  expect((await api.call('ListSnapshots', { partition: 1 }, {})).snapshots).toHaveLength(1);
+  await expect(api.call('CreateSnapshot', { partition: 2 }, {})).rejects.toThrow('lacks put-if-absent');
+  expect(spy.mock.calls.filter(([name]) => !name.startsWith('logboom-probe/'))).toEqual([]);
 });
 
 test('the first connection is a problem only after 10 s', async () => {

@@ -1,7 +1,7 @@
-import { abortable } from '../../lib/async/abort.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { FileObjectStore } from './file.js';
 import { GcsObjectStore } from './gcs.js';
+import { GuardedObjectStore } from './guarded.js';
 import type { HttpStoreOptions } from './http-bucket.js';
 import {
   urlForms,
@@ -11,21 +11,10 @@ import {
   type ObjectStoreLocation,
   type S3Location,
 } from './location.js';
-import { defaultProbePrefix, probeName, probePutIfAbsent } from './probe.js';
+import { defaultProbePrefix, probeBriefly, probeName, probePutIfAbsent } from './probe.js';
 import type { S3Options } from './s3-bucket.js';
 import type { S3ObjectStore } from './s3.js';
-import {
-  isObjectStoreError,
-  ObjectStoreError,
-  type GetOptions,
-  type ListOptions,
-  type ObjectEntry,
-  type ObjectOptions,
-  type ObjectStore,
-  type OldVersion,
-  type PutOptions,
-  type UnfinishedUpload,
-} from './types.js';
+import { isObjectStoreError, ObjectStoreError, type ObjectOptions, type ObjectStore } from './types.js';
 
 export type ObjectStoreEnvironment = Pick<Environment, 'clock' | 'random' | 'disk' | 'crc32'>;
 
@@ -58,10 +47,37 @@ export async function openObjectStore(
     await probe(options.signal === undefined ? {} : { signal: options.signal });
     return store;
   } catch (error) {
-    if (isObjectStoreError(error, 'FULL')) return new UnprobedObjectStore(store, () => probe({}));
+    if (isObjectStoreError(error, 'FULL')) return guarded(store, () => probe({}), environment, options);
     await store.close();
     throw withAdviceOnGoogle(location, error);
   }
+}
+
+/**
+ * Opens a store whose reads do not depend on the probe, which runs before the first change.
+ *
+ * @param options its signal also ends later probes, so it must last as long as the store is used
+ */
+export async function openGuardedObjectStore(
+  location: ObjectStoreLocation,
+  environment: ObjectStoreEnvironment,
+  options: OpeningOptions & { readonly signal: AbortSignal },
+): Promise<GuardedObjectStore> {
+  const { store, probe } = await makeStore(location, environment, options);
+  const full = (): Promise<void> =>
+    probe({ signal: options.signal }).catch((error: unknown) => {
+      throw withAdviceOnGoogle(location, error);
+    });
+  return guarded(store, full, environment, options);
+}
+
+function guarded(
+  store: ObjectStore,
+  full: () => Promise<void>,
+  { random }: ObjectStoreEnvironment,
+  { probePrefix }: OpeningOptions,
+): GuardedObjectStore {
+  return new GuardedObjectStore(store, { full, brief: (request) => probeBriefly(store, random, request, probePrefix) });
 }
 
 function withAdviceOnGoogle(location: ObjectStoreLocation, error: unknown): unknown {
@@ -186,77 +202,5 @@ async function takesParts(
   } catch (error) {
     if (!isObjectStoreError(error, 'INVALID') && !isObjectStoreError(error, 'NOT_FOUND')) throw error;
     return false;
-  }
-}
-
-/**
- * A store that was full when it was opened, so its put-if-absent could not be probed. Reads are allowed, and so are
- * deletions, which free space. New objects are accepted only after the probe has passed.
- */
-class UnprobedObjectStore implements ObjectStore {
-  readonly description: string;
-  readonly pageObjects?: number;
-  readonly #store: ObjectStore;
-  readonly #probe: () => Promise<void>;
-  /** The probe that is in progress or has passed. */
-  #probed: Promise<void> | undefined;
-
-  constructor(store: ObjectStore, probe: () => Promise<void>) {
-    this.description = store.description;
-    if (store.pageObjects !== undefined) this.pageObjects = store.pageObjects;
-    this.#store = store;
-    this.#probe = probe;
-  }
-
-  async putIfAbsent(
-    name: string,
-    parts: readonly Uint8Array[],
-    options: PutOptions = {},
-  ): Promise<'created' | 'exists'> {
-    try {
-      await abortable(options.signal, () => this.#passProbe());
-    } catch (error) {
-      // A put of an existing object needs no space and changes nothing, so it may go on without the probe.
-      if (!isObjectStoreError(error, 'FULL') || !(await this.#isThere(name, options))) throw error;
-    }
-    return this.#store.putIfAbsent(name, parts, options);
-  }
-
-  get(name: string, options: GetOptions): Promise<Uint8Array> {
-    return this.#store.get(name, options);
-  }
-
-  list(prefix: string, options: ListOptions): Promise<ObjectEntry[]> {
-    return this.#store.list(prefix, options);
-  }
-
-  delete(names: readonly string[], options: ObjectOptions = {}): Promise<void> {
-    return this.#store.delete(names, options);
-  }
-
-  async unfinished(folder: string, options: ObjectOptions = {}): Promise<UnfinishedUpload[]> {
-    return this.#store.unfinished?.(folder, options) ?? [];
-  }
-
-  async oldVersions(folder: string, options: ObjectOptions = {}): Promise<OldVersion[]> {
-    return this.#store.oldVersions?.(folder, options) ?? [];
-  }
-
-  close(): Promise<void> {
-    return this.#store.close();
-  }
-
-  /** Concurrent callers share one probe. */
-  #passProbe(): Promise<void> {
-    this.#probed ??= this.#probe().catch((error: unknown) => {
-      this.#probed = undefined;
-      throw error;
-    });
-    return this.#probed;
-  }
-
-  async #isThere(name: string, options: ObjectOptions): Promise<boolean> {
-    const [first] = await this.#store.list(name, { ...options, limit: 1 });
-    return first?.name === name;
   }
 }

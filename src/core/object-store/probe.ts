@@ -3,6 +3,7 @@ import { nextIdentity, type Random } from '../../lib/base/ports/random.js';
 import { ObjectStoreError, type ObjectOptions, type ObjectStore } from './types.js';
 
 const racers = 4;
+const conditionIgnored = 'a conditional write to an existing object succeeded, so the store ignores the condition';
 export const defaultProbePrefix = 'logboom-probe/';
 
 export const probeName = (random: Random, prefix: string = defaultProbePrefix): string =>
@@ -34,8 +35,7 @@ export async function probePutIfAbsent(
     if (created > 1)
       throw lacking(store, `${created} of ${racers} concurrent conditional writes to one name succeeded`);
     const before = await readBack(store, name, options);
-    if ((await put(contents[racers] as Uint8Array)) !== 'exists')
-      throw lacking(store, 'a conditional write to an existing object succeeded, so the store ignores the condition');
+    if ((await put(contents[racers] as Uint8Array)) !== 'exists') throw lacking(store, conditionIgnored);
     const after = await readBack(store, name, options);
     if (before !== after) throw lacking(store, 'a conditional write replaced an existing object');
     if (created === 1 && outcomes[before - 1] !== 'created')
@@ -46,6 +46,20 @@ export async function probePutIfAbsent(
   }
   // A failed deletion fails the probe, because garbage collection needs the permission to delete.
   await store.delete([name], options);
+}
+
+/** Puts one name twice, and deletes it. @throws ObjectStoreError as {@link probePutIfAbsent} */
+export async function probeBriefly(
+  store: ObjectStore,
+  random: Random,
+  options: ObjectOptions = {},
+  prefix?: string,
+): Promise<void> {
+  const name = probeName(random, prefix);
+  await store.putIfAbsent(name, [Uint8Array.of(1)], options);
+  const outcome = await store.putIfAbsent(name, [Uint8Array.of(2)], options);
+  await store.delete([name], options);
+  if (outcome !== 'exists') throw lacking(store, conditionIgnored);
 }
 
 async function readBack(store: ObjectStore, name: string, options: ObjectOptions): Promise<number> {
