@@ -10,3 +10,4 @@ export type { IngestApi } from './ingest-api.js';
 export type { SessionChannel } from './streams/append-session.js';
 export type { BatchContent, DirectRules, MaskedBatch } from './streams/direct-appends.js';
 export { defaultRetentionOf } from './topics/new-topics.js';
+export type { AgreedSettings } from '../cluster/index.js';

@@ -1,5 +1,5 @@
 /** The nodes of the cluster as Kafka's brokers. A broker's id is its node's. */
-import type { AgreedSettings } from '../../../../server/cluster/index.js';
+import type { AgreedSettings } from '../../../../server/api/for-protocols.js';
 import { listenerAddress, type Configuration } from '../../../../server/config/index.js';
 import { formatAddress, reachableAddress } from '../../../../lib/platform/listen.js';
 import type { Broker, Brokers } from '../wire/handler.js';
