@@ -133,8 +133,10 @@ function exporting(
     async start() {
       // An event may have brought the deleted export back.
       if ((await client.exports.list({ topic })).length > 0) await client.exports.delete(topic);
-      await client.exports.create(topic, { ...definition, adopt });
+      // An attempt that fails may leave its marker too.
+      const options = { ...definition, adopt };
       adopt = true;
+      await client.exports.create(topic, options);
     },
     stop: () => client.exports.delete(topic),
     async look() {
