@@ -19,8 +19,8 @@ export interface Topic {
   readonly firstEpoch: number | undefined;
   readonly model: Model;
   readonly keepAll: boolean;
-  /** An export holds its retention. */
-  readonly isHeld: boolean;
+  /** The disk share spares it, because an export holds it or a state needs it whole. */
+  readonly isSpared: boolean;
 }
 
 /** The steps of an event, which also tell the models what they have done. */
@@ -312,7 +312,7 @@ export const events = {
         for (let count = 0; count < 12; count += 1) await operator.append('ballast', [randomBytes(200_000)]);
         await untilEmpty(
           scene,
-          topics.filter(({ keepAll, isHeld }) => !keepAll && !isHeld),
+          topics.filter(({ keepAll, isSpared }) => !keepAll && !isSpared),
         );
         await operator.topics.update('ballast', { protected: false });
         await operator.topics.delete('ballast');

@@ -45,6 +45,7 @@ export interface Holder {
   readonly open: (place: Place) => Holding;
   readonly keepAll?: boolean;
   readonly holdsRetention?: boolean;
+  readonly isNeededWhole?: boolean;
   readonly isMissing?: boolean;
 }
 
@@ -341,6 +342,7 @@ export const holders = {
   /** It stores snapshots, and trims the records that they cover. */
   state: {
     owes: owed.state,
+    isNeededWhole: true,
     open({ client, topic }) {
       let instance: ReplicatedState<string[]> | undefined;
       let texts: string[] = [];

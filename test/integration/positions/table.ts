@@ -97,8 +97,7 @@ export const table: Readonly<Record<keyof typeof events, Row>> = {
   },
   'front deleted and recovered': allExact,
   retention: frontExpired,
-  'disk share': frontExpired,
-  // The erasure destroys the state's snapshot, whose records are trimmed.
-  erasure: { ...allExact, state: { running: exact, resumed: trimmed } },
+  'disk share': { ...frontExpired, state: both(exact) },
+  erasure: allExact,
   growth: { ...allExact, state: both(stops('STREAM_IS_SHARD')) },
 };

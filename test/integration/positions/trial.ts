@@ -30,7 +30,7 @@ export class Trial implements Topic {
   readonly name: string;
   readonly model = new Model();
   readonly keepAll: boolean;
-  readonly isHeld: boolean;
+  readonly isSpared: boolean;
   firstEpoch: number | undefined;
   readonly #scene: Scene;
   readonly #holder: Holder;
@@ -42,7 +42,7 @@ export class Trial implements Topic {
   constructor(scene: Scene, column: string, holder: Holder, mode: Mode) {
     this.name = topicNamed(`${column} ${mode}`);
     this.keepAll = holder.keepAll ?? false;
-    this.isHeld = holder.holdsRetention === true && mode === 'running';
+    this.isSpared = holder.isNeededWhole === true || (holder.holdsRetention === true && mode === 'running');
     this.#scene = scene;
     this.#holder = holder;
     this.#mode = mode;
