@@ -13,6 +13,7 @@ import { expandGlobs } from '../search/run-search.js';
 import {
   erasureListText,
   exportsText,
+  leftOutText,
   leftoversText,
   othersText,
   previewJson,
@@ -179,8 +180,11 @@ async function topicsOf(client: LogboomClient, context: CommandContext, given: s
   const names = topicNames(given);
   if (!names.some(isGlob)) return names;
   // The server would take what a pattern has matched for named.
-  const topics = (await expandGlobs({ client, context, options: {} }, names)).filter(
-    (topic) => (!auditTopics.includes(topic) && stateStreamOf(topic) === undefined) || names.includes(topic),
+  const matched = await expandGlobs({ client, context, options: {} }, names);
+  const snapshots = matched.filter((topic) => stateStreamOf(topic) !== undefined && !names.includes(topic));
+  if (snapshots.length > 0) context.note(leftOutText(snapshots));
+  const topics = matched.filter(
+    (topic) => (!auditTopics.includes(topic) && !snapshots.includes(topic)) || names.includes(topic),
   );
   // An empty list would mean all topics.
   if (topics.length === 0) throw new CommandError('STREAM_NOT_FOUND', `no topic that can be erased matches ${given}`);

@@ -43,12 +43,24 @@ export function exportsText(exports: readonly Pick<ExportInfo, 'name' | 'topic'>
   );
 }
 
-export function statesText(snapshots: readonly string[]): string {
+function snapshotNames(snapshots: readonly string[]): string {
   const names = snapshots.slice(0, namedMax);
   if (snapshots.length > names.length) names.push('and more in `logboom topic list`');
+  return escapeControls(names.join(', '));
+}
+
+/** Only the server's `remains` says which snapshots stay. */
+export function statesText(snapshots: readonly string[]): string {
   return (
-    `An erasure leaves the snapshots of a replicated state unless it names them, and cannot search compressed ones. They are in: ${escapeControls(names.join(', '))}. ` +
-    'See "Erasing a person" in docs/read/state.md.'
+    'An erasure cannot search compressed snapshots of a replicated state. Below feature level 6, it destroys those that it matches. ' +
+    `Snapshots are in: ${snapshotNames(snapshots)}. See "Erasing a person" in docs/read/state.md.`
+  );
+}
+
+export function leftOutText(snapshots: readonly string[]): string {
+  return (
+    `A pattern in --topic leaves out the snapshots of a replicated state, so these are not searched, and may have the text: ${snapshotNames(snapshots)}. ` +
+    'Follow "Erasing a person" in docs/read/state.md. Their exact names in --topic erase them too, but that destroys the whole state.'
   );
 }
 

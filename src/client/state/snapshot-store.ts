@@ -9,6 +9,7 @@
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { isLogboomError, LogboomError, type Reason } from '../../lib/base/errors.js';
+import { stateSlotCount } from '../../lib/base/shards.js';
 import type { StreamInfo, Streams } from '../admin/streams.js';
 import type { Cluster } from '../admin/cluster.js';
 import type { AppendBatchOptions, AppendBatchResult } from '../append/append.js';
@@ -71,7 +72,6 @@ export interface WantedSnapshot {
 }
 
 const format = 1;
-const slotCount = 4096;
 const partBytesMax = 1024 * 1024;
 /** A record needs this much for its header line and its encoding. */
 const headerBytesMax = 256;
@@ -82,10 +82,10 @@ const lossReasons: readonly Reason[] = ['STREAM_NOT_FOUND', 'STREAM_EPOCH_MISMAT
  * the cluster then takes both back to the same moment. Otherwise it could keep a trim and lose the snapshot for it.
  */
 export function snapshotStreamOf(stream: string, name: string): string {
-  const slot = crc32(stream) % slotCount;
+  const slot = crc32(stream) % stateSlotCount;
   for (let number = 0; ; number += 1) {
     const candidate = `${stream}.${name}.snapshots-${number}`;
-    if (crc32(candidate) % slotCount === slot) return candidate;
+    if (crc32(candidate) % stateSlotCount === slot) return candidate;
   }
 }
 

@@ -3,6 +3,7 @@
  * proposes anything. Apply does not ask, because old entries must keep their results. It only settles races with a protection
  * or an append.
  */
+import { sixthFeatureLevel } from '../../lib/base/feature-level.js';
 import { isSystemStream, ownTopicMark, stateStreamOf } from '../../lib/base/shards.js';
 import { systemTopics } from '../../lib/base/system-topics.js';
 import { isTiered, type TopicSettings } from '../../lib/base/topic-settings.js';
@@ -17,6 +18,8 @@ export interface DeletionFacts {
   readonly isRecovering?: boolean;
   /** Whether a `replicatedState` has a stream for its snapshots of this one. */
   readonly hasSnapshots?: boolean;
+  /** Whether it is such a stream of snapshots. */
+  readonly isSnapshots?: boolean;
   /** Whether the oldest records are only in the repository. */
   readonly isRemote?: boolean;
   /** Whether the time of `retention.afterRestoreMs` still runs for its records. */
@@ -32,7 +35,7 @@ const keepers = {
   protected: ({ config }) => config?.protected,
   'keep-all': ({ config }) => config?.keepAll,
   state: ({ hasSnapshots }) => hasSnapshots,
-  snapshots: ({ name }) => stateStreamOf(name) !== undefined,
+  snapshots: ({ isSnapshots }) => isSnapshots,
   internal: ({ name, fencingToken }) => isSystemStream(name) || fencingToken === ownTopicMark,
   'own-retention': ({ name }) => systemTopics.has(name),
   // Records go from the front, so freeing local ones would cost all the history that is only in the repository.
@@ -53,7 +56,8 @@ const neededWhole: readonly Keeper[] = ['keep-all', 'state', 'snapshots'];
 /** What keeps a whole stream from each deleter. */
 const keepersOf = {
   retention: ['keep-all', ...temporary],
-  'default-retention': [...neededWhole, 'own-retention'],
+  // A state's stream is created before its mark, and the client creates that of the snapshots without limits.
+  'default-retention': ['keep-all', 'own-retention'],
   'disk-share': ['protected', ...neededWhole, 'internal', 'tiered', 'hold', ...temporary],
   'empty-topic': ['protected', ...neededWhole, 'consumer', 'recovery'],
   // A state trims its own streams with this call.
@@ -87,15 +91,34 @@ export const mayDelete = (deleter: Deleter, facts: DeletionFacts): boolean =>
 /** Returns the facts that a replica has in memory. */
 export function deletionFactsOf(machine: StreamsStateMachine, stream: StreamView): DeletionFacts {
   const { name, config, fencingToken } = stream;
-  return { name, config, fencingToken, isRecovering: isRecovering(stream), hasSnapshots: machine.hasSnapshotsOf(name) };
+  const marks = { hasSnapshots: machine.hasSnapshotsOf(name), isSnapshots: machine.isSnapshots(name) };
+  return { name, config, fencingToken, isRecovering: isRecovering(stream), ...marks };
+}
+
+/** A node of release 0.5.0 knows no states. While one may lead, neither the disk share nor an erasure can promise to spare them. */
+const sparesStates = (featureLevel: number): boolean => featureLevel >= sixthFeatureLevel;
+
+/** If the replica is not at hand or lacks the stream so far, the name decides, because an erasure reports what it leaves. */
+export function erasureFactsOf(
+  machine: StreamsStateMachine | undefined,
+  name: string,
+  featureLevel: number,
+): DeletionFacts {
+  if (!sparesStates(featureLevel)) return { name };
+  return {
+    name,
+    isSnapshots: machine?.ownerOfName(name) ? machine.isSnapshots(name) : stateStreamOf(name) !== undefined,
+  };
 }
 
 /** Returns all facts that exempt a stream from the disk share for good, except its holds. */
 export function shareFactsOf(
   { machine, segments }: { readonly machine: StreamsStateMachine; readonly segments: ReadableSegments },
   stream: StreamView,
+  featureLevel: number,
 ): DeletionFacts {
   const oldest = machine.segments.of(stream.id).at(0);
   const isRemote = oldest !== undefined && !oldest.isLost && segments.reads.isRemote(oldest);
-  return { ...deletionFactsOf(machine, stream), isRemote };
+  const facts = { ...deletionFactsOf(machine, stream), isRemote };
+  return sparesStates(featureLevel) ? facts : { ...facts, hasSnapshots: false, isSnapshots: false };
 }

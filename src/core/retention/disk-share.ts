@@ -1,13 +1,14 @@
 /** Decides which cutoff a node asks for, so that the records of all its replicas fit into their share of its disk. */
 import { isLogboomError } from '../../lib/base/errors.js';
 import { fifthFeatureLevel } from '../../lib/base/feature-level.js';
+import { sleep, type Clock } from '../../lib/base/ports/clock.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Gauge } from '../../lib/base/ports/metrics.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import { findCutoff, type DeletableStream } from './cutoff.js';
 import { deletionLimit, type Keeper } from './deletion-rule.js';
 import { diskBytesOf } from './disk-usage.js';
-import type { RetentionTask } from './retention-task.js';
+import { streamsPerSlice, type RetentionTask } from './retention-task.js';
 
 export interface DiskShareParts {
   readonly environment: Environment;
@@ -77,14 +78,17 @@ export class DiskShare {
     this.#usedRatio.set(recordBytes / shareBytes);
     const isAbove = recordBytes > shareBytes;
     const startedMs = clock.monotonicMs();
-    const isPaused = this.#obstacle !== undefined && startedMs < this.#searchAtMs;
-    if (isAbove && isPaused && recordBytes >= (this.problem?.recordBytes ?? 0)) return;
-    this.cutoffMs = 0;
     if (!isAbove) this.#askedMs = [];
+    const isStuck = this.#obstacle !== undefined && recordBytes >= (this.problem?.recordBytes ?? 0);
+    // Below the share, a review that has nothing to withdraw only renews the warning.
+    const isIdle = this.#obstacle === undefined && this.cutoffMs === 0;
+    if (startedMs < this.#searchAtMs && (isAbove ? isStuck : isIdle)) return;
+    this.cutoffMs = 0;
     const sparedBytesMax = shareBytes * sparedFractionMax;
-    const { deletable, spared } = await sortStreams(recordBytes > sparedBytesMax ? tasks : [], clock.wallMs());
+    const { deletable, spared } = await sortStreams(recordBytes > sparedBytesMax ? tasks : [], clock);
     this.#obstacle = isAbove ? await this.#chooseCutoff(tasks, deletable, recordBytes, shareBytes) : undefined;
-    const isMostlySpared = spared.reduce((sum, { bytes }) => sum + bytes, 0) > sparedBytesMax;
+    const isAtRisk = deletable.some(({ stream }) => stream.storedBytes > 0);
+    const isMostlySpared = isAtRisk && spared.reduce((sum, { bytes }) => sum + bytes, 0) > sparedBytesMax;
     const obstacle = this.#obstacle ?? (isMostlySpared ? 'MOSTLY_SPARED' : undefined);
     this.problem = obstacle && { obstacle, recordBytes, shareBytes, spared };
     this.#searchAtMs = startedMs + Math.min(searchPause.factor * (clock.monotonicMs() - startedMs), searchPause.msMax);
@@ -139,13 +143,17 @@ export class DiskShare {
 
 async function sortStreams(
   tasks: readonly RetentionTask[],
-  nowMs: number,
+  clock: Clock,
 ): Promise<{ readonly deletable: DeletableStream[]; readonly spared: SparedTopic[] }> {
   const deletable: DeletableStream[] = [];
   const spared = new Map<string, SparedTopic>();
+  const nowMs = clock.wallMs();
+  let count = 0;
   for (const task of tasks) {
     const { replica } = task;
     for (const stream of [...replica.machine.streams()]) {
+      count += 1;
+      if (count % streamsPerSlice === 0) await sleep(clock, 1);
       const { keptBy, isTemporary } = deletionLimit('disk-share', await task.shareFactsOf(stream));
       // A stream that is only kept for now counts too. Its leader decides, and no newer records go in its place.
       if (keptBy === undefined || isTemporary) {

@@ -7,7 +7,7 @@ import { orAborted } from '../../lib/async/abort.js';
 import { SingleFlight } from '../../lib/async/background-jobs.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
-import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
+import { firstFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { sleep, toSystemMs, trustedWallMs } from '../../lib/base/ports/clock.js';
 import {
   batchHolding,
@@ -194,7 +194,9 @@ export class RetentionTask {
 
   /** The disk share spares a held stream whole, so this does not look for the position of a hold. */
   async shareFactsOf(stream: StreamView): Promise<DeletionFacts> {
-    const facts = shareFactsOf(this.replica, stream);
+    const facts = shareFactsOf(this.replica, stream, this.#featureLevel);
+    const { keptBy, isTemporary } = deletionLimit('disk-share', facts);
+    if (keptBy !== undefined && !isTemporary) return facts;
     const holds = await this.#holdsOf(stream);
     if (holds === undefined) return { ...facts, heldFromSeq: 'unknown' };
     return holds.length === 0 ? facts : { ...facts, heldFromSeq: stream.firstSeq };
@@ -226,7 +228,7 @@ export class RetentionTask {
     if (firstSeq <= stream.firstSeq) return undefined;
     const isRestored = await this.#isRestored(stream);
     // The stream may have been marked during the reads.
-    const newest = deletionFactsOf(machine, machine.streamById(streamId) ?? stream);
+    const newest = shareFactsOf(this.replica, machine.streamById(streamId) ?? stream, this.#featureLevel);
     if (!mayDelete('disk-share', { ...facts, ...newest, isRestored })) return undefined;
     const deletion = { stream: stream.name, firstSeq, records: firstSeq - stream.firstSeq };
     try {
@@ -317,6 +319,10 @@ export class RetentionTask {
   get #history(): HistoryReader {
     const { machine, store: reader, segments } = this.replica;
     return historyReader({ machine, reader, segments }, { gate: this.#gate });
+  }
+
+  get #featureLevel(): number {
+    return this.#options.featureLevel?.() ?? firstFeatureLevel;
   }
 
   get #isStopping(): boolean {

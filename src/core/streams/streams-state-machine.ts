@@ -188,6 +188,11 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     return this.#streams.hasSnapshotsOf(name);
   }
 
+  /** Returns whether the stream has the snapshots of a `replicatedState`. */
+  isSnapshots(name: string): boolean {
+    return this.#streams.isSnapshots(name);
+  }
+
   get streamCount(): number {
     return this.#streams.count;
   }

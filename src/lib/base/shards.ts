@@ -121,10 +121,24 @@ export const asksForUnlisted = (prefix: string): boolean => unlistedTopics.some(
 export const isUnlisted = (stream: { readonly name: string; readonly fencingToken: string } | undefined): boolean =>
   stream?.fencingToken === ownTopicMark && unlistedTopics.includes(stream.name);
 
+/** The client chooses the name of a state's snapshots for this number of hash slots. */
+export const stateSlotCount = 4096;
+
 /**
- * Returns the stream of a `replicatedState` if this is the name that the client gives the stream of its snapshots. That
- * stream marks both as needed whole, also for clients of release 0.5.0.
+ * Returns the stream of a `replicatedState` if this is a name that the client gives the stream of its snapshots, also in
+ * release 0.5.0. Its number puts it into the hash slot of the state, which a name that only looks alike misses.
  */
 export function stateStreamOf(name: string): string | undefined {
-  return /^(.+)\.[^.]+\.snapshots-\d+$/.exec(name)?.[1];
+  const state = /^(.+)\.[^.]+\.snapshots-\d+$/.exec(name)?.[1];
+  return state !== undefined && crc32Of(state) % stateSlotCount === crc32Of(name) % stateSlotCount ? state : undefined;
+}
+
+/** The callers have no environment with a native CRC-32, and only names of snapshots get here. */
+function crc32Of(name: string): number {
+  let crc = -1;
+  for (const byte of encodeUtf8(name)) {
+    crc ^= byte;
+    for (let bit = 0; bit < 8; bit += 1) crc = (crc >>> 1) ^ (crc & 1 ? 0xedb8_8320 : 0);
+  }
+  return ~crc >>> 0;
 }

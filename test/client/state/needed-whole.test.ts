@@ -45,10 +45,19 @@ test('a state is spared from its start, and "for ever" is said only of what the 
   expect(await listed()).toMatch(/^stock .* 7d, disk share\n$/m);
 });
 
-test('the stream of snapshots gets no default retention from a sender', async () => {
-  expect((await served.client.topics.ensure('sent')).retentionBytes).toBeGreaterThan(0);
-  const snapshots = await served.client.topics.ensure(snapshotStreamOf('sent', 'v1'));
-  expect(snapshots).toMatchObject({ retentionAgeMs: 0, retentionBytes: 0 });
+test('a name alone escapes neither the default retention, nor the disk share, nor an erasure', async () => {
+  const { topics, erasures } = served.client;
+  const sent = ['app', 'app.x.snapshots-1', snapshotStreamOf('app', 'sent')];
+  for (const name of sent) expect((await topics.ensure(name)).retentionBytes).toBeGreaterThan(0);
+  const created = { 'app.y.snapshots-1': 1, [snapshotStreamOf('app', 'wide')]: 2, [snapshotStreamOf('none', 'v1')]: 1 };
+  for (const [name, shards] of Object.entries(created)) await topics.create(name, { shards });
+  const names = [...sent, ...Object.keys(created)];
+  for (const name of names) {
+    await served.client.append(name, ['eve']);
+    expect((await topics.get(name)).shards[0]?.diskShare, name).toBe('applies');
+  }
+  expect(await erasures.erase('{} |= "eve"')).toMatchObject({ records: names.length, remains: [] });
+  for (const name of names) await topics.delete(name);
 });
 
 test('an erasure leaves and reports the snapshots that it does not name', async () => {
@@ -60,7 +69,9 @@ test('an erasure leaves and reports the snapshots that it does not name', async 
   const { text } = await run(['erase', query, '--dry-run']);
   expect(text).toContain('found 1 record in web (1)');
   expect(text).toContain(left);
-  expect((await run(['erase', query, '--yes', '--topic=*'])).errors).toContain(`They are in: ${snapshots}.`);
+  const leftOut = `are not searched, and may have the text: ${snapshots}.`;
+  expect((await run(['erase', query, '--dry-run', '--topic=acc*'])).errors).toContain(leftOut);
+  expect((await run(['erase', query, '--yes', '--topic=*'])).errors).toContain(`Snapshots are in: ${snapshots}.`);
   const again = await run(['erase', query, '--yes', '--wait']);
   expect(again.text).toContain(left);
   expect(again.text + again.errors).not.toMatch(/nothing matched/i);
@@ -96,9 +107,12 @@ test('tokens with few rights are warned, and learn nothing of what they may not 
   await as('owner').streams.create('stock');
   await open('stock', as('reader'));
   expect(warnings.splice(0)).toEqual([expect.stringContaining('topic update stock --keep-all on')]);
-  await open('stock', as('owner'));
+  const state = await open('stock', as('owner'));
   await open('stock', as('reader'));
   expect(warnings).toEqual([]);
+  expect((await as('blind').erasures.preview('{} |= "nowhere"')).remains).toBeUndefined();
+  await state.update(() => ['pen']);
+  await state.snapshot();
   expect((await as('blind').erasures.preview('{} |= "nowhere"')).remains).toHaveLength(1);
   expect((await as('reader').topics.get('stock')).shards).toMatchObject([{ diskShare: 'state' }]);
 });

@@ -1,5 +1,12 @@
 import { expect, test } from 'vitest';
-import { deletionLimit, type Deleter, type DeletionFacts } from '../../../src/core/retention/deletion-rule.js';
+import { snapshotStreamOf } from '../../../src/client/state/snapshot-store.js';
+import {
+  deletionLimit,
+  erasureFactsOf,
+  mayDelete,
+  type Deleter,
+  type DeletionFacts,
+} from '../../../src/core/retention/deletion-rule.js';
 
 const deleters: Deleter[] = [
   'retention',
@@ -17,9 +24,9 @@ const table: [facts: Partial<DeletionFacts>, keptBy: string | undefined, limits:
   [{ fencingToken: 'mine', config: { retentionAgeMs: 1 } }, undefined, [all, all, all, all, all, all]],
   [{ config: { protected: true } }, 'protected', [all, all, 0, 0, 0, all]],
   [{ config: { keepAll: true } }, 'keep-all', [0, 0, 0, 0, all, all]],
-  [{ hasSnapshots: true }, 'state', [all, 0, 0, 0, all, all]],
-  [{ name: 'a.b.v1.snapshots-7' }, 'snapshots', [all, 0, 0, 0, all, 0]],
-  [{ name: 'a.snapshots-7' }, undefined, [all, all, all, all, all, all]],
+  [{ hasSnapshots: true }, 'state', [all, all, 0, 0, all, all]],
+  [{ isSnapshots: true }, 'snapshots', [all, all, 0, 0, all, 0]],
+  [{ name: 'old.list.snapshots-951' }, undefined, [all, all, all, all, all, all]],
   [{ name: '@groups' }, 'internal', [all, all, 0, all, all, all]],
   [{ fencingToken: '@logboom' }, 'internal', [all, all, 0, all, all, all]],
   [{ name: 'logboom.server' }, 'own-retention', [all, 0, all, all, all, all]],
@@ -38,6 +45,15 @@ test.each(table)('a stream with %j is kept by %s', (facts, keptBy, limits) => {
   const answers = deleters.map((deleter) => deletionLimit(deleter, { name: 'web', ...facts }));
   expect(answers.map(({ beforeSeq }) => beforeSeq)).toEqual(limits);
   expect(answers.map((answer) => answer.keptBy)).toEqual(limits.map((limit) => (limit === all ? undefined : keptBy)));
+});
+
+test('without a replica, an erasure spares the names that the client gives, and only from feature level 6', () => {
+  const erases = (name: string, level: number): boolean =>
+    mayDelete('unnamed-erasure', erasureFactsOf(undefined, name, level));
+  for (const state of ['a', 'a.b', 'größe']) {
+    const name = snapshotStreamOf(state, 'v1');
+    expect([erases(name, 6), erases(name, 5), erases(`${state}.v1.snapshots-1`, 6)]).toEqual([false, true, true]);
+  }
 });
 
 test('the lowest limit applies, and a lasting reason comes before a temporary one', () => {

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
+import { snapshotStreamOf } from '../../../src/client/state/snapshot-store.js';
 import { InvariantViolation } from '../../../src/lib/base/assert.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { asLsn, asPartitionId } from '../../../src/lib/base/ids.js';
@@ -481,12 +482,12 @@ describe('retention by disk share', () => {
   });
 
   test('a state and its snapshots stay, until the last stream of its snapshots is deleted', async () => {
-    const names = ['s', 's.v1.snapshots-1', 's.v2.snapshots-2', 's.other'];
+    const names = ['s', snapshotStreamOf('s', 'v1'), snapshotStreamOf('s', 'v2'), 's.v3.snapshots-1'];
     for (const name of names) {
       partition.create(name);
       await fill(name, 3);
     }
-    const { enforce } = makeShare(1);
+    const { enforce } = makeShare(1, { featureLevel: () => 6 });
     const drop = async (name: string): Promise<void> => {
       partition.run({ type: 'delete-stream', streamId: partition.view(name).id, expectedEpoch: undefined });
       await enforce();
@@ -494,10 +495,43 @@ describe('retention by disk share', () => {
     clock.nowMs += 10;
     await enforce();
     expect(firstSeqs(...names)).toEqual([0, 0, 0, 3]);
-    await drop('s.v1.snapshots-1');
+    await drop(snapshotStreamOf('s', 'v1'));
     expect(firstSeqs('s')).toEqual([0]);
-    await drop('s.v2.snapshots-2');
+    await drop(snapshotStreamOf('s', 'v2'));
     expect(firstSeqs('s')).toEqual([3]);
+  });
+
+  test.each([
+    { level: 5, names: ['s', snapshotStreamOf('s', 'v1')] },
+    { level: 6, names: [snapshotStreamOf('missing', 'v1')] },
+  ])('at feature level $level, $names are not spared', async ({ level, names }) => {
+    for (const name of names) {
+      partition.create(name);
+      await fill(name, 3);
+    }
+    clock.nowMs += 10;
+    await makeShare(1, { featureLevel: () => level }).enforce();
+    expect(firstSeqs(...names)).toEqual(names.map(() => 3));
+  });
+
+  test('there is no warning while no topic can lose records, and a review below the share is cheap', async () => {
+    configure(partition.create('kept').id, { keepAll: true });
+    partition.create('plain');
+    await fill('kept', 16);
+    const asked: string[] = [];
+    const holdsOf: RetentionTaskOptions['holdsOf'] = async ({ name }) => {
+      asked.push(name);
+      await clock.advance(10);
+      return [];
+    };
+    const { share } = makeShare(20 * batchBytes, { holdsOf });
+    await share.review();
+    await share.review();
+    expect([share.problem, asked]).toEqual([undefined, ['plain']]);
+    await fill('plain', 1);
+    await clock.advance(200);
+    await share.review();
+    expect(share.problem?.obstacle).toBe('MOSTLY_SPARED');
   });
 
   test('the node names the spared topics before they fill the share, and still deletes from the others', async () => {
@@ -524,10 +558,10 @@ describe('retention by disk share', () => {
     partition.create('s');
     await fill('s', 3);
     const holdsOf = async (): Promise<[]> => {
-      partition.create('s.v1.snapshots-1');
+      partition.create(snapshotStreamOf('s', 'v1'));
       return [];
     };
-    expect(await cutOff(makeShare(1, { holdsOf }).task, clock.nowMs)).toEqual([]);
+    expect(await cutOff(makeShare(1, { holdsOf, featureLevel: () => 6 }).task, clock.nowMs)).toEqual([]);
   });
 
   test('a protection that overtakes the proposal wins', async () => {

@@ -1,5 +1,6 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { snapshotStreamOf } from '../../../src/client/state/snapshot-store.js';
 import type { LogboomClient } from '../../../src/client/index.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { ShardSync } from '../../../src/server/api/topics/shard-sync.js';
@@ -281,7 +282,7 @@ test('copies are refused where they would give wrong answers, and a stream witho
   const site = await startSite();
   const { client, snapshot, recover } = site;
   await write(client, 'ab');
-  await client.topics.create('web.v1.snapshots-7');
+  await client.topics.create(snapshotStreamOf('web', 'v1'));
   const beforeMs = await snapshot();
   await deleteBefore(site, 2);
   const trimmedMs = await snapshot();
@@ -289,7 +290,7 @@ test('copies are refused where they would give wrong answers, and a stream witho
   await client.topics.create('web', { keepAll: true });
   await write(client, 'N');
   expect(await recover(1, beforeMs)).toContain('web holds a replicated state');
-  await client.topics.delete('web.v1.snapshots-7');
+  await client.topics.delete(snapshotStreamOf('web', 'v1'));
   expect(await recover(1, beforeMs)).toContain('web is a compacted topic');
   await client.topics.delete('web');
   await recover(0, trimmedMs);

@@ -27,8 +27,8 @@ export class StreamTable {
   readonly #publishedByName = new Map<string, StreamView>();
   /** The published names, ascending by UTF-16 code units; undefined if they must be sorted again. */
   #sortedNames: string[] | undefined = [];
-  /** The number of published streams with snapshots of a replicated state, by the name of the state's stream. */
-  readonly #snapshotStreams = new Map<string, number>();
+  /** The published names that fit the snapshots of a replicated state, by the name of the state's stream. */
+  readonly #snapshotNames = new Map<string, Set<string>>();
 
   // Apply uses the following methods.
 
@@ -100,7 +100,16 @@ export class StreamTable {
   }
 
   hasSnapshotsOf(name: string): boolean {
-    return this.#snapshotStreams.has(name);
+    const names = this.#snapshotNames.get(name);
+    return names !== undefined && [...names].some((each) => this.isSnapshots(each));
+  }
+
+  /** The client creates such a stream on purpose, with one shard, and after that of the state. */
+  isSnapshots(name: string): boolean {
+    const state = stateStreamOf(name);
+    if (state === undefined || !this.#publishedByName.has(state)) return false;
+    const view = this.#publishedByName.get(name);
+    return view !== undefined && !view.isAutomatic && (view.sharding?.shardCount ?? 1) === 1;
   }
 
   get count(): number {
@@ -129,7 +138,7 @@ export class StreamTable {
 
   #publish(state: StreamState): void {
     const view = viewOf(state);
-    if (!this.#publishedByName.has(view.name)) this.#countName(view.name, 1);
+    if (!this.#publishedByName.has(view.name)) this.#indexName(view.name, 'add');
     this.#publishedById.set(view.id, view);
     this.#publishedByName.set(view.name, view);
   }
@@ -141,16 +150,17 @@ export class StreamTable {
     // The name may already belong to a re-created stream, if that one was published first.
     if (this.#publishedByName.get(view.name) !== view) return;
     this.#publishedByName.delete(view.name);
-    this.#countName(view.name, -1);
+    this.#indexName(view.name, 'delete');
   }
 
-  #countName(name: string, change: 1 | -1): void {
+  #indexName(name: string, change: 'add' | 'delete'): void {
     this.#sortedNames = undefined;
     const state = stateStreamOf(name);
     if (state === undefined) return;
-    const count = (this.#snapshotStreams.get(state) ?? 0) + change;
-    if (count > 0) this.#snapshotStreams.set(state, count);
-    else this.#snapshotStreams.delete(state);
+    const names = this.#snapshotNames.get(state) ?? new Set<string>();
+    names[change](name);
+    if (names.size > 0) this.#snapshotNames.set(state, names);
+    else this.#snapshotNames.delete(state);
   }
 }
 

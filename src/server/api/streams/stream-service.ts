@@ -260,7 +260,8 @@ export class StreamMethods {
   ): messages.Stream {
     const message = streamMessage(stream, replica, this.#parts.sealing);
     if (!this.#parts.hasDiskShare) return message;
-    const { keptBy = 'applies', isTemporary } = deletionLimit('disk-share', shareFactsOf(replica, stream));
+    const facts = shareFactsOf(replica, stream, this.#parts.featureLevel());
+    const { keptBy = 'applies', isTemporary } = deletionLimit('disk-share', facts);
     return { ...message, diskShare: isTemporary ? 'applies' : keptBy };
   }
 

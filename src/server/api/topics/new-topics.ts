@@ -22,11 +22,8 @@ export function defaultRetentionOf(
   name: string,
   config?: TopicSettings,
 ): TopicSettings {
-  return settings.retentionForAll ? allowedRetentionOf(settings, name, config) : {};
-}
-
-function allowedRetentionOf(settings: Configuration['newTopics'], name: string, config?: TopicSettings): TopicSettings {
-  return mayDelete('default-retention', { name, config }) ? pickSettings(settings, retentionNames) : {};
+  const applies = settings.retentionForAll && mayDelete('default-retention', { name, config });
+  return applies ? pickSettings(settings, retentionNames) : {};
 }
 
 export class NewTopics {
@@ -74,8 +71,7 @@ export class NewTopics {
     if (!systemTopics.has(name) && !context.caller.mayOn(name, this.rightsToCreate))
       throw mayNotCreate(name, 'newTopics.right');
     await this.#cluster.compare();
-    const { shards } = systemTopics.get(name) ?? this.#settings;
-    const { retentionAgeMs, retentionBytes } = systemTopics.get(name) ?? allowedRetentionOf(this.#settings, name);
+    const { shards, retentionAgeMs, retentionBytes } = systemTopics.get(name) ?? this.#settings;
     const config = configMessage({ retentionAgeMs, retentionBytes });
     const origin = { isAutomatic: !systemTopics.has(name) };
     const create = async (count: number): Promise<messages.EnsureTopicResponse> => {

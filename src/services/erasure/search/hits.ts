@@ -1,5 +1,4 @@
 /** Collects the hits of an erasure's searches. Except for samples, only their positions are decoded. */
-import { mayDelete } from '../../../core/retention/deletion-rule.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { formatCount } from '../../../lib/base/format.js';
 import { ProtobufReader } from '../../../lib/base/protobuf.js';
@@ -46,16 +45,18 @@ function positionOf(hit: Uint8Array): { readonly topic: string; readonly stream:
 export class Found implements HitSink {
   readonly #caller: Caller;
   readonly #scope: ReadonlyMap<string, TailPosition> | undefined;
-  readonly #named: readonly string[];
+  readonly #isSpared: (topic: string) => boolean;
+  /** Each topic is judged once, so that a change during the search cannot split its matches. */
+  readonly #verdicts = new Map<string, boolean>();
   readonly #seqs = new Map<string, SeqSet>();
   readonly #sparedWithMatches = new Set<string>();
   readonly #samples: Hit[] = [];
   #samplesBytes = 0;
   #rangeCount = 0;
 
-  constructor(caller: Caller, scope: readonly TailPosition[] | undefined, named: readonly string[] = []) {
+  constructor(caller: Caller, scope: readonly TailPosition[] | undefined, isSpared: (topic: string) => boolean) {
     this.#caller = caller;
-    this.#named = named;
+    this.#isSpared = isSpared;
     this.#scope = scope && new Map(scope.map((end) => [end.stream, end]));
   }
 
@@ -74,11 +75,12 @@ export class Found implements HitSink {
       throw new LogboomError('STREAM_EPOCH_MISMATCH', message, { facts: { stream_epoch: end.epoch } });
     });
     // A caller who may not read a topic must not learn whether it has a match.
-    const spared = [...new Set(searched.map(({ stream }) => topicOfStream(stream)))].filter(
-      (topic) => this.#sparedWithMatches.has(topic) || (this.#spares(topic) && !this.#caller.mayOn(topic, ['read'])),
-    );
+    const unreadable = searched
+      .filter(({ seq }) => seq > 0)
+      .map(({ stream }) => topicOfStream(stream))
+      .filter((topic) => !this.#caller.mayOn(topic, ['read']) && this.#spares(topic));
     return {
-      spared,
+      spared: [...new Set([...this.#sparedWithMatches, ...unreadable])].toSorted(),
       shards: ends.map(({ stream, epoch }) => ({ stream, epoch, ranges: ranges.get(stream) ?? [] })),
       samples: this.#samples,
       scopeToken: encodeTailToken(ends),
@@ -86,7 +88,9 @@ export class Found implements HitSink {
   }
 
   #spares(topic: string): boolean {
-    return !mayDelete('unnamed-erasure', { name: topic }) && !this.#named.includes(topic);
+    const isSpared = this.#verdicts.get(topic) ?? this.#isSpared(topic);
+    this.#verdicts.set(topic, isSpared);
+    return isSpared;
   }
 
   #add(hit: Uint8Array): void {

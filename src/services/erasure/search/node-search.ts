@@ -1,5 +1,7 @@
 /** Finds the positions of an erasure with the pages of an ordinary log query, and then the other records that have its text. */
 import { setImmediate } from 'node:timers/promises';
+import { erasureFactsOf, mayDelete } from '../../../core/retention/deletion-rule.js';
+import type { StreamsStateMachine } from '../../../core/streams/index.js';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { invalidField, isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
@@ -56,7 +58,10 @@ export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch 
       const query = request.purgeOnly ? undefined : await parseInWorker(parts, request.query, context.signal);
       if (query?.type === 'log') requireExactNodes(parts, query);
       const named = [...request.topics, ...((query && selectedTopicsOf(query)) ?? [])];
-      const found = new Found(context.caller, scope, named);
+      const level = parts.cluster.featureLevel();
+      const isSpared = (topic: string): boolean =>
+        !named.includes(topic) && !mayDelete('unnamed-erasure', erasureFactsOf(machineOf(parts, topic), topic, level));
+      const found = new Found(context.caller, scope, isSpared);
       const asked = { ...request, query: inErasureMode(request.query) };
       const ends = decodeTailToken(await readPages(parts, pass, asked, context, found));
       const topics = { named: request.topics, searched: [...new Set(ends.map(({ stream }) => topicOfStream(stream)))] };
@@ -78,6 +83,16 @@ export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch 
       return others === undefined ? matches : { ...matches, others };
     },
   };
+}
+
+/** Returns undefined if this node has no readable replica of the stream's partition. */
+function machineOf({ services }: QueryParts, stream: string): StreamsStateMachine | undefined {
+  try {
+    return services.router.replicaOfStream(stream).machine;
+  } catch (error) {
+    if (!isLogboomError(error)) throw error;
+    return undefined;
+  }
 }
 
 /** The node that leads a shard searches it, and leaders move. */

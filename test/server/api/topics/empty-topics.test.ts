@@ -65,11 +65,12 @@ test.each([1, 3])('of topics with %i shards, only the automatic and unused one g
         grown: (name) => call('UpdateTopic', { name, shards: 4 }),
         'logboom.losses': () => Promise.resolve(),
         produced: (name) => call('FenceProducer', { stream: lastOf(name), producerId: 'agent', epoch: 1 }),
-        state: async (name) => void (await call('EnsureTopic', { name: snapshotStreamOf(name, 'v1') })),
+        state: async (name) => void (await call('CreateStream', { name: snapshotStreamOf(name, 'v1') })),
         subscribed: (name) => new TestMember(call, 'm', { group: 'h', topics: [name] }).beat(),
       };
       for (const [name, use] of Object.entries(uses)) await call('EnsureTopic', { name }).then(() => use(name));
       await Promise.all([1, 2].map(() => call('EnsureTopic', { name: 'web' })));
+      await call('EnsureTopic', { name: snapshotStreamOf('web', 'v1') });
       await append(call, lastOf('web'), 1);
       await world.sleep(7500);
       expect(await recordsIn(call, 'web')).toEqual(Array<number>(shards).fill(0));
