@@ -123,7 +123,8 @@ export class Operator extends Actor {
     const archivedLsns = new Map<number, number>();
     for (const id of cluster.partitionIds)
       archivedLsns.set(id, (await client.cluster.createSnapshot(id, { deadlineMs: 3 * deadlineMs })).archivedLsn);
-    if (cluster.nodes.length > 1) await client.cluster.createSnapshot(0, { deadlineMs });
+    // A rival may have claimed the metadata's partition alone, which a running cluster finds only with its next claim there.
+    if (cluster.nodes.length > 1 || this.hasRival) await client.cluster.createSnapshot(0, { deadlineMs });
     for (const [id, archivedLsn] of archivedLsns) {
       const { trimPoint } = await client.cluster.trim(id, { deadlineMs });
       if (trimPoint < archivedLsn)
