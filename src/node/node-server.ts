@@ -396,11 +396,12 @@ export class NodeServer {
   async #serviceFindings(context: CallContext): Promise<Finding[]> {
     // Every service listens to this signal, and some do so once for each node.
     setMaxListeners(0, context.signal);
+    const { settings } = opened(this.#storage.member);
     const services = [
       ...Object.values(opened(this.#nodeServices)),
       { findings: this.#agentFindings },
       this.#topicGrowth,
-      { findings: () => settingsFindings(opened(this.#storage.member).settings.reports) },
+      { findings: () => settingsFindings(settings.reports, settings.overdue) },
     ];
     return (await Promise.all(services.map(async (service) => (await service?.findings?.(context)) ?? []))).flat();
   }

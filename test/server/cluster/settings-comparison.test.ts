@@ -2,7 +2,6 @@
 import { expect, test } from 'vitest';
 import type { SimulatedNode } from '../../../cluster-sim/nodes/simulated-node.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
-import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
 import { settingsFindings } from '../../../src/server/api/diagnosis/settings-findings.js';
 import { partitionManagerOptions } from '../../../src/server/cluster/common/partition-options.js';
 import { agreedConfiguration, reportOf } from '../../../src/server/cluster/settings/compared-settings.js';
@@ -41,6 +40,17 @@ test.each([
   });
 });
 
+test('without a majority, a new topic gets the limits that delete least among the nodes heard', () => {
+  const [own, other] = ['1h', '2h'].map((age) =>
+    configured(
+      `--new-topics-retention-age-ms=${age}`,
+      `--new-topics-local-age-ms=${age}`,
+      '--new-topics-retention-for-all=true',
+    ),
+  ) as [Configuration, Configuration];
+  expect(agreedConfiguration(own, [own, other].map(reportOf), false).newTopics).toEqual(other.newTopics);
+});
+
 test('a difference in a setting that each node applies by itself is a note', () => {
   const reports = new Map([1, 2].map((id) => [id, reportOf(configured(`--new-topics-shards=${id}`))]));
   expect(settingsFindings(reports)).toMatchObject([
@@ -62,9 +72,10 @@ test('nothing is deleted before a majority is heard; an earlier release abstains
     const answer = answers.get(id);
     return answer instanceof Error ? Promise.reject(answer) : Promise.resolve(Buffer.from(JSON.stringify(answer)));
   };
+  let nowMs = 0;
   const settings = new SettingsComparison({
-    clock: nodeEnvironmentParts.clock,
-    configuration: configured('--new-topics-retention-age-ms=1h'),
+    clock: { monotonicMs: () => nowMs },
+    configuration: configured('--new-topics-retention-age-ms=1h', '--new-topics-delete-empty-after-ms=1h'),
     nodeId: 1,
     view,
     links: { hellos, call, handle: () => {} },
@@ -75,10 +86,16 @@ test('nothing is deleted before a majority is heard; an earlier release abstains
     await settings.compare();
     return settings.agreed.newTopics.retentionAgeMs;
   };
-  expect(await ageAfter(2, new LogboomError('NODE_UNREACHABLE', 'it is silent'))).toBe(0);
+  expect(await ageAfter(2, new LogboomError('NODE_UNREACHABLE', 'it is silent'))).toBe(hourMs);
+  expect(settings.agreed.newTopics.deleteEmptyAfterMs).toBe(0);
   expect(settings.agreed.snapshots.keep).toBe(Number.MAX_SAFE_INTEGER);
+  expect(settings.overdue).toEqual([]);
+  nowMs += 30_000;
+  expect(settingsFindings(settings.reports, settings.overdue)).toMatchObject([
+    { code: 'SETTINGS_DIFFER', severity: 'degraded', nodes: [2, 3] },
+  ]);
   expect(await ageAfter(2, new LogboomError('UNIMPLEMENTED', 'no such method'))).toBe(hourMs);
-  expect(settingsFindings(settings.reports)).toEqual([]);
+  expect(settingsFindings(settings.reports, settings.overdue)).toEqual([]);
   expect(await ageAfter(3, { 'newTopics.retentionAgeMs': 2 * hourMs, 'later.setting': 'on' })).toBe(2 * hourMs);
   expect(settingsFindings(settings.reports)).toMatchObject([
     { what: 'newTopics.retentionAgeMs is 1h on node 1 and 2h on node 3; 2h applies, which deletes least' },

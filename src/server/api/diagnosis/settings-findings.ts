@@ -1,10 +1,30 @@
-/** Reports the settings that delete or that shape new topics, where the nodes differ in them. */
+/** Reports the settings that delete or that shape new topics, where the nodes differ in them or cannot compare them. */
 import { formatBytes } from '../../../lib/base/format.js';
 import { formatDurationMs } from '../../../lib/base/units.js';
 import { agreedValue, comparedSettings, type SettingsReport, type SettingValue } from '../../cluster/index.js';
 import { finding, type Finding } from './finding.js';
 
-export function settingsFindings(reports: ReadonlyMap<number, SettingsReport>): Finding[] {
+/** @param overdue the nodes for whose reports deletion waits */
+export function settingsFindings(
+  reports: ReadonlyMap<number, SettingsReport>,
+  overdue: readonly number[] = [],
+): Finding[] {
+  return [...(overdue.length > 0 ? [deletionPaused(overdue)] : []), ...differences(reports)];
+}
+
+function deletionPaused(overdue: readonly number[]): Finding {
+  return finding({
+    code: 'SETTINGS_DIFFER',
+    severity: 'degraded',
+    what:
+      `the settings of node${overdue.length > 1 ? 's' : ''} ${overdue.join(', ')} are unknown, so the node that answers has ` +
+      'paused the disk share, garbage collection, and the deletion of empty topics, idle groups and producers',
+    action: 'Start those nodes, or mend the connections to them. Deletion resumes when a majority has reported.',
+    nodes: [...overdue],
+  });
+}
+
+function differences(reports: ReadonlyMap<number, SettingsReport>): Finding[] {
   const ids = [...reports.keys()].toSorted((one, other) => one - other);
   return comparedSettings.flatMap((setting) => {
     const valueOf = (id: number): SettingValue | undefined => reports.get(id)?.[setting];

@@ -48,9 +48,9 @@ export class NewTopics {
    * configuration gets the default only if it asks for it. In the result, `defaultRetention` says whether the server has chosen.
    */
   async withDefaultRetention<Request extends Creation>(request: Request): Promise<Request> {
-    await this.#cluster.compare();
     const { name, config, defaultRetention = config === undefined } = request;
     const isChosen = !defaultRetention || retentionNames.some((limit) => config?.[limit]);
+    if (!isChosen && !systemTopics.has(name)) await this.#cluster.compare();
     if (isChosen || !this.#settings.retentionForAll) return { ...request, defaultRetention: false };
     const limits = defaultRetentionOf(this.#settings, name, config);
     return { ...request, config: { ...configMessage({}), ...config, ...limits }, defaultRetention };
@@ -70,7 +70,7 @@ export class NewTopics {
     // System topics are few and of bounded size, and nothing should go unrecorded for lack of one.
     if (!systemTopics.has(name) && !context.caller.mayOn(name, this.rightsToCreate))
       throw mayNotCreate(name, 'newTopics.right');
-    await this.#cluster.compare();
+    if (!systemTopics.has(name)) await this.#cluster.compare();
     const { shards, retentionAgeMs, retentionBytes } = systemTopics.get(name) ?? this.#settings;
     const config = configMessage({ retentionAgeMs, retentionBytes });
     const origin = { isAutomatic: !systemTopics.has(name) };

@@ -7,26 +7,28 @@ export type SettingValue = number | boolean | string;
 export type SettingsReport = Readonly<Partial<Record<string, SettingValue>>>;
 
 interface Rule {
-  /** The value that deletes nothing. */
-  readonly keepsAll: number | boolean;
+  /** The value that deletes nothing. It applies until a majority has reported. */
+  readonly keepsAll?: number | boolean;
   readonly deletesLeast: (values: readonly number[]) => number | boolean;
 }
 
 const limit: Rule = { keepsAll: 0, deletesLeast: (values) => (values.includes(0) ? 0 : Math.max(...values)) };
 const kept: Rule = { keepsAll: Number.MAX_SAFE_INTEGER, deletesLeast: (values) => Math.max(...values) };
-const switchedOn: Rule = { keepsAll: false, deletesLeast: (values) => !values.includes(0) };
+// A topic keeps for ever what it was created with, so these two never wait for a majority.
+const topicLimit: Rule = { deletesLeast: limit.deletesLeast };
+const switchedOn: Rule = { deletesLeast: (values) => !values.includes(0) };
 
 type Group = 'newTopics' | 'retention' | 'producers' | 'groups' | 'snapshots';
 type SettingKey = { [Name in Group]: `${Name}.${keyof Configuration[Name] & string}` }[Group];
 
 /** A setting without a rule is only reported, and each node uses its own value. */
 const rules = {
-  'newTopics.retentionAgeMs': limit,
-  'newTopics.retentionBytes': limit,
+  'newTopics.retentionAgeMs': topicLimit,
+  'newTopics.retentionBytes': topicLimit,
   'newTopics.retentionForAll': switchedOn,
   'newTopics.deleteEmptyAfterMs': limit,
-  'newTopics.localAgeMs': limit,
-  'newTopics.localBytes': limit,
+  'newTopics.localAgeMs': topicLimit,
+  'newTopics.localBytes': topicLimit,
   'newTopics.shards': undefined,
   'newTopics.maxShards': undefined,
   'newTopics.right': undefined,
@@ -57,25 +59,26 @@ export function reportOf(configuration: Configuration): SettingsReport {
   );
 }
 
-/**
- * Returns undefined for a setting without a rule.
- *
- * @param reports undefined while too few nodes have reported, so that nothing may be deleted
- */
+/** Returns undefined for a setting without a rule. */
 export function agreedValue(
   key: keyof typeof rules,
-  reports: readonly SettingsReport[] | undefined,
+  reports: readonly SettingsReport[],
+  isMajority = true,
 ): SettingValue | undefined {
   const rule = rules[key];
-  if (reports === undefined) return rule?.keepsAll;
+  if (!isMajority && rule?.keepsAll !== undefined) return rule.keepsAll;
   return rule?.deletesLeast(reports.flatMap((report) => report[key] ?? []).map(Number));
 }
 
 /** Returns `own` with the agreed value of each setting that has a rule. */
-export function agreedConfiguration(own: Configuration, reports: readonly SettingsReport[] | undefined): Configuration {
+export function agreedConfiguration(
+  own: Configuration,
+  reports: readonly SettingsReport[],
+  isMajority = true,
+): Configuration {
   return comparedSettings.reduce((agreed, key) => {
     const [group, name] = pathOf(key);
-    const value = agreedValue(key, reports);
+    const value = agreedValue(key, reports, isMajority);
     return value === undefined ? agreed : { ...agreed, [group]: { ...agreed[group], [name]: value } };
   }, own);
 }

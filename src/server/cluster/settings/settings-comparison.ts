@@ -25,6 +25,8 @@ export interface SettingsComparisonParts {
 export type AgreedSettings = Pick<SettingsComparison, 'agreed' | 'compare'>;
 
 const checkEveryMs = 1000;
+/** Every start pauses deletion for a moment, which is not worth a finding. */
+const usualPauseMs = 30_000;
 const reportSchema = z.record(z.string(), z.union([z.number(), z.boolean(), z.string()]));
 
 export class SettingsComparison {
@@ -35,6 +37,7 @@ export class SettingsComparison {
   readonly #exchanges = new WeakMap<object, Promise<void>>();
   readonly #send: JsonCall<SettingsReport, SettingsReport>;
   readonly #checks: PeriodicTask;
+  #pausedSinceMs: number | undefined;
   #cached: { readonly state: ClusterView['state']; readonly agreed: Configuration } | undefined;
 
   constructor(parts: SettingsComparisonParts) {
@@ -60,16 +63,25 @@ export class SettingsComparison {
     return new Map([...this.#reports].filter(([id]) => members.has(id)));
   }
 
-  /** The configuration with the values that delete least. Until a majority has reported, they delete nothing. */
+  /** The configuration with the values that delete least. Until a majority has reported, they only shape new topics. */
   get agreed(): Configuration {
     const { configuration, view } = this.#parts;
     if (this.#cached === undefined || this.#cached.state !== view.state) {
-      const reports = [...this.reports.values()];
-      const isMajority = 2 * reports.length > (view.presentNodes?.length ?? Infinity);
-      const agreed = agreedConfiguration(configuration, isMajority ? reports : undefined);
+      const agreed = agreedConfiguration(configuration, [...this.reports.values()], this.#hasMajority);
       this.#cached = { state: view.state, agreed };
     }
     return this.#cached.agreed;
+  }
+
+  /** The members that have not reported, if deletion has been paused unusually long for lack of their reports. */
+  get overdue(): NodeId[] {
+    const { clock, view } = this.#parts;
+    if (this.#hasMajority || clock.monotonicMs() - (this.#pausedSinceMs ?? Infinity) < usualPauseMs) return [];
+    return (view.presentNodes ?? []).map(({ id }) => id).filter((id) => !this.#reports.has(id));
+  }
+
+  get #hasMajority(): boolean {
+    return 2 * this.reports.size > (this.#parts.view.presentNodes?.length ?? Infinity);
   }
 
   run(): void {
@@ -82,6 +94,7 @@ export class SettingsComparison {
 
   /** Resolves when every connected peer has reported, or has failed to. That is usually so already. */
   async compare(): Promise<void> {
+    this.#pausedSinceMs = this.#hasMajority ? undefined : (this.#pausedSinceMs ?? this.#parts.clock.monotonicMs());
     const exchanges = [...this.#parts.links.hellos].map(([nodeId, hello]) => {
       const exchange = this.#exchanges.get(hello) ?? this.#exchange(nodeId, hello);
       this.#exchanges.set(hello, exchange);
