@@ -98,8 +98,15 @@ export const rollback: Action = async ({ views }, context, [name = '', version =
 
 export const remove: Action = async ({ views }, context, [name = ''], { search }) => {
   const kind = search ? 'search' : 'dashboard';
-  await views.delete(kind, name, { signal: context.signal });
-  await printChange(context, { kind, name, change: 'deleted', warnings: [] }, false);
+  const warnings: string[] = [];
+  const onKept = (versions: number): void => {
+    warnings.push(
+      `earlier versions kept: ${versions}, because the token may not read all their topics. ` +
+        'To delete them, save this name and delete it again with a token that may.',
+    );
+  };
+  await views.delete(kind, name, { signal: context.signal, onKept });
+  await printChange(context, { kind, name, change: 'deleted', warnings }, false);
 };
 
 function printChange(context: CommandContext, told: ViewChange, dryRun: boolean): Promise<void> {

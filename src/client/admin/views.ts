@@ -48,8 +48,18 @@ export class Views {
     return [status as ViewStatus, ...(earlier as ViewStatus[])];
   }
 
-  /** @throws LogboomError VIEW_NOT_FOUND, and VIEW_CONFLICT if `version` is given and is not the view's */
-  async delete(kind: string, name: string, options: CallOptions & { readonly version?: string } = {}): Promise<void> {
-    await this.#call(methods.DeleteView, { kind, name, version: options.version }, options, false);
+  /**
+   * Earlier versions with a panel that the token may not see stay. If there are any, `onKept` gets their number.
+   *
+   * @throws LogboomError VIEW_NOT_FOUND, and VIEW_CONFLICT if `version` is given and is not the view's
+   */
+  async delete(
+    kind: string,
+    name: string,
+    options: CallOptions & { readonly version?: string; readonly onKept?: (versions: number) => void } = {},
+  ): Promise<void> {
+    const request = { kind, name, version: options.version };
+    const { keptVersions = 0 } = await this.#call(methods.DeleteView, request, options, false);
+    if (keptVersions > 0) options.onKept?.(keptVersions);
   }
 }

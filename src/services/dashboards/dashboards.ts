@@ -102,10 +102,10 @@ export class DashboardService implements NodeService<'DashboardService'> {
         const { caller, signal } = context;
         requireLevel();
         const viewer = await viewerOf(context, withVersions(await read(signal), request).map(viewOf));
-        await table.change(signal, ({ entries }) => ({ edits: planDelete(entries, viewer, request), result: {} }));
+        const keptVersions = await table.change(signal, ({ entries }) => planDelete(entries, viewer, request));
         const { kind, name } = request;
         await services.audit.record({ action: 'delete-view', kind, name: normalName(name) }, { caller });
-        return {};
+        return { keptVersions };
       },
     };
   }

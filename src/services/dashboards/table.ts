@@ -140,16 +140,22 @@ export function getEarlier(views: Views, viewer: Viewer, name: ViewName): messag
     .map((each) => ({ ...shown(viewer, each), mayChange: mayChange && seesAll(viewer, each), mayDelete: false }));
 }
 
-/** An earlier version stays unless the viewer sees all of it. */
-export function planDelete(views: Views, viewer: Viewer, request: messages.DeleteViewRequest): TableEdits<StoredView> {
+/** An earlier version stays unless the viewer sees all of it. The result is the number of those that stay. */
+export function planDelete(
+  views: Views,
+  viewer: Viewer,
+  request: messages.DeleteViewRequest,
+): { readonly edits: TableEdits<StoredView>; readonly result: number } {
   const stored = find(views, viewer, request);
   const obstacle = obstacleToDelete(viewer, stored);
   if (obstacle !== undefined) throw denied(viewer.caller, 'delete', request, obstacle);
   if (request.version !== '' && request.version !== stored.view.version) throw conflict(stored.view, stored);
-  const seen = earlierOf(views, stored).filter((each) => seesAll(viewer, each));
+  const earlier = earlierOf(views, stored);
+  const seen = earlier.filter((each) => seesAll(viewer, each));
   // `planCopy` may have copied the present version for a change that then failed.
   const keys = [keyOf(request), ...[stored, ...seen].map(earlierKeyOf)];
-  return new Map(keys.filter((key) => views.has(key)).map((key) => [key, undefined]));
+  const edits = new Map(keys.filter((key) => views.has(key)).map((key) => [key, undefined]));
+  return { edits, result: earlier.length - seen.length };
 }
 
 /** Stores the version that `view` will replace ahead of that change, so that the two need not fit into one append. */

@@ -97,7 +97,7 @@ test('readers change a view until it is locked; only its owner and administrator
   expect(apply(reader('admin', 'web', 'pay'), { version: version() })).toBe('updated');
   for (const name of ['owner', 'admin']) {
     expect(() => planDelete(views, reader(name, 'web'), shop)).toThrow('may not read');
-    expect([...planDelete(views, reader(name, 'web', 'pay'), shop).keys()].toSorted()).toEqual(
+    expect([...planDelete(views, reader(name, 'web', 'pay'), shop).edits.keys()].toSorted()).toEqual(
       [...views.keys()].toSorted(),
     );
   }
@@ -106,16 +106,18 @@ test('readers change a view until it is locked; only its owner and administrator
 test('a deletion leaves the versions that the deleter may not see to the next view of that name', () => {
   const { views, apply, version } = withShop();
   const secret = version();
-  const remove = (viewer: Viewer): void => {
-    for (const key of planDelete(views, viewer, shop).keys()) views.delete(key);
+  const remove = (viewer: Viewer): number => {
+    const { edits, result } = planDelete(views, viewer, shop);
+    for (const key of edits.keys()) views.delete(key);
+    return result;
   };
   for (const from of ['6h', '7d']) apply(colleague, { from, panels: [panels[0]], version: version() });
-  remove(reader('admin', 'web'));
+  expect(remove(reader('admin', 'web'))).toBe(1);
   expect(listViews(views, owner)).toEqual([]);
   expect(apply(owner, { panels: [panels[0]] })).toBe('created');
   expect(getEarlier(views, owner, shop).map(({ view }) => view)).toEqual([{ ...viewOf(), version: secret }]);
   expect(JSON.stringify(getEarlier(views, partial, shop))).not.toMatch(/secret|pay/i);
-  remove(owner);
+  expect(remove(owner)).toBe(0);
   expect(views.size).toBe(0);
 });
 

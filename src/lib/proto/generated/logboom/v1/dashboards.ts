@@ -112,6 +112,8 @@ export interface DeleteViewRequest {
 }
 
 export interface DeleteViewResponse {
+  /** The number of earlier versions that stay, because the token may not see all of their panels. */
+  readonly keptVersions?: number | undefined;
 }
 
 function createBasePanel(): Panel {
@@ -1125,11 +1127,14 @@ export const DeleteViewRequest: MessageFns<DeleteViewRequest> = {
 };
 
 function createBaseDeleteViewResponse(): DeleteViewResponse {
-  return {};
+  return { keptVersions: undefined };
 }
 
 export const DeleteViewResponse: MessageFns<DeleteViewResponse> = {
-  encode(_: DeleteViewResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: DeleteViewResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.keptVersions !== undefined) {
+      writer.uint32(8).uint32(message.keptVersions);
+    }
     return writer;
   },
 
@@ -1146,6 +1151,14 @@ export const DeleteViewResponse: MessageFns<DeleteViewResponse> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.keptVersions = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1161,8 +1174,9 @@ export const DeleteViewResponse: MessageFns<DeleteViewResponse> = {
   create(base?: DeepPartial<DeleteViewResponse>): DeleteViewResponse {
     return DeleteViewResponse.fromPartial(base ?? {});
   },
-  fromPartial(_: DeepPartial<DeleteViewResponse>): DeleteViewResponse {
+  fromPartial(object: DeepPartial<DeleteViewResponse>): DeleteViewResponse {
     const message = createBaseDeleteViewResponse() as any;
+    message.keptVersions = object.keptVersions ?? undefined;
     return message;
   },
 };
