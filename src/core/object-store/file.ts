@@ -65,7 +65,7 @@ export class FileObjectStore implements ObjectStore {
   readonly #root: string;
   readonly #staging: string;
   /** A path that exists as long as the file system is mounted. */
-  readonly #mark: string;
+  #mark: string;
   readonly #linkLevels: number;
   readonly #disk: Disk;
   readonly #clock: Clock;
@@ -87,16 +87,33 @@ export class FileObjectStore implements ObjectStore {
     this.#random = random;
   }
 
-  /** @throws ObjectStoreError DENIED, FULL or UNAVAILABLE when the directory cannot be made or written */
+  /**
+   * A read-only directory that holds objects is opened for reading, until `prepareWrites` succeeds.
+   *
+   * @throws ObjectStoreError DENIED, FULL or UNAVAILABLE when the directory cannot be made or written
+   */
   static async open(options: FileObjectStoreOptions, request: ObjectOptions = {}): Promise<FileObjectStore> {
     const store = new FileObjectStore(options);
     await store.#run(request, async () => {
       if (options.onlyRead === true) return store.#checkPresent();
-      await store.#disk.makeDirectory(store.#staging);
-      await store.#syncUpwards();
-      await store.#cleanStaging();
+      await store.#makeStaging().catch(async (error: unknown) => {
+        const names = isDiskError(error, 'EACCES') ? await store.#disk.list(options.directory).catch(() => []) : [];
+        // An empty directory may be a bare mount point, which must not look like an empty store.
+        const name = names.find((each) => isObjectName(each));
+        if (name === undefined) throw error;
+        store.#mark = store.#pathOf(name);
+      });
     });
     return store;
+  }
+
+  /** Makes the staging directory if `open` could not. @throws ObjectStoreError as `open` */
+  async prepareWrites(options: ObjectOptions = {}): Promise<void> {
+    if (this.#mark === this.#staging) return;
+    await this.#run(options, async () => {
+      await this.#checkPresent();
+      await this.#makeStaging();
+    });
   }
 
   putIfAbsent(name: string, parts: readonly Uint8Array[], options: PutOptions = {}): Promise<'created' | 'exists'> {
@@ -175,6 +192,13 @@ export class FileObjectStore implements ObjectStore {
 
   close(): Promise<void> {
     return Promise.resolve();
+  }
+
+  async #makeStaging(): Promise<void> {
+    await this.#disk.makeDirectory(this.#staging);
+    await this.#syncUpwards();
+    await this.#cleanStaging();
+    this.#mark = this.#staging;
   }
 
   async #put(name: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<'created' | 'exists'> {

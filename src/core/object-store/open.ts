@@ -118,7 +118,11 @@ async function openDirectory(
   const { linkLevels = 0 } = options;
   await refuseMistyped(directory, environment);
   const store = await FileObjectStore.open({ directory, ...environment, onlyRead, linkLevels }, options);
-  return { store, probe: (request) => probePutIfAbsent(store, environment.random, request, options.probePrefix) };
+  const probe = async (request: ObjectOptions): Promise<void> => {
+    await store.prepareWrites(request);
+    await probePutIfAbsent(store, environment.random, request, options.probePrefix);
+  };
+  return { store, probe };
 }
 
 /** The path up to a part such as `s3:` of a URL that lacks a slash, `host:` of an NFS export, `~` or `$BACKUP`. */

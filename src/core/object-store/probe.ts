@@ -58,8 +58,10 @@ export async function probeBriefly(
   const name = probeName(random, prefix);
   await store.putIfAbsent(name, [Uint8Array.of(1)], options);
   const outcome = await store.putIfAbsent(name, [Uint8Array.of(2)], options);
-  await store.delete([name], options);
-  if (outcome !== 'exists') throw lacking(store, conditionIgnored);
+  if (outcome === 'exists') return store.delete([name], options);
+  // An error of the cleanup must not hide the one that stops writes.
+  await store.delete([name], options).catch(() => {});
+  throw lacking(store, conditionIgnored);
 }
 
 async function readBack(store: ObjectStore, name: string, options: ObjectOptions): Promise<number> {

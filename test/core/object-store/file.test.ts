@@ -3,13 +3,15 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { chmod, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { RandomStream } from '../../../cluster-sim/engine/random.js';
 import { World } from '../../../cluster-sim/engine/world.js';
 import { SimulatedClock, settleLater } from '../../../cluster-sim/simulated-clock.js';
 import { SimulatedDisk } from '../../../cluster-sim/simulated-disk.js';
 import { FileObjectStore } from '../../../src/core/object-store/file.js';
+import { openGuardedObjectStore } from '../../../src/core/object-store/open.js';
 import { isObjectStoreError, type ObjectStoreErrorCode } from '../../../src/core/object-store/types.js';
+import { DiskError } from '../../../src/lib/base/ports/disk.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
 import { listAll } from '../../../src/core/snapshot/common/listing.js';
 
@@ -443,3 +445,21 @@ test('describes named objects as a listing does, and leaves out those that are m
     for (const name of ['a/1', 'a/2', 'a/3']) await store.putIfAbsent(name, [content(1)]);
     expect(await store.describe(['a/1', 'a/2', 'a/4', 'b/1'])).toEqual(await store.list('a/', { limit: 2 }));
   }));
+
+test('a read-only directory without .staging is read unless it is empty, and is written once it is mended', async () => {
+  const root = await mkdtemp(`${tmpdir()}/logboom-read-only-`);
+  onTestFinished(() => rm(root, { recursive: true }));
+  const refusal = vi.spyOn(nodeEnvironmentParts.disk, 'makeDirectory');
+  onTestFinished(() => refusal.mockRestore());
+  refusal.mockRejectedValue(new DiskError('EACCES', root, 'read-only'));
+  const { signal } = new AbortController();
+  const open = () => openGuardedObjectStore({ kind: 'file', directory: root }, nodeEnvironmentParts, { signal });
+  await expect(open()).rejects.toMatchObject({ code: 'DENIED' });
+  await writeFile(`${root}/old`, content(1));
+  const store = await open();
+  expect(await store.get('old', { bytesMax })).toEqual(content(1));
+  expect(await store.list('', { limit: 9 })).toMatchObject([{ name: 'old' }]);
+  await expect(store.putIfAbsent('new', [content(2)])).rejects.toMatchObject({ code: 'DENIED' });
+  refusal.mockRestore();
+  expect(await store.putIfAbsent('new', [content(2)])).toBe('created');
+});

@@ -11,6 +11,7 @@ import {
   probePutIfAbsent,
   type ObjectStoreErrorCode,
 } from '../../../src/core/object-store/index.js';
+import { probeBriefly } from '../../../src/core/object-store/probe.js';
 
 const random = new RandomStream(1, 'probe');
 
@@ -115,4 +116,12 @@ test('a simulated store is probed, with and without the condition; lost answers 
     });
     expect([...stored.contents.objects.keys()].length).toBeLessThanOrEqual(1);
   }
+});
+
+test('a failed cleanup does not hide from the brief probe that the condition is ignored', async () => {
+  const store = new MemoryObjectStore();
+  store.delete = () => Promise.reject(new ObjectStoreError('DENIED', 'no deletions here'));
+  await expectCode(probeBriefly(store, random), 'DENIED', 'no deletions here');
+  store.putIfAbsent = () => Promise.resolve('created');
+  await expectCode(probeBriefly(store, random), 'INVALID', 'ignores the condition');
 });
