@@ -243,7 +243,8 @@ export class HistoryGuard {
     const all = await archive.claims.objections({ signal });
     const nowMs = environment.clock.monotonicMs();
     for (const object of all) if (!this.#objectedMs.has(object)) this.#objectedMs.set(object, nowMs);
-    const expired = all.filter((object) => nowMs - (this.#objectedMs.get(object) ?? nowMs) >= options.graceMs);
+    const { graceMs } = options.keptByCluster?.() ?? options;
+    const expired = all.filter((object) => nowMs - (this.#objectedMs.get(object) ?? nowMs) >= graceMs);
     await archive.claims.delete(expired, { signal });
     return all.filter((object) => !expired.includes(object));
   }
