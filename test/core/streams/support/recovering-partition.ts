@@ -2,8 +2,8 @@
 import { describeRange } from '../../../../src/core/sealing/segment-loader.js';
 import {
   expectResult,
-  forEachProducerEntry,
   lostPart,
+  producerEntriesAt,
   readTailBatches,
   scanStoredBatches,
   type AppendCommand,
@@ -67,7 +67,8 @@ export class RecoveringPartition extends SealedPartition {
 
   async producerEntries(): Promise<IndexEntry[]> {
     const found: IndexEntry[] = [];
-    await forEachProducerEntry(this.store, this.stream.id, async (entries) => void found.push(...entries));
+    const { stream } = this;
+    for await (const entry of producerEntriesAt(this.history, stream, stream.nextSeq)) found.push(entry);
     return found;
   }
 
