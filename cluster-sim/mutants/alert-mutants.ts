@@ -14,7 +14,7 @@ export const alertMutants = {
   'rule-skips-to-the-end-of-a-new-shard': {
     description: 'a log rule begins a shard that is newer than itself at the end, and not at the first record',
     provenBy: 'matching-records-raise-alerts',
-    patches: [replace(follower, '?? { epoch: end.epoch, seq: 0 }', '?? end')],
+    patches: [replace(follower, 'start : { epoch: end.epoch, seq: recoveredSeq }', 'start : end')],
   },
   'failed-notification-counts-as-taken': {
     description: 'an alert is not sent again after a receiver has failed to take it',

@@ -24,8 +24,8 @@ export const mergingMutants = {
     patches: [
       replace(
         rewriter,
-        'const facts = joinedRange(segments);',
-        'const facts = { ...joinedRange(segments), firstAppendTimeMs: segments.at(-1).firstAppendTimeMs };',
+        'facts: joinedRange(segments),',
+        'facts: { ...joinedRange(segments), firstAppendTimeMs: segments.at(-1).firstAppendTimeMs },',
       ),
     ],
   },

@@ -55,7 +55,7 @@ test.each(filters)('an erasure with %s is refused beside a node of 0.4.0', async
         cluster: { nodes: { known: [{ id: 1 }] }, levelOfNode: () => level, featureLevel: () => level },
       } as never,
       { share: accept } as never,
-    ).find({ query: `{} ${filter}`, scopeToken: '' } as never, { signal } as never);
+    ).find({ query: `{} ${filter}`, topics: [], scopeToken: '' } as never, { signal } as never);
   await expect(find(newer, 4)).rejects.toMatchObject(refusal);
   await expect(find(newer, 5)).rejects.toBe(accepted);
   await expect(find('|= anywhere "x"', 4)).rejects.toBe(accepted);
