@@ -228,7 +228,7 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   ListErasures: () => ({}),
   PlanRecovery: (topic) => ({ topic, into: topic, beforeUnixMs: 1000 }),
   RecoverRecords: (topic) => ({ topic, into: topic, range: { toSeq: 1 } }),
-  RecoverStreams: (topic) => ({ topic }),
+  RecoverStreams: (topic) => ({ topic, shardCount: 1, streams: [{ shard: 0, manifest: 'm', endSeq: 1 }] }),
   ApplyIngestRules: () => ({}),
   ListIngestRules: () => ({}),
   DeleteIngestRules: () => ({ name: 'none' }),
