@@ -30,6 +30,9 @@ describe('commands', () => {
       next_seq: 0,
     });
     expect((await run(['stream', 'update', 'web/a', '--fencing-token', 't', '--retention-age', '0'])).text).toMatch(
+      /retention age +no limit\nretention bytes +1\.0 GiB\n/,
+    );
+    expect((await run(['stream', 'update', 'web/a', '--retention-bytes', '0'])).text).toMatch(
       /retention age +for ever\n/,
     );
     expect((await run(['append', 'web/a', '-'], { stdin: 'x' })).errors).toMatch(/FENCING_TOKEN_MISMATCH/);
