@@ -4,6 +4,7 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
 import { eventually } from '../../support/patience.js';
+import { rounds } from '../../support/rounds.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { copyOf } from '../support/local-node.js';
 import { ServerHost, type Settings } from '../support/server-process.js';
@@ -154,7 +155,7 @@ test('the end of the backup is remembered over restarts while the repository is 
   await expect.poll(() => cutOf(client, epoch)).toBe(2);
 });
 
-test.each(['busy', 'idle'])(
+test.each(rounds(['busy'], ['busy', 'idle']))(
   'an original (%s) that loses the prefix to its clone keeps its epochs until it forks',
   async (kind) => {
     const settings = withRepository();

@@ -10,7 +10,7 @@ import type { ExportDefinition } from '../../../src/lib/proto/generated/logboom/
 import { loadConfiguration, restoreNode, withRepository } from '../../../src/node/index.js';
 import { Exporter } from '../../../src/services/export/shard/exporter.js';
 import { eventually } from '../../support/patience.js';
-import { isSoak } from '../../support/rounds.js';
+import { isSoak, rounds } from '../../support/rounds.js';
 import { isTieredRun } from '../../support/sealing/sealed-run.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
@@ -93,8 +93,13 @@ function failAt(folder: string): () => void {
 // The tiered run gives every data directory a repository of its own.
 describe.skipIf(isTieredRun)('two copies of a node', () => {
   test.each([
-    { what: 'fewer records', count: 1 },
-    { what: 'as many records', count: 3 },
+    ...rounds(
+      [],
+      [
+        { what: 'fewer records', count: 1 },
+        { what: 'as many records', count: 3 },
+      ],
+    ),
     { what: 'more records, and files of a release without claims', count: 5, hasClaims: false },
   ])('the later one stops, also after an adoption, with $what', async ({ count, hasClaims = true }) => {
     const { root, place, shared, original, copy } = await twoCopies();
@@ -180,9 +185,14 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
   });
 
   test.each([
-    { what: 'the other file ends before the fork', count: 5, definition: {} },
     { what: 'the fork cuts the other file', count: 1, definition: { format: 'parquet', compression: 'zstd' } },
-    { what: 'a filter has left the other file no row there', count: 1, definition: { filter: '!= "undone"' } },
+    ...rounds(
+      [],
+      [
+        { what: 'the other file ends before the fork', count: 5, definition: {} },
+        { what: 'a filter has left the other file no row there', count: 1, definition: { filter: '!= "undone"' } },
+      ],
+    ),
   ])('a new epoch lets the stopped one go on, if $what', async ({ count, definition }) => {
     const { place, shared, original, copy, restoreCopy } = await twoCopies(definition);
     const undone = await original.append('undone', 3);
@@ -202,7 +212,7 @@ describe.skipIf(isTieredRun)('two copies of a node', () => {
     expect(await archiveOf(original.call)).toEqual([...shared, ...('filter' in definition ? [] : undone), ...later]);
   });
 
-  test.each([{}, { filter: '!= "waiting t 1"' }])(
+  test.each([{}, ...rounds([], [{ filter: '!= "waiting t 1"' }])])(
     'a file that the fork cuts is kept for the records that both have: %j',
     async (definition) => {
       const { place, shared, original, restoreCopy } = await twoCopies(definition);
