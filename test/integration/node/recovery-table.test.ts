@@ -22,7 +22,13 @@ import { exceedDiskShare } from './disk-share.js';
 const rows = firstTableOf('operate/recovery.md');
 const untried = new Set(rows);
 /** These take several starts of a cluster, and other files of CI go through the same events. */
-const onlyInSoak = ['DIVERGED_STATE_KEPT', 'DISK_ROLLED_BACK', 'HISTORY_DIVERGED', 'most nodes are'];
+const onlyInSoak = [
+  'DIVERGED_STATE_KEPT',
+  'DISK_ROLLED_BACK',
+  'HISTORY_DIVERGED',
+  'most nodes are',
+  'reaches no majority',
+];
 
 /** Declares a test of the rows that have these words in their symptoms. It must type all their commands. */
 function wayOut(symptoms: readonly string[], body: (...rows: TableRow[]) => Promise<void>): void {
