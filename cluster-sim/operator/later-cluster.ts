@@ -105,7 +105,9 @@ export class LaterCluster extends Cluster {
   /** The live segments, as the replica that is furthest ahead has them. */
   get liveSegments(): StreamSegment[] {
     return this.partitionIds.flatMap((partitionId) => {
-      const replicas = this.nodes.flatMap((node) => replicaOn(node, partitionId) ?? []);
+      const replicas = this.nodes
+        .flatMap((node) => replicaOn(node, partitionId) ?? [])
+        .filter(({ stopped }) => stopped === undefined);
       const machine = replicas.toSorted((one, other) => other.lsns.applied - one.lsns.applied)[0]?.machine;
       return [...(machine?.segments.all() ?? [])]
         .filter(({ isLost }) => isLost !== true)
