@@ -3,6 +3,7 @@
  * says which topic it belongs to, and every other stream is the first shard of a topic.
  */
 import { encodeUtf8 } from './bytes.js';
+import { shortCrc32 } from './short-crc32.js';
 
 export const topicShardsMax = 256;
 
@@ -130,15 +131,6 @@ export const stateSlotCount = 4096;
  */
 export function stateStreamOf(name: string): string | undefined {
   const state = /^(.+)\.[^.]+\.snapshots-\d+$/.exec(name)?.[1];
-  return state !== undefined && crc32Of(state) % stateSlotCount === crc32Of(name) % stateSlotCount ? state : undefined;
-}
-
-/** The callers have no environment with a native CRC-32, and only names of snapshots get here. */
-function crc32Of(name: string): number {
-  let crc = -1;
-  for (const byte of encodeUtf8(name)) {
-    crc ^= byte;
-    for (let bit = 0; bit < 8; bit += 1) crc = (crc >>> 1) ^ (crc & 1 ? 0xedb8_8320 : 0);
-  }
-  return ~crc >>> 0;
+  const slotOf = (stream: string): number => shortCrc32(encodeUtf8(stream), 0) % stateSlotCount;
+  return state !== undefined && slotOf(state) === slotOf(name) ? state : undefined;
 }

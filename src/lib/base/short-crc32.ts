@@ -23,7 +23,7 @@ export function withShortCrc32(native: Crc32): Crc32 {
   return (bytes, seed = 0) => (bytes.length <= shortBytesMax ? shortCrc32(bytes, seed) : native(bytes, seed));
 }
 
-function shortCrc32(bytes: Uint8Array, seed: number): number {
+export function shortCrc32(bytes: Uint8Array, seed: number): number {
   const { length } = bytes;
   let sum = ~seed;
   let at = 0;
