@@ -199,7 +199,7 @@ export class Rewriter {
       const layout = { blockBytes: isPlain || config.indexDisabled ? undefined : parts.options.blockBytes };
       await parts.space.require('appends', facts.bytesThrough - facts.bytesBefore);
       const load = (draft: SegmentDraft): void => draft.add(batches);
-      // As for any rewritten file, no replica has its batches in the store.
+      // The file counts as rewritten (generation 1), because no replica has these batches in its store.
       const segment = await this.#draftAndBuild({ facts, generation: 1, layout, load }, signal);
       await copyToQuorum(parts, segment, signal);
       expectResult(await propose(parts, { type: 'recover-segment', segment }), 'stream-updated');

@@ -47,7 +47,7 @@ export async function survey(parts: SurveyParts, request: PlanRecoveryRequest, s
   }
 }
 
-/** Of the shards that no snapshot has, only those count that an earlier run has begun. */
+/** Returns the number of shards to recover. A shard that no snapshot has counts only if an earlier run has begun the topic with it. */
 function countOf(shards: PastShards, lives: readonly (LiveShard | undefined)[]): number {
   const last = lives.findLastIndex((live) => live !== undefined && isRecovering(live));
   return last < 0 ? shards.length : Math.max(shards.length, lives[0]?.shardCount ?? last + 1);

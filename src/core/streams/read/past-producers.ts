@@ -55,7 +55,7 @@ export async function* producerEntriesAt(
     yield { key, value: encodeProducerValue(isAhead ? await rewound(reader, stream, producer, endSeq) : producer) };
     if (producer.checkpoint !== undefined) checkpoints.push(producer.lsn);
   }
-  // In the order of their keys, each chunk of a snapshot is fetched once.
+  // The checkpoints are read in the order of their keys, so that each chunk of a snapshot is fetched only once.
   for (const lsn of checkpoints.sort((a, b) => a - b))
     for await (const pieces of pagesOf(reader, checkpointRange(stream.id, lsn))) yield* pieces;
 }
