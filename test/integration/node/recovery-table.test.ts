@@ -11,6 +11,7 @@ import { ClusterHosts } from '../support/cluster-hosts.js';
 import { configurationOf, firstTableOf, type TableRow } from '../support/doc-table.js';
 import { FaultyDisk } from '../support/faulty-disk.js';
 import { copyOf, startLocalNode, type LocalNode } from '../support/local-node.js';
+import { fetchMetrics } from '../support/metrics.js';
 import { S3Server, s3ServerBinary } from '../support/s3-server.js';
 import { segmentFiles } from '../support/sealed-history.js';
 import { ServerHost, type Settings } from '../support/server-process.js';
@@ -108,9 +109,12 @@ function flipBit(file: string, offset?: number): void {
   writeFileSync(file, bytes);
 }
 
-/** Stops a node whose log no longer has its records, so that it cannot build a segment again. */
-async function stopTrimmed({ client, stop }: LocalNode): Promise<void> {
+/** Stops a node whose log and state store no longer have its records, so that it cannot build a segment again. */
+async function stopTrimmed({ node, client, stop }: LocalNode): Promise<void> {
   const { archivedLsn } = await client.cluster.createSnapshot(1);
+  const released = async (): Promise<number> =>
+    (await fetchMetrics(Number(new URL(node.addresses.http).port))).sum('logboom_retention_deleted_batches_total');
+  await expect.poll(released).toBeGreaterThanOrEqual((await client.streams.get('app')).sealedRecords);
   await expect.poll(() => trimPointOf(client)).toBeGreaterThanOrEqual(archivedLsn);
   // The trim point is stored with the next write.
   await client.streams.create('other');
