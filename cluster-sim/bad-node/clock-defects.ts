@@ -41,7 +41,7 @@ export const clockDefects: readonly Defect[] = [
 ];
 
 /** Records expire after an hour, and the bad node is handed every leadership again and again. */
-function withExposedRecords(plan: Plan): Plan {
+export function withExposedRecords(plan: Plan): Plan {
   const { badNode, durationMs, partitions, streams } = plan;
   if (badNode === undefined) return plan;
   const actions: Action[] = [...plan.actions];

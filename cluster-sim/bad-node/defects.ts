@@ -5,8 +5,9 @@ import { addressDefects } from './address-defects.js';
 import { clockDefects } from './clock-defects.js';
 import type { Defect } from './defect.js';
 import { fitnessDefects } from './fitness-defects.js';
+import { settingDefects } from './setting-defects.js';
 
-export const defects: readonly Defect[] = [...clockDefects, ...fitnessDefects, ...addressDefects];
+export const defects: readonly Defect[] = [...addressDefects, ...settingDefects, ...fitnessDefects, ...clockDefects];
 
 const countOf = (name: string): string => `bad nodes: ${name}`;
 

@@ -96,6 +96,8 @@ export const invariants = {
   'successive-quorums-intersect': 'Every majority of one configuration overlaps every majority of the next.',
   'snapshots-are-seen-whole':
     "A replica reports that its node can read a snapshot only if all chunks were in that node's repository.",
+  'one-setting-deletes-nothing':
+    "One node's settings give no new topic a shorter retention than the other nodes would, and delete no topic.",
   'sound-clocks-are-not-outvoted':
     'While most clocks are right, no node whose clock is right takes it for wrong (rule 23).',
   'time-is-the-majoritys':

@@ -61,6 +61,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
   'conf-change-before-current-term-commit': 'churn',
   'ignore-lease-drift-bound': 'lease',
   'any-receiver-answers': 'bad-node',
+  'own-settings-delete': 'bad-node',
   'collect-without-grace': 'bootstrap',
   'control-waits-behind-data': 'congestion',
   'damage-is-cut-away': 'churn',
@@ -144,6 +145,7 @@ const provenBy: Readonly<Record<string, string>> = {
   'export-forgets-its-intent': 'records-are-exported-once',
   'export-step-is-not-compared': 'records-are-exported-once',
   'export-holds-nothing': 'records-are-exported-once',
+  'own-settings-delete': 'one-setting-deletes-nothing',
   'fenced-producer-appends': 'fences-hold',
   'fencing-token-is-optional': 'fences-hold',
 };

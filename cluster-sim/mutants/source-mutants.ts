@@ -322,6 +322,12 @@ export const sourceMutants = {
     description: 'a node answers a gRPC call that names another node',
     patches: [replace('src/lib/proto/receiver-headers.ts', 'named[part] !== actual[part]', 'false')],
   },
+  'own-settings-delete': {
+    description: 'a node goes by its own settings although another one deletes less',
+    patches: [
+      replace('src/server/cluster/settings/compared-settings.ts', 'value === undefined ? agreed', 'true ? agreed'),
+    ],
+  },
   'export-holds-nothing': {
     description: 'retention does not wait for exports',
     patches: [remove('src/services/groups/holds.ts', ', ...entries.exportGroups')],
