@@ -308,11 +308,11 @@ export class NodeServer {
     await freeSpace.run();
     this.#stops.push(() => freeSpace.stop());
     this.#nodeServices = this.#startNodeServices({ ...common, services, api: this.#api });
-    const { consumedTopics, kafkaTopics } = this.groups;
+    const { consumedTopics, kafkaTopics, groupTopics } = this.groups;
     const { partitions } = member;
-    const topicParts = { ...common, ...services, ...cluster.access, partitions, consumedTopics, kafkaTopics };
+    const topicParts = { ...common, ...services, ...cluster.access, partitions, consumedTopics };
     const emptyTopics = this.#run(new EmptyTopics(topicParts));
-    this.#topicGrowth = this.#run(new TopicGrowth({ ...topicParts, shardSync: emptyTopics }));
+    this.#topicGrowth = this.#run(new TopicGrowth({ ...topicParts, kafkaTopics, groupTopics, shardSync: emptyTopics }));
     this.#shareRetention = this.#run(
       new ShareRetention({
         ...common,

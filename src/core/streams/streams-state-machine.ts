@@ -34,7 +34,13 @@ import {
   loseSegments,
 } from './commands/segment-commands.js';
 import { applySetFirstSeq } from './commands/set-first-seq.js';
-import { applyCreateShard, applyDeleteShard, applyGrowTopic, applyUpdateShard } from './commands/shard-commands.js';
+import {
+  applyCreateShard,
+  applyDeleteShard,
+  applyGrowTopic,
+  applyMarkKeyed,
+  applyUpdateShard,
+} from './commands/shard-commands.js';
 import { applyUpdateProducer } from './commands/update-producer.js';
 import { applyUpdateStream } from './commands/update-stream.js';
 import { EntryTime } from './commands/entry-time.js';
@@ -230,6 +236,8 @@ function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsRe
       return applyUpdateShard(command, context);
     case 'grow-topic':
       return applyGrowTopic(command, context);
+    case 'mark-keyed':
+      return applyMarkKeyed(command, context);
     case 'delete-shard':
       return applyDeleteShard(command, context);
     case 'close-empty-shard':

@@ -18,6 +18,8 @@ export interface RequestContext {
   readonly ownBatch?: OwnBatch | undefined;
   /** A call that is a step of another takes this from the other's context, so that the two are audited as one. */
   readonly onRead?: OnRead | undefined;
+  /** The call reads a shard that a client has chosen, and not as a step of reading its whole topic. */
+  readonly isForShardReader?: boolean | undefined;
 }
 
 /** Every failure is a LogboomError that the caller may be shown. Facts of an error from another node are strings. */

@@ -48,6 +48,7 @@ export class EncodedApi {
     const { requires, route, handle } = rows.get(method.name) as UnaryRow<unknown, unknown>;
     return services.calls.run(method.name, call, (context) => {
       const request = admitted(method, requires, context, bytes);
+      services.shardReaders?.note(method.name, bytes, call);
       const inner = services.staleCalls.contextOf(request, context);
       const local = async (): Promise<Buffer> => encoded(method, await handle(services, request, inner), inner);
       return inner.staleView ? local() : route(services, method.name, local, request)(bytes, inner);
@@ -59,6 +60,7 @@ export class EncodedApi {
     const { requires, handle } = rows.get(method.name) as StreamRow<unknown, unknown>;
     return services.calls.run(method.name, call, (context) => {
       const request = admitted(method, requires, context, bytes);
+      services.shardReaders?.note(method.name, bytes, call);
       const inner = services.staleCalls.contextOf(request, context);
       return handle(services, request, sinkOf(method, writer, inner), inner);
     });

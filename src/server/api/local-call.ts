@@ -20,17 +20,20 @@ export class LocalCall implements AdapterCall {
   readonly deadlineUnixMs: number;
   readonly ownBatch: RequestContext['ownBatch'];
   readonly onRead: RequestContext['onRead'];
+  readonly isForShardReader: RequestContext['isForShardReader'];
   readonly #clock: Clock;
   readonly #source: AbortSignal | undefined;
   readonly #controller = new AbortController();
   #timer: Timer | undefined;
 
-  constructor(clock: Clock, { authorization, signal, deadlineUnixMs = Infinity, ownBatch, onRead }: RequestContext) {
+  constructor(clock: Clock, context: RequestContext) {
+    const { authorization, signal, deadlineUnixMs = Infinity, ownBatch, onRead, isForShardReader } = context;
     // A value that no header could carry to the leader is not a valid token.
     this.authorization = authorization === undefined || /^[ -~]*$/.test(authorization) ? authorization : '';
     this.deadlineUnixMs = deadlineUnixMs - clock.wallMs() > deadlineMsMax ? Infinity : deadlineUnixMs;
     this.ownBatch = ownBatch;
     this.onRead = onRead;
+    this.isForShardReader = isForShardReader;
     this.#clock = clock;
     this.#source = signal;
     signal?.addEventListener('abort', this.end, { once: true });

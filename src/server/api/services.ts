@@ -59,6 +59,7 @@ import { OwnTopics } from './topics/own-topics.js';
 import { ReadAudit } from './topics/read-audit.js';
 import { ReleasedLeader } from './topics/released-leader.js';
 import { defaultLoadRule, ShardLoad, type LoadRule } from './topics/shard-load.js';
+import { ShardReaders } from './topics/shard-readers.js';
 import { ShardSync } from './topics/shard-sync.js';
 import { TopicCatalog } from './topics/topic-catalog.js';
 import { TopicChanges } from './topics/topic-changes.js';
@@ -138,8 +139,9 @@ interface StreamServices {
   readonly streams: StreamMethods;
   readonly listStreams: ListStreams;
   readonly masks: DirectRules | undefined;
-  /** This is undefined unless topics may grow. */
+  /** These two are undefined unless topics may grow. */
   readonly shardLoad: ShardLoad | undefined;
+  readonly shardReaders: ShardReaders | undefined;
   readonly appender: AppendHandler;
   readonly runSession: RunSession;
   readonly reads: Reads;
@@ -307,6 +309,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices, masks: Dir
     }),
     masks,
     shardLoad,
+    shardReaders: mayGrow ? new ShardReaders(clock) : undefined,
     appender,
     runSession: (channel, context) => {
       const localAppends = new LocalAppends(appender, sessionError, context);

@@ -46,6 +46,8 @@ export class GroupService implements NodeService<'GroupService'> {
   readonly consumedTopics: AskForTopics;
   /** The topics in which groups of Kafka consumers have offsets. */
   readonly kafkaTopics: AskForTopics;
+  /** The topics of all consumer groups. Nodes answer this from feature level 6. */
+  readonly groupTopics: AskForTopics;
   readonly shared: SharedGroupParts;
   readonly #parts: NodeServiceParts;
   readonly #stopping = new AbortController();
@@ -91,6 +93,7 @@ export class GroupService implements NodeService<'GroupService'> {
     };
     this.consumedTopics = serveTopics('consumed-topics', consumedTopicsIn);
     this.kafkaTopics = serveTopics('kafka-consumed-topics', kafkaTopicsIn);
+    this.groupTopics = serveTopics('group-topics', groupTopicsIn);
     this.shared = { table, probe };
     this.methods = methodsOf(consumers, operators);
     this.external = this.#externalGroups(consumers, operators, table, partitionId);
@@ -182,6 +185,10 @@ export class GroupService implements NodeService<'GroupService'> {
 function consumedTopicsIn(entries: GroupEntries): string[] {
   const groups = [...entries.groupNames(), ...entries.exportGroups].map((name) => entries.group(name));
   return groups.flatMap((group) => [...topicsOfGroup(group), ...group.export.keys()]);
+}
+
+function groupTopicsIn(entries: GroupEntries): string[] {
+  return [...entries.groupNames()].flatMap((name) => topicsOfGroup(entries.group(name)));
 }
 
 function kafkaTopicsIn(entries: GroupEntries): string[] {

@@ -131,6 +131,7 @@ const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   'recover-producers': sixthFeatureLevel,
   'recover-segment': sixthFeatureLevel,
   'lower-first-seq': sixthFeatureLevel,
+  'mark-keyed': sixthFeatureLevel,
 };
 
 interface Header {
@@ -161,6 +162,8 @@ function headerOf(command: StreamsCommand): Header {
       };
     case 'grow-topic':
       return { type: shard.growTopicType, version: shard.shardCommandVersion, fields: shard.encodeGrowTopic(command) };
+    case 'mark-keyed':
+      return { type: shard.markKeyedType, version: shard.shardCommandVersion, fields: [command.streamId] };
     case 'delete-shard':
       return {
         type: shard.deleteShardType,
@@ -270,6 +273,7 @@ const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDec
   [shard.createShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeCreateShard }],
   [shard.updateShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeUpdateShard }],
   [shard.growTopicType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeGrowTopic }],
+  [shard.markKeyedType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeMarkKeyed }],
   [shard.deleteShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeDeleteShard }],
   ...(['close-empty-shard', 'delete-empty-topic'] as const).map((type): [number, CommandDecoder] => [
     emptyTopicTypes[type],

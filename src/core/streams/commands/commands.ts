@@ -60,6 +60,12 @@ export interface GrowTopicCommand extends Pick<UpdateShardCommand, 'streamId' | 
   readonly type: 'grow-topic';
 }
 
+/** Keeps a topic from growing unasked, as a keyed append does. */
+export interface MarkKeyedCommand {
+  readonly type: 'mark-keyed';
+  readonly streamId: number;
+}
+
 export interface DeleteShardCommand {
   readonly type: 'delete-shard';
   readonly streamId: number;
@@ -303,6 +309,7 @@ export type StreamsCommand =
   | CreateShardCommand
   | UpdateShardCommand
   | GrowTopicCommand
+  | MarkKeyedCommand
   | DeleteShardCommand
   | EmptyTopicCommand
   | AppendCommand

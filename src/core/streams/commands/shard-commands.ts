@@ -5,7 +5,13 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { hasAnySetting } from '../../../lib/base/topic-settings.js';
 import { refused, streamGone, type ApplyContext } from './apply-context.js';
-import type { CreateShardCommand, DeleteShardCommand, GrowTopicCommand, UpdateShardCommand } from './commands.js';
+import type {
+  CreateShardCommand,
+  DeleteShardCommand,
+  GrowTopicCommand,
+  MarkKeyedCommand,
+  UpdateShardCommand,
+} from './commands.js';
 import { addStream, decodeCreateStream, encodeCreateStream, keepExisting } from './create-stream.js';
 import { removeStream } from './delete-stream.js';
 import { refusedByKeepAll } from './keep-all.js';
@@ -18,6 +24,7 @@ export const createShardType = 16;
 export const updateShardType = 17;
 export const deleteShardType = 18;
 export const growTopicType = 32;
+export const markKeyedType = 38;
 export const shardCommandVersion = 1;
 
 function encodeSharding({
@@ -110,6 +117,18 @@ export function applyGrowTopic(command: GrowTopicCommand, context: ApplyContext)
   if (stream.isKeyed || !stream.isAutomatic) return overtaken(stream.name);
   if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) return overtaken(stream.name);
   stream.sharding = command.sharding;
+  context.streams.store(stream, context.transaction);
+  return { type: 'stream-updated', stream: viewOf(stream) };
+}
+
+export function decodeMarkKeyed(header: HeaderReader): MarkKeyedCommand {
+  return { type: 'mark-keyed', streamId: header.integer() };
+}
+
+export function applyMarkKeyed(command: MarkKeyedCommand, context: ApplyContext): StreamsResult {
+  const stream = context.streams.applyingById(command.streamId);
+  if (stream === undefined) return streamGone(command.streamId);
+  stream.isKeyed = true;
   context.streams.store(stream, context.transaction);
   return { type: 'stream-updated', stream: viewOf(stream) };
 }

@@ -17,6 +17,8 @@ export interface AdapterCall extends Pick<
 > {
   /** The sender's claim that it has audited the call. See node-proofs.ts. */
   readonly auditProof?: string | undefined;
+  /** See `RequestContext.isForShardReader`. */
+  readonly isForShardReader?: boolean | undefined;
   /** Calls back once, when the response has left or the caller is gone, with `deadlinePassed` or `callerCancelled`. */
   onEnded(callback: (reason: LogboomError) => void): void;
   /** Cuts off a caller that does not read its response. */

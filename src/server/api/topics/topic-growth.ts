@@ -13,8 +13,8 @@ import type { Sharding, StreamView } from '../../../core/streams/index.js';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { fifthFeatureLevel } from '../../../lib/base/feature-level.js';
-import type { NodeId } from '../../../lib/base/ids.js';
+import { fifthFeatureLevel, sixthFeatureLevel } from '../../../lib/base/feature-level.js';
+import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { shardName, topicOfStream } from '../../../lib/base/shards.js';
 import { anyone } from '../../auth/authenticator.js';
@@ -29,6 +29,7 @@ import type { Audit } from './audit.js';
 import type { EmptyTopics } from './empty-topics.js';
 import { eachFurtherShard } from './shard-calls.js';
 import type { ShardLoad } from './shard-load.js';
+import type { ShardReaders } from './shard-readers.js';
 import { isOvertaken } from './shard-sync.js';
 import { requireShards, shardingOfOne } from './topic-changes.js';
 import { formatBytes } from '../../../lib/base/format.js';
@@ -47,8 +48,11 @@ export interface TopicGrowthParts extends LeaderCallParts {
   readonly streams: StreamMethods;
   /** The path of an append counts the load. This is undefined unless topics may grow. */
   readonly shardLoad: ShardLoad | undefined;
+  readonly shardReaders: ShardReaders | undefined;
   readonly shardSync: Pick<EmptyTopics, 'syncShards'>;
   readonly audit: Audit;
+  /** Returns the topics of consumer groups. Their members read shard by shard too, but they take in new shards. */
+  readonly groupTopics: (signal: AbortSignal) => Promise<readonly string[]>;
   /** Returns the topics that groups of Kafka consumers read. By default these begin a new shard at its end. */
   readonly kafkaTopics: (signal: AbortSignal) => Promise<readonly string[]>;
 }
@@ -70,6 +74,7 @@ export class TopicGrowth {
   readonly #tasks: PeriodicTask[] = [];
   readonly #callGrow: LeaderCall<string, Obstacle | null>;
   readonly #callIsKeyed: LeaderCall<string, boolean>;
+  readonly #callMarkKeyed: LeaderCall<string, null>;
   readonly #callFindings: JsonCall<null, Finding[]>;
   /** The topics that this node is growing. */
   readonly #growing = new Set<string>();
@@ -77,7 +82,7 @@ export class TopicGrowth {
   readonly #findings = new Map<string, Finding>();
 
   constructor(parts: TopicGrowthParts) {
-    const { environment, streams, shardLoad } = parts;
+    const { environment, streams, shardLoad, shardReaders } = parts;
     const { clock } = environment;
     this.#parts = parts;
     this.#callGrow = serveLeaderCall(parts, {
@@ -92,6 +97,17 @@ export class TopicGrowth {
       answer: z.boolean(),
       handle: async (shard, signal) => (await streams.newest(shard, signal))?.isKeyed === true,
     });
+    this.#callMarkKeyed = serveLeaderCall(parts, {
+      name: 'mark-topic-keyed',
+      request: z.string(),
+      answer: z.null(),
+      handle: async (topic, signal) => {
+        const first = await streams.newest(topic, signal);
+        if (first?.isAutomatic && !first.isKeyed)
+          await streams.update(topic, { type: 'mark-keyed', streamId: first.id });
+        return null;
+      },
+    });
     this.#callFindings = serveJsonCall(parts.peers, {
       name: 'busy-topic-findings',
       request: z.null(),
@@ -99,11 +115,12 @@ export class TopicGrowth {
       timeoutMs: findingsTimeoutMs,
       handle: () => Promise.resolve([...this.#findings.values()]),
     });
-    if (shardLoad === undefined) return;
+    if (shardLoad === undefined || shardReaders === undefined) return;
     const { sampleEveryMs } = shardLoad.rule;
     // The samples have a task of their own, so that a slow growth does not delay them.
     this.#tasks.push(new PeriodicTask(clock, sampleEveryMs, () => shardLoad.sample(clock.monotonicMs())));
     this.#tasks.push(new PeriodicTask(clock, sampleEveryMs, (signal) => this.#reportBusy(shardLoad, signal)));
+    this.#tasks.push(new PeriodicTask(clock, sampleEveryMs, (signal) => this.#markRead(shardReaders, signal)));
   }
 
   run(): void {
@@ -140,6 +157,26 @@ export class TopicGrowth {
       ).catch(() => undefined);
       if (obstacle) this.#findings.set(topic, busyTopicFinding(topic, bytesPerSecond, obstacle));
       else if (obstacle === null) this.#findings.delete(topic);
+    }
+  }
+
+  /** A topic whose mark fails stays in `waiting`, because a tail does not ask again. */
+  async #markRead(readers: ShardReaders, stopping: AbortSignal): Promise<void> {
+    const { environment, featureLevel, router, groupTopics } = this.#parts;
+    if (readers.waiting.size === 0 || featureLevel() < sixthFeatureLevel) return;
+    const attempt = <Result>(work: (signal: AbortSignal) => Promise<Result>): Promise<Result | undefined> =>
+      ifInTime(environment.clock, { ms: attemptMs, signal: stopping }, work).catch(() => undefined);
+    // The topics are taken first, so that the answer has the group of every consumer among their readers.
+    const topics = [...readers.waiting];
+    const consumed = await attempt(groupTopics);
+    if (consumed === undefined) return;
+    const unreachable = new Set<PartitionId>();
+    for (const topic of topics) {
+      const partition = router.partitionOf(topic);
+      if (stopping.aborted || unreachable.has(partition)) continue;
+      const mark = (signal: AbortSignal): Promise<null> => this.#callMarkKeyed(partition, topic, signal);
+      if (consumed.includes(topic) || (await attempt(mark)) === null) readers.settle(topic);
+      else unreachable.add(partition);
     }
   }
 
@@ -226,8 +263,8 @@ const obstacleTexts: Readonly<Record<Obstacle['cause'], { readonly why: string; 
     advice: 'If the disks can hold that limit for every new shard too, run',
   },
   keyed: {
-    why: 'it has writers that give keys or choose their shards',
-    advice: 'Growth changes the shard of most keys. If no reader depends on their order, run',
+    why: 'it has writers that give keys or choose their shards, or readers of single shards',
+    advice: 'Growth changes the shard of most keys. If no reader depends on their order or would miss new shards, run',
   },
   'kafka-group': {
     why: 'a group of Kafka consumers reads it',

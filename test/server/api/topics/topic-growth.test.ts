@@ -1,14 +1,23 @@
 /** `newTopics.maxShards`. The simulator's profile `groups` lets growth race with faults. */
 import { writeFile } from 'node:fs/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { LogboomClient } from '../../../../src/client/index.js';
 import type { StreamView } from '../../../../src/core/streams/index.js';
 import { ProtobufWriter } from '../../../../src/lib/base/protobuf.js';
 import { StreamMethods } from '../../../../src/server/api/streams/stream-service.js';
 import { Audit } from '../../../../src/server/api/topics/audit.js';
 import { defaultLoadRule, ShardLoad } from '../../../../src/server/api/topics/shard-load.js';
+import { ShardReaders } from '../../../../src/server/api/topics/shard-readers.js';
 import { usefulShards } from '../../../../src/server/api/topics/topic-growth.js';
 import { runHere } from '../../../cli/command-runner.js';
-import { append, callsOf, simulate, type Call, type Simulation } from '../../../services/groups/support.js';
+import {
+  append,
+  callsOf,
+  commitAlone,
+  simulate,
+  type Call,
+  type Simulation,
+} from '../../../services/groups/support.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { startTestNode } from '../../../support/test-node.js';
 
@@ -74,6 +83,31 @@ test('sustained load grows a topic as far as the partitions go, and the topic st
     { newTopics: { maxShards: 8, retentionAgeMs: 8000, deleteEmptyAfterMs: 5000 }, loadRule },
   );
 });
+
+test('a reader of one shard keeps a topic from growing, unlike a probe, a group and a reader of the topic', () =>
+  simulate(
+    async (simulation) => {
+      const { call, world, cluster } = simulation;
+      const asClient = callsOf(() => cluster.nodes[0]!.memberProgram!.server!.api, { isForShardReader: true });
+      const names = ['shard', 'probed', 'consumed', 'whole'];
+      for (const name of names) await call('EnsureTopic', { name });
+      await commitAlone(call, 'g', { topic: 'consumed', nextSeq: 0 });
+      await asClient('Read', { stream: 'shard' });
+      await asClient('Read', { stream: 'probed', limit: 1 });
+      await asClient('Read', { stream: 'consumed' });
+      await call('ReadTopic', { topic: 'whole' });
+      await expect(asClient('Read', { stream: 'no such name' })).rejects.toThrow('name');
+      await world.sleep(2000);
+      for (const node of cluster.nodes) node.crash('power', 500);
+      await world.sleep(10_000);
+
+      await load(simulation, names, 20);
+      const findings = await busyFindings(call);
+      expect(await Promise.all(names.map((name) => shardsOf(call, name)))).toEqual([1, 3, 3, 3]);
+      expect(findings).toMatchObject([{ details: { topic: 'shard', cause: 'keyed' } }]);
+    },
+    { newTopics: { maxShards: 3 }, loadRule },
+  ));
 
 test('by default no topic grows', () =>
   simulate(
@@ -146,4 +180,27 @@ test('a key in an HTTP request or of a producer with a checkpoint marks its topi
     await noteMark(name);
   }
   expect(marks).toEqual([undefined, true, true, undefined, true]);
+});
+
+test('clients of gRPC and HTTP count as readers of a shard only if they choose one', async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const { node } = await startTestNode({ flags: ['--api-enabled', '--new-topics-max-shards=4'] });
+  const client = new LogboomClient({ address: node.addresses.grpc });
+  onTestFinished(() => client.close());
+  vi.spyOn(ShardReaders.prototype, 'settle').mockReturnValue();
+  const note = vi.spyOn(ShardReaders.prototype, 'note');
+  const get = async (path: string) => expect((await fetch(`${node.addresses.api}/v1/topics/${path}`)).status).toBe(200);
+  const reads: Record<string, (name: string) => Promise<unknown>> = {
+    stream: (name) => client.readPage(name),
+    tail: (name) => client.tail(name, { fromSeq: 0 }).next(),
+    topic: (name) => client.readTopicPage(name),
+    'http-shard': (name) => get(`${name}/records?shard=0`),
+    'http-topic': (name) => get(`${name}/records`),
+  };
+  for (const [name, read] of Object.entries(reads)) {
+    await client.topics.ensure(name);
+    await client.append(name, ['line']);
+    await read(name);
+  }
+  expect([...(note.mock.contexts[0] as ShardReaders).waiting]).toEqual(['stream', 'tail', 'http-shard']);
 });

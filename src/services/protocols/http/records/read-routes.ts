@@ -86,7 +86,7 @@ class HttpReads {
         return { batches: page.batches, facts: { ...factsOf(page), filtered: page.filter !== '', ...earlier } };
       }
       const page = await (oneShard
-        ? api.call('Read', { stream: source.name, ...request }, context)
+        ? api.call('Read', { stream: source.name, ...request }, { ...context, isForShardReader: true })
         : api.call('ReadTopic', { topic: source.name, ...request }, context));
       return { batches: page.batches, facts: factsOf(page) };
     });
@@ -164,7 +164,7 @@ function followRecords(
       const request = { ...fields, ...(pageToken === undefined ? start : { pageToken }) };
       return shard === undefined
         ? api.stream('TailTopic', { topic: name, ...request }, context)
-        : api.stream('Tail', { stream: name, ...request }, context);
+        : api.stream('Tail', { stream: name, ...request }, { ...context, isForShardReader: true });
     },
     tokenOf: ({ nextPageToken }) => nextPageToken,
   };

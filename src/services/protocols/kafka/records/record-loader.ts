@@ -139,7 +139,7 @@ export class RecordLoader {
   ): Promise<Loaded[]> {
     const { authorization } = call.context;
     const { clock } = this.#parts.environment;
-    const context = { authorization, signal, deadlineUnixMs: clock.wallMs() + shardTimeoutMs };
+    const context = { authorization, signal, deadlineUnixMs: clock.wallMs() + shardTimeoutMs, isForShardReader: true };
     const loaded: (Loaded | undefined)[] = [];
     let bytesLeft = bytesMax;
     const read = async (wanted: PartitionFetch, shard: KafkaShardState): Promise<Loaded | undefined> => {

@@ -82,7 +82,7 @@ export class Watches {
   ): Promise<BatchPage> {
     const { api } = this.#parts;
     const request = { stream: shard.stream, fromSeq: seq, ...asStored, bound: { atLeastLsn: shard.lsn } };
-    for await (const page of api.stream('Tail', request, { authorization, signal })) {
+    for await (const page of api.stream('Tail', request, { authorization, signal, isForShardReader: true })) {
       if (page.batches.length > 0) return page;
     }
     throw new LogboomError('CANCELLED', 'The tail has ended.');
