@@ -5,11 +5,10 @@
 import { escapeByte } from '../../../lib/parsers/common/colors.js';
 import { isErasureMode } from '../common/modes.js';
 import type { RequiredValue } from '../common/records.js';
-import type { LabelFilter, Stage } from '../common/syntax.js';
+import type { Stage } from '../common/syntax.js';
 import { LiteralFinder, rangeFinder } from '../filter/literal-finder.js';
 import { withoutSequences } from '../pipeline/decolorize.js';
 import { effectsOf, theLine } from '../pipeline/effects.js';
-import { asksForAbsence } from '../pipeline/field-filter.js';
 import { impliedNamesOf, type ImpliedNames } from '../pipeline/implied.js';
 import { unpackParser } from '../pipeline/json.js';
 import { compileLineFilter } from '../pipeline/line-filter.js';
@@ -61,7 +60,6 @@ export class ColumnPipeline {
   /** The labels and lines after the stages that have been added. */
   #names: Names;
   #lines: Lines = storedLines;
-  #excludesByField = false;
 
   /** @param reads what the consumer takes from the rows that pass, without running the pipeline on their records */
   constructor(compilation: Compilation, { selector, stages, decidingCount }: Plan, reads?: readonly string[]) {
@@ -89,10 +87,8 @@ export class ColumnPipeline {
   /** Resolves label names as they are after the last stage. */
   readonly names: ColumnResolver = (rows, run, name) => this.#names.column(name)(rows, run);
 
-  /** Returns whether a row that `select` leaves `passed` is certain to pass the query. */
-  selectsHitsIn(derivedVersion: number): boolean {
-    // An older segment does not tell of a repeated key, whose later value may exclude the record.
-    if (derivedVersion < 3 && this.#excludesByField) return false;
+  /** Whether a row that `select` leaves `passed` is certain to pass the query. */
+  get selectsHits(): boolean {
     return this.#lineTests.length === 0 && !isErasureMode(this.#compilation.text);
   }
 
@@ -158,7 +154,6 @@ export class ColumnPipeline {
         return this.#addLineFilter(stage);
       case 'label-filter':
         this.#addStep(this.conditionOf(stage));
-        this.#excludesByField ||= excludesByField(stage.filter);
         // An erasure doubts some values, and may then go on to a comparison that fails where a search has stopped.
         if (isErasureMode(place.text) && effectsOf(stage).fails !== 'never')
           this.#names = namesAfter(names, (name) => (name === errorLabel ? unknownColumn : names.column(name)));
@@ -221,11 +216,6 @@ function applyToRuns(step: ColumnStep, rows: BlockRows, runs: readonly Run[]): v
 function dropEmptyRuns(rows: BlockRows): void {
   rows.runs = rows.runs.filter((run) => rows.hasRowsIn(run));
 }
-
-const excludesByField = (filter: LabelFilter): boolean =>
-  'left' in filter
-    ? excludesByField(filter.left) || excludesByField(filter.right)
-    : filter.type === 'field' && filter.isNegated && !asksForAbsence(filter);
 
 function templatesIn(stage: Stage): number {
   return stage.type === 'label-format' ? stage.assignments.length : Number(stage.type === 'line-format');

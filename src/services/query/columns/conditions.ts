@@ -13,6 +13,7 @@ import { compileMove, quickTestOf, type ColumnStep, type Comparison } from './co
 import { perBlock, type ColumnOf } from './derived.js';
 import { originsOf, type FieldOrigin } from './field-column.js';
 import type { ColumnResolver } from './names.js';
+import { leaveRepeats } from './repeated-keys.js';
 
 /** A value that cannot be converted gives its record an error, which only the stages themselves can carry on. */
 const verdicts = { open: 0, holds: 1, fails: 2, unsure: 3 } as const;
@@ -102,7 +103,7 @@ function compileFieldTest(
   { open, failed, spare }: Readonly<Record<'open' | 'failed' | 'spare', number>>,
 ): ColumnStep {
   const origins = originsOf(field);
-  // Before derived version 3, nothing tells of a key that a line repeats, and an erasure must miss no value.
+  // An erasure must miss no value, so it relies only on the records themselves.
   if (origins === undefined || isErasureMode(place.text)) return (rows, run) => rows.change(run, open, unsure);
   const { label, attribute, displaced, json, logfmt } = origins;
   const passes = compileValueTest(field.test, place);
@@ -143,8 +144,20 @@ function compileFieldTest(
     });
   };
 
+  const doubtRepeats = leaveRepeats(field.name, open);
+  /** An older segment does not tell of a key that a line repeats, so a later value may pass where the first has failed. */
+  const moveMatchedInLine = (origin: FieldOrigin): ColumnStep => {
+    const moveFirst = moveMatched(origin);
+    const doubtOthers = moveOthers({ ...origin, isDoubtful: true });
+    return (rows, run) => {
+      moveFirst(rows, run);
+      if (rows.knowsAllLineValues || origin.column(rows, run) === '') return;
+      if (!factsOf(rows).isRuledOut) (rows.readsLines ? doubtRepeats : doubtOthers)(rows, run);
+    };
+  };
+
   const moveOthersOfJson = moveOthers(json);
-  const moveMatchedOfLogfmt = moveMatched(logfmt);
+  const moveMatchedOfLogfmt = moveMatchedInLine(logfmt);
   const testLogfmt: ColumnStep = (rows, run) => {
     if (unlessRuledOut(logfmt.column)(rows, run) === '') return;
     moveOthersOfJson(rows, run);
@@ -152,7 +165,9 @@ function compileFieldTest(
   };
   const passesAbsence = passes('');
   const steps = [
-    ...(asksForAbsence(field) ? [] : [...[label, attribute, displaced, json].map(moveMatched), testLogfmt]),
+    ...(asksForAbsence(field)
+      ? []
+      : [...[label, attribute, displaced].map(moveMatched), moveMatchedInLine(json), testLogfmt]),
     ...(passesAbsence ? Object.values(origins).map(moveOthers) : []),
   ];
   return (rows, run) => {

@@ -49,10 +49,6 @@ export class SegmentBlocks {
     this.wanted = wanted;
   }
 
-  get derivedVersion(): number {
-    return this.#file.directory.derivedVersion;
-  }
-
   at(number: number): Block {
     const block = this.all[number];
     if (block === undefined) throw unreadable('it has changed since the search began');

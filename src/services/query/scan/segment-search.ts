@@ -255,8 +255,7 @@ class SegmentSearch {
     const { search, page } = this.#hits;
     const columns = this.#columns;
     const rows = numbers.reduce((sum, number) => sum + blocks.at(number).rowCount, 0);
-    if (page.bound !== undefined || !columns.selectsHitsIn(blocks.derivedVersion) || rows <= search.limit)
-      return numbers;
+    if (page.bound !== undefined || !columns.selectsHits || rows <= search.limit) return numbers;
     const { bound, empty } = pageBoundOf(blocks, numbers, {
       search,
       columns,

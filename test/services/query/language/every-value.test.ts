@@ -44,7 +44,7 @@ async function countInSegment(log: string, segment: SearchSegment): Promise<{ co
   return { count: (await seriesOf(query, [output.partial], steps))[0]?.values[0] ?? 0, work: output.work };
 }
 
-type Check = (query: string, seqs: number[], oldestVersion?: number) => Promise<void>;
+type Check = (query: string, seqs: number[]) => Promise<void>;
 
 /** Returns a function that checks a query's hits in a batch, and in a segment of each derived version. */
 function checkerOf(given: readonly Line[], blockBytes = 64): Check {
@@ -53,11 +53,10 @@ function checkerOf(given: readonly Line[], blockBytes = 64): Check {
     (derivedVersion) => writeLines(folder + `/${derivedVersion}`, lines, { blockBytes, derivedVersion }).segment,
   );
   const seqsOf = (hits: Hit[]): number[] => hits.map(({ seq }) => seq);
-  return async (query, seqs, oldestVersion = 1) => {
+  return async (query, seqs) => {
     const hits = hitsInBatch(query, lines);
     expect(seqsOf(hits), query).toEqual(seqs);
     for (const [at, segment] of segments.entries()) {
-      if (at + 1 < oldestVersion) continue;
       const place = `${query} in derived version ${at + 1}`;
       expect(hitsInSegment(query, segment), place).toEqual(hits);
       if (!query.includes('\n#')) expect((await countInSegment(query, segment)).count, place).toBe(seqs.length);
@@ -195,11 +194,10 @@ describe('in ragged documents', () => {
   const lists = fc.array(documents, { minLength: 1, maxLength: 12, size: 'max' });
   const blockSizes = fc.constantFrom(16, 2 ** 20);
 
-  // Segments of 0.4.0 do not tell of repeated keys, so only an erasure looks for them there.
   test.each([
-    ['once', documents, 1],
-    ['again', withRepeats, 3],
-  ])("a value is found and erased by its sender's name, which a line has %s", async (_, each, oldestVersion) => {
+    ['once', documents],
+    ['again', withRepeats],
+  ])("a value is found and erased by its sender's name, which a line has %s", async (_, each) => {
     const terms = fc.array(fc.tuple(fc.constantFrom(...keys), tests), { minLength: 6, maxLength: 6 });
     const given = fc.array(each, { minLength: 1, maxLength: 12, size: 'max' });
     const property = fc.asyncProperty(given, blockSizes, terms, async (all, blockBytes, asked) => {
@@ -216,8 +214,8 @@ describe('in ragged documents', () => {
         const found = hitsInBatch(query, lines).map(({ seq }) => seq);
         const wanted = all.map((document, seq) => hasValue(document, name, holds) ?? found.includes(seq));
         const where = (is: boolean): number[] => [...wanted.keys()].filter((seq) => wanted[seq] === is);
-        await check(query, where(true), oldestVersion);
-        await check(compileText(`NOT (${term})`).query, where(false), oldestVersion);
+        await check(query, where(true));
+        await check(compileText(`NOT (${term})`).query, where(false));
         await check(inErasureMode(query), where(true));
       }
     });
@@ -446,6 +444,32 @@ test('a crowded filter of values makes no ordinary name odd', async () => {
   }
 });
 
+test.each([16, 2 ** 20])('the later value of a repeated key is found in blocks of %i bytes', async (blockBytes) => {
+  const repeating = [
+    '{"user":"bob","ms":1,"user":"ann","ms":900}',
+    'user=bob ms=1 user=ann ms=900',
+    'sent user=bob, ms=1, then user=ann, ms=900.',
+    String.raw`{"user":"bob","ms":1,"\u0075ser":"\u0061nn","m\u0073":900}`,
+  ];
+  const others = ['{"user":"bob","ms":1,"to":"ann"}', 'user=bob ms=1 to=ann', 'ann'];
+  const check = checkerOf(
+    [...repeating, ...others].map((value) => ({ value })),
+    blockBytes,
+  );
+  for (const search of ['user==ann', 'user:ann', 'user=~"an+"', 'ms>500', 'user==bob ms==900']) {
+    const { query } = compileText(search);
+    await check(query, [0, 1, 2, 3]);
+    await check(inErasureMode(query), [0, 1, 2, 3]);
+    await check(compileText(`NOT (${search})`).query, [4, 5, 6]);
+  }
+});
+
+test('the later value of a repeated path is found, however its keys are nested', async () => {
+  const lines = ['{"a":{"b":1},"a":{"b":9}}', '{"a":{"b":1,"b":9}}', '{"a.b":1,"a.b":9}', 'a.b=1 a.b=9'];
+  for (const value of lines) await checkerOf([{ value }, { value: '{"c":9}' }])(compileText('a.b>5').query, [0]);
+  await checkerOf([{ value: '{"a":{"":1,"":9}}' }])('{} | field("a.") > 5', [0]);
+});
+
 test.each([2, 3])('an array slows only searches for its own name, in derived version %i', async (derivedVersion) => {
   const lines = Array.from({ length: 400 }, (_, n) => ({
     value: JSON.stringify({
@@ -461,8 +485,11 @@ test.each([2, 3])('an array slows only searches for its own name, in derived ver
     const { count, work } = await countInSegment(compileText(search).query, segment);
     return [count, work.blocksScanned, segment.blockCount - work.blocksSkipped];
   };
-  expect(await workOf('user:u4711')).toEqual([1, 0, 1]);
-  expect(await workOf('http.status>=500')).toEqual([1, 0, 1]);
+  // In version 2 a line may repeat the key, so the blocks that the index cannot rule out are read.
+  const all = segment.blockCount;
+  expect(await workOf('user:u4711')).toEqual([1, derivedVersion === 2 ? 1 : 0, 1]);
+  expect(await workOf('http.status>=500')).toEqual(derivedVersion === 2 ? [1, all, all] : [1, 0, 1]);
+  expect((await workOf('-http.status!=*')).slice(0, 2)).toEqual([400, 0]);
   expect((await workOf('trace.id==1')).slice(0, 2)).toEqual([133, 0]);
   expect(await workOf('zones:south')).toEqual([1, 0, 1]);
   expect((await workOf('-zones:south')).slice(0, 2)).toEqual([399, 0]);
