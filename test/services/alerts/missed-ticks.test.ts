@@ -194,3 +194,29 @@ test.each(outages)('lines that stay missing after an outage of %s fire', async (
   await world.pass(140);
   expect(ownStatesOf(world)).toEqual(['M firing', 'M resolved']);
 });
+
+test.each([
+  { kind: { alert: 'M' }, lateMs: 90_000, queryOffsetMs: 0, warnings: 1 },
+  { kind: { record: 'm' }, lateMs: 90_000, queryOffsetMs: 0, warnings: 1 },
+  { kind: { alert: 'M' }, lateMs: 90_000, queryOffsetMs: 120_000, warnings: 0 },
+  { kind: { record: 'm' }, lateMs: 0, queryOffsetMs: 0, warnings: 0 },
+])(
+  'a rule warns of lines that arrive after their evaluation: %j',
+  async ({ kind, lateMs, queryOffsetMs, warnings }) => {
+    const world = new AlertWorld();
+    const lineMs = world.clock.nowMs + 150_000;
+    world.append('t', 'line');
+    world.seriesAt = (timeMs) =>
+      world.clock.nowMs >= lineMs + lateMs && timeMs >= lineMs && timeMs < lineMs + 60_000 ? [{ app: 'x' }] : [];
+    await world.apply([{ ...kind, expr: 'count_over_time({topic="t"}[1m])' }], { intervalMs: 60_000, queryOffsetMs });
+    const replay = vi.spyOn(world.queries, 'replay');
+    for (let seconds = 0; seconds < 1320; seconds += 10) {
+      await world.clock.advance(9750);
+      await world.pass(0.25);
+    }
+    const [status] = await world.statuses();
+    expect(status!.warnings.filter((text) => text.includes('Raise query_offset'))).toHaveLength(warnings);
+    // The first evaluation is not at a tick, and so is repeated on its own.
+    expect(replay).toHaveBeenCalledTimes(2);
+  },
+);

@@ -73,6 +73,7 @@ export class AlertEngine {
       this.#repeat(upkeepMs, (entries, epoch) => recordChanges(parts, entries, epoch)),
       this.#repeat(upkeepMs, (entries) => metricRules.storeProgress(entries)),
       this.#repeat(upkeepMs, (entries) => this.warnings.round(entries)),
+      this.#repeat(reviewMs, (entries) => metricRules.lateLines.round(entries)),
       this.#repeat(reviewMs, (entries) => this.withdrawals.round(entries)),
       this.#repeat(upkeepMs, async (entries) => {
         health.forgetDeleted(entries);

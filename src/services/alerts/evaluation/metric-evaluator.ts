@@ -50,6 +50,7 @@ interface Outcome {
   readonly isPostponed: boolean;
   /** Describes the records or series that had to be left out. */
   readonly loss?: string | undefined;
+  readonly series: readonly TemplateData[];
 }
 
 export class MetricEvaluator {
@@ -75,16 +76,16 @@ export class MetricEvaluator {
     }
     if (rule.isRecording) {
       // A sample cannot be corrected, so it waits for the lines that an outage has held up.
-      if (awaitsSenders()) return { isPostponed: true };
+      if (awaitsSenders()) return { isPostponed: true, series };
       const loss = (await recordSeries(this.#parts, rule, atMs, series)) ?? skipped;
       if (loss !== undefined) await this.reportLoss(rule, loss);
-      return { isPostponed: false, loss };
+      return { isPostponed: false, loss, series };
     }
     const seen = await this.#identify(rule, series);
     const draft = await this.#draft();
     const active = draft.activeOf(rule);
     const hasNews = [...seen.keys()].some((fingerprint) => active.get(fingerprint)?.firedMs === undefined);
-    if (awaitsSenders() && hasNews && (await this.#firesOnSilence(rule))) return { isPostponed: true };
+    if (awaitsSenders() && hasNews && (await this.#firesOnSilence(rule))) return { isPostponed: true, series };
     const added = [...seen.keys()].filter((fingerprint) => !active.has(fingerprint)).length;
     if (added > 0 && draft.activeCount + added > alertLimits.alerts)
       throw tooMany(`The cluster would have more than ${alertLimits.alerts} alerts. Aggregate by fewer labels.`);
@@ -97,7 +98,7 @@ export class MetricEvaluator {
     const lastValues = this.#presenter.values.get(rule.id) ?? new Map<string, number>();
     await this.#store(rule, { atMs, seen, lastValues }, [...rule.plan.topics, ...topics, ...sampled]);
     this.#presenter.values.set(rule.id, new Map([...seen].map(([fingerprint, { value }]) => [fingerprint, value])));
-    return { isPostponed: false, loss };
+    return { isPostponed: false, loss, series };
   }
 
   async #firesOnSilence({ expr }: Rule): Promise<boolean> {

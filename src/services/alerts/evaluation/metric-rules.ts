@@ -9,6 +9,7 @@ import { isActive, type AlertEntries } from '../state/entries.js';
 import type { Rule } from '../state/rule.js';
 import { evaluatedUntilMs, storeEvaluated, tickAfter, tickOf } from '../state/ticks.js';
 import type { RuleHealthTracker } from './health.js';
+import { LateLines } from './late-lines.js';
 import { MetricEvaluator } from './metric-evaluator.js';
 import { change, hasFourthLevel, nowMsOf, readableBy, type TermParts } from './parts.js';
 import type { Presenter } from './presenter.js';
@@ -67,6 +68,7 @@ function isFinal(error: unknown, attempts: number): boolean {
 }
 
 export class MetricRules {
+  readonly lateLines: LateLines;
   readonly #parts: TermParts;
   readonly #health: RuleHealthTracker;
   readonly #presenter: Presenter;
@@ -85,6 +87,7 @@ export class MetricRules {
     this.#health = health;
     this.#presenter = presenter;
     this.#evaluator = new MetricEvaluator(parts, presenter);
+    this.lateLines = new LateLines(parts);
     this.#termBeganMs = nowMsOf(parts);
     this.#leadMs = this.#termBeganMs - parts.environment.clock.monotonicMs();
   }
@@ -222,9 +225,13 @@ export class MetricRules {
     try {
       await this.#giveUpBefore(schedule, atMs, isOutOfTime);
       const past = { watchedSinceMs: schedule.watchedSinceMs, awaitsSenders: () => this.#awaitsSenders(schedule) };
-      const { isPostponed, loss } = await this.#parts.inFlight.track(this.#evaluator.evaluate(rule, atMs, past));
-      if (!isPostponed) schedule.lastMs = atMs;
-      return { problem: loss, isDone: !isPostponed };
+      const { isPostponed, loss, series } = await this.#parts.inFlight.track(
+        this.#evaluator.evaluate(rule, atMs, past),
+      );
+      if (isPostponed) return { problem: loss, isDone: false };
+      schedule.lastMs = atMs;
+      this.lateLines.note(rule, atMs, series);
+      return { problem: loss, isDone: true };
     } catch (error) {
       this.#parts.stopIfBroken(error);
       const problem = problemOf(error);

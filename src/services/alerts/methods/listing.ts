@@ -121,6 +121,7 @@ export async function listRuleGroups(
     const warnings = [
       ...(recentError === undefined ? [] : [`It has failed lately. ${recentError}`]),
       ...engine.warnings.of(rule),
+      ...engine.metricRules.lateLines.warningsOf(rule),
       ...(rule.isRecording && maySeeAny(caller) ? sampleFindings(engine, entries).map(({ what }) => what) : []),
     ];
     return {

@@ -1,0 +1,87 @@
+/**
+ * Notices lines that arrive after a metric rule has evaluated their time. One range query repeats some minutes of a rule's
+ * evaluations, and its totals are compared with those that the rule saw.
+ */
+import type { TemplateData } from '../common/ports.js';
+import type { AlertEntries } from '../state/entries.js';
+import type { Rule } from '../state/rule.js';
+import { nowMsOf, readableBy, type TermParts } from './parts.js';
+
+/** An evaluation is repeated once it is this old, and a rule costs one query in this time. */
+const waitMs = 600_000;
+const shownMs = 24 * 3_600_000;
+/** Without an offset, every sample lacks the lines of its last moment, which is worth no warning. */
+const toleratedShare = 0.01;
+
+/** Consecutive evaluations of a rule. */
+interface Span {
+  readonly fromMs: number;
+  toMs: number;
+  /** The number of series and the sum of their values, over all evaluations. */
+  points: number;
+  sum: number;
+}
+
+export class LateLines {
+  readonly #parts: TermParts;
+  readonly #spans = new WeakMap<Rule, Span[]>();
+  readonly #changed = new WeakMap<Rule, Span>();
+
+  constructor(parts: TermParts) {
+    this.#parts = parts;
+  }
+
+  note(rule: Rule, atMs: number, series: readonly TemplateData[]): void {
+    const spans = this.#spans.get(rule) ?? [];
+    this.#spans.set(rule, spans);
+    let span = spans.at(-1);
+    if (span === undefined || span.toMs + rule.intervalMs !== atMs || atMs - span.fromMs >= waitMs)
+      spans.push((span = { fromMs: atMs, toMs: atMs, points: 0, sum: 0 }));
+    span.toMs = atMs;
+    span.points += series.length;
+    for (const { value } of series) span.sum += value;
+  }
+
+  warningsOf(rule: Rule): string[] {
+    const span = this.#changed.get(rule);
+    return span === undefined || nowMsOf(this.#parts) - span.toMs > shownMs ? [] : [warningOf(span)];
+  }
+
+  async round({ rules }: AlertEntries): Promise<void> {
+    for (const rule of rules.values()) {
+      const spans = this.#spans.get(rule) ?? [];
+      const due = spans.filter(({ toMs }) => nowMsOf(this.#parts) - toMs >= waitMs);
+      this.#spans.set(rule, spans.slice(due.length));
+      for (const span of due) await this.#check(rule, span);
+    }
+  }
+
+  async #check(rule: Rule, span: Span): Promise<void> {
+    const { queries, environment, signal, stopIfBroken } = this.#parts;
+    const { expr, intervalMs: stepMs, queryOffsetMs } = rule;
+    const times = { fromMs: span.fromMs - queryOffsetMs, toMs: span.toMs - queryOffsetMs, stepMs };
+    const request = { ...times, expr, forMs: 0, keepFiringForMs: 0, limit: Infinity };
+    try {
+      const { firings, total } = await queries.replay(request, { signal, mayRead: readableBy(this.#parts, rule) });
+      if (total > firings.length) return;
+      const points = firings.reduce((count, { activeMs, lastMs }) => count + (lastMs - activeMs) / stepMs + 1, 0);
+      const sum = firings.reduce((all, firing) => all + firing.sum, 0);
+      // An alert depends only on whether its series exists.
+      const [before, after] = rule.isRecording ? [span.sum, sum] : [span.points, points];
+      if (!(Math.abs(after - before) > (rule.isRecording ? toleratedShare * Math.abs(after) : 0))) return;
+    } catch (error) {
+      // The rule's own evaluations report a query that fails.
+      return stopIfBroken(error);
+    }
+    if (this.warningsOf(rule).length === 0) {
+      const facts = { namespace: rule.namespace, group: rule.group, rule: rule.name, problem: warningOf(span) };
+      environment.logger.warn('a rule has missed lines that arrived late', facts);
+    }
+    this.#changed.set(rule, span);
+  }
+}
+
+function warningOf({ fromMs, toMs }: Span): string {
+  const period = [fromMs, toMs].map((timeMs) => new Date(timeMs).toISOString()).join(' to ');
+  return `Its evaluations from ${period} would give another result now, because lines arrived late or were deleted. Raise query_offset to wait for late lines.`;
+}
