@@ -1,7 +1,8 @@
 /** The requests of Grafana's Loki data source, replayed against a node that was fed by Loki push. */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it, vi } from 'vitest';
+import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { parse } from 'yaml';
 import { ServedCommands } from '../../../cli/served-commands.js';
 import { startSecuredNode } from '../../../support/secured-node.js';
@@ -273,7 +274,12 @@ describe('the label browser and completion', () => {
       })),
     );
     const warnings = [expect.stringContaining('query.sources')];
+    const warn = vi.spyOn(noLogger, 'warn');
     const values = await many.get('label/pod/values', range);
+    expect(warn).toHaveBeenCalledWith(
+      "a list of Loki's API is incomplete",
+      expect.objectContaining({ problem: warnings[0] as string }),
+    );
     expect(values.data).toHaveLength(20);
     expect(values).toMatchObject({ warnings });
     expect(await many.get('index/stats', { ...range, query: '{}' })).toMatchObject({

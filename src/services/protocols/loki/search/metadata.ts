@@ -1,4 +1,5 @@
 /** Loki's metadata routes: labels, series, totals, fields and patterns. */
+import { LogRate } from '../../../../lib/base/log-rate.js';
 import { ResultType, type ListSourcesResponse } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { RequestInit } from '../../../../lib/proto/methods.js';
 import { inLokiMode } from '../../../query/for-services.js';
@@ -123,10 +124,23 @@ async function sendList(
   request: LokiRequest,
   list: SourcesJob['list'],
   found: readonly Sources[],
-  fields: object = { warnings: warningsOfSources(found) },
+  fields: { readonly warnings: string[] | undefined } = { warnings: warningsOfSources(found) },
 ): Promise<void> {
+  if (fields.warnings !== undefined) logIncomplete(searches, list, fields.warnings);
   const job = { messages: found.flatMap(({ messages }) => messages), list, fields };
   await sendJson(searches, request, await searches.render(request.exchange, lokiSourcesTask, job, shortListBytes));
+}
+
+const logRates = new WeakMap<Searches, LogRate>();
+
+/** Grafana does not show the warnings of a list, so the node's log has them too. */
+function logIncomplete(searches: Searches, list: SourcesJob['list'], warnings: readonly string[]): void {
+  const { clock, logger } = searches.parts.environment;
+  const rate = logRates.get(searches) ?? new LogRate(60_000);
+  logRates.set(searches, rate);
+  const heldBack = rate.take(clock.monotonicMs());
+  if (heldBack !== undefined)
+    logger.warn("a list of Loki's API is incomplete", { list, problem: warnings.join(' '), heldBack });
 }
 
 export function sendJson(searches: Searches, { exchange }: LokiRequest, json: Uint8Array): Promise<void> {
